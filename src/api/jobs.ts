@@ -126,6 +126,8 @@ export interface SubmitRequest {
   readonly retry?: RetryRequest | undefined;
   /** steps of a resumed job that start empty */
   readonly dropState?: readonly string[] | undefined;
+  /** do not rebuild an edited job, even if it then keeps rows of the old steps */
+  readonly keepState?: true | undefined;
   /** the id of the savepoint that a new job starts from, whose bytes are stored under `id` already */
   readonly savepoint?: string | undefined;
   /** absent from the first two releases, and optional within one process */
@@ -201,6 +203,7 @@ export type Submitted =
       readonly job: string;
       readonly letters: number;
       readonly atWork: boolean;
+      readonly notes?: readonly string[];
     }
   /** There was no dead letter to be taken in, and nothing to go on with. */
   | {
@@ -244,6 +247,7 @@ export const submitRequest = z.strictObject({
   restart: z.boolean(),
   id: jobId.optional(),
   dropState,
+  keepState: z.literal(true).optional(),
   manifest: manifestSchema.optional(),
   uploads: z.array(uploadSchema).readonly().optional(),
   savepoint: text.optional(),

@@ -68,7 +68,7 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
     close();
   }
   const { job } = submitted;
-  if (submitted.kind === 'new' || submitted.kind === 'resumed') {
+  if ('notes' in submitted) {
     for (const note of submitted.notes ?? []) await write(io.stderr, `${visibleLines(note)}\n`);
   }
   const says =
@@ -79,6 +79,12 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
   if (submitted.kind === 'unchanged') return 0;
   const isEndless = submitted.kind === 'retried' && spec.sources.some(({ follow }) => follow);
   if (isEndless || (submitted.kind === 'retried' && submitted.atWork)) return 0;
+  if (
+    run.retry !== undefined &&
+    submitted.kind === 'new' &&
+    spec.sources.some(({ follow }) => follow)
+  )
+    return 0; // a new version has no end either
   if (flags.detach) {
     await write(io.stdout, `${job}\n`);
     return 0;

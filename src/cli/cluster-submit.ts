@@ -102,7 +102,7 @@ async function fileAt(...paths: readonly string[]): Promise<string | null> {
 async function submit(reached: ReachedNode, spec: JobSpec, run: ClusterRun): Promise<Submitted> {
   const { io, flags, retry } = run;
   const { service } = reached;
-  const { overwrite, restart, to, dropState } = flags;
+  const { overwrite, restart, to, dropState, keepState } = flags;
   const id = randomId(systemRandom);
   const local = await packageFor(service, spec, { io, flags, stored: retry && spec });
   const title = `uploading the files of ${spec.name}`;
@@ -121,6 +121,7 @@ async function submit(reached: ReachedNode, spec: JobSpec, run: ClusterRun): Pro
       id,
       manifest,
       ...(dropState && { dropState }),
+      ...(keepState && { keepState }),
       ...own,
     };
     const restored =

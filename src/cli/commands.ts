@@ -75,6 +75,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
       'overwrite',
       'restart',
       'dropState',
+      'keepState',
       'from',
       'threads',
       'transport',

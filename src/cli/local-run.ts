@@ -216,7 +216,7 @@ export class LocalRun {
   async #announce(submitted: Submitted): Promise<void> {
     const { name } = this.#spec;
     const id = submitted.job.slice(0, 8);
-    if (submitted.kind === 'new' || submitted.kind === 'resumed') {
+    if ('notes' in submitted) {
       for (const note of submitted.notes ?? []) await this.#say(visibleLines(note));
     }
     if (submitted.kind === 'new') return this.#say(`job ${name} (${id}) starts`);
@@ -256,7 +256,7 @@ export class LocalRun {
   }
 
   #request(): SubmitRequest {
-    const { overwrite, restart, to, dropState } = this.#flags;
+    const { overwrite, restart, to, dropState, keepState } = this.#flags;
     const retry = this.#retry === null ? {} : { retry: this.#retry.request };
     const own = to === undefined ? {} : { ownOnly: true };
     return {
@@ -264,6 +264,7 @@ export class LocalRun {
       overwrite,
       restart,
       ...(dropState && { dropState }),
+      ...(keepState && { keepState }),
       ...own,
       ...retry,
     };

@@ -47,7 +47,7 @@ export const options = {
   ),
   dropState: texts('--drop-state STEP', 'discard the stored state of a step; may be repeated'),
   rebuild: flag('--rebuild', 'compute the results of a query again, in a new version'),
-  keepState: flag('--keep-state', 'build no new version; rows that the old steps made stay'),
+  keepState: flag('--keep-state', 'do not rebuild an edited job; rows of the old steps stay'),
   now: flag('--now', 'cancel immediately, without finishing in-flight records'),
   stop: flag('--stop', 'end the job at the savepoint, so that a restored job repeats nothing'),
   detach: flag('--detach', 'submit the job, print its id and exit'),

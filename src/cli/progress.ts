@@ -7,6 +7,9 @@
  * path). This is exact for tuples,
  * and for bytes as far as lines have equal lengths. Only a finished job is at 100 %, because outputs may
  * follow the last input.
+ *
+ * That share falls whenever a query or window emits many results at once. Input without a known end needs no
+ * percentage, so its progress is simply what the first stages have processed.
  */
 import {
   describeWatermark,
@@ -48,16 +51,20 @@ export function progressOf(view: JobView, sizes: SourceSizes, elapsedMs: number)
   }
   const written = writtenStages(view);
   const passed = Math.min(...parts.map((part, i) => part * deliveredShare(view.stages[i])));
-  const read = source?.counts.bytes ?? 0;
+  const { bytes: read = 0, in: records = 0 } = source?.counts ?? {};
+  const first = shown.filter((_, i) => inputStages(view.stages, i + 1).includes(0));
+  const processed = Math.max(0, records - Math.max(0, ...first.map(({ lag }) => lag)));
+  const isEndless = sizes.total === null;
+  const share = isEndless && records > 0 ? processed / records : passed;
   const finished = view.state === 'finished';
   return {
     elapsedMs,
     begun,
     resting,
     source: {
-      bytes: doneBytes(read * passed, sizes.total, finished),
+      bytes: doneBytes(read * share, sizes.total, finished),
       totalBytes: sizes.total === null ? null : Math.max(1, sizes.total),
-      tuples: Math.floor((source?.counts.in ?? 0) * passed),
+      tuples: isEndless ? processed : Math.floor(records * passed),
       rate: resting
         ? 0
         : sum(entries(view, written[0] ?? []).map((stage) => view.stages[stage].rate)),

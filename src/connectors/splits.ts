@@ -27,6 +27,8 @@ interface Split {
   readonly name: string;
   /** what the last notice about it said */
   said: 'nothing' | 'open' | 'drained';
+  /** while it is not ready: whether it has records that cannot be read yet */
+  isStalled: boolean;
   newest: number;
   /** `newest` before the last piece was read */
   before: number;
@@ -37,7 +39,7 @@ interface Split {
 
 export class Splits {
   readonly #all = new Map<string, Split>();
-  /** Splits that are not drained. */
+  /** Splits that are neither drained nor stalled. */
   readonly #ready = new Set<Split>();
   /** Since the last notice. */
   readonly #changed = new Set<Split>();
@@ -65,8 +67,13 @@ export class Splits {
 
   /** The split was read to its current end. Call `open` when it has more, before `take` next returns. */
   drain(name: string): void {
-    const split = this.#all.get(name);
-    if (split !== undefined && this.#ready.delete(split)) this.#changed.add(split);
+    this.#setAside(name, false);
+  }
+
+  /** The split has records that cannot be read yet. The others are read meanwhile, but it does not become idle. */
+  stall(name: string): void {
+    if (!this.#all.has(name)) this.open(name);
+    this.#setAside(name, true);
   }
 
   /** The split is finished or deleted. `position` must already say so. */
@@ -94,7 +101,7 @@ export class Splits {
 
   // The rest is for the source task.
 
-  /** A split is drained, or there is none. */
+  /** A split is drained or stalled, or there is none. */
   get mayBeIdle(): boolean {
     return this.#ready.size === 0 || this.#ready.size < this.#all.size;
   }
@@ -128,11 +135,11 @@ export class Splits {
     const split = read === undefined ? undefined : this.#all.get(read);
     if (split !== undefined) this.#changed.add(split);
     for (const each of this.#changed) {
-      const isReady = this.#ready.has(each);
+      const isOpen = this.#ready.has(each) || each.isStalled;
       const wasDrained = each.said === 'drained' && each !== split;
-      if (each.said === 'nothing' || (wasDrained && isReady)) opened.push(each.name);
-      if (!isReady && !wasDrained && this.#all.get(each.name) === each) drained.push(each.name);
-      each.said = isReady ? 'open' : 'drained';
+      if (each.said === 'nothing' || (wasDrained && isOpen)) opened.push(each.name);
+      if (!isOpen && !wasDrained && this.#all.get(each.name) === each) drained.push(each.name);
+      each.said = isOpen ? 'open' : 'drained';
     }
     this.#changed.clear();
     this.#ended.clear();
@@ -141,6 +148,13 @@ export class Splits {
       ...(ended.length > 0 && { ended }),
       ...(drained.length > 0 && { drained }),
     };
+  }
+
+  #setAside(name: string, isStalled: boolean): void {
+    const split = this.#all.get(name);
+    if (split === undefined) return;
+    if (this.#ready.delete(split) || split.isStalled !== isStalled) this.#changed.add(split);
+    split.isStalled = isStalled;
   }
 
   #startRound(): void {
@@ -163,5 +177,13 @@ export class Splits {
 }
 
 function unread(name: string): Split {
-  return { name, said: 'nothing', newest: UNKNOWN, before: UNKNOWN, round: 0, bytes: 0 };
+  return {
+    name,
+    said: 'nothing',
+    isStalled: false,
+    newest: UNKNOWN,
+    before: UNKNOWN,
+    round: 0,
+    bytes: 0,
+  };
 }

@@ -17,6 +17,21 @@ export const stageFaults = {
     exit: 2,
     says: 'the job {name} cannot continue with this change, because {change}; undo it,{orMove} or start over with `rainstorm run --restart`',
   },
+  EDIT_NEEDS_REBUILD: {
+    domain: 'user',
+    exit: 2,
+    says: '{change}; suspend the job {name} and run its command again to rebuild it, or pass --keep-state to keep those rows',
+  },
+  EDIT_KEEPS_ROWS: {
+    domain: 'user',
+    exit: 2,
+    says: '{change}, but the job {name} cannot be rebuilt, because {obstacle}; undo the edit, pass --keep-state to keep those rows, or start over with `rainstorm run --restart` and without --from',
+  },
+  SCRIPT_EDITED: {
+    domain: 'user',
+    exit: 1,
+    says: 'a new process found an edit of {scripts}, and would mix its rows with those that the old steps made; run the job again to apply the edit, or undo it first',
+  },
   VERSION_ENDED: {
     domain: 'user',
     exit: 1,

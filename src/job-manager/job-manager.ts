@@ -29,14 +29,7 @@ import type {
 import { tagConnectors } from '../connectors/index.ts';
 import type { ControlLog, JobRecord } from '../control/index.ts';
 import { isLive, type JobState } from '../control/index.ts';
-import {
-  type Clock,
-  closingAfter,
-  fault,
-  type Logger,
-  type Random,
-  randomId,
-} from '../core/index.ts';
+import { type Clock, fault, type Logger, type Random, randomId } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import {
   checkControlLog,
@@ -65,7 +58,7 @@ import type { JobOperators } from './package/operators.ts';
 import { checkSources } from './resolve/checks.ts';
 import { connectorHost, inheritDelivered, releaseJob } from './resolve/external-systems.ts';
 import { openJob } from './resolve/resolve-job.ts';
-import { incompleteSinks, openResults } from './results/open-results.ts';
+import { completeResults } from './results/open-results.ts';
 import { followMove } from './resume/moved-job.ts';
 import { adoptBrought, unfinishedFault } from './resume/resume-job.ts';
 import { retrySteps } from './resume/retry-steps.ts';
@@ -85,6 +78,7 @@ import type { NodeTasks } from './stored/node-tasks.ts';
 import { forgetUnreadable } from './stored/unreadable-jobs.ts';
 import { checkQueries } from './update/check-state.ts';
 import { resumeOrReplace, resumeVersion, updateOrReplace } from './versions/edit-job.ts';
+import { EditRebuilder, type Started } from './versions/edit-rebuilder.ts';
 import { STARTED_OVER, VersionKeeper } from './versions/version-keeper.ts';
 
 interface Checked extends AcceptedJob {
@@ -122,6 +116,7 @@ export class JobManager implements JobService {
   readonly #known: KnownJobs;
   readonly #letters: LetterRetry;
   readonly #versions: VersionKeeper;
+  readonly #rebuilder: EditRebuilder;
 
   constructor(options: JobManagerOptions) {
     this.#options = options;
@@ -129,6 +124,11 @@ export class JobManager implements JobService {
     this.#letters = new LetterRetry(options);
     this.#disk = new JobDisk(options);
     this.#versions = new VersionKeeper(this.#parts, (work) => this.#inTurn(work));
+    this.#rebuilder = new EditRebuilder({
+      ...this.#parts,
+      keeper: this.#versions,
+      start: (id, request) => this.#start(id, request, this.#known),
+    });
   }
 
   /** Completes the switches to new versions by itself, until the returned function is called. */
@@ -147,7 +147,11 @@ export class JobManager implements JobService {
   submit(request: SubmitRequest, around: Around = (submit) => submit()): Promise<Submitted> {
     const submit = async (): Promise<Submitted> => {
       const spec = tagConnectors(request.spec);
-      return this.#submit({ ...request, spec: request.restart ? spec : await this.#named(spec) });
+      const named = { ...request, spec: request.restart ? spec : await this.#named(spec) };
+      const submitted = await this.#submit(named).catch((error: unknown) =>
+        this.#rebuilder.after(error, named),
+      );
+      return submitted.kind === 'new' ? this.#rebuilder.ifOutdated(submitted, named) : submitted;
     };
     return this.#inTurn(() =>
       withUploadedSavepoint(this.#options.fs, request, () => around(submit)),
@@ -224,7 +228,7 @@ export class JobManager implements JobService {
     return this.#start(request.id ?? randomId(this.#options.random), request, this.#known);
   }
 
-  async #start(id: string, request: SubmitRequest, known: KnownJobs): Promise<Submitted> {
+  async #start(id: string, request: SubmitRequest, known: KnownJobs): Promise<Started> {
     const { spec } = request;
     const before = known.unfinished(spec);
     const { resolved, destinations, rivals, warnings } = await this.#check(id, request, known);
@@ -396,12 +400,7 @@ export class JobManager implements JobService {
     const record = control.state.jobs.get(this.#known.find(job).job);
     if (record?.state !== 'finished' && record?.state !== 'stopped') return;
     const plan = planJob(record.job, decodeJobSpec(record.spec));
-    if ((await incompleteSinks(fs, plan)).length === 0) return;
-    const results = await openResults({ fs, plan, clock });
-    await closingAfter(
-      () => results.close(),
-      () => results.finish(true),
-    );
+    await completeResults({ fs, plan, clock });
   }
 
   /** Takes dead letters in again, by themselves or in a run over all inputs. */
@@ -412,10 +411,11 @@ export class JobManager implements JobService {
     if (request.manifest !== undefined) checkRetryClient(request, plan.spec);
     const rivals = isResting(state) ? this.#known.rivals(plan.spec) : [];
     if (rivals.length > 0) throw destinationTaken(rivals[0]);
-    const steps = retrySteps(this.#options, plan, request);
+    const { warnings: notes, ...steps } = retrySteps(this.#parts, plan, request);
     const retried = await this.#letters.take({ job, letters, ...steps });
     if (retried.kind === 'anew') return this.#rerun(job, request, retried.reason);
-    if (retried.kind === 'taken') return { ...retried, kind: 'retried', job };
+    if (retried.kind === 'taken')
+      return { ...retried, kind: 'retried', job, ...(notes.length > 0 && { notes }) };
     const isOver = state === 'finished' || state === 'stopped';
     const isComplete = !isOver || (await this.#known.isComplete(this.#known.find(job), plan));
     return isComplete ? { kind: 'unchanged', job, open: retried.open } : { kind: 'ended', job };

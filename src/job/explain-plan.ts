@@ -3,7 +3,7 @@
 import { inputNames } from './job-graph.ts';
 import { type JobPlan, planJob, producersOf, stageOf, stageSpecOf } from './job-plan.ts';
 import { sinksOf } from './job-sinks.ts';
-import type { FieldRef, JobSpec, SourceSpec } from './job-spec.ts';
+import { type FieldRef, type JobSpec, NO_FIELD, type SourceSpec } from './job-spec.ts';
 import { isMainPart, queriesOf, type StoredQuery } from './queries.ts';
 import type { StagePart } from './stage-part.ts';
 
@@ -35,6 +35,8 @@ export interface ExplainedSink {
   readonly file: string;
   readonly format: string;
   readonly keep: string;
+  /** The fields by which it replaces rows or keys messages, if it names any. */
+  readonly keyBy?: readonly FieldRef[];
   readonly again: string;
   readonly guarantee: string;
 }
@@ -73,13 +75,14 @@ export function explainPlan(spec: JobSpec, guarantees: Guarantees): ExplainedPla
       guarantee: guarantees.sources[i],
     })),
     stages: plan.stages.slice(1).map(({ index }) => explainStage(plan, index)),
-    sinks: sinksOf(plan).map(({ name, stage, sink: { file, format, keep, again } }, i) => {
+    sinks: sinksOf(plan).map(({ name, stage, sink: { file, format, keep, keyBy, again } }, i) => {
       return {
         name,
         stage: stageOf(plan, stage).name,
         file,
         format,
         keep,
+        ...(keyBy.some((field) => field !== NO_FIELD) && { keyBy }),
         again,
         guarantee: guarantees.sinks[i],
       };

@@ -76,6 +76,10 @@ export const compiledQuery = z.strictObject({
   lookups: texts.optional(),
   /** The sources of changes of which it takes only the inserts. */
   inserts: texts.optional(),
+  /** The database tables in its `timed()`, whose changes it judges by transaction. */
+  timedChanges: texts.optional(),
+  /** By the name of a source in `lookup()`, the values that rows from around a migration of it get. */
+  migrations: z.record(z.string(), z.enum(['old', 'new'])).optional(),
   /** Null if the columns of a table are known only from its first records. */
   plan: queryPlan.nullable(),
   /** The topics that only this query reads, and in which a message replaces the row of its key. */

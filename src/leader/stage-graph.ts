@@ -33,5 +33,9 @@ export function queuedFor(stages: Stages, stage: number): number {
   const sent = inputStages(stages, stage).map((input) => {
     return (input === 0 ? stages[stage].sourceRecords : undefined) ?? sentTo(stages[input], stage);
   });
-  return Math.max(0, sent.reduce((sum, count) => sum + count, 0) - (stages[stage].counts.in ?? 0));
+  const { in: taken = 0, marks = 0 } = stages[stage].counts;
+  const atLeast = sent.reduce((sum, count) => sum + count, 0) - taken;
+  // A source counts only some of the marks as sent: blank rows, but no clock ticks.
+  const unacked = stages[0].counts[`unacked${stage}`] ?? 0;
+  return Math.max(0, atLeast, Math.min(unacked, atLeast + marks));
 }

@@ -222,6 +222,7 @@ export class OperatorPool implements Operator {
       groups,
       log: this.#log,
       rebuild: restore ?? rebuild ?? null,
+      checkLoaded: this.#options.checkLoaded,
       crashLimit: this.#options.crashLimit ?? CRASH_LIMIT,
       deadlineMs: deadlineMs ?? DEADLINE_MS,
       startDeadlineMs: startDeadlineMs ?? START_DEADLINE_MS,

@@ -214,16 +214,16 @@ export class ProcessSupervisor {
 
   #onBegan(session: Session): void {
     if (this.#phase.kind !== 'starting') return;
-    const { rebuild } = this.#options;
-    if (rebuild === null) {
-      this.#run(session);
-      return;
-    }
+    const { rebuild, checkLoaded } = this.#options;
+    if (rebuild === null && checkLoaded === undefined) return this.#run(session);
     this.#become({ kind: 'replaying', session });
     const isWanted = (): boolean =>
       this.#phase.kind === 'replaying' && this.#phase.session === session;
     const onSend = (): void => this.#watch.progress();
-    session.replay(rebuild(), isWanted, onSend).then(
+    const replay = async (): Promise<void> => {
+      if (rebuild !== null && isWanted()) await session.replay(rebuild(), isWanted, onSend);
+    };
+    (checkLoaded?.().then(replay) ?? replay()).then(
       () => {
         if (isWanted()) this.#run(session);
       },

@@ -15,6 +15,7 @@ export interface SupervisorOptions {
   readonly maxInFlightBytes: number;
   readonly crashLimit: number;
   readonly rebuild: (() => AsyncIterable<InputBatch | KeptState>) | null;
+  readonly checkLoaded?: (() => Promise<void>) | undefined;
   /** Takes over a process that waits to run the code after `run()`. */
   readonly keep: (process: OperatorProcess) => void;
   /** A batch has all its answers. */

@@ -259,6 +259,8 @@ export interface OperatorPoolOptions {
    * all changes since it was begun.
    */
   readonly restore?: () => AsyncIterable<KeptState | InputBatch>;
+  /** Awaited whenever a process has loaded its script, before it gets any input. */
+  readonly checkLoaded?: (() => Promise<void>) | undefined;
   /** Why state in a process's own variables must fail the operator; absent if it can be recovered. */
   readonly refusesOwnState?: string;
   /** Takes a process at its end if its file has code after `run()` (`batch/continuation.ts`). */

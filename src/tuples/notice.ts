@@ -27,6 +27,8 @@ export interface TableVersion {
 /** For a query that reads `now()`, in milliseconds of the wall clock (`worker/sources/source-clock.ts`). */
 export type ClockNotice =
   | { readonly startedAt: number }
+  /** The source of a table in `lookup()` was unavailable at this time. */
+  | { readonly failedAt: number }
   /** All that the source had at this time has been sent. With `isFinal`, it has ended by itself. */
   | { readonly readUntil: number; readonly isFinal?: true };
 

@@ -26,6 +26,8 @@ export interface SlotVersions {
 /** `sent2`: the records that a part with several outputs has sent to stage 2. */
 export interface SentCounts {
   readonly [name: `sent${number}`]: number;
+  /** `unacked2`: the records and markers of a source that stage 2 has not acknowledged; absent for none. */
+  readonly [name: `unacked${number}`]: number;
 }
 
 /** `table2`: how many of a source task's records belong to source 2, which it reads too. */

@@ -1,4 +1,5 @@
 import type { TaskCounts } from './counts.ts';
+import { recordCount } from './work-totals.ts';
 
 /**
  * An attempt's input and output rates, in records per second. Counts recovered from the log belong
@@ -15,8 +16,8 @@ export class TupleRates {
   }
 
   /** Starts an interval at `now`, ignoring earlier counts. */
-  begin({ in: taken, out: given }: TaskCounts, now: number): void {
-    this.#counted = { in: taken, out: given };
+  begin(counts: TaskCounts, now: number): void {
+    this.#counted = { in: recordCount(counts, 'in'), out: recordCount(counts, 'out') };
     this.#at = now;
   }
 
@@ -24,8 +25,8 @@ export class TupleRates {
   measure(counts: TaskCounts, now: number): void {
     const seconds = (now - this.#at) / 1000;
     if (seconds <= 0) return;
-    this.in = Math.max(0, counts.in - this.#counted.in) / seconds;
-    this.out = Math.max(0, counts.out - this.#counted.out) / seconds;
+    this.in = Math.max(0, recordCount(counts, 'in') - this.#counted.in) / seconds;
+    this.out = Math.max(0, recordCount(counts, 'out') - this.#counted.out) / seconds;
     this.begin(counts, now);
   }
 }

@@ -88,7 +88,7 @@ export class WorkTotals {
 }
 
 /** Control messages and markers take sequence numbers, but are not records. Rejected records are dead letters too. */
-function recordCount(
+export function recordCount(
   counts: TaskCounts & { marks?: number; sentMarks?: number },
   name: (typeof counted)[number],
 ): number {

@@ -1,8 +1,10 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { progressLine } from '../../src/cli/format/progress-frame.ts';
+import { terminalOf } from '../../src/cli/format/index.ts';
+import { progressLine, progressLines } from '../../src/cli/format/progress-frame.ts';
 import { progressOf } from '../../src/cli/progress.ts';
 import type { JobView, StageView } from '../../src/leader/index.ts';
+import { FakeScreen } from './format/helpers/fake-screen.ts';
 
 type State = JobView['state'];
 
@@ -126,4 +128,29 @@ test('the progress of a running job has its watermark and its late records', (t)
     progressLine('j', progressOf(job, { total: null }, 1), null),
     / \| no watermark yet, waiting for orders\/2 \| 3 records dropped as late \| /,
   );
+});
+
+test('a narrow terminal still names the partition that holds the watermark back', (t) => {
+  const watermark = { at: 0, lagMs: 5000, heldBy: 'production.shop.public.orders/12' };
+  const progress = progressOf({ ...view([read]), watermark }, { total: null }, 1);
+  const terminal = { ...terminalOf(new FakeScreen(true), { NO_COLOR: '1' }), columns: 80 };
+  t.is(progressLines('j', progress, null, terminal).at(-1), `  held back by ${watermark.heldBy}`);
+});
+
+test('the records of a followed job do not fall while its results wait for a sink', (t) => {
+  const job = view([read, { in: 100, out: 2 }, { in: 1, out: 1, delivered: 0 }]);
+  t.like(progressOf(job, { total: null }, 1).source, { tuples: 100, bytes: 1000 });
+});
+
+test('earlier clock ticks hide no queue, and neither a tick nor a blank row makes one', (t) => {
+  const queued = (unacked1: number, taken: number, marks: number): number =>
+    progressOf(
+      view([
+        { ...read, unacked1 },
+        { in: taken, marks },
+      ]),
+      { total: null },
+      1,
+    ).stages[0].lag;
+  t.deepEqual([queued(61, 540, 500), queued(1, 600, 500), queued(0, 100, 5)], [60, 0, 0]);
 });

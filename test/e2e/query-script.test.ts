@@ -131,3 +131,15 @@ testUnless(postgresMissing, 'a maintained table is no other output or source @lo
     t.regex(stderr, problem);
   }
 });
+
+test.serial('plan shows a declared key, and which state grows only with keys @long', async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', 'id,k,ts\n1,1,2026-03-01T10:00:00Z\n');
+  const planOf = async (call: string): Promise<string> => {
+    const query = `SELECT id, ${call} OVER (PARTITION BY k ORDER BY ts) AS n FROM timed('in.csv', 'ts')`;
+    place.write('j.sql', `COPY (${query}) TO 'sqlite:r.db/t' (keep 'last', key (id))`);
+    return (await rainstorm(t, ['plan', 'j.sql', '--follow'], { cwd: place.dir })).stdout;
+  };
+  t.regex(await planOf('sum(id)'), /but only with new keys\n.*\nsink.*\n {2}key +id\n/s);
+  t.regex(await planOf('count(DISTINCT id)'), /grows without bound\n/);
+});

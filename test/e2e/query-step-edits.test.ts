@@ -1,6 +1,6 @@
 /** Edits of the Python steps around a running query. */
-import { appendFileSync, renameSync, rmSync } from 'node:fs';
-import test from 'ava';
+import { appendFileSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import test, { type ExecutionContext } from 'ava';
 import { until } from '../helpers/poll.ts';
 import { EditedQuery } from './helpers/edited-query.ts';
 
@@ -22,6 +22,7 @@ const before = (points: number): string => `import rainstorm
 orders = rainstorm.csv('in.csv', follow=True)
 @orders.transform
 def scored(order):
+    assert order['country'] != 'XX' or ${points} > 1
     return {'country': order['country'], 'points': ${points}}
 query = 'SELECT country, sum(points) AS points FROM orders GROUP BY 1'
 totals = rainstorm.sql(query, orders=orders, types={'country': 'VARCHAR', 'points': 'BIGINT'})
@@ -59,7 +60,7 @@ test.serial('without its input, such an edit needs --keep-state', async (t) => {
   job.place.write('in.csv', 'country,channel,price\nIT,1,1\n');
   await job.shows('DE|2|a FR|1|a IT|1|a');
   rmSync(job.place.path('in.csv.1'));
-  t.regex(await update(job, after('b')), /^2 .*q\.py has changed.*been deleted.*q --keep-state/);
+  t.regex(await update(job, after('b')), /^2 .*q\.py has changed.*been deleted.*pass --keep-state/);
   t.regex(
     await update(job, after('b'), '--keep-state'),
     /^0 warning: .*shop\.db\/t keeps the rows/,
@@ -68,20 +69,246 @@ test.serial('without its input, such an edit needs --keep-state', async (t) => {
   await job.shows('DE|3|b FR|1|a IT|1|a');
 });
 
-test.serial('a query keeps the rows of the steps before it until --rebuild', async (t) => {
+/** A running job with the script `text`. With `before(1)`, the order from XX is a dead letter. */
+async function started(
+  t: ExecutionContext,
+  text = before(1),
+  rows = 'DE|2 FR|1',
+  words = RUN,
+): Promise<EditedQuery> {
   t.timeout(600_000);
-  const warning = /warning: q\.py has changed, but the query sql keeps .*update q --rebuild/;
   const job = new EditedQuery(t, '');
-  job.place.write('q.py', before(1));
-  job.start(RUN);
-  await job.shows('DE|2 FR|1');
-  t.regex(await update(job, before(10)), new RegExp(`^0 ${warning.source}`));
-  appendFileSync(job.place.path('in.csv'), 'DE,1,1\n');
-  await job.shows('DE|12 FR|1');
+  add(job, 'XX');
+  job.place.write('tags.py', "PREFIX = ''");
+  job.place.write('q.py', text);
+  job.start(words);
+  await job.shows(rows);
+  return job;
+}
+
+function add({ place }: EditedQuery, country: string): void {
+  appendFileSync(place.path('in.csv'), `${country},1,1\n`);
+}
+
+async function hasLetter({ place }: EditedQuery): Promise<void> {
+  await until(async () => (await place.run(['dlq', 'ls', 'q'])).stdout !== '', {
+    what: 'a dead letter',
+  });
+}
+
+function fileHolds({ place }: EditedQuery, row: string): Promise<unknown> {
+  return until(() => place.files().includes('out.csv') && place.text('out.csv').includes(row), {
+    what: row,
+  });
+}
+
+async function save(t: ExecutionContext, job: EditedQuery): Promise<void> {
+  await job.place.done(t, ['savepoint', 'q', 'saved', '--stop']);
   await job.suspend();
-  t.regex(await update(job, before(100), '--rebuild'), /^2 .*needs a running job/);
+}
+
+const RETRY = ['dlq', 'retry', 'q'];
+const RESTORE = [...RUN, '--from', 'saved'];
+
+/** The ways in which a running job gets a script that is already edited. */
+const ROUTES: Record<
+  string,
+  (t: ExecutionContext, job: EditedQuery, flags: string[]) => Promise<unknown>
+> = {
+  update: (t, job, flags) => job.place.done(t, ['update', 'q', ...flags]),
+  'dlq retry': (t, job, flags) => job.place.done(t, [...RETRY, ...flags]),
+  async 'a run that resumes'(_, job, flags) {
+    await job.suspend();
+    job.start([...RUN, ...flags]);
+  },
+  async 'update of a suspended job'(t, job, flags) {
+    await job.suspend();
+    await job.place.done(t, ['update', 'q', ...flags]);
+    job.start(RUN);
+  },
+  async 'dlq retry of a suspended job'(_, job, flags) {
+    await job.suspend();
+    job.start([...RETRY, ...flags]);
+  },
+  async 'run --from'(t, job, flags) {
+    await save(t, job);
+    job.start([...RESTORE, ...flags]);
+  },
+};
+
+for (const [route, take] of Object.entries(ROUTES)) {
+  test.serial(`${route} rebuilds a query after an edit of the steps before it`, async (t) => {
+    const job = await started(t);
+    await hasLetter(job);
+    job.place.write('q.py', before(10));
+    await take(t, job, []);
+    await t.notThrowsAsync(job.shows('DE|20 FR|10 XX|10'));
+  });
+
+  test.serial(`${route} keeps the old rows with --keep-state`, async (t) => {
+    const job = await started(t);
+    await hasLetter(job);
+    job.place.write('q.py', before(10));
+    await take(t, job, ['--keep-state']);
+    const others = route.startsWith('dlq') ? 'FR|1 XX|10' : 'FR|1';
+    add(job, 'DE');
+    await job.shows(`DE|12 ${others}`);
+    await job.suspend();
+    add(job, 'DE');
+    job.start(RUN);
+    await t.notThrowsAsync(job.shows(`DE|22 ${others}`));
+  });
+}
+
+for (const route of ['dlq retry', 'run --from']) {
+  test.serial(`${route} rebuilds a table after an edit of the steps after its query`, async (t) => {
+    const job = await started(t, after('a'), 'DE|2|a FR|1|a XX|1|a');
+    add(job, 'too,many,fields');
+    await hasLetter(job);
+    job.place.write('q.py', after('b'));
+    await ROUTES[route](t, job, []);
+    await job.shows('DE|2|b FR|1|b XX|1|b');
+  });
+}
+
+test.serial('a restarted process does not run an edit that no command has applied', async (t) => {
+  t.timeout(600_000);
+  const job = new EditedQuery(t, '');
+  const exit = "    if order['country'] == 'IT': __import__('os')._exit(9)\n    assert";
+  job.place.write('q.py', before(1).replace('    assert', exit));
   const running = job.start(RUN);
-  await until(() => warning.test(running.stderr().replace(/\s+/g, ' ')), { what: 'the warning' });
-  t.regex(await update(job, before(100), '--rebuild'), /^0 .*a new version/);
-  t.is(job.rows(), 'DE|300 FR|100');
+  await job.shows('DE|2 FR|1');
+  job.place.write('q.py', before(10));
+  add(job, 'IT');
+  await t.throwsAsync(job.shows('DE|2 FR|1 IT|10'), { message: /found\s+an\s+edit\s+of\s+q\.py/ });
+  t.is((await running.ended).code, 1);
+  job.start(RUN);
+  await job.shows('DE|20 FR|10 IT|10');
+});
+
+test.serial('a savepoint detects other variables elsewhere, but no edit in a move', async (t) => {
+  const text = before(1).replace("'points': 1", "'points': int(__import__('os').environ['N'])");
+  const job = await started(t, text, 'DE|2 FR|1', [...RUN, '--env', 'N=1']);
+  await save(t, job);
+  add(job, 'DE');
+  const moved = job.start([...RESTORE, '--env', 'N=1', '--tasks', '2', '--data', 'second']);
+  await job.shows('DE|3 FR|1');
+  await job.suspend();
+  t.notRegex(moved.stderr(), /rebuilt/);
+  const edited = [...RESTORE, '--env', 'N=10', '--data', 'third'];
+  job.start(edited);
+  await job.shows('DE|30 FR|10');
+  await job.suspend();
+  add(job, 'DE');
+  job.start(edited);
+  await job.shows('DE|40 FR|10');
+});
+
+for (const route of ['update', 'run --from']) {
+  test.serial(`${route} rebuilds a file of the latest results too`, async (t) => {
+    const text = (points: number) =>
+      before(points).replace('rainstorm.run', "totals.to('out.csv', apply=True)\n$&");
+    const job = await started(t, text(1));
+    await fileHolds(job, 'DE,2');
+    job.place.write('q.py', text(10));
+    await ROUTES[route](t, job, []);
+    await job.shows('DE|20 FR|10 XX|10');
+    await fileHolds(job, 'DE,20');
+  });
+}
+
+const keyed = (points: number): string =>
+  before(points).replace('apply=True', "keep='last', key='country'");
+const untyped = (points: number): string => keyed(points).replace(/, types=\{.*\}/, '');
+
+test.serial('an untyped query rebuilds its file', async (t) => {
+  t.timeout(600_000);
+  const text = (points: number) => untyped(points).replace('sqlite:shop.db/t', 'out.csv');
+  const job = new EditedQuery(t, '');
+  job.place.write('q.py', text(1));
+  job.start(RUN);
+  await fileHolds(job, 'DE,2');
+  t.regex(await update(job, text(10)), /^0 .*a new version/);
+  await fileHolds(job, 'DE,20');
+});
+
+test.serial('an untyped query needs types to rebuild its table', async (t) => {
+  const job = await started(t, untyped(1));
+  t.regex(await update(job, untyped(10)), /^2 .*with types=.*--rebuild.*--keep-state/);
+  t.regex(await update(job, keyed(10), '--rebuild'), /^0 .*a new version/);
+  t.is(job.rows(), 'DE|20 FR|10 XX|10');
+});
+
+test.serial('update --rebuild recomputes the rows that were kept', async (t) => {
+  const job = await started(t);
+  t.regex(await update(job, before(10), '--keep-state'), /^0 warning: .*query sql keeps the rows/);
+  t.regex(await update(job, before(10), '--rebuild'), /^0 .*a new version/);
+  t.is(job.rows(), 'DE|20 FR|10 XX|10');
+  await job.suspend();
+  t.regex(await update(job, before(10), '--rebuild'), /^2 .*needs a running job/);
+});
+
+test.serial(
+  'once input is gone, each record counts once, by the old step or the new',
+  async (t) => {
+    const job = await started(t);
+    await hasLetter(job);
+    renameSync(job.place.path('in.csv'), job.place.path('in.csv.1'));
+    job.place.write('in.csv', 'country,channel,price\nIT,1,1\n');
+    await job.shows('DE|2 FR|1 IT|1');
+    rmSync(job.place.path('in.csv.1'));
+    job.place.write('q.py', before(10));
+    t.regex((await job.place.done(t, RETRY)).replace(/\s+/g, ' '), /keeps the rows.*been deleted/);
+    await job.shows('DE|2 FR|1 IT|1 XX|10');
+  },
+);
+
+test.serial('so it does once results have left as a stream', async (t) => {
+  const text = (points: number) =>
+    before(points).replace('rainstorm.run', "totals.to('changes.jsonl')\n$&");
+  const job = await started(t, text(1));
+  t.regex(await update(job, text(10)), /^0 warning: .*keeps the rows.*changes\.jsonl/);
+  add(job, 'DE');
+  await job.shows('DE|12 FR|1');
+});
+
+/** It takes minutes while the folder `slow` exists. */
+const bounded = (points: number): string =>
+  before(points)
+    .replace(', follow=True', '')
+    .replace("'sqlite:shop.db/t', apply=True", "'out.csv'")
+    .replace(
+      '    assert',
+      "    if os.path.isdir('slow') and order['country'] == 'IT':\n        time.sleep(0.01)\n$&",
+    )
+    .replace('import rainstorm', 'import os, time, rainstorm');
+
+for (const words of [RUN, RETRY]) {
+  test.serial(`${words.join(' ')} rebuilds an unfinished job that follows nothing`, async (t) => {
+    t.timeout(600_000);
+    const job = new EditedQuery(t, '');
+    const { place } = job;
+    add(job, 'XX');
+    appendFileSync(place.path('in.csv'), `IT,1,${'x'.repeat(1000)}\n`.repeat(30_000));
+    mkdirSync(place.path('slow'));
+    place.write('q.py', bounded(1));
+    job.start(RUN);
+    await hasLetter(job);
+    t.regex(await update(job, bounded(10)), /^2 .*suspend the job q.*--keep-state/);
+    await job.suspend();
+    rmSync(place.path('slow'), { recursive: true });
+    await place.done(t, words);
+    const [, ...rows] = place.text('out.csv').trim().split(/\s+/);
+    t.is(rows.sort().join(' '), 'DE,20 FR,10 IT,300000 XX,10');
+  });
+}
+
+test.serial('dlq retry says that it does not rerun a stopped job', async (t) => {
+  const job = await started(t);
+  await hasLetter(job);
+  await job.place.done(t, ['stop', 'q']);
+  await job.suspend();
+  const { code, stderr } = await job.place.run(RETRY);
+  t.is(code, 2);
+  t.regex(stderr.replace(/\s+/g, ' '), /a retry does not rerun a job that followed \S*in\.csv/);
 });

@@ -168,8 +168,39 @@ test.serial('--overwrite lets an edit replace a table to which the job only adds
   t.is(job.rows(), '20 35');
   add(job, 'DE,1,1\nIT,1,40');
   await job.shows('20 35 40');
-  t.regex(await job.update(rows('price > 90')), /^0 /);
+  t.regex(await job.update(rows('price > 90')), /^2 .*unless you pass --overwrite/);
+  t.is(job.rows(), '20 35 40');
+  t.regex(await job.update(rows('price > 90'), '--overwrite'), /^0 /);
   t.is(job.rows(), '');
+});
+
+test.serial('a savepoint from before a new version is refused, and the job stays', async (t) => {
+  const job = new EditedQuery(t, REVENUE);
+  job.start();
+  await job.shows('DE|25 FR|35');
+  await job.place.done(t, ['savepoint', 'q', 'saved']);
+  t.regex(await job.update(COUNTS), /^0 /);
+  await job.suspend();
+  job.place.write('q.sql', REVENUE);
+  add(job, 'DE,2,1');
+  const { code, stderr } = await job.place.run([...RUN, '--from', 'saved', '--restart']);
+  t.is(code, 2);
+  t.regex(stderr.replace(/\s+/g, ' '), /has rebuilt .*without --from and --restart/);
+  job.start();
+  await job.shows('DE|26 FR|35');
+});
+
+test.serial('update does not advise a new version that a resting job cannot get', async (t) => {
+  const joined = (total: string) =>
+    `COPY (SELECT name, ${total} AS n FROM 'in.csv' JOIN lookup('names.csv') USING (country) GROUP BY ALL) TO 'sqlite:shop.db/t'`;
+  const job = new EditedQuery(t, joined('sum(price)'));
+  job.place.write('names.csv', 'country,name\nDE,Germany\n');
+  job.start();
+  await job.shows('Germany|25');
+  await job.suspend();
+  const said = await job.update(joined('max(price)'));
+  t.regex(said, /^2 .*a new version cannot be built/);
+  t.notRegex(said, /run its command again/);
 });
 
 test.serial('a job that only adds rows commits nothing after the switch', async (t) => {

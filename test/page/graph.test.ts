@@ -51,7 +51,7 @@ test('the web UI draws each edge once, and each sink', (t) => {
 });
 
 test('lag, progress and the bottleneck follow the edges', (t) => {
-  const { stages, source } = progressOf(view, { total: null }, 0);
+  const { stages, source } = progressOf(view, { total: 1 }, 0);
   t.deepEqual(
     stages.map(({ lag }) => lag),
     [0, 0, 500, 0, 0, 0, 0],

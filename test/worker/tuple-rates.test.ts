@@ -11,3 +11,10 @@ test('a successor is as fast as it is, not as all that was counted before it', (
   rates.measure({ ...recovered, in: 1_000_050, out: 2_000_010 }, 1900);
   t.deepEqual([rates.in, rates.out], [0, 0]);
 });
+
+test('clock ticks do not count as records', (t) => {
+  const rates = new TupleRates(0);
+  const counts = { ...countsFrom({ ...noCounts, in: 5, out: 2 }), marks: 4, sentMarks: 2 };
+  rates.measure(counts, 1000);
+  t.deepEqual([rates.in, rates.out], [1, 0]);
+});

@@ -137,6 +137,9 @@ def query_node(
         inputs[-1].spelling = _spelling(reference.csv or {})
         inputs[-1].declares_quote = 'quote' in (reference.csv or {})
         inputs[-1].is_looked_up, inputs[-1].takes_inserts = table in outline.looked_up, options.get('inserts', False)
+        inputs[-1].migration = options.get('migration')
+        if 'migration' in options and table not in outline.looked_up:
+            raise GraphError('migration of source() applies only to a table in lookup(); move it there')
         _settle_form(inputs[-1])
         _add_clock(inputs[-1], reference)
     nodes = [one.node for one in inputs] or [node_of(source(_no_table, bounded=True), 'sql()')]

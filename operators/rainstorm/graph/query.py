@@ -50,6 +50,7 @@ class TableInput:
         self.declares_quote = False
         self.is_looked_up = False  # the query reads it within lookup()
         self.takes_inserts = False  # it stands for the inserts among its changes
+        self.migration: str | None = None  # the values that lookup() gives to rows from around one: 'old' or 'new'
         self.is_log = False  # the engine has found that its source, whose format is not declared, is a log
 
     @property

@@ -31,6 +31,7 @@ from ..sql.api import (
 from .folders import add_filename, add_logged_columns, add_partitions, unite_schemas, unknown_name, warnings_of_missing
 from .lookup_tables import add_lookup_facts, lookups_of
 from .source_tables import apply_registered_types, row_types, source_tables
+from .timed_changes import add_order_facts, timed_changes
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -64,6 +65,7 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 fresh = [_NewTable(graph, node, table, head['sources'], samples) for table in node.tables]
                 schemas = [one.schema for one in fresh]
                 add_lookup_facts(graph, node, schemas, head['sources'])
+                add_order_facts(graph, node, schemas, head['sources'])
                 apply_registered_types(graph, node, schemas, head['sources'])
             requests = [one for one in head.get('wider', ()) if one.get('step') == name]
             for table, schema in zip(node.tables, schemas):
@@ -109,6 +111,7 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 'projections': _projections(graph, node, binding),
                 **source_tables(graph, node, binding, head['sources']),
                 **lookups_of(graph, node, binding),
+                **timed_changes(graph, node, binding.schemas),
                 'plan': binding.plan and summary_of(binding.plan, _output_names(graph, node)),
                 'partitioning': _partitioning(graph, node, binding),
                 **({'upserts': topics} if (topics := _upserts(graph, node)) else {}),

@@ -30,12 +30,15 @@ def add_lookup_facts(graph: Graph, node: Query, schemas: Sequence[Schema], sourc
 
 
 def lookups_of(graph: Graph, node: Query, binding: Binding) -> dict[str, Any]:
-    """The optional `lookups` and `inserts` of a compiled query (`src/job/queries.ts`)."""
+    """The optional `lookups`, `inserts` and `migrations` of a compiled query (`src/job/queries.ts`)."""
     if not any(schema.followed for schema in binding.schemas):
         return {}
     implied = {one.name for one in binding.plan.inputs if one.other_changes} if binding.plan else set()
     found = {
         'lookups': _sources_of(graph, (one for one in node.tables if one.is_looked_up)),
         'inserts': _sources_of(graph, (one for one in node.tables if one.takes_inserts or one.name in implied)),
+        'migrations': {
+            name: one.migration for one in node.tables if one.migration for name in _sources_of(graph, [one])
+        },
     }
     return {member: names for member, names in found.items() if names}

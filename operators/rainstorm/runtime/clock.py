@@ -282,7 +282,7 @@ class Clock(StatefulOperator):
             late_chunk.times = None
             self.rejected.emit(late_chunk)
         else:
-            warn_of_late(self.node.label, events[rejected[0]], highest[rejected[0]])
+            warn_of_late(self.node.label, events[rejected[0]], highest[rejected[0]], self.node)
         skipped = set(rejected)
         return chunk.select([index for index in range(len(events)) if index not in skipped])
 

@@ -9,6 +9,8 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from ..graph.time import Timed
+
 
 def peak_if_punctual(events: Sequence[int], newest: int, late: int) -> int | None:
     """The highest of `newest` and the times; None if a time is more than `late` behind an earlier one."""
@@ -21,13 +23,18 @@ def peak_if_punctual(events: Sequence[int], newest: int, late: int) -> int | Non
     return newest
 
 
-def warn_of_late(step: str, time: int, newest: int) -> None:
-    """The time that made the first record late may be a mistake far in the future, so the warning names it."""
-    warn(
-        f'late records in {step}',
-        f'{step} dropped a record with the event time {_shown(time)}, because an earlier record had the time '
-        f'{_shown(newest)}; if that time is wrong, filter such records out, and otherwise raise late=',
-    )
+def warn_of_late(step: str, time: int, newest: int, clock: Timed | None) -> None:
+    """The time that made the first record late may be a mistake far in the future, so the warning names it.
+
+    With `idle`, `newest` may come from the wall clock instead of a record.
+    """
+    cause = f'an earlier record had the time {_shown(newest)}'
+    remedy = 'if that time is wrong, filter such records out, and otherwise raise late='
+    if clock is not None and clock.idle:
+        cause = f'its watermark had reached {_shown(newest - clock.late)}'
+        remedy = 'that follows the newest record, or the wall clock while the input is silent, so raise late= or idle='
+    dropped = f'{step} dropped a record with the event time {_shown(time)}'
+    warn(f'late records in {step}', f'{dropped}, because {cause}; {remedy}')
 
 
 def _shown(time: int) -> str:

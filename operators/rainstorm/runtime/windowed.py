@@ -153,4 +153,4 @@ class Windowed(StatefulOperator):
         else:
             from .stamps import warn_of_late
 
-            warn_of_late(node.label, time, watermark + (node.clock.late if node.clock else 0))
+            warn_of_late(node.label, time, watermark + (node.clock.late if node.clock else 0), node.clock)

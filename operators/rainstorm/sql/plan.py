@@ -32,6 +32,8 @@ _OPTIONAL_OF_INPUTS = (
     'is_versioned',
     'has_commits',
     'history',
+    'is_stamped',
+    'rises',
 )
 _OPTIONAL_OF_PLANS = (
     'functions',
@@ -85,6 +87,7 @@ class Table:
         is_versioned: Whether all its rows arrive again after each change (`View.begin_version`).
         database: A number that is equal for the followed tables whose rows come from one database.
         has_commits: Whether each of its changes has the field `commit`, with which that database orders them.
+        is_sequential: Whether its changes come in their order, and with their commits if they have transactions.
     """
 
     columns: Mapping[str, str]
@@ -105,6 +108,7 @@ class Table:
     is_versioned: bool = False
     database: int | None = None
     has_commits: bool = False
+    is_sequential: bool = False
 
     def as_inserts(self, other_changes: str) -> Table:
         """It has no key, because a deleted row may be inserted again."""
@@ -173,11 +177,16 @@ class Input:
     # Whether a batch has the column `COMMIT`, and the store that has all changes until the next flush, if there is one.
     has_commits: bool = False
     history: str = ''
+    # Whether each change gets its own watermark (`compile/stamps.py`), and the store that has where that has risen.
+    is_stamped: bool = False
+    rises: str = ''
 
     def take_traits(self, table: Table) -> None:
         self.has_null_keys, self.is_versioned = table.has_null_keys, table.is_versioned
         self.other_changes = table.other_changes
         self.keeps_late = table.changing and table.is_timed
+        self.is_stamped = self.keeps_late and table.is_sequential and table.followed and bool(table.key)
+        self.has_commits = self.is_stamped and table.has_commits
 
     @property
     def is_timed(self) -> bool:

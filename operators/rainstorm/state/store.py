@@ -79,6 +79,10 @@ class StepState:
         """The number of entries that it keeps outside its tables."""
         return 0
 
+    def is_loading(self) -> bool:
+        """Whether a snapshot of those entries would only repeat their changelog."""
+        return False
+
     def table(self, name: Any) -> Table:
         self._permanent.add(name)
         return self.temporary(name)

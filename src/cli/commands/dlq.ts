@@ -1,7 +1,7 @@
 /** `rainstorm dlq`: inputs that operators could not process (dead letters). */
 
 import type { Service } from '../../api/index.ts';
-import { fault } from '../../core/index.ts';
+import { fault, isFault } from '../../core/index.ts';
 import {
   causeOf,
   type DeadLetterLine,
@@ -23,6 +23,7 @@ import { type Io, write } from '../io.ts';
 import { retry as retryLetters } from '../run.ts';
 import { printJsonRows } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
+import { updateCommand } from './update.ts';
 
 async function list(line: CommandLine, io: Io): Promise<ExitCode> {
   await ask(
@@ -119,7 +120,14 @@ async function retry(line: CommandLine, io: Io): Promise<ExitCode> {
     spec: await service.spec(job),
     inputs: await openInputs(service, job, letters),
   }));
-  return retryLetters({ line, io, spec }, { request: { job, letters }, inputs });
+  try {
+    return await retryLetters({ line, io, spec }, { request: { job, letters }, inputs });
+  } catch (error) {
+    if (!isFault(error, 'EDIT_NEEDS_REBUILD') || !spec.sources.some(({ follow }) => follow))
+      throw error;
+    // The job is running. Its new version reads the failed records again with all others.
+    return updateCommand.run({ ...line, words: ['update', job] }, io);
+  }
 }
 
 /** The ids of the inputs that were not taken in yet. @param letters numbers; null: all */
@@ -200,8 +208,8 @@ and their results are appended to the output. Each record is processed exactly o
 process crashes or you repeat the command. A record that fails again becomes a new dead letter.
 N is a number from \`rainstorm dlq ls\`; by default, every record that has not been retried is used.
 If the job emits totals at the end of its input, the whole input is read again and the new results
-replace the old ones.`,
-    flags: [...REACH_FLAGS, 'threads', 'transport', 'sync', 'quiet'],
+replace the old ones. So it is after an edit of the steps around a query, unless you pass --keep-state.`,
+    flags: [...REACH_FLAGS, 'keepState', 'threads', 'transport', 'sync', 'quiet'],
     words: [1, Number.POSITIVE_INFINITY],
     run: retry,
   },

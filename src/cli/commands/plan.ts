@@ -65,7 +65,21 @@ function stageLines(stage: ExplainedStage): string[] {
   ];
 }
 
-const STATE: Readonly<Record<string, string>> = { unbounded: 'grows without bound' };
+/** The ends of the rules that store a limited number of rows for each key. */
+const LIMITED_PER_KEY = [
+  'keeps partial results',
+  'keeps only the leading rows',
+  'keeps the current row of each key',
+  'keeps the keys',
+  'keeps what later rows need',
+  'drops old versions',
+];
+
+function stateText(rule: string, state: string): string {
+  if (state !== 'unbounded') return state;
+  const isLimited = LIMITED_PER_KEY.some((end) => rule.endsWith(end));
+  return `grows without bound${isLimited ? ', but only with new keys' : ''}`;
+}
 
 function queryLines(explained: Pick<StoredQuery, 'step' | 'plan' | 'partitioning'>): string[] {
   const { step, plan: query, partitioning } = explained;
@@ -77,7 +91,7 @@ function queryLines(explained: Pick<StoredQuery, 'step' | 'plan' | 'partitioning
     name,
     rule,
     own.join(', '),
-    STATE[state] ?? state,
+    stateText(rule, state),
   ]);
   return [
     ...(outputs
@@ -99,15 +113,17 @@ function resultLines(title: string, { columns, key, appendOnly }: QueryResults):
   return [
     `${title}: ${appendOnly ? 'rows that are never retracted' : 'changing rows'}`,
     `  columns   ${columns.join(', ')}`,
-    `  key       ${key === null ? 'none' : key.join(', ') || 'a single row'}`,
+    `  key       ${key === null ? 'none that follows from the query' : key.join(', ') || 'a single row'}`,
   ];
 }
 
-function sinkLines({ name, stage, file, format, keep, again, guarantee }: ExplainedSink): string[] {
+function sinkLines(sink: ExplainedSink): string[] {
+  const { name, stage, file, format, keep, keyBy, again, guarantee } = sink;
   return [
     `sink${name === null ? '' : ` ${name}`}: ${file === '-' ? 'stdout' : file}`,
     `  from      ${stage}`,
     `  options   format: ${format}, keep: ${keep}, again: ${again}`,
+    ...(keyBy ? [`  key       ${keyBy.join(', ')}`] : []),
     `  guarantee ${guarantee}`,
   ];
 }

@@ -1,10 +1,12 @@
 /** `rainstorm stop`. */
 
 import type { Service } from '../../api/index.ts';
-import { readWarnings } from '../../job/index.ts';
+import { MIGRATION_ADVICE, planJob, readWarnings } from '../../job/index.ts';
+import { withObstacle } from '../../job-manager/index.ts';
 import { isResting, type JobView, resultCount, type StopMode } from '../../leader/index.ts';
 import { isLocal } from '../../node/index.ts';
 import { runAfterHere } from '../after-run.ts';
+import { clusterFiles } from '../cluster-files.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanCount, visible } from '../format/index.ts';
@@ -57,6 +59,10 @@ async function stopped(service: Service, job: string, mode: StopMode, io: Io): P
   // A drained source warns, under its connector's id, of what it could not release.
   for (const { topic, message } of mode === 'drain' ? await readWarnings(service, view.job) : []) {
     if (topic.startsWith(view.job)) await write(io.stderr, `warning: ${visible(message)}\n`);
+  }
+  if (view.reason?.includes(MIGRATION_ADVICE.rebuild)) {
+    const plan = planJob(view.job, await service.spec(view.job));
+    view = await withObstacle(clusterFiles(service), plan, view, undefined);
   }
   if (!isLocal(service)) return view;
   await service.completeExport(view.job);

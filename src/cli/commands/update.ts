@@ -198,7 +198,7 @@ export const updateCommand: Command = {
 running. Then the job pauses at a commit boundary and continues with the new code, so no record is
 lost or repeated. An edited query that needs other state is built beside the old one, and takes over
 its tables once it has caught up; with --overwrite, also tables to which it only adds rows.
-So is any edit of a job that applies the changes of a query after Python steps.
+So is any edit of a job with Python steps before a query, or between one and its table.
 
 JOB is a name or an id, or the file that started the job. With a job file, changes
 to \`run\`, \`args\`, \`env\`, \`files\` and \`requirements\` are applied too. --args replaces the

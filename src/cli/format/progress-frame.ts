@@ -17,7 +17,7 @@ export interface ProgressSnapshot {
   readonly begun: boolean;
   /** True if the job does not run, so that there is no estimate. */
   readonly resting: boolean;
-  /** What has taken effect in every stage. */
+  /** What has taken effect in every stage; for sources without an end, in the first ones. */
   readonly source: {
     readonly bytes: number;
     /** Null for sources without an end. */
@@ -101,9 +101,13 @@ export function progressLines(
     ...rateTexts(source),
     ...(etaMs === null ? [humanDuration(elapsedMs)] : etaTexts(etaMs)),
   ].join('  ');
+  // Cutting a long remark would drop the partition that holds the watermark back.
+  const notes = remarks(snapshot).flatMap((text) =>
+    displayWidth(text) + 2 > room ? text.split(/(?<=,) /) : text,
+  );
   return [
     barLine(head, facts, snapshot.source, terminal),
-    ...[...stageLines(stages), ...remarks(snapshot).map((text) => `  ${text}`)].map((line) =>
+    ...[...stageLines(stages), ...notes.map((text) => `  ${text}`)].map((line) =>
       terminal.style.dim(fitText(line, room)),
     ),
   ];

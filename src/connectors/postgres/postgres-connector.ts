@@ -12,6 +12,7 @@ import { DatabaseSource } from './source/database-source.ts';
 import { needOfHistory, needsOnlyCurrentRows } from './source/downstream.ts';
 import { handedOverSlot, releaseSlot, slotNote } from './source/replication-slot.ts';
 import {
+  needsSnapshotFile,
   type PostgresSourceOptions,
   sourceOptions,
   type TablePosition,
@@ -77,7 +78,7 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   retains: (context) => (context.spec.follow ? slotNote(context) : null),
 
   savepoint(context, position) {
-    if ((position as TablePosition | null)?.kind === 'snapshot') {
+    if (position !== null && needsSnapshotFile(position as TablePosition)) {
       return {
         problem: `it is still reading the snapshot of ${context.url}; try again after that`,
       };

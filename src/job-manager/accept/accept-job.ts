@@ -79,13 +79,13 @@ export async function acceptJob(
     });
   }
   if (spec.sources !== request.spec.sources) await checkSources(spec, fs);
-  const accept = request.savepoint === undefined ? acceptNew : acceptRestored;
   const written = writtenOf(job); // it may throw, so it precedes the steps that must be awaited
-  const steps = [
-    accept(options, { id, request, job }),
-    storeScripts(fs, id, { ...request, spec }),
-    storeWritten(fs, id, written),
-  ] as const;
+  const scripts = storeScripts(fs, id, { ...request, spec });
+  const accepting =
+    request.savepoint === undefined
+      ? acceptNew(options, { id, request, job })
+      : scripts.then(() => acceptRestored(options, { id, request, job })); // it compares them
+  const steps = [accepting, scripts, storeWritten(fs, id, written)] as const;
   await Promise.allSettled(steps); // the files of a refused job are removed, so none may be written later
   const [accepted] = await Promise.all(steps);
   return accepted;
@@ -169,7 +169,7 @@ async function acceptRestored(
     );
     refuseSharedTargets({ id, spec });
     checkSpec(spec, options.specBytesMax);
-    const notes = [...resolved.notes, ...(await restore.seed(spec, request.dropState))];
+    const notes = [...resolved.notes, ...(await restore.seed(spec, request))];
     return { resolved: { spec, notes }, destinations };
   } finally {
     await restore.close();

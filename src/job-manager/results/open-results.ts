@@ -1,6 +1,6 @@
 /** Chooses the file that each sink of a job is written to. */
 import { locateSink, type OutputWarning } from '../../connectors/index.ts';
-import type { Clock } from '../../core/index.ts';
+import { type Clock, closingAfter } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
 import { type JobPlan, type JobSink, sinksOf } from '../../job/index.ts';
 import type { KernelPool } from '../../kernels/index.ts';
@@ -101,4 +101,14 @@ export async function incompleteSinks(fs: WritableFiles, plan: JobPlan): Promise
 export function isMadeFromOutput(output: JobSink): boolean {
   const { kind } = locateSink(output);
   return kind === 'local' || publishedName(output) !== null;
+}
+
+/** Writes what the output files of an ended job still lack. */
+export async function completeResults(options: ResultOptions): Promise<void> {
+  if ((await incompleteSinks(options.fs, options.plan)).length === 0) return;
+  const results = await openResults(options);
+  await closingAfter(
+    () => results.close(),
+    () => results.finish(true),
+  );
 }

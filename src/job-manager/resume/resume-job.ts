@@ -157,7 +157,7 @@ async function keepCode(
 async function takeCode(
   options: ResumeOptions,
   view: JobView,
-  { id = randomId(options.random), manifest, dropState, spec }: SubmitRequest,
+  { id = randomId(options.random), manifest, dropState, keepState, spec }: SubmitRequest,
   hasOtherTypes: boolean,
 ): Promise<string[] | null> {
   const { fs, known } = options;
@@ -170,11 +170,18 @@ async function takeCode(
   const notes: string[] = [];
   if ((isEdited && hasParts) || hasOtherTypes || dropState !== undefined) {
     const hasSameParsing = !plan.spec.sources.some(mayChange);
+    const isReplaceable = plan.spec.savepoint === undefined && (await hasMadeNothing(fs, plan));
     try {
-      const change = { id, dropState, edited, hasSameParsing, ...(hasOtherTypes && { spec }) };
+      const change = {
+        id,
+        dropState,
+        keepState,
+        edited: isReplaceable ? [] : edited, // the old steps have made no rows
+        hasSameParsing,
+        ...(hasOtherTypes && { spec }),
+      };
       notes.push(...(await updateCode(options, known.record(view.job), change)).notes);
     } catch (error) {
-      const isReplaceable = plan.spec.savepoint === undefined && (await hasMadeNothing(fs, plan));
       if (isFault(error, 'UPDATE_UNSUPPORTED') && isReplaceable) return null;
       throw error;
     }

@@ -1,39 +1,48 @@
 /** Checks and adopts the code with which a job retries its dead letters. */
 
 import type { SubmitRequest } from '../../api/index.ts';
-import { randomId } from '../../core/index.ts';
+import { isFault, randomId } from '../../core/index.ts';
 import { type JobPlan, nextCode } from '../../job/index.ts';
 import { checkMended } from '../package/check-operators.ts';
 import { adoptPackage } from '../package/job-package.ts';
 import type { RetryWish } from '../retry/letter-retry.ts';
+import { editedScripts, recordScripts } from '../runs/script-versions.ts';
 import { checkQueries } from '../update/check-state.ts';
-import type { CodeUpdateOptions } from '../update/code-update.ts';
-import { adoptBrought } from './resume-job.ts';
+import { planCode } from '../update/code-update.ts';
+import { admitCode } from '../update/loaded-code.ts';
+import { judgeOldRows } from '../update/old-rows.ts';
+import { readWritten } from '../update/written-job.ts';
+import { adoptBrought, type ResumeOptions } from './resume-job.ts';
 
 /** Code that is refused changes nothing: the job neither pauses nor adopts it. */
 export function retrySteps(
-  options: CodeUpdateOptions,
+  options: ResumeOptions,
   plan: JobPlan,
   request: SubmitRequest,
-): Pick<RetryWish, 'beforePause' | 'prepare'> {
+): Pick<RetryWish, 'beforePause' | 'prepare'> & { readonly warnings: readonly string[] } {
+  const warnings: string[] = [];
   let checked: Promise<void> | null = null;
   const check = (): Promise<void> => {
-    checked ??= checkCode(options, plan, request);
+    checked ??= checkCode(options, plan, request).then((found) => void warnings.push(...found));
     return checked;
   };
   const prepare = async (): Promise<void> => {
     await check();
     await adoptBrought(options, plan.id, request);
+    await admitCode(options.fs, plan);
+    // Otherwise the next run would rebuild the rows that the user has chosen to keep.
+    if (request.keepState) await recordScripts(options.fs, plan.id, request);
   };
-  return { beforePause: check, prepare };
+  return { beforePause: check, prepare, warnings };
 }
 
 /** Uploaded files are staged as those of an update are, under a code id that the job's tasks do not use. */
 async function checkCode(
-  options: CodeUpdateOptions,
+  options: ResumeOptions,
   plan: JobPlan,
-  { id: from = plan.id, manifest }: SubmitRequest,
-): Promise<void> {
+  request: SubmitRequest,
+): Promise<readonly string[]> {
+  const { id: from = plan.id, manifest } = request;
   let staged = plan;
   if (manifest !== undefined) {
     const code = nextCode(plan.spec.code, randomId(options.random));
@@ -42,4 +51,29 @@ async function checkCode(
   }
   await checkMended(options.operators, staged);
   await checkQueries(options, staged);
+  return plan.spec.queries === undefined ? [] : checkOldRows(options, staged, request);
+}
+
+/** @throws EDIT_NEEDS_REBUILD, EDIT_KEEPS_ROWS */
+async function checkOldRows(
+  options: ResumeOptions,
+  plan: JobPlan,
+  { manifest, keepState }: SubmitRequest,
+): Promise<readonly string[]> {
+  const { fs, known } = options;
+  const { id, spec } = plan;
+  const edited = await editedScripts(fs, id, { spec, manifest });
+  if (edited.length === 0) return [];
+  const written = await readWritten(fs, known.find(id));
+  const now = await planCode(options, plan, {
+    code: spec.code,
+    written,
+    hasSameParsing: true,
+  }).catch((error: unknown) => {
+    if (!isFault(error, 'UPDATE_UNSUPPORTED')) throw error;
+    return plan; // a retry ignores other sources and sinks
+  });
+  const oldRows = await judgeOldRows(options, plan, { specs: [spec, now.spec], edited, keepState });
+  if (oldRows.kind === 'rebuild') throw oldRows.need;
+  return oldRows.warnings;
 }

@@ -161,7 +161,12 @@ export class LetterRetry {
     const reason = letters.length === 0 ? null : await this.#reasonToRerun(record, letters);
     if (reason !== null && !begun) return { kind: 'anew', reason };
     await this.#checkDestination(record, plan);
-    await prepare?.();
+    try {
+      await prepare?.();
+    } catch (error) {
+      if (!isFault(error, 'EDIT_NEEDS_REBUILD') || !hasEnded(record)) throw error;
+      return { kind: 'anew', reason: String(error.parameters.change) };
+    }
     if (await this.complete(job)) return letters.length === 0 ? taken(0) : this.#take(wish);
     if (letters.length === 0) {
       await leader.resume(job);

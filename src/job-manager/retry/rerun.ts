@@ -194,7 +194,8 @@ async function whatChanged(fs: FileSystem, plan: JobPlan): Promise<string | null
     return 'it started from a savepoint, and cannot read the earlier input again';
   for (const [index, { file, follow, reload }] of plan.spec.sources.entries()) {
     if (reload !== undefined) continue; // any version will do
-    if (follow) return `${file} was read with \`follow\` and cannot be read again`;
+    if (follow)
+      return `that needs a new run, and a retry does not rerun a job that followed ${file}`;
     const task: TaskRef = { job: plan.id, stage: 0, index };
     const state = await lastState(fs, walFileName(task));
     if (state === null) return 'its logs have been removed';

@@ -1,12 +1,14 @@
 /** Decides, for each sink of a job that is submitted, what becomes of the results that its file already has. */
 
 import type { SubmitRequest } from '../../api/index.ts';
+import { readEarlier } from '../../connectors/index.ts';
 import { fault, isFault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type JobPlan,
   type JobSpec,
   matchesKeysByValue,
+  readRebuilt,
   type SinkSpec,
   sinkSpecs,
   sinksOf,
@@ -43,13 +45,17 @@ export async function acceptSinks(
     newest !== undefined && before !== null && (await known.isComplete(newest, before));
   const finished = isComplete ? before : null;
   const isCancelled = newest?.state === 'cancelled' && !endedAtSavepoint(newest);
+  const isRebuild = before?.spec.savepoint !== undefined && (await readRebuilt(fs, id)) !== null;
   const accepted: AcceptedDestination[] = [];
   for (const output of sinksOf({ id, spec })) {
     // Like `--to`, a sink that a Python file declares replaces only what earlier runs have written.
     const isDeclared = sinkSpecs(written).every(({ file }) => file !== output.sink.file);
     const left = ownOnly || isDeclared ? (kept ?? []) : kept;
     const isOthers = (ownOnly || isDeclared) && !(await isAsLeft(fs, output, left ?? []));
-    const again = overwrite ? 'replace' : isOthers ? 'fail' : output.sink.again;
+    // A restored job that is rebuilt before it has written anything passes on its right to replace the file.
+    const rebuilt = isRebuild ? sinkWithFileOf(before, output) : null;
+    const mayReplace = rebuilt !== null && (await readEarlier(fs, rebuilt)).kind === 'replace';
+    const again = overwrite || mayReplace ? 'replace' : isOthers ? 'fail' : output.sink.again;
     // A cancelled job has published an unfinished file, which its next run replaces.
     const own = isCancelled ? sinkWithFileOf(before, output) : null;
     const isGivenUp =

@@ -21,6 +21,7 @@ import {
   type JobPlan,
   type JobSpec,
   type RebuiltJob,
+  readerOfSource,
   readRebuilt,
   walFileName,
 } from '../../job/index.ts';
@@ -35,7 +36,6 @@ export async function consumedInput(
   plan: JobPlan,
 ): Promise<{ readonly sources: Sources } | { readonly gone: string }> {
   const sources: Sources[number][] = [];
-  if (!plan.spec.sources.some(({ follow }) => follow)) return { sources };
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   try {
     for (const [index, { file, follow, connector, reload }] of plan.spec.sources.entries()) {
@@ -55,7 +55,7 @@ export async function consumedInput(
 /** Whether the job rebuilds another one, and has not yet read as far as that one. */
 export async function isRereading(fs: FileSystem, plan: JobPlan): Promise<boolean> {
   for (const [index, { isReread, connector }] of plan.spec.sources.entries()) {
-    if (!isReread) continue;
+    if (!isReread || readerOfSource(plan.spec, index) !== index) continue;
     const position = await positionOf(fs, plan, index);
     if (isCatchingUp(connector ? connectorPosition(position) : position)) return true;
   }

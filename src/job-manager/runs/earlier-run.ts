@@ -110,7 +110,7 @@ function rereadSource({ view, plan }: EarlierRun, spec: JobSpec, restart: boolea
   return same === undefined || isPipe(same.file) || isListener(same.file) ? null : same.file;
 }
 
-function isListener(file: string): boolean {
+export function isListener(file: string): boolean {
   return urlScheme(file)?.startsWith('http') === true;
 }
 

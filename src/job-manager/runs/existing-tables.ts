@@ -2,9 +2,9 @@
  * Decides what a query does with a table that exists already.
  *
  * 1. A changing query replaces the rows. Any other does so only with `--overwrite`, and never with `again: append` or
- *    `new-files`. Without any of these, it is refused if an earlier job has filled the table from the same files,
- *    as after an edit. Anything else may be a further load, such as the next day of a database table, and adds its
- *    rows with a warning.
+ *    `new-files`. Without any of these, it is refused if an earlier job has filled the table from the same files, or
+ *    has followed the same sources under the same name, as before an edit. Anything else may be a further load, such as the
+ *    next day of a database table, and adds its rows with a warning.
  * 2. A job that replaces the rows also changes the key and the columns of a table that RainStorm created.
  *    Any other table must fit the results. If a view uses a column that has to go or change its type, a new version is
  *    refused. Any other job gets a warning, since earlier releases ran it.
@@ -30,7 +30,10 @@ import {
   withSinks,
 } from '../../job/index.ts';
 import { deliveredUrls } from '../resolve/external-systems.ts';
+import { isFollowed } from '../results/open-results.ts';
+import { isListener } from './earlier-run.ts';
 import type { KnownJobs } from './known-jobs.ts';
+import { sinksWithoutPlan } from './row-holders.ts';
 
 /** `spec`, whose queries replace the rows of their tables (1). */
 export function withOverwrittenTables(spec: JobSpec): JobSpec {
@@ -53,14 +56,29 @@ export function withSwitchedSinks(
     const sink = fences ? { ...given, previousWriters: writers } : given;
     const isOwned = before.some(({ file, owners }) => file === sink.file && owners !== undefined);
     if (isOwned && mayAddToRows(spec, sink)) return { ...sink, replacesRows: ALL_ROWS };
-    const isSnapshot = sink.connector === undefined && isUpsert(sink) && sink.ofQuery;
+    const isOfQuery = sink.ofQuery || sinksWithoutPlan(spec).some(({ file }) => file === sink.file);
+    const isSnapshot = sink.connector === undefined && isUpsert(sink) && isOfQuery;
     return isSnapshot ? { ...sink, isMaintained: true } : sink;
   });
   return withSinks(spec, sinks);
 }
 
+/** `spec` without the right to delete rows that `--overwrite` gave to `old`, because each edit needs the flag (1). */
+export function withoutInheritedOverwrite(spec: JobSpec, old: JobSpec): JobSpec {
+  const adding = sinkSpecs(old).filter((sink) => !maintainsRows(sink));
+  const sinks = sinkSpecs(spec).map((sink) =>
+    adding.some(({ file }) => file === sink.file) ? { ...sink, replacesRows: undefined } : sink,
+  );
+  return withSinks(spec, sinks);
+}
+
+/** Whether the job owns the sink's rows even without `--overwrite`. */
+export function maintainsRows(sink: SinkSpec): boolean {
+  return ownsRows({ ...sink, replacesRows: undefined });
+}
+
 /**
- * Refuses to add results to those that another job has computed from the same files (1).
+ * Refuses to add results to those that another job has computed from the same sources (1).
  * @throws TABLE_FILLED
  */
 export async function refuseMixedRows(
@@ -68,9 +86,11 @@ export async function refuseMixedRows(
   known: KnownJobs,
   spec: JobSpec,
 ): Promise<void> {
-  const readsFiles = spec.sources.every(({ file }) => !urlScheme(file) && !isPipe(file));
-  const sinks = readsFiles ? addingSinks(spec) : [];
+  const mayRepeat = spec.sources.every(({ file }) => !isPipe(file) && !isListener(file));
+  const sinks = mayRepeat ? addingSinks(spec) : [];
+  const readsFiles = spec.sources.every(({ file }) => !urlScheme(file));
   for (const earlier of sinks.length === 0 ? [] : known.plans()) {
+    if (!readsFiles && !(earlier.spec.name === spec.name && isFollowed(earlier))) continue;
     if (!readsAllOf(spec, earlier.spec) && !readsAllOf(earlier.spec, spec)) continue;
     const tables = (await deliveredUrls(fs, earlier)).map(withoutOptions);
     const filled = sinks.find(({ file }) => tables.includes(withoutOptions(file)));

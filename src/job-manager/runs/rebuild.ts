@@ -8,6 +8,7 @@
  * 3. A followed query holds its results until each of its sources has caught up, and then replaces the earlier ones at once.
  */
 import { canRebuildFrom, destinationFileName } from '../../connectors/index.ts';
+import { isFault } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   ALL_ROWS,
@@ -45,6 +46,8 @@ import { outputLength } from '../results/markers.ts';
 import { consumedInput, isRereading } from './consumed-input.ts';
 
 const NEWLINE = 10;
+/** The source task of a running job trims its log, rarely while that is being read. */
+const READ_ATTEMPTS = 5;
 
 type Files = Pick<FileSystem, 'stat' | 'read'>;
 
@@ -77,9 +80,22 @@ export async function inheritanceOf(
   fs: FileSystem,
   plan: JobPlan,
 ): Promise<RebuiltJob | { readonly obstacle: string }> {
-  const input = await consumedInput(fs, plan);
-  if ('gone' in input)
-    return { obstacle: `rows that were read from ${input.gone} have been deleted or changed` };
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await readInheritance(fs, plan);
+    } catch (error) {
+      if (!isFault(error, 'FILE_TRIMMED') || attempt === READ_ATTEMPTS) throw error;
+    }
+  }
+}
+
+async function readInheritance(
+  fs: FileSystem,
+  plan: JobPlan,
+): Promise<RebuiltJob | { readonly obstacle: string }> {
+  const isFollowed = plan.spec.sources.some(({ follow }) => follow);
+  const input = isFollowed ? await consumedInput(fs, plan) : { sources: [] };
+  if ('gone' in input) return { obstacle: lostRows(input.gone) };
   const sinks: RebuiltJob['sinks'][number][] = [];
   for (const output of sinksOf(plan)) {
     const { file, connector, replacesRows = 0 } = output.sink;
@@ -93,6 +109,10 @@ export async function inheritanceOf(
   }
   const behind = (await isRereading(fs, plan)) && { wasCatchingUp: true as const };
   return { savepoint: await namedSavepoint(fs, plan), ...behind, sources: input.sources, sinks };
+}
+
+export function lostRows(file: string): string {
+  return `rows that were read from ${file} have been deleted or changed`;
 }
 
 /** Until its first transaction, the table may still belong to a job before it. */
@@ -155,10 +175,13 @@ export async function withObstacle(
   if (view.reason.endsWith('--restart')) {
     if (plan.spec.savepoint !== undefined) parts.push('with --overwrite'); // its sinks are older than it
     if ((await namedSavepoint(fs, plan)) !== undefined) parts.push('without --from');
+    const filled: string[] = [];
     for (const output of sinksOf(plan)) {
       if (output.sink.connector && !isUpsert(output.sink) && (await hasWritten(fs, output)))
-        parts.push(`with a new sink instead of ${output.sink.file}`);
+        filled.push(output.sink.file);
     }
+    const others = filled.length === 1 ? 'a new sink' : 'new sinks';
+    if (filled.length > 0) parts.push(`with ${others} instead of ${filled.join(' and ')}`);
   }
   return { ...view, reason: parts.join(', ') };
 }

@@ -7,6 +7,7 @@
  * V1  A version is added when a job resumes with scripts that differ from the last version.
  * V2  Scripts without any output are not kept, because users often fix a script that did not even start.
  * V3  Jobs of older releases have no such file, and get no warning.
+ * V4  A job that has taken an edit and awaits its rebuild has a last version that no scripts match.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -35,7 +36,9 @@ import { goneInput } from './earlier-run.ts';
 /** Larger files are data, which takes a while to read. */
 const LOOKED_UP_BYTES_MAX = 16 * 1024 * 1024;
 
-type Version = Readonly<Record<string, string>>;
+const OUTDATED = 'outdated';
+
+export type Version = Readonly<Record<string, string>>;
 
 interface Brought {
   readonly spec: JobSpec;
@@ -46,7 +49,8 @@ interface Brought {
 /** Records the scripts with which the new job `job` starts. This is idempotent. */
 export async function storeScripts(fs: FileSystem, job: string, brought: Brought): Promise<void> {
   const version = await versionOf(brought);
-  if (Object.keys(version).length > 0) await append(fs, job, { version, number: 1 });
+  if (Object.keys(version).length > 0)
+    await appendVersion(fs, scriptsFileName(job), { version, number: 1 });
 }
 
 /**
@@ -65,7 +69,7 @@ export async function noteOnScripts(
   if (changed.length === 0) return null;
   if (await hasMadeNothing(fs, plan)) {
     await removeFile(fs, name); // scripts without output are not recorded (V2)
-    await append(fs, plan.id, { version, number: 1 });
+    await appendVersion(fs, scriptsFileName(plan.id), { version, number: 1 });
     return null;
   }
   await recordScripts(fs, plan.id, brought);
@@ -97,11 +101,31 @@ export async function recordScripts(fs: FileSystem, job: string, brought: Brough
   const before = await readVersions(fs, job);
   const version = await versionOf(brought);
   if (before.length === 0 || canonicalJson(before.at(-1)) === canonicalJson(version)) return;
-  await append(fs, job, { version, number: before.length + 1 });
+  await appendVersion(fs, scriptsFileName(job), { version, number: before.length + 1 });
 }
 
-async function readVersions(fs: FileSystem, job: string): Promise<Version[]> {
-  const name = scriptsFileName(job);
+/** Makes any scripts count as edited, so that the job is rebuilt when it resumes (V4). */
+export async function markOutdated(fs: FileSystem, { id, spec }: JobPlan): Promise<void> {
+  const version = Object.fromEntries(spec.stages.map(({ run }) => [run, OUTDATED]));
+  await appendVersion(fs, scriptsFileName(id), {
+    version,
+    number: (await readVersions(fs, id)).length + 1,
+  });
+}
+
+export async function isOutdated(fs: FileSystem, job: string): Promise<boolean> {
+  return Object.values((await lastScripts(fs, job)) ?? {}).includes(OUTDATED);
+}
+
+export async function lastScripts(fs: FileSystem, job: string): Promise<Version | undefined> {
+  return (await readVersions(fs, job)).at(-1);
+}
+
+function readVersions(fs: FileSystem, job: string): Promise<Version[]> {
+  return readVersionsIn(fs, scriptsFileName(job));
+}
+
+export async function readVersionsIn(fs: FileSystem, name: string): Promise<Version[]> {
   // jobs of older releases have no such file (V3)
   if ((await lengthOf(fs, name)) === null) return [];
   const versions: Version[] = [];
@@ -110,13 +134,13 @@ async function readVersions(fs: FileSystem, job: string): Promise<Version[]> {
 }
 
 /** Those scripts of `version` that were others in one of the versions `before`. */
-function changedScripts(before: readonly Version[], version: Version): string[] {
+export function changedScripts(before: readonly Version[], version: Version): string[] {
   return Object.keys(version).filter((run) =>
     before.some((each) => each[run] !== undefined && each[run] !== version[run]),
   );
 }
 
-async function versionOf({ spec, manifest }: Brought): Promise<Version> {
+export async function versionOf({ spec, manifest }: Brought): Promise<Version> {
   const version: Record<string, string> = {};
   for (const [i, { run }] of spec.stages.entries()) {
     const sha =
@@ -187,11 +211,11 @@ export async function hasMadeNothing(fs: FileSystem, plan: JobPlan): Promise<boo
   return true;
 }
 
-async function append(
+export async function appendVersion(
   fs: FileSystem,
-  job: string,
+  name: string,
   { version, number }: { readonly version: Version; readonly number: number },
 ): Promise<void> {
-  const writer = await fs.openWriter(scriptsFileName(job), 'submit', 1, { create: true });
+  const writer = await fs.openWriter(name, 'submit', 1, { create: true });
   await writer.append({ seq: number, parts: [Buffer.from(`${JSON.stringify(version)}\n`)] });
 }

@@ -5,6 +5,7 @@
  * 2. A file whose results are in the savepoint is written again as a whole. In HyDFS, it takes the place of what the
  *    saved job, or an unfinished one after it, has written.
  * 3. An external system is refused if the newest job of this name has sent it results since the savepoint.
+ * 4. So is a table whose rows a rebuild or a new version has replaced, because the saved job no longer owns it.
  */
 import { destinationFileName, locateSink, readEarlier } from '../../connectors/index.ts';
 import { fault } from '../../core/index.ts';
@@ -28,6 +29,7 @@ import {
   isMadeBy,
   sinkWithFileOf,
 } from '../runs/accept-destination.ts';
+import { maintainsRows } from '../runs/existing-tables.ts';
 import type { SavedSink, SavepointHeader } from './savepoint-file.ts';
 
 export interface SinkRestoreOptions {
@@ -60,6 +62,7 @@ export async function acceptRestoredSinks(
       before.findIndex(({ sink }) => sink.file === output.sink.file),
       before.findIndex(({ name }) => name === output.name),
     ].find((index) => index >= 0);
+    await refuseRebuiltTable(options, output);
     await refuseRepeats(options, output);
     const saved = continues === undefined ? null : options.header.sinks[continues];
     restored.push({ ...(await acceptSink(options, output, saved)), continues: continues ?? -1 });
@@ -106,6 +109,23 @@ async function refuseRepeats(
       `job ${newest.id.slice(0, 8)} has sent results to ${sink.file} that the savepoint does not cover, and they would be sent again; use a newer savepoint, or allow that with \`again: append\``,
     );
   }
+}
+
+/** 4. */
+async function refuseRebuiltTable(
+  { fs, saved, newest, refused }: SinkRestoreOptions,
+  { sink: { file, again } }: JobSink,
+): Promise<void> {
+  if (newest === null || again === 'append') return;
+  const [before, now] = [saved, newest].map((plan) =>
+    sinksOf(plan).find(({ sink }) => sink.file === file),
+  );
+  if (!before || !maintainsRows(before.sink) || now?.sink.previousOwners === undefined) return;
+  if ((before.sink.ownedBy ?? saved.id) === newest.id) return;
+  if ((await readDelivery(fs, now)).delivered === 0) return;
+  throw refused(
+    `job ${newest.id.slice(0, 8)} has rebuilt ${file}, so its rows no longer fit the savepoint; to return to earlier code, run or update the job with that code, without --from and --restart`,
+  );
 }
 
 async function acceptSink(

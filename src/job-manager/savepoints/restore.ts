@@ -39,8 +39,10 @@ import { decodeCbor } from '../../wire/index.ts';
 import { SourceRoutes, seedSource } from '../../worker/index.ts';
 import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
+import { markOutdated } from '../runs/script-versions.ts';
 import { removeFile } from '../stored/job-disk.ts';
 import { checkDropped } from '../update/check-state.ts';
+import { judgeOldRows, judgeUnknownCode, type OldRows, rebuildNote } from '../update/old-rows.ts';
 import { warningsOfEmptyQueries } from './empty-queries.ts';
 import { acceptRestoredSinks, formChange, isCarried, type RestoredSink } from './restore-sinks.ts';
 import {
@@ -53,6 +55,7 @@ import {
   withSavedGroups,
 } from './restore-sources.ts';
 import { StateRestore } from './restore-state.ts';
+import { editedSince } from './saved-code.ts';
 import { SOURCE_FILES } from './saved-frames.ts';
 import { decodeSavepoint, type SavepointFrame, type SavepointHeader } from './savepoint-file.ts';
 import type { StateProcessOptions } from './state-process.ts';
@@ -204,7 +207,7 @@ export class Restore {
   }
 
   /** Writes positions, state and results to the files of the new job. Returns notes for the user. */
-  async seed(spec: JobSpec, dropState: readonly string[] = []): Promise<string[]> {
+  async seed(spec: JobSpec, { dropState = [], keepState }: SubmitRequest): Promise<string[]> {
     const { fs } = this.#options;
     const plan = planJob(this.#job.id, spec);
     checkDropped(dropState, this.saved.spec, spec);
@@ -228,7 +231,24 @@ export class Restore {
       },
     );
     await this.#seedResults(plan);
-    return [...this.#notes(), ...warningsOfEmptyQueries(this.saved.spec, spec)];
+    const oldRows = await this.#judgeOldRows(plan, keepState);
+    if (oldRows.kind === 'keep')
+      return [
+        ...this.#notes(),
+        ...warningsOfEmptyQueries(this.saved.spec, spec),
+        ...oldRows.warnings,
+      ];
+    await markOutdated(fs, plan);
+    return [rebuildNote(oldRows.need)];
+  }
+
+  async #judgeOldRows(plan: JobPlan, keepState: boolean | undefined): Promise<OldRows> {
+    const saved = this.saved.spec;
+    if (!saved.queries || !plan.spec.queries) return { kind: 'keep', warnings: [] };
+    const edited = await editedSince(this.#options.fs, this.#header, { saved, plan });
+    const specs = [saved, plan.spec] as const;
+    if (edited === null) return judgeUnknownCode(this.#options, plan, { specs, keepState });
+    return judgeOldRows(this.#options, plan, { specs, edited, keepState });
   }
 
   async close(): Promise<void> {

@@ -37,6 +37,9 @@ const header = z.object({
   /** The job stopped here. */
   isFinal: z.boolean(),
   spec: z.unknown(),
+  /** Digests, for a job with queries (`saved-code.ts`). */
+  scripts: z.record(z.string(), z.string()).optional(),
+  variables: z.string().optional(),
   sources: z.array(z.object({ records: count, isExhausted: z.boolean() })),
   sinks: z.array(savedSink),
 });

@@ -9,6 +9,7 @@
  *    replayable source has sent beyond its position, and their results would be repeated by the restored job.
  * 5. No retry begins meanwhile, because the job manager takes both in turn. One that began earlier is part of the cut.
  */
+
 import { stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { TakenSavepoint } from '../../api/index.ts';
@@ -38,6 +39,7 @@ import { isRereading } from '../runs/consumed-input.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { hasEnded, removeFile } from '../stored/job-disk.ts';
 import { type Cut, inconsistency, isExhausted, readCut } from './cut.ts';
+import { savedCode } from './saved-code.ts';
 import { obstacle, savedFrames, savedSinks } from './saved-frames.ts';
 import { encodeSavepoint, type SavepointHeader } from './savepoint-file.ts';
 
@@ -205,6 +207,7 @@ class Taking {
       isFinal: this.#isFinal,
       takenAt: new Date(clock.wall()).toISOString(),
       spec: storedSpec({ ...plan.spec, stages }),
+      ...(await savedCode(fs, plan, this.#id)),
       sources: cut.sources.map(({ records }, i) => ({
         records: Math.max(records, this.#finalCount(i)),
         isExhausted: isExhausted(plan, cut, i),

@@ -34,11 +34,13 @@ import { storedState } from '../../worker/index.ts';
 import { withDefaultArguments } from '../package/default-arguments.ts';
 import { adoptPackage } from '../package/job-package.ts';
 import { checkSpec } from '../resolve/check-spec.ts';
+import { isOutdated, markOutdated } from '../runs/script-versions.ts';
 import { describeJob } from '../streams/describe-job.ts';
 import { warningsOfFixedTables } from '../streams/lookup-tables.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
 import { type CheckStateOptions, checkDropped, checkState } from './check-state.ts';
-import { checkOldRows } from './old-rows.ts';
+import { admitCode } from './loaded-code.ts';
+import { judgeOldRows, rebuildNote } from './old-rows.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
 import { codeOf, replan, unsupportedChange } from './replan.ts';
 import { differingSetting, readWritten, storeWritten, type WrittenJob } from './written-job.ts';
@@ -56,46 +58,52 @@ export interface CodeChange extends Omit<UpdateRequest, 'job'> {
   readonly hasSameParsing?: boolean;
   /** The scripts and files that differ from those that the job last ran. */
   readonly edited: readonly string[];
+  /** The job stays at rest, so a rebuild can wait until it resumes. */
+  readonly mayDefer?: boolean;
 }
 
-/** @throws JOB_STATE_REFUSED, UPDATE_UNSUPPORTED, OPERATOR_START_FAILED, OPERATOR_STATE_INCOMPATIBLE, ... */
+export interface CodeUpdated extends Updated {
+  readonly isDeferred?: boolean;
+}
+
+/** @throws EDIT_NEEDS_REBUILD, EDIT_KEEPS_ROWS, JOB_STATE_REFUSED, UPDATE_UNSUPPORTED, OPERATOR_STATE_INCOMPATIBLE, ... */
 export async function updateCode(
   options: CodeUpdateOptions,
   record: JobRecord,
   change: CodeChange,
-): Promise<Updated> {
+): Promise<CodeUpdated> {
   const { leader, fs } = options;
   const { job } = record;
   const { id, manifest, dropState = [] } = change;
   const stored = decodeJobSpec(record.spec);
   // a retried request changes nothing (U3)
-  if (stored.code?.id === id) return { job, revision: stored.code.revision, notes: [] };
+  if (stored.code?.id === id)
+    return {
+      job,
+      revision: stored.code.revision,
+      notes: [],
+      isDeferred: await isOutdated(fs, job),
+    };
   checkUpdatable(record);
   if (stored.names === 'hydfs') leader.requireFeature(UPDATE_FEATURE, 'update a job');
   const code = nextCode(stored.code, id, dropState);
   const before = await readWritten(fs, record);
   const written = nextWritten(stored, before, change);
   if (manifest !== undefined) await adoptPackage(fs, job, { from: id, manifest, code: id });
-  const load = (each: JobSpec): Promise<OperatorCommand[]> =>
-    loadOperators(options, { id: job, spec: { ...each, code } });
-  let spec: JobSpec = { ...stored, code };
-  const ofTables: string[] = [];
-  if (written === null) await load(stored);
-  else {
-    const opened = await withDefaultArguments(written.spec, async (each) =>
-      describeJob(each, await load(each), options.clock),
-    );
-    const described = await withCompleteFiles(opened, fs, stored);
-    const parsing = change.hasSameParsing === true ? null : written.parsing;
-    const { baseDir, files, requirements, envFrom } = written.spec;
-    const { envFrom: _, ...planned } = await replan(stored, described, parsing, options.clock);
-    spec = { ...planned, baseDir, files, requirements, code, ...(envFrom && { envFrom }) };
-    ofTables.push(...warningsOfFixedTables(stored, described.spec, described.streams));
-  }
-  const edited = [...change.edited, ...(hasOtherSettings(before, written) ? ['a setting'] : [])];
-  const ofRows = checkOldRows(stored, spec, { edited, keepState: change.keepState === true });
-  ofTables.push(...(await checkTables(options, planJob(job, spec), record)));
-  spec = withNextGeneration(spec);
+  const planned = await planCode(options, { id: job, spec: stored }, { ...change, code, written });
+  const oldRows = await judgeOldRows(options, planJob(job, stored), {
+    specs: [stored, planned.spec],
+    edited: [...change.edited, ...(hasOtherSettings(before, written) ? ['a setting'] : [])],
+    keepState: change.keepState,
+  });
+  const isDeferred = oldRows.kind === 'rebuild';
+  if (isDeferred && !change.mayDefer) throw oldRows.need;
+  const ofRows = isDeferred ? [`${rebuildNote(oldRows.need)} when it resumes`] : oldRows.warnings;
+  const ofTables = [
+    ...planned.warnings,
+    ...(await checkTables(options, planJob(job, planned.spec), record)),
+  ];
+  const spec = withNextGeneration(planned.spec);
   checkSpec(spec, options.specBytesMax);
   checkDropped(dropState, stored, spec);
   const plan = planJob(job, spec);
@@ -107,15 +115,47 @@ export async function updateCode(
   const isRewritten = written !== null && written !== before;
   const fingerprint = isRewritten ? specFingerprint(written.spec) : record.fingerprint;
   if (isRewritten) await storeWritten(fs, job, written);
+  if (isDeferred) await markOutdated(fs, plan);
+  else await admitCode(fs, plan);
   failpoint('update.checked');
   await leader.update(job, spec, fingerprint);
   failpoint('update.decided');
-  return { job, revision: code.revision, notes: [...notes, ...ofTables, ...ofRows] };
+  return { job, revision: code.revision, notes: [...notes, ...ofTables, ...ofRows], isDeferred };
+}
+
+interface NewCode extends Pick<CodeChange, 'hasSameParsing'> {
+  readonly code: JobSpec['code'];
+  readonly written: WrittenJob | null;
+}
+
+/** Loads the new code, and plans it against the stored stages. @throws UPDATE_UNSUPPORTED, OPERATOR_START_FAILED, ... */
+export async function planCode(
+  options: CodeUpdateOptions,
+  { id, spec: stored }: Pick<JobPlan, 'id' | 'spec'>,
+  { code, written, hasSameParsing }: NewCode,
+): Promise<{ readonly spec: JobSpec; readonly warnings: readonly string[] }> {
+  const withCode = (spec: JobSpec): JobSpec => ({ ...spec, ...(code && { code }) });
+  const load = (spec: JobSpec) => loadOperators(options, { id, spec: withCode(spec) });
+  if (written === null) {
+    await load(stored);
+    return { spec: withCode(stored), warnings: [] };
+  }
+  const opened = await withDefaultArguments(written.spec, async (each) =>
+    describeJob(each, await load(each), options.clock),
+  );
+  const described = await withCompleteFiles(opened, options.fs, stored);
+  const parsing = hasSameParsing === true ? null : written.parsing;
+  const { baseDir, files, requirements, envFrom } = written.spec;
+  const { envFrom: _, ...planned } = await replan(stored, described, parsing, options.clock);
+  return {
+    spec: withCode({ ...planned, baseDir, files, requirements, ...(envFrom && { envFrom }) }),
+    warnings: warningsOfFixedTables(stored, described.spec, described.streams),
+  };
 }
 
 function hasOtherSettings(before: WrittenJob | null, now: WrittenJob | null): boolean {
   const [was, is] = [before, now].map((written) =>
-    canonicalJson(written?.spec.stages.map(({ args, env }) => [args, env]) ?? null),
+    canonicalJson(written?.spec.stages.map(({ run, args, env }) => [run, args, env]) ?? null),
   );
   return was !== is;
 }

@@ -1,111 +1,85 @@
 /**
- * What an edit means for the rows that the Python steps around a query have made.
+ * What an edit means for the rows that the Python steps around a query have made. `update`, a `run` that resumes,
+ * `run --from` and `dlq retry` all ask here.
  *
  * 1. Any change of the job's scripts, arguments or variables counts, because a step may depend on all of them.
- * 2. A sink that applies the changes of a query after steps would hold rows of both versions for ever. That edit needs
- *    a new version, unless the user asks to keep the state.
- * 3. A query keeps the rows that the steps before it have made, as any stateful step does. The user gets a warning.
+ * 2. A job that holds such rows is rebuilt, or else the edit is refused. With `--keep-state`, the rows stay.
+ * 3. Once input is gone or results have left as a stream, no job could give the new code's answer. A query then keeps
+ *    its rows as any stateful step does: each record is processed once, by the old code or by the new. That does not
+ *    hold for the steps after a query, which would have to retract rows that they have not made.
  */
-import { type Fault, fault } from '../../core/index.ts';
-import {
-  inputsOf,
-  type JobSink,
-  type JobSpec,
-  type StoredQuery,
-  sinksOf,
-  stepsOfFile,
-} from '../../job/index.ts';
-
-/** Steps that pass on the records of their inputs, without any function that makes a row. */
-const NEUTRAL_KINDS = ['sql', 'timed', 'union', 'late'];
+import { type Fault, fault, isFault } from '../../core/index.ts';
+import type { JobPlan, JobSpec } from '../../job/index.ts';
+import { queriesAfterSteps, sinksAfterSteps } from '../runs/row-holders.ts';
+import { type RebuildOptions, rebuildObstacle } from './rebuild-obstacle.ts';
 
 export interface Edit {
+  /** Both count, because the edit may add the first step or remove the last. */
+  readonly specs: readonly [before: JobSpec, now: JobSpec];
   /** What has changed (1); nothing if this is empty. */
   readonly edited: readonly string[];
-  readonly keepState: boolean;
+  readonly keepState?: boolean | undefined;
 }
+
+export type OldRows =
+  | { readonly kind: 'keep'; readonly warnings: readonly string[] }
+  /** `need` is an EDIT_NEEDS_REBUILD, for a caller that leaves the rebuild to its own caller. */
+  | { readonly kind: 'rebuild'; readonly need: Fault };
 
 /**
- * Both specs count, because the edit may add the first step or remove the last.
- * @returns warnings (3)
- * @throws UPDATE_UNSUPPORTED (2)
+ * @param plan the job whose logs have the positions of the sources
+ * @throws EDIT_KEEPS_ROWS (2)
  */
-export function checkOldRows(before: JobSpec, now: JobSpec, { edited, keepState }: Edit): string[] {
-  if (edited.length === 0) return [];
-  const { name, sources } = now;
+export async function judgeOldRows(
+  options: RebuildOptions,
+  plan: JobPlan,
+  { specs, edited, keepState }: Edit,
+): Promise<OldRows> {
+  const holder = holderIn(specs);
+  if (edited.length === 0 || holder === undefined) return { kind: 'keep', warnings: [] };
   const changed = `${edited.join(', ')} ${edited.length === 1 ? 'has' : 'have'} changed`;
-  const [table] = [before, now].flatMap(sinksAfterSteps);
-  if (table !== undefined && !keepState) {
-    const change = `${changed}, while ${table} holds rows that the old steps made`;
-    throw fault('UPDATE_UNSUPPORTED', { name, change, orMove: orKeepState(name) });
-  }
-  const [query] = [before, now].flatMap(queriesAfterSteps);
-  const holder = table ?? (query && `the query ${query}`);
-  if (holder === undefined) return [];
-  const command = sources.some(({ follow }) => follow)
-    ? `update ${name} --rebuild`
-    : 'run --restart';
-  return [
-    `warning: ${changed}, but ${holder} keeps the rows that the old steps made; if the new steps would make others, recompute them with \`rainstorm ${command}\``,
-  ];
+  const warning = `warning: ${changed}, but ${holder} keeps the rows that the old steps made`;
+  if (keepState) return { kind: 'keep', warnings: [warning] };
+  const change = `${changed}, and ${holder} holds rows that the old steps made`;
+  const need = fault('EDIT_NEEDS_REBUILD', { name: plan.spec.name, change });
+  const obstacle = await rebuildObstacle(options, plan);
+  if (obstacle === null) return { kind: 'rebuild', need };
+  if (specs.flatMap(sinksAfterSteps).length > 0 || !obstacle.isFinal)
+    throw cannotRebuild(need, obstacle.reason);
+  return { kind: 'keep', warnings: [`${warning}, because ${obstacle.reason}`] }; // (3)
 }
 
-/** Whether `checkOldRows` has thrown this. */
-export function mayKeepState({ parameters: { name, orMove } }: Fault): boolean {
-  return orMove === orKeepState(String(name));
+/** Code that cannot be compared may be unchanged, so it is rebuilt if possible, but never refused. */
+export async function judgeUnknownCode(
+  options: RebuildOptions,
+  plan: JobPlan,
+  { specs, keepState }: Omit<Edit, 'edited'>,
+): Promise<OldRows> {
+  const holder = holderIn(specs);
+  if (holder === undefined) return { kind: 'keep', warnings: [] };
+  const change = `the savepoint does not say which steps made the rows of ${holder}`;
+  if (keepState || (await rebuildObstacle(options, plan)) !== null)
+    return { kind: 'keep', warnings: [`warning: ${change}; those rows are kept`] };
+  return { kind: 'rebuild', need: fault('EDIT_NEEDS_REBUILD', { name: plan.spec.name, change }) };
 }
 
-function orKeepState(name: string): string {
-  return ` keep those rows with \`rainstorm update ${name} --keep-state\`,`;
+function holderIn(specs: Edit['specs']): string | undefined {
+  const [query] = specs.flatMap(queriesAfterSteps);
+  return specs.flatMap(sinksAfterSteps).at(0) ?? (query && `the query ${query}`);
 }
 
-function sinksAfterSteps(spec: JobSpec): string[] {
-  return sinksOf({ id: '', spec })
-    .filter((output) => output.sink.ofQuery && appliesChangedResults(output))
-    .map(({ sink }) => sink.file);
+export function rebuildNote(need: Fault): string {
+  return `${need.parameters.change}, so the job is rebuilt`;
 }
 
-/** Whether steps lie between a changing query and the sink. */
-function appliesChangedResults({ spec, stage: writer }: JobSink): boolean {
-  const { protocol, name } = spec.stages[writer - 1];
-  const [maker] = protocol === 'none' ? inputsOf(spec.stages, writer) : [writer];
-  const part = spec.stages[maker - 1]?.part;
-  if (part === undefined) return false;
-  const steps = stepsOfFile(spec.stages, part.of);
-  const named = (wanted: string | undefined) => steps.find((step) => step.name === wanted);
-  const output = part.outputs.find(({ stages }) => protocol !== 'none' || stages.includes(name));
-  const last = named(output?.after);
-  let first = last;
-  while (first !== undefined && first.kind !== 'sql') first = named(first.inputs[0]);
-  const query = spec.queries?.find(({ of, step }) => of === part.of && step === first?.name);
-  return first !== last && query !== undefined && isChanging(query);
+/** Handles the failure of the rebuild that `need` has asked for. */
+export function refusalOf(need: Fault): (error: unknown) => never {
+  return (error) => {
+    if (!isFault(error, 'VERSION_REFUSED')) throw error;
+    throw cannotRebuild(need, String(error.parameters.obstacle));
+  };
 }
 
-function queriesAfterSteps(spec: JobSpec): string[] {
-  return (spec.queries ?? [])
-    .filter((query) => keepsRows(query) && followsSteps(spec, query))
-    .map(({ step }) => step);
-}
-
-/** An earlier stage of a job file counts as a step. */
-function followsSteps({ stages }: JobSpec, { of, step }: StoredQuery): boolean {
-  const steps = stepsOfFile(stages, of);
-  const inputs = stages.flatMap(({ part }) => (part?.of === of ? part.inputs : []));
-  const upstream = new Set([step]);
-  for (const name of upstream) {
-    if (inputs.some((input) => input.source === name && input.stages.length > 0)) return true;
-    const found = steps.find((each) => each.name === name);
-    if (found !== undefined && !NEUTRAL_KINDS.includes(found.kind)) return true;
-    for (const input of found?.inputs ?? []) upstream.add(input);
-  }
-  return false;
-}
-
-function isChanging({ plan, mayChange }: StoredQuery): boolean {
-  if (plan === null) return mayChange === true;
-  return (plan.outputs ?? [plan]).some(({ appendOnly }) => !appendOnly);
-}
-
-function keepsRows(query: StoredQuery): boolean {
-  return isChanging(query) || (query.plan?.operators.some(({ state }) => state !== 'none') ?? true);
+function cannotRebuild({ parameters: { name, change } }: Fault, obstacle: string): Fault {
+  return fault('EDIT_KEEPS_ROWS', { name, change, obstacle });
 }

@@ -4,7 +4,7 @@
  * 1. The job is updated in place if its state fits. Otherwise a followed job with queries gets a new version.
  * 2. A request with the scripts of the version that is being built continues that version. Any other discards it.
  * 3. A discarded version may have taken a table. Then even scripts that fit get a new version, which takes it back.
-    orMove: isResting ? RUN_AGAIN : isPossible ? orMove : '',
+ * 4. So does any edit after a version has switched only some of its tables, and `update --rebuild`.
  */
 import type {
   PackageManifest,
@@ -24,12 +24,13 @@ import { isSameJob } from '../runs/known-jobs.ts';
 import { editedScripts, recordScripts } from '../runs/script-versions.ts';
 import { obstacle as savepointObstacle } from '../savepoints/saved-frames.ts';
 import { updateCode } from '../update/code-update.ts';
-import { mayKeepState } from '../update/old-rows.ts';
+import { obstacleInReading } from '../update/obstacles.ts';
+import { refusalOf } from '../update/old-rows.ts';
 import { readWritten } from '../update/written-job.ts';
 import { isHalfSwitched, switchProgress } from './switch-progress.ts';
 import type { VersionKeeper } from './version-keeper.ts';
 
-const SUPERSEDED = 'the job was edited again';
+export const SUPERSEDED = 'the job was edited again';
 const RUN_AGAIN = ' run its command again to build a new version,';
 const NO_VERSION = 'a new version cannot be built, as';
 
@@ -64,8 +65,10 @@ export async function updateOrReplace(
   const inPlace = async (): Promise<Updated> => {
     const { spec: stored } = known.planOf(view.job);
     const edited = await editedScripts(fs, view.job, { spec: stored, manifest });
-    const updated = await updateCode(options, known.record(view.job), { ...request, edited });
-    await recordScripts(fs, view.job, { spec: known.planOf(view.job).spec, manifest });
+    const change = { ...request, edited, mayDefer: !wasAtWork };
+    const { isDeferred, ...updated } = await updateCode(options, known.record(view.job), change);
+    if (!isDeferred)
+      await recordScripts(fs, view.job, { spec: known.planOf(view.job).spec, manifest });
     if (wasAtWork && isResting(view.state)) await leader.resume(view.job);
     return updated;
   };
@@ -92,7 +95,7 @@ export async function resumeVersion(
   old: JobView,
   request: SubmitRequest,
 ): Promise<Submitted | null> {
-  if (!isResting(old.state)) return null;
+  if (!isResting(old.state) || request.keepState) return null;
   const version = await building(options, old, request.spec, request.manifest);
   return version && resumeJob(options, version, request);
 }
@@ -116,7 +119,7 @@ export async function resumeOrReplace(
   const edited = await editedScripts(fs, view.job, { spec: known.planOf(view.job).spec, manifest });
   return keeper.discardFor(view.job, SUPERSEDED, async () => {
     const mayNeedVersion = edited.length > 0 || (await mayHaveLostTable(options, view));
-    return mayNeedVersion ? edit(options, view, resume, replace) : resume();
+    return mayNeedVersion ? edit(options, view, resume, replace, request.keepState) : resume();
   });
 }
 
@@ -152,10 +155,16 @@ async function edit<T>(
   try {
     return await inPlace();
   } catch (error) {
+    if (isFault(error, 'EDIT_NEEDS_REBUILD') && replace !== null && isFollowed(plan))
+      return replace().catch(refusalOf(error));
     if (!isFault(error) || !MISFITS.some((code) => code === error.code)) throw error;
     if (keepState || plan.spec.queries === undefined || !isFollowed(plan))
       throw withAdvice(error, plan);
-    if (replace === null) throw withAdvice(error, plan, { isResting: true });
+    if (replace === null) {
+      const obstacle = obstacleInReading(plan);
+      if (obstacle === null) throw withAdvice(error, plan, { isResting: true });
+      throw withAdvice(error, plan, { refusal: fault('VERSION_REFUSED', { obstacle }) });
+    }
     return replace().catch((refusal: unknown) => {
       throw isFault(refusal, 'VERSION_REFUSED') ? withAdvice(error, plan, { refusal }) : refusal;
     });
@@ -181,7 +190,7 @@ function withAdvice(
   const { setting, before, now } = misfit.parameters;
   const { change = `${setting} were ${before} and are now ${now}`, orMove = '' } =
     misfit.parameters;
-  const isPossible = mayKeepState(misfit) || savepointObstacle(plan, null, true) === null;
+  const isPossible = savepointObstacle(plan, null, true) === null;
   return fault('UPDATE_UNSUPPORTED', {
     name: plan.spec.name,
     change:

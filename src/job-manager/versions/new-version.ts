@@ -1,8 +1,7 @@
 /** Accepts and submits a new version of a job. A refusal changes nothing but the new version's own files. */
 import type { PackageManifest, SubmitRequest } from '../../api/index.ts';
 import { boundSink, canRebuildFrom, startsWithSnapshot } from '../../connectors/index.ts';
-import { failpoint, fault, isFault } from '../../core/index.ts';
-import type { FileSystem } from '../../hydfs/index.ts';
+import { failpoint, fault } from '../../core/index.ts';
 import {
   isPipe,
   type JobPlan,
@@ -10,7 +9,6 @@ import {
   namesTable,
   nextCode,
   ownsRows,
-  type RebuiltJob,
   sinkSpecs,
   sinksOf,
   specFingerprint,
@@ -26,18 +24,18 @@ import { connectorHost, inheritDelivered } from '../resolve/external-systems.ts'
 import { openJob } from '../resolve/resolve-job.ts';
 import type { ResumeOptions } from '../resume/resume-job.ts';
 import { prepareSinks } from '../runs/accept-sinks.ts';
+import { withoutInheritedOverwrite } from '../runs/existing-tables.ts';
 import { destinationTaken } from '../runs/known-jobs.ts';
 import { inheritanceOf, inheritInput } from '../runs/rebuild.ts';
-import { cannotReadAgain, obstacleInPlan, obstacleInSources } from './obstacles.ts';
-
-/** The source task of a running job trims its log, rarely while that is being read. */
-const READ_ATTEMPTS = 5;
+import { cannotReadAgain, obstacleInPlan, obstacleInSources } from '../update/obstacles.ts';
 
 export interface VersionRequest {
   readonly id: string;
   /** As it is written. */
   readonly spec: JobSpec;
   readonly overwrite: boolean;
+  /** The code is unchanged, so the `--overwrite` of the old job still applies. */
+  readonly onlyWidens?: true;
   readonly manifest: PackageManifest | undefined;
   /** The job that has those files of `manifest` that are not stored under `id`. */
   readonly filesOf: string;
@@ -91,7 +89,7 @@ async function inherit(
 ): Promise<void> {
   const piped = old.spec.sources.find(({ file }) => isPipe(file));
   if (piped !== undefined) throw refused(cannotReadAgain(piped));
-  const found = await readInheritance(fs, old);
+  const found = await inheritanceOf(fs, old);
   if ('obstacle' in found) throw refused(found.obstacle);
   // A discarded version may have taken a table just before, or have asked for wider types.
   const discarded = known.pending(old.id).map(({ job }) => known.planOf(job));
@@ -117,23 +115,10 @@ function addingWriters(plan: JobPlan): string[] {
   return adding.flatMap((output) => boundSink(output)?.id ?? []);
 }
 
-async function readInheritance(
-  fs: FileSystem,
-  plan: JobPlan,
-): Promise<RebuiltJob | { readonly obstacle: string }> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await inheritanceOf(fs, plan);
-    } catch (error) {
-      if (!isFault(error, 'FILE_TRIMMED') || attempt === READ_ATTEMPTS) throw error;
-    }
-  }
-}
-
 async function accept(
   options: ResumeOptions,
   old: JobPlan,
-  { id, spec: given, overwrite, manifest }: VersionRequest,
+  { id, spec: given, overwrite, onlyWidens, manifest }: VersionRequest,
   written: JobSpec,
 ): Promise<AcceptedJob> {
   const { fs, leader, known } = options;
@@ -145,7 +130,10 @@ async function accept(
   if (rival !== undefined) throw destinationTaken(rival);
   const job = { ...opened, spec: withDataFormat(opened.spec, leader.nodes(), undefined) };
   const request: SubmitRequest = { spec: given, overwrite, manifest, restart: true };
-  const checkResolved = (spec: JobSpec): void => refuseIf(obstacleInPlan({ id, spec }));
+  const checkResolved = (spec: JobSpec): void => {
+    const allowed = overwrite || onlyWidens ? spec : withoutInheritedOverwrite(spec, old.spec);
+    refuseIf(obstacleInPlan({ id, spec: allowed }));
+  };
   return acceptJob({ ...options, checkResolved }, { id, job, request });
 }
 

@@ -212,7 +212,8 @@ export class VersionKeeper {
       const manifest = written && (await readManifest(fs, view.job, plan.spec.code?.id));
       if (written && manifest && known.find(view.name).job === old.job) {
         const request = { id: randomId(random), spec: written.spec, manifest, filesOf: view.job };
-        await this.start(old, { ...request, overwrite: false }).catch((error: unknown) => {
+        const widening = { ...request, overwrite: false, onlyWidens: true } as const;
+        await this.start(old, widening).catch((error: unknown) => {
           if (!isFault(error) || error.code === 'CONTROL_UNAVAILABLE') throw error;
           return this.#warn(view.name, `the query was not rebuilt: ${error.message}`);
         });

@@ -24,6 +24,7 @@ import { isPipe, type JobSpec } from '../../job/index.ts';
 import {
   describeClient,
   environmentHere,
+  loadedCodeCheck,
   NodeTasks,
   type OperatorCommands,
 } from '../../job-manager/index.ts';
@@ -107,6 +108,7 @@ async function openParts(
     random: systemRandom,
     log,
     resolveOperator: (plan, stage) => operators.of(plan, stage).then(commands.of),
+    loadedCodeCheck: (plan) => loadedCodeCheck(fs, plan),
     taskLogPath: (attempt) => dir.taskLog(attempt),
     groupsFile: dir.groupsFile,
     spillFolder: folder.path,

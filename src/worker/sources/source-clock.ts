@@ -9,9 +9,11 @@
  *   C2  The source need not ever be idle. While the task is behind, several ends wait to be reached.
  *   C3  The times are logged with the records, and so are the same in every attempt.
  *   C4  Each attempt first sends `startedAt`, by which a query knows that the end of this input may be a mere stop.
+ *   C5  A table in `lookup()` sends `failedAt` after each failure, even while a `take` is pending. Its query then waits
+ *       for a later `readUntil`. So does a stop, which would otherwise release the waiting rows.
  */
 import { findEnd, type Source, type SourceEnd, type SourceStep } from '../../connectors/index.ts';
-import { reasonOf } from '../../core/index.ts';
+import { type Fault, reasonOf } from '../../core/index.ts';
 import {
   isAwaitedTable,
   type JobSpec,
@@ -55,28 +57,55 @@ function hasClock(spec: JobSpec, stage: number): boolean {
   return queriesOf(spec, spec.stages[stage - 1]).some((query) => query.hasClock);
 }
 
-/** `waitsFor` of the task. The first reason also warns that the clock has stopped, if a query has one. */
-export function warningOfClock(
-  { plan, attempt, waitsFor, log }: TaskContext,
-  warn: (warning: JobWarning) => Promise<void>,
-): TaskContext['waitsFor'] {
-  let isDue = clockReaders(plan.spec, attempt).some(({ stage }) => hasClock(plan.spec, stage));
-  return (reason) => {
+/** Passes the outages of a source on to the queries that wait for it, and warns once that they do. */
+export class SourceOutages {
+  /** The time of the last failure, if `lookup()` waits for the source (C5). */
+  failedAt: number | null = null;
+  readonly #context: TaskContext;
+  readonly #events: OutageEvents;
+  readonly #isAwaited: boolean;
+  /** Those that have not been stored. */
+  readonly #warnings: string[];
+
+  constructor(context: TaskContext, events: OutageEvents) {
+    const [{ spec }, { index }] = [context.plan, context.attempt];
+    const readers = clockReaders(spec, { index });
+    this.#context = context;
+    this.#events = events;
+    this.#isAwaited = readers.some(({ source, stage }) => isAwaitedTable(spec, source, stage));
+    const meanwhile = `while ${spec.sources[index].file} is unavailable, and until its backlog has been read`;
+    this.#warnings = this.#isAwaited ? [`rows wait for lookup() ${meanwhile}`] : [];
+    if (readers.some(({ stage }) => hasClock(spec, stage)))
+      this.#warnings.push(`now() stands still ${meanwhile}`);
+  }
+
+  /** Takes the place of the task's own. */
+  waitsFor(reason: Fault | null): void {
+    const { waitsFor, log, services } = this.#context;
     waitsFor?.(reason);
-    if (reason === null || !isDue) return;
-    isDue = false;
-    const { file } = plan.spec.sources[attempt.index];
-    const message = `now() stands still while ${file} is unavailable, and until its backlog has been read`;
-    warn({ topic: message, message }).catch((error: unknown) =>
-      log.warn(message, { notStored: reasonOf(error) }),
-    );
-  };
+    if (reason === null) return;
+    for (const message of this.#warnings.splice(0)) {
+      this.#events
+        .warn({ topic: message, message })
+        .catch((error: unknown) => log.warn(message, { notStored: reasonOf(error) }));
+    }
+    if (!this.#isAwaited) return;
+    this.failedAt = Math.floor(services.clock.wall());
+    this.#events.failed();
+  }
+}
+
+interface OutageEvents {
+  readonly warn: (warning: JobWarning) => Promise<void>;
+  /** `failedAt` has changed. */
+  readonly failed: () => void;
 }
 
 export interface SourceClockOptions {
   readonly context: TaskContext;
   readonly source: Source;
   readonly ports: readonly ChannelPort[];
+  readonly outages: Pick<SourceOutages, 'failedAt'>;
   /** An end has been found, so the task should take a step. */
   readonly found: () => void;
 }
@@ -92,6 +121,7 @@ export class SourceClock {
   /** In whole ticks. */
   #askedAt: number | null = null;
   #reported: number | null = null;
+  #reportedFailure: number | null = null;
 
   constructor(options: SourceClockOptions) {
     const { context, ports } = options;
@@ -109,6 +139,19 @@ export class SourceClock {
   /** (C4) */
   get start(): ClockNotice {
     return { startedAt: this.#wall };
+  }
+
+  /** Whether a lookup waits for the source to catch up after an outage (C5). */
+  get isAwaited(): boolean {
+    return (this.#options.outages.failedAt ?? 0) > (this.#reported ?? 0);
+  }
+
+  /** The failure that has yet to be reported, if there is one (C5). */
+  takeFailure(): ClockNotice | null {
+    const { failedAt } = this.#options.outages;
+    if (failedAt === null || failedAt === this.#reportedFailure) return null;
+    this.#reportedFailure = failedAt;
+    return { failedAt };
   }
 
   /** Call it before each `take`. The source answers in the background. */

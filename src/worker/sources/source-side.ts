@@ -28,7 +28,7 @@ import type { TaskContext } from '../tasks/task-context.ts';
 import { OutputLog } from './output-log.ts';
 import { Pacer, sourceRates } from './pacer.ts';
 import { PositionLog } from './position-log.ts';
-import { clockReaders, SourceClock, warningOfClock } from './source-clock.ts';
+import { clockReaders, SourceClock, SourceOutages } from './source-clock.ts';
 import type { SourceLog } from './source-log.ts';
 import { SourceMarks } from './source-marks.ts';
 import { SourceRoutes } from './source-routes.ts';
@@ -72,13 +72,10 @@ export async function openSourceSide(
   const over = new AbortController();
   events.own(() => over.abort());
   const { arrived, warned } = events;
-  const source = await openSourceAt(context, {
-    known,
-    routes,
-    arrived,
-    warned,
-    signal: over.signal,
-  });
+  const warn = (warning: JobWarning) => storeWarnings(fs, plan.id, [warning]).then(warned);
+  const outages = new SourceOutages(context, { warn, failed: arrived });
+  const start = { known, routes, arrived, warn, outages, signal: over.signal };
+  const source = await openSourceAt(context, start);
   events.own(() => source.close());
   const state = known ?? beginningOf(context, source);
   const { index } = attempt;
@@ -106,7 +103,7 @@ export async function openSourceSide(
     index,
     source,
     marks: new SourceMarks({ plan, index, source, ports }),
-    clock: hasClock ? new SourceClock({ context, source, ports, found: arrived }) : null,
+    clock: hasClock ? new SourceClock({ context, source, ports, outages, found: arrived }) : null,
     table,
     log,
     ports,
@@ -123,19 +120,19 @@ interface SourceStart {
   readonly known: SourceLogState | null;
   readonly routes: SourceRoutes;
   readonly arrived: () => void;
-  readonly warned: () => void;
+  readonly warn: (warning: JobWarning) => Promise<void>;
+  readonly outages: SourceOutages;
   readonly signal: AbortSignal;
 }
 
 function openSourceAt(
   context: TaskContext,
-  { known, routes, arrived, warned, signal }: SourceStart,
+  { known, routes, arrived, warn, outages, signal }: SourceStart,
 ): Promise<Source> {
   const { plan, attempt, services, log } = context;
   const { fs, kernels, clock } = services;
   const from = known?.progress.position ?? null;
   const until = known?.stopAt?.position ?? null;
-  const warn = (warning: JobWarning) => storeWarnings(fs, plan.id, [warning]).then(warned);
   return openSource({
     plan,
     index: attempt.index,
@@ -150,7 +147,7 @@ function openSourceAt(
     arrived,
     epoch: attempt.epoch,
     signal,
-    waitsFor: warningOfClock(context, warn),
+    waitsFor: (reason) => outages.waitsFor(reason),
     env: services.environmentOf?.(plan.id),
     startScript: scriptStarter(context),
     warn,
@@ -303,18 +300,27 @@ export class SourceSide {
     if (notice) this.#sendMarkers((line) => this.clock?.markers(notice, line) ?? []);
   }
 
+  /** It keeps the logged position, because a pending `take` may have moved that of the source. */
+  sendFailure(): void {
+    const { clock, log } = this;
+    const notice = clock?.takeFailure();
+    if (clock && notice)
+      this.#sendMarkers((line) => clock.markers(notice, line), log.current.position);
+  }
+
   /** Sends none if the end may have been sent. */
-  #sendMarkers(make: (line: number) => RoutedBlock[]): void {
+  #sendMarkers(make: (line: number) => RoutedBlock[], position = this.source.position): void {
     const { log } = this;
     if (log.isOver || log.stopAt !== null) return;
     const markers = make(log.current.line);
     const missing = log.current.missing?.map(() => 0) ?? [];
-    if (markers.length > 0) this.#send(markers, { count: 0, missing, bytes: 0 });
+    if (markers.length > 0) this.#send(markers, { count: 0, missing, bytes: 0 }, position);
   }
 
   #send(
     blocks: readonly RoutedBlock[],
     step: Pick<SourceRecords, 'count' | 'missing' | 'bytes' | 'tables'>,
+    position = this.source.position,
   ): void {
     const { count: records, missing, bytes } = step;
     const { ports, log, source } = this;
@@ -324,7 +330,7 @@ export class SourceSide {
     const before = log.current;
     const hasMarkers = before.markers !== undefined || blocks.some((each) => isMarker(each.bytes));
     const progress = {
-      position: source.position,
+      position,
       line: before.line + records,
       placed: ports.map((port) => port.placedSeq),
       missing: missing.map((count, i) => (before.missing?.[i] ?? 0) + count),

@@ -44,6 +44,7 @@ import {
   type TaskCounts,
 } from '../counts.ts';
 import type { HotKey } from '../tasks/hot-keys.ts';
+import { unackedCounts } from '../tasks/sent-counts.ts';
 import type { Task, TaskContext, TaskState } from '../tasks/task-context.ts';
 import { TaskLife } from '../tasks/task-life.ts';
 import { TimeSpent } from '../tasks/time-spent.ts';
@@ -135,6 +136,7 @@ export class SourceTask implements Task {
       out: this.#read.records,
       ...addMissing({}, this.#read.missing),
       ...this.#read.tables,
+      ...unackedCounts(ports),
       resent: ports.reduce((sum, port) => sum + port.resent, 0),
       bytes: this.#read.bytes,
       unread: this.#unread,
@@ -271,7 +273,7 @@ export class SourceTask implements Task {
     if (log.isStopping) return; // nothing is read beyond a stop that is being logged (F3)
     if (this.#asked === 'nothing' && isSatisfied(ports)) this.#asked = 'drain'; // (F10)
     const asked = live.marks.isInTransaction ? 'nothing' : this.#asked; // finish the transaction first (F9)
-    const canEnd = live.source.canEnd !== false && !this.#owesReport;
+    const canEnd = live.source.canEnd !== false && !this.#owesReport && !live.clock?.isAwaited;
     const ends = (asked === 'drain' && canEnd) || this.#isUnfinished;
     if (ends && log.stopAt === null && this.#hasCaughtUp(live)) return this.#stopHere(live);
     if (asked === 'pause') {
@@ -281,6 +283,7 @@ export class SourceTask implements Task {
     }
     if (this.#hasEnded) return this.#endStream(live);
     if (this.#life.isHeld && this.#hasCaughtUp(live) && !live.marks.isInTransaction) return;
+    live.sendFailure();
     if (this.#isReading || this.#isWaiting || this.#timer !== null) return;
     if (live.queuedBytes > this.#queueBytesMax) return; // the channels are full (F4)
     if (live.transactions.isFull && !live.marks.isInTransaction) return; // a query is behind (F12)

@@ -21,7 +21,7 @@ import { stateMemory } from './state-memory.ts';
 
 export type OperatorRecovery = Pick<
   OperatorPoolOptions,
-  'rebuild' | 'restore' | 'spill' | 'refusesOwnState'
+  'rebuild' | 'restore' | 'spill' | 'refusesOwnState' | 'checkLoaded'
 >;
 
 export interface RecoverySources {
@@ -105,7 +105,15 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
   const { outputs, inputLog, committed } = sources;
   const { rebuildsFrom, states } = outputs;
   const obstacle = obstacleToOwnState(context);
-  const refusal = obstacle === null ? {} : { refusesOwnState: obstacle };
+  const check = context.services.loadedCodeCheck?.(context.plan);
+  const fail = (error: unknown): never => {
+    sources.broken(error);
+    throw error;
+  };
+  const refusal = {
+    ...(obstacle !== null && { refusesOwnState: obstacle }),
+    ...(check && { checkLoaded: () => check().catch(fail) }),
+  };
   if (rebuildsFrom === null && inputLog === null) return refusal;
 
   async function* thenLoggedInput<T>(
@@ -117,8 +125,7 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
       if (inputLog === null || inputLog.length === 0) return;
       yield* inputLog.replay(await sources.retriedIds());
     } catch (error) {
-      sources.broken(error);
-      throw error;
+      fail(error);
     }
   }
 

@@ -1,4 +1,5 @@
 import { consumerTasks, type JobPlan, stageSpecOf } from '../../job/index.ts';
+import type { ChannelPort } from '../channels/output-port.ts';
 import type { SentCounts } from '../counts.ts';
 
 /**
@@ -14,6 +15,16 @@ export function sentCounts(
   const counts: Record<string, number> = {};
   for (const [i, { stage: consumer }] of consumerTasks(plan, stage).entries()) {
     counts[`sent${consumer}`] = (counts[`sent${consumer}`] ?? 0) + ports[i].placedSeq;
+  }
+  return counts;
+}
+
+/** Nor does the `out` of a source, because its consumers also count its markers as input. */
+export function unackedCounts(ports: readonly ChannelPort[]): SentCounts {
+  const counts: Record<string, number> = {};
+  for (const { toStage, placedSeq, ackedSeq } of ports) {
+    const name = `unacked${toStage}`;
+    if (placedSeq > ackedSeq) counts[name] = (counts[name] ?? 0) + placedSeq - ackedSeq;
   }
   return counts;
 }

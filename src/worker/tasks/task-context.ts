@@ -33,6 +33,8 @@ export interface TaskServices {
   readonly log: Logger;
   /** Makes the operator command of a stage. */
   resolveOperator(plan: JobPlan, stage: number): Promise<OperatorCommand>;
+  /** For a job whose scripts can be edited under it: the operator's `checkLoaded`. */
+  loadedCodeCheck?(plan: JobPlan): (() => Promise<void>) | undefined;
   /** The environment that holds a job's secrets, if it is not that of this process. */
   environmentOf?(job: string): Readonly<Record<string, string | undefined>> | undefined;
   /** Opens the operator of an attempt; default `openOperator`. A simulation has no processes. */

@@ -106,6 +106,9 @@ kafkaTest(
     const running = follow(t, place, ['sql', query, '--follow', '--to', 'out.txt']);
     await place.untilLines(3);
     t.deepEqual(place.lines(), ['{"m":1,"n":1}', '{"m":2,"n":2}', '{"m":3,"n":1}']);
+    await client.produce('beacons', [sent(2, 4)]);
+    await until(() => /warning: .*dropped.*\n/.test(running.stderr()), { what: 'the late row' });
+    t.regex(running.stderr(), /because its watermark had reached .* raise late= or idle=/);
     await running.suspend();
   },
 );
@@ -147,5 +150,24 @@ kafkaTest('a keyed topic has a watermark for each partition', async (t, { client
     { start: iso(0), n: 3 },
     { start: iso(10), n: 1110 },
   ]);
+  await running.suspend();
+});
+
+kafkaTest('a partition with an open transaction is not idle', async (t, { client, url, place }) => {
+  const sent = (partition: number, minute: number): Sent => {
+    return { value: JSON.stringify({ ts: iso(minute) }), partition };
+  };
+  await client.create('withheld', 2);
+  await client.produce('withheld', [sent(0, 2), sent(1, 1)]);
+  await client.call('transact', 'withholding', 'withheld', [sent(0, 3)]);
+  await client.produce('withheld', [sent(0, 4)]);
+  const query = `SELECT minute(ts) AS m FROM timed('${url('withheld')}', 'ts', idle := '1s') GROUP BY ts`;
+  const running = follow(t, place, ['sql', query, '--follow', '--to', 'out.txt']);
+  await place.untilLines(1); // the other partition is idle
+  await client.call('end', 'withholding', true);
+  await until(() => place.lines().length === 4 || running.stderr().includes('dropped'), {
+    what: 'the withheld messages',
+  });
+  t.deepEqual(place.lines(), ['{"m":1}', '{"m":2}', '{"m":3}', '{"m":4}']);
   await running.suspend();
 });

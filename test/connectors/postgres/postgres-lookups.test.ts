@@ -1,5 +1,5 @@
 /** `JOIN lookup(...)` between the tables of one database. */
-import { existsSync } from 'node:fs';
+import { appendFileSync, existsSync } from 'node:fs';
 import test from 'ava';
 import { Workshop } from '../../crash/program.ts';
 import { Place } from '../../e2e/helpers/place.ts';
@@ -48,11 +48,11 @@ async function shopOf(t, schema: string) {
   const secret = `password.file=${place.write('password', PASSWORD)}`;
   const url = (table: string) => `'${server.directUrl(table)}?schema=${schema}&${secret}'`;
   await server.sql(tables(schema));
-  const writeQuery = (options: string, price = 'p.price') =>
+  const writeQuery = (options: string, price = 'p.price', ofProducts = '') =>
     place.write(
       `${schema}.sql`,
       `SELECT o.id, ${price} AS price, k.name FROM source(${url('orders')}${options}) o
-       LEFT JOIN lookup(${url('products')}) p ON p.id = o.product
+       LEFT JOIN lookup(source(${url('products')}${ofProducts})) p ON p.id = o.product
        LEFT JOIN lookup(${url('kinds')}) k ON k.id = p.kind`,
     );
   const words = ['run', `${schema}.sql`, '--follow', '--to', 'out.jsonl'];
@@ -78,7 +78,32 @@ async function shopOf(t, schema: string) {
     );
   };
   const trade = (count: number) => server.sql(`CALL ${schema}.trade(${count})`);
-  return { place, writeQuery, words, run, results, untilRows, matchesTruth, trade };
+  /** Runs the job up to its first results, and suspends it. */
+  const begin = async () => {
+    writeQuery(', inserts := true');
+    const job = run();
+    await untilRows(2);
+    job.interrupt();
+    await job.ended;
+  };
+  const migrate = (price: string) =>
+    server.sql(`ALTER TABLE ${schema}.products ALTER price TYPE numeric USING ${price}`);
+  const order = () =>
+    server.sql(`SET search_path = ${schema}; INSERT INTO orders (product) VALUES (1);
+      INSERT INTO truth ${PRICED} ORDER BY o.id DESC LIMIT 1`);
+  return {
+    place,
+    begin,
+    migrate,
+    order,
+    writeQuery,
+    words,
+    run,
+    results,
+    untilRows,
+    matchesTruth,
+    trade,
+  };
 }
 
 testUnless(postgresMissing, 'an order gets the price at its own commit @short', async (t) => {
@@ -152,19 +177,109 @@ testUnless(postgresMissing, 'a migration copies the table again, but not the ord
   await shop.untilRows(2);
   await server.sql(`SET search_path = migrated; ALTER TABLE orders ALTER product TYPE int USING product + 0;
     ALTER TABLE products ALTER price TYPE numeric USING price + 1`);
-  const isCopied = () => /products.*copied again; lookup\(\) shows that copy/.test(job.stderr());
-  await until(isCopied, { what: 'the new copy' });
-  await server.sql(`SET search_path = migrated; INSERT INTO orders (product) VALUES (1);
-    INSERT INTO truth VALUES (3, 11, 'a')`);
+  await until(() => /products.*copied again/.test(job.stderr()), { what: 'the warning' });
+  const [now] = await server.sql('SELECT pg_current_wal_lsn()');
+  const passed = `SELECT FROM pg_replication_slots WHERE slot_name ~ 'migrated' AND confirmed_flush_lsn > '${now}'`;
+  const hasResumed = async () => {
+    await server.sql('UPDATE migrated.kinds SET name = name');
+    return (await server.sql(`SELECT EXISTS (${passed})`))[0] === 't';
+  };
+  await until(hasResumed, { what: 'changes after the new copy' });
+  await shop.order();
   await shop.matchesTruth();
   await shop.trade(100);
   await shop.matchesTruth();
 });
 
+testUnless(
+  postgresMissing,
+  'orders from before a migration can keep the old prices',
+  async (t) => {
+    const shop = await shopOf(t, 'earlier');
+    await shop.begin();
+    await shop.trade(3000);
+    await shop.migrate('price * 100');
+    const [count] = await server.sql('SELECT count(*) - 2 FROM earlier.orders');
+    const { code, stderr } = await shop.run().ended;
+    t.deepEqual([code, shop.results().length], [1, 2]);
+    t.regex(stderr, new RegExp(`valid for ${count} rows of orders .* migration := 'old'`));
+    await shop.trade(100); // these come after the stored copy
+    shop.writeQuery(', inserts := true', 'p.price', ", migration := 'old'");
+    shop.run();
+    await shop.matchesTruth();
+  },
+  { isSerial: true },
+);
+
+testUnless(
+  postgresMissing,
+  'orders from after a migration can get the new prices',
+  async (t) => {
+    const shop = await shopOf(t, 'later');
+    await shop.begin();
+    await shop.migrate('price * 100');
+    await shop.order();
+    t.regex((await shop.run().ended).stderr, /valid for 1 row of orders/);
+    await shop.trade(100);
+    shop.writeQuery(', inserts := true', 'p.price', ", migration := 'new'");
+    shop.run();
+    await shop.matchesTruth();
+  },
+  { isSerial: true },
+);
+
+for (const isStopped of [false, true]) {
+  const title = `rows wait while their table is unavailable${isStopped ? ', and so does a stop' : ''}`;
+  testUnless(
+    postgresMissing,
+    title,
+    async (t) => {
+      const [place, name] = [new Place(t), `outage_${isStopped}`];
+      await server.sql(`CREATE ROLE ${name} LOGIN REPLICATION PASSWORD '${PASSWORD}';
+      CREATE TABLE ${name} (id int PRIMARY KEY, price int); INSERT INTO ${name} VALUES (1, 10);
+      GRANT SELECT ON ${name} TO ${name}; CREATE PUBLICATION ${name} FOR TABLE ${name}`);
+      const url = `${server.directUrl(name, name)}?publication=${name}&password.file=${place.write('password', PASSWORD)}`;
+      place.write('orders.csv', 'id\n1\n');
+      place.write('priced.sql', `SELECT price FROM 'orders.csv' JOIN lookup('${url}') USING (id)`);
+      const job = place.start(['run', 'priced.sql', '--follow', '--to', 'out.jsonl']);
+      t.teardown(async () => {
+        job.interrupt();
+        await job.ended;
+      });
+      const prices = () =>
+        existsSync(place.path('out.jsonl'))
+          ? place.lines('out.jsonl').map((line) => JSON.parse(line).price)
+          : [];
+      await until(() => prices().length === 1, { what: 'the first result' });
+      await server.sql(`ALTER ROLE ${name} CONNECTION LIMIT 0`);
+      await server.sql(
+        `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '${name}'`,
+      );
+      await until(() => /rows wait for lookup\(\) while/.test(job.stderr()), {
+        what: 'the reason',
+      });
+      await server.sql(`UPDATE ${name} SET price = 11; INSERT INTO ${name} VALUES (2, 20)`);
+      appendFileSync(place.path('orders.csv'), '1\n2\n');
+      const orders = async () =>
+        JSON.parse((await place.run(['tasks', 'priced', '--json'])).stdout)[0];
+      await until(async () => (await orders()).counts.in === 3, { what: 'the new orders' });
+      const stopping = isStopped ? place.run(['stop', 'priced']) : null;
+      await until(async () => !isStopped || (await orders()).state !== 'running', {
+        what: 'the stop',
+      });
+      await server.sql(`ALTER ROLE ${name} CONNECTION LIMIT -1`);
+      await stopping;
+      await until(() => prices().length > 1, { what: 'further results' });
+      t.deepEqual(prices().toSorted(), [10, 11, 20]);
+    },
+    { isSerial: true },
+  );
+}
+
 testUnless(postgresMissing, 'the job continues after a price column has widened', async (t) => {
   const shop = await shopOf(t, 'widened');
   await server.sql('ALTER TABLE widened.products ALTER price TYPE int');
-  shop.writeQuery(', inserts := true');
+  shop.writeQuery(', inserts := true', 'p.price', ", migration := 'old'");
   let job = shop.run();
   await shop.untilRows(2);
   for (const [type, price, named = type] of [
@@ -175,6 +290,7 @@ testUnless(postgresMissing, 'the job continues after a price column has widened'
     await server.sql(`SET search_path = widened;
       ALTER TABLE products ALTER price TYPE ${type}; UPDATE products SET price = ${price} WHERE id = 1;
       INSERT INTO orders (product) VALUES (1); INSERT INTO truth SELECT max(id), ${price}, 'a' FROM orders`);
+    await server.sql('UPDATE widened.products SET price = 99 WHERE id = 1');
     const { stderr } = await job.ended;
     const declared = `products.price=${named}`;
     t.true(stderr.includes(`run the same command with --types '${declared}'`), stderr);

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { Place, type Running } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
-import { testUnless } from '../../helpers/skip.ts';
+import { serialTest } from './followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 
 const server = new PostgresServer();
@@ -62,7 +62,7 @@ async function keptFor(job: string): Promise<number> {
   return names.length;
 }
 
-testUnless(postgresMissing, 'a query and its table follow wider types @long', async (t) => {
+serialTest('a query and its table follow wider types @long', async (t) => {
   await server.sql(`CREATE TABLE sales (id int PRIMARY KEY, shop int, price numeric(10,2));
     INSERT INTO sales VALUES (1, 7, 1.25), (2, 8, 2)`);
   const select = 'SELECT shop, max(id) AS last, sum(price) AS total FROM @ GROUP BY 1';
@@ -97,116 +97,105 @@ testUnless(postgresMissing, 'a query and its table follow wider types @long', as
   t.is(await keptFor('sales'), 0);
 });
 
-testUnless(
-  postgresMissing,
-  'a query that appends resumes once the type is back @long',
-  async (t) => {
-    await server.sql(
-      'CREATE TABLE stock (id int PRIMARY KEY, n int); INSERT INTO stock VALUES (1, 5)',
-    );
-    const query = new Query(t, 'stock', 'SELECT sum(n) AS n FROM @', 'out.jsonl');
-    const { place } = query;
-    const sums = () =>
-      existsSync(place.path('out.jsonl'))
-        ? place.lines('out.jsonl').map((line) => JSON.parse(line).after.n)
-        : [];
-    const first = query.start();
-    await until(() => sums().length === 1, { what: 'the first sum' });
-    await server.sql('ALTER TABLE stock ALTER n TYPE bigint; INSERT INTO stock VALUES (2, 1)');
-    const { code, stderr } = await first.ended;
-    t.is(code, 1);
-    t.regex(
-      stderr.replace(/\s+/g, ' '),
-      /int64; the query cannot be rebuilt, because results have already been written to out.jsonl; .* --types .stock.n=int64.; otherwise undo the migration/,
-    );
-    await server.sql('ALTER TABLE stock ALTER n TYPE int');
-    const second = query.start();
-    await until(() => sums().length === 2, { what: 'the second sum' });
-    await place.done(t, ['stop', 'stock']);
-    t.notRegex((await second.ended).stderr, /check the server/);
-    t.deepEqual(sums(), [5, 6]);
-  },
-);
+serialTest('a query that appends resumes once the type is back @long', async (t) => {
+  await server.sql(
+    'CREATE TABLE stock (id int PRIMARY KEY, n int); INSERT INTO stock VALUES (1, 5)',
+  );
+  const query = new Query(t, 'stock', 'SELECT sum(n) AS n FROM @', 'out.jsonl');
+  const { place } = query;
+  const sums = () =>
+    existsSync(place.path('out.jsonl'))
+      ? place.lines('out.jsonl').map((line) => JSON.parse(line).after.n)
+      : [];
+  const first = query.start();
+  await until(() => sums().length === 1, { what: 'the first sum' });
+  await server.sql('ALTER TABLE stock ALTER n TYPE bigint; INSERT INTO stock VALUES (2, 1)');
+  const { code, stderr } = await first.ended;
+  t.is(code, 1);
+  t.regex(
+    stderr.replace(/\s+/g, ' '),
+    /int64; the query cannot be rebuilt, because results have already been written to out.jsonl; .* --types .stock.n=int64.; otherwise undo the migration/,
+  );
+  t.regex((await place.run(['stop', 'stock'])).stdout, /is failed .* cannot be rebuilt, because/);
+  await server.sql('ALTER TABLE stock ALTER n TYPE int');
+  const second = query.start();
+  await until(() => sums().length === 2, { what: 'the second sum' });
+  await place.done(t, ['stop', 'stock']);
+  t.notRegex((await second.ended).stderr, /check the server/);
+  t.deepEqual(sums(), [5, 6]);
+});
 
-testUnless(
-  postgresMissing,
-  'no result mixes rows from before and after a rewrite @long',
-  async (t) => {
-    await server.sql(
-      'CREATE TABLE prices (id int PRIMARY KEY, v int); INSERT INTO prices VALUES (1, 5)',
-    );
-    const query = new Query(t, 'prices', 'SELECT sum(v) AS total FROM @', 'out.jsonl');
-    query.start();
-    const totals = () =>
-      existsSync(query.place.path('out.jsonl'))
-        ? query.place.lines('out.jsonl').map((line) => JSON.parse(line).after.total)
-        : [];
-    await until(() => totals().at(-1) === 5, { what: 'the snapshot' });
-    await server.sql('INSERT INTO prices VALUES (2, 1)');
-    await until(() => totals().at(-1) === 6, { what: 'the first change' });
-    await server.sql(`BEGIN; ALTER TABLE prices ALTER v TYPE int USING v * 100; COMMIT;
+serialTest('no result mixes rows from before and after a rewrite @long', async (t) => {
+  await server.sql(
+    'CREATE TABLE prices (id int PRIMARY KEY, v int); INSERT INTO prices VALUES (1, 5)',
+  );
+  const query = new Query(t, 'prices', 'SELECT sum(v) AS total FROM @', 'out.jsonl');
+  query.start();
+  const totals = () =>
+    existsSync(query.place.path('out.jsonl'))
+      ? query.place.lines('out.jsonl').map((line) => JSON.parse(line).after.total)
+      : [];
+  await until(() => totals().at(-1) === 5, { what: 'the snapshot' });
+  await server.sql('INSERT INTO prices VALUES (2, 1)');
+  await until(() => totals().at(-1) === 6, { what: 'the first change' });
+  await server.sql(`BEGIN; ALTER TABLE prices ALTER v TYPE int USING v * 100; COMMIT;
     INSERT INTO prices VALUES (3, 300)`);
-    await until(() => totals().at(-1) === 900, { what: 'the rewritten rows' });
-    t.deepEqual(
-      totals().filter((total) => total !== 600),
-      [5, 6, 900],
-    );
-  },
-);
+  await until(() => totals().at(-1) === 900, { what: 'the rewritten rows' });
+  t.deepEqual(
+    totals().filter((total) => total !== 600),
+    [5, 6, 900],
+  );
+});
 
-testUnless(
-  postgresMissing,
-  'migrations that came and went during a pause are noticed @long',
-  async (t) => {
-    await server.sql(`CREATE TYPE mood AS ENUM ('fine'); CREATE SCHEMA far; CREATE EXTENSION ltree SCHEMA far;
+serialTest('migrations that came and went during a pause are noticed @long', async (t) => {
+  await server.sql(`CREATE TYPE mood AS ENUM ('fine'); CREATE SCHEMA far; CREATE EXTENSION ltree SCHEMA far;
     CREATE TABLE moods (id int PRIMARY KEY, mood mood); INSERT INTO moods VALUES (1, 'fine');
     CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY LIST (id);
     CREATE TABLE part1 PARTITION OF parts FOR VALUES IN (1); INSERT INTO parts VALUES (1);
     CREATE TABLE names (id int PRIMARY KEY); INSERT INTO names VALUES (1);
     CREATE TABLE paths (id far.ltree PRIMARY KEY, n int, body text); ALTER TABLE paths ALTER body SET STORAGE EXTERNAL;
     INSERT INTO paths VALUES ('a.b', 1, repeat('x', 9000))`);
-    const place = new Place(t);
-    const secret = `password.file=${place.write('password', PASSWORD)}`;
-    place.write(
-      'paused.py',
-      `import rainstorm
+  const place = new Place(t);
+  const secret = `password.file=${place.write('password', PASSWORD)}`;
+  place.write(
+    'paused.py',
+    `import rainstorm
 for name in 'moods', 'parts', 'names', 'paths':
     url = f'${server.directUrl('')}{name}%s?${secret}'.replace('%s', '{}')
     rainstorm.changes(url.format(''), follow=True).to(url.format('_copy'), apply=True)
 rainstorm.run()
 `,
-    );
-    const start = () => {
-      const running = place.start(['run', 'paused.py']);
-      t.teardown(() => end(running));
-      return running;
-    };
-    const first = start();
-    await untilRows(first, 'names_copy', '(1)');
-    await server.sql('INSERT INTO names VALUES (2)');
-    await untilRows(first, 'names_copy', '(1) (2)');
-    await end(first);
-    for (const statements of [
-      "ALTER TYPE mood ADD VALUE 'hld'",
-      "INSERT INTO moods VALUES (2, 'hld'); ALTER TYPE mood RENAME VALUE 'hld' TO 'held'",
-      'CREATE TABLE part2 PARTITION OF parts FOR VALUES IN (2); INSERT INTO parts VALUES (2); DROP TABLE part2',
-      'CREATE TABLE part3 PARTITION OF parts FOR VALUES IN (3); INSERT INTO parts VALUES (3)',
-      'ALTER TABLE names ADD nmae int; UPDATE names SET nmae = 7; ALTER TABLE names RENAME nmae TO name',
-      'UPDATE paths SET n = 2',
-    ])
-      await server.sql(statements);
-    const second = start();
-    await untilRows(second, 'moods_copy', '(1,fine) (2,held)');
-    await untilRows(second, 'parts_copy', '(1) (3)');
-    await untilRows(second, 'paths_copy', `(a.b,2,${'x'.repeat(9000)})`);
-    const names = () => server.sql("SELECT to_jsonb(t) ->> 'name' FROM names_copy t");
-    await t.notThrowsAsync(
-      until(async () => (await names()).join() === '7,7', { what: 'the renamed column' }),
-    );
-  },
-);
+  );
+  const start = () => {
+    const running = place.start(['run', 'paused.py']);
+    t.teardown(() => end(running));
+    return running;
+  };
+  const first = start();
+  await untilRows(first, 'names_copy', '(1)');
+  await server.sql('INSERT INTO names VALUES (2)');
+  await untilRows(first, 'names_copy', '(1) (2)');
+  await end(first);
+  for (const statements of [
+    "ALTER TYPE mood ADD VALUE 'hld'",
+    "INSERT INTO moods VALUES (2, 'hld'); ALTER TYPE mood RENAME VALUE 'hld' TO 'held'",
+    'CREATE TABLE part2 PARTITION OF parts FOR VALUES IN (2); INSERT INTO parts VALUES (2); DROP TABLE part2',
+    'CREATE TABLE part3 PARTITION OF parts FOR VALUES IN (3); INSERT INTO parts VALUES (3)',
+    'ALTER TABLE names ADD nmae int; UPDATE names SET nmae = 7; ALTER TABLE names RENAME nmae TO name',
+    'UPDATE paths SET n = 2',
+  ])
+    await server.sql(statements);
+  const second = start();
+  await untilRows(second, 'moods_copy', '(1,fine) (2,held)');
+  await untilRows(second, 'parts_copy', '(1) (3)');
+  await untilRows(second, 'paths_copy', `(a.b,2,${'x'.repeat(9000)})`);
+  const names = () => server.sql("SELECT to_jsonb(t) ->> 'name' FROM names_copy t");
+  await t.notThrowsAsync(
+    until(async () => (await names()).join() === '7,7', { what: 'the renamed column' }),
+  );
+});
 
-testUnless(postgresMissing, 'a join beside a mirror follows a wider type @long', async (t) => {
+serialTest('a join beside a mirror follows a wider type @long', async (t) => {
   await server.sql(`CREATE TABLE shops (id int PRIMARY KEY); INSERT INTO shops VALUES (1);
     CREATE TABLE bills (id int PRIMARY KEY, shop int, amount numeric(6,2)); INSERT INTO bills VALUES (1, 1, 1.25)`);
   const place = new Place(t);

@@ -4,8 +4,8 @@ import type { ExecutionContext } from 'ava';
 import { EditedQuery, totals } from '../../e2e/helpers/edited-query.ts';
 import { Place } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
-import { testUnless } from '../../helpers/skip.ts';
-import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
+import { followedRun, serialTest } from './followed-run.ts';
+import { PASSWORD, PostgresServer } from './server.ts';
 
 /** Each test has its own, because an open transaction delays every new slot. */
 async function startServer(t: ExecutionContext): Promise<PostgresServer> {
@@ -25,8 +25,7 @@ function shows(server: PostgresServer, table: string, rows: string): Promise<unk
   return until(async () => String(await read()) === rows, { what: rows });
 }
 
-testUnless(
-  postgresMissing,
+serialTest(
   'a commit that fails after its rehearsal is reported, and the old text recovers',
   async (t) => {
     const server = await startServer(t);
@@ -71,7 +70,7 @@ testUnless(
   },
 );
 
-testUnless(postgresMissing, 'an update succeeds if the query is rebuilt meanwhile', async (t) => {
+serialTest('an update succeeds if the query is rebuilt meanwhile', async (t) => {
   const server = await startServer(t);
   await server.sql(
     'CREATE TABLE stock (id int PRIMARY KEY, n int); INSERT INTO stock VALUES (1, 5)',
@@ -81,11 +80,7 @@ testUnless(postgresMissing, 'an update succeeds if the query is rebuilt meanwhil
   const write = (value: string) =>
     place.write('q.sql', `COPY (SELECT ${value} AS n FROM ${from}) TO ${to}`);
   write('max(n)');
-  const running = place.start(['run', 'q.sql', '--follow']);
-  t.teardown(async () => {
-    running.interrupt();
-    await running.ended;
-  });
+  const running = followedRun(t, place, ['run', 'q.sql', '--follow']);
   await shows(server, 'total', '5');
   const commit = await server.begin('SELECT txid_current()');
   t.teardown(commit);
@@ -98,7 +93,7 @@ testUnless(postgresMissing, 'an update succeeds if the query is rebuilt meanwhil
     'ALTER TABLE stock ALTER n TYPE bigint; INSERT INTO stock VALUES (2, 10000000000)',
   );
   t.teardown(() => {
-    if (!t.passed) t.log(running.stderr(), update.stderr());
+    if (!t.passed) t.log(update.stderr());
   });
   await until(() => running.stderr().includes('continues as'), { what: 'the old job to fail' });
   await commit();

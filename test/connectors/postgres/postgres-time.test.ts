@@ -56,6 +56,28 @@ testUnless(
   },
 );
 
+for (const [table, options] of [
+  ['burst', ''],
+  ['idle_burst', ", idle := '1d'"],
+]) {
+  testUnless(
+    postgresMissing,
+    `the order of transactions decides what is late: ${table}`,
+    async (t) => {
+      const days = await paidByDay(t, table, (url) => `timed(${url(table)}, created${options})`);
+      await days.upTo(1);
+      await server.sql(`DO $$ BEGIN
+      SET synchronous_commit = off;
+      INSERT INTO ${table} (created) VALUES ('2026-03-03 09:00Z');
+      UPDATE ${table} SET status = 'paid' WHERE id = 1;
+      COMMIT;
+      UPDATE ${table} SET status = 'paid' WHERE id = 3;
+    END $$`);
+      t.deepEqual(await days.upTo(2), [1, 1]);
+    },
+  );
+}
+
 testUnless(postgresMissing, 'an idle table closes its last day', async (t) => {
   const days = await paidByDay(
     t,

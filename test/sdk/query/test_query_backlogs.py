@@ -29,6 +29,15 @@ class Backlogs(unittest.TestCase):
         self.assertEqual(backlogs.behind, [])
         self.assertEqual(self.started(200).behind, [self.table])
 
+    def test_a_table_is_awaited_again_after_its_source_has_failed_or_started(self) -> None:
+        for outage in ({'failedAt': 105_200}, {'startedAt': 106_200}):
+            backlogs = self.started(100)
+            for notice in ({'readUntil': 100_000}, outage, {'readUntil': 105_000}):
+                backlogs.report(self.table, notice)
+            self.assertEqual(backlogs.behind, [self.table])
+            backlogs.report(self.table, {'readUntil': 106_000})
+            self.assertEqual(backlogs.behind, [])
+
     def test_a_table_that_has_ended_is_not_awaited_after_a_restart(self) -> None:
         backlogs = self.started(100)
         for notice in ({'readUntil': 100_000}, {'readUntil': 101_000, 'isFinal': True}):

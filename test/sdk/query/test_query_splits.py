@@ -73,7 +73,7 @@ def outcome(query, batches, route, time_type='TIMESTAMP'):
             for head, _ in answers:
                 late.update(head.get('late', {}))
                 failed += len(head.get('failed', ()))
-    return (results, late, failed, warn.call_args_list[:1]), sum(bypasses)
+    return (results, late, failed, [one.args[:3] for one in warn.call_args_list[:1]]), sum(bypasses)
 
 
 class TimedSplits(unittest.TestCase):

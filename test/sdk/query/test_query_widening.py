@@ -187,6 +187,13 @@ class Followed(unittest.TestCase):
         self.assertEqual(task.results, [("{'price': 'free'}", 1), ("{'price': 2.5}", 1), ("{'price': 7.0}", 1)])
 
     @long
+    def test_wider_exact_numbers_need_no_restart(self) -> None:
+        task = Task('SELECT price FROM t', WHOLE, {'price': 'INTEGER'}).send(priced(7))
+        with mock.patch.object(widening, 'warn') as warn:
+            task.declare({'price': 'BIGINT'}).send(priced(8))
+        self.assertRegex(warn.call_args.args[1], 'with price in the earlier type$')
+
+    @long
     def test_a_declaration_does_not_convert_an_order(self) -> None:
         task = Task('SELECT max(price) AS top FROM t', None).send(priced(9, 10))
         with self.assertRaisesRegex(NarrowTypesError, "start over with types={'price': 'VARCHAR'} and --restart"):

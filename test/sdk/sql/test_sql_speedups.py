@@ -10,7 +10,7 @@ from halves import long
 from rainstorm.sql.api import JSON_LINES, ColumnBlocks, Csv, Table, View, compile_query
 from rainstorm.sql.compile import aggregates
 from rainstorm.sql.read import input_formats
-from rainstorm.sql.run import misfits, stores
+from rainstorm.sql.run import intake, misfits, stores
 
 
 def outcome(plan, data, layout):
@@ -27,6 +27,34 @@ def block_of(columns):
 
 
 class Speedups(unittest.TestCase):
+    @mock.patch.object(input_formats, '_cores', lambda: 3)
+    @mock.patch.object(input_formats, 'PART_BYTES', 1 << 13)
+    def test_an_ordered_batch_gives_the_same_rows_on_one_thread_and_staged_by_several(self):
+        plan = compile_query('SELECT list(n) AS ns FROM t', {'t': Table({'n': 'int64'})})
+        for limit, staged in ((0, 1), (1 << 30, 0)):
+            for line, layout in ((b'%d\n', Csv(['n'])), (b'{"n":%d}\n', JSON_LINES)):
+                with mock.patch.object(intake, 'STAGED_BYTES_MIN', limit), closing(View(plan)) as view:
+                    view.absorb('t', b''.join(line % n for n in range(20_000)), layout)
+                    tables = "SELECT count(*) FROM duckdb_tables() WHERE table_name = 'staged'"
+                    self.assertEqual(view._database.value(tables), staged)
+                    view.end('t')
+                    view.flush()
+                    (lines,) = view.results('rows')
+                    self.assertTrue(json.loads(lines.data) == {'ns': list(range(20_000))})
+
+    def test_a_snapshot_is_postponed_only_while_large_batches_are_loaded(self):
+        plan = compile_query('SELECT median(n) FROM t', {'t': Table({'n': 'int64'}, True)})
+        for ending in ('a flush', 'small batches'):
+            with closing(View(plan)) as view:
+                view.absorb('t', b''.join(b'%d\n' % n for n in range(50_000)), Csv(['n']))
+                self.assertTrue(view.is_loading)
+                if ending == 'a flush':
+                    view.flush()
+                for _ in range(5 * (ending == 'small batches')):
+                    view.absorb('t', b'1\n', Csv(['n']))
+                    view.checkpoint()
+                self.assertFalse(view.is_loading, ending)
+
     @long
     @mock.patch.object(input_formats, '_cores', lambda: 3)
     @mock.patch.object(input_formats, 'PART_BYTES', 1 << 13)

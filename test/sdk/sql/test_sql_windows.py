@@ -205,6 +205,20 @@ class Spellings(unittest.TestCase):
         rows = [*at(8, v=3), *at(0, 0, v=1), *at(4, v=2), *at(13, v=4), *at(40, v=5)]
         self.assertEqual(results(compile_query(sql, table()), rows, per_flush=2), [([3, 1, 1, 2],), ([4],), ([5],)])
 
+    def test_the_plan_names_hop_and_its_bounds(self) -> None:
+        sql = f"SELECT window_start, window_end, count(*) FROM hop({TIMED}, '1m', '5m') GROUP BY ALL"
+        found = [(one.name, one.key) for one in compile_query(sql, table()).operators]
+        self.assertEqual(found, [('hop', ()), ('aggregate', ('window_start', 'window_end'))])
+
+    def test_an_error_points_at_the_repeated_alias(self) -> None:
+        sql = "SELECT *\nFROM tumble(t, ts, '1h')\nJOIN tumble(t, ts, '2h') USING (k)"
+        with self.assertRaisesRegex(SqlError, r'duplicate alias.*\n\nLINE 3: JOIN tumble.*\n {13}\^'):
+            compile_query(sql, table())
+
+    def test_an_error_without_a_place_points_nowhere(self) -> None:
+        with self.assertRaisesRegex(SqlError, r'same number of result columns[^^]*$'):
+            compile_query("SELECT k, v FROM tumble(t, ts, '1h') UNION ALL SELECT k FROM t WHERE v > 0", table())
+
     def test_the_plan_says_what_a_session_without_a_pause_keeps(self) -> None:
         (operator,) = compile_query(f"FROM session({TIMED}, '5m')", table()).operators
         self.assertEqual(operator.state, 'all rows of open sessions')

@@ -41,9 +41,12 @@ class Model:
         self.newest[partition], self.active[partition] = max(self.newest[partition], time), now
 
     def advance(self, now):
+        """Returns the windows that close."""
+        closed = self.windows(self.watermark)
         idle = {one for one in self.drained if now - self.active[one] >= IDLE}
         marks = (max(newest, now - IDLE if one in idle else -inf) for one, newest in self.newest.items())
         self.watermark = max(self.watermark, min(marks) - LATE)
+        return {key: values for key, values in self.windows(self.watermark).items() if key not in closed}
 
     def windows(self, watermark):
         """Those that this watermark closes, as their rows are now."""
@@ -124,22 +127,27 @@ class TopicTrial:
 
     def exchange(self, partition, rows, notice):
         model, late = self.model, self.events['late']
-        closed, emitted = model.watermark, model.windows(model.watermark)
+        final, is_drained = {}, partition in model.drained
+        emitted = model.windows(model.watermark)
+        model.drained.discard(partition)
         for row in rows:
             model.take(partition, row, self.now)
+            if self.is_changing and row.get('kind') == 'click':
+                final |= model.advance(self.now)
+        model.drained.update([partition] * is_drained)
         if self.is_declared or self.ids:
-            model.advance(self.now)
+            final |= model.advance(self.now)
         head = {'kind': 'batch', 'records': len(rows)} if rows else jobs.MARKER
         notice = {**notice, 'now': self.now * 1000}
         self.results.clear()
         self.job.send(self.source, {**head, 'notice': notice}, ''.join(map(self.line, rows)).encode())
         self.job.run(until=self.job.tasks)
-        missed = model.windows(closed)
-        expected = [(*key, *values) for key, values in model.windows(model.watermark).items() if key not in missed]
+        expected = [(*key, *values) for key, values in final.items()]
         found = [tuple(row.values()) for row in self.results]
         assert sorted(found) == sorted(expected), f'emitted {found} instead of {expected}'
         if self.is_changing:
-            assert (self.events['late'] > late) == (missed != emitted), 'a change of a closed window is counted as late'
+            has_missed = model.windows(model.watermark) != emitted | final
+            assert (self.events['late'] > late) == has_missed, 'a change of a closed window is counted as late'
         else:
             assert self.events['late'] == model.late, f'{self.events["late"]} late rows instead of {model.late}'
         self.events['window'] += len(found)

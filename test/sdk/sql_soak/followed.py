@@ -63,12 +63,13 @@ class Job:
 
     def wait_until(self, condition, what, poll_seconds=POLL_SECONDS):
         """`what` is a text, or a function that returns one."""
-        deadline = time.monotonic() + PATIENCE_SECONDS
+        deadline, is_overdue = time.monotonic() + PATIENCE_SECONDS, False
         while not condition():
             if self._process.poll() is not None:
                 raise self._exited()
-            if time.monotonic() > deadline:
+            if is_overdue:
                 raise Mismatch(f'timed out waiting for {what() if callable(what) else what}')
+            is_overdue = time.monotonic() > deadline  # a slow comparison has seen old results, so one more follows
             time.sleep(poll_seconds)
 
     def kill(self):

@@ -78,7 +78,7 @@ _LATER_MEMBERS = (
     'meanings',
 )
 # These are stored only if they are set, because earlier releases refuse them.
-_LOOKUP_MEMBERS = ('is_versioned', 'database')
+_OPTIONAL_MEMBERS = ('is_versioned', 'database', 'is_sequential')
 
 
 @dataclass
@@ -110,7 +110,8 @@ class Schema:
     named: list[str] = field(default_factory=list)  # as in `Guesses`
     meanings: dict[str, dict[str, Any]] = field(default_factory=dict)  # the fields of each `Meaning`
     is_versioned: bool = False  # as in `Table`
-    database: int | None = None  # as in `Table`; it is set only in a query with lookup()
+    database: int | None = None  # as in `Table`; it is set only in a query with lookup(), or if `is_sequential`
+    is_sequential: bool = False  # as in `Table`; it is set only for changes in timed()
 
     def take_layout(self, table: TableInput, layout: Mapping[str, Any]) -> None:
         """`layout` has the `delimiter`, `names` and `decimals` that were detected in a CSV file."""
@@ -233,7 +234,7 @@ class Binding:
         # Earlier releases ignore a further member here, but not in a schema.
         guesses = [{name: one.pop(name) for name in _LATER_MEMBERS} for one in schemas]
         for schema, later in zip(schemas, guesses):
-            members = {name: schema.pop(name) for name in _LOOKUP_MEMBERS}
+            members = {name: schema.pop(name) for name in _OPTIONAL_MEMBERS}
             later.update((name, one) for name, one in members.items() if one is not getattr(Schema, name))
         data = {**vars(self), 'schemas': schemas, 'plan': self.plan and self.plan.to_json(), 'guesses': guesses}
         return b64encode(zlib.compress(json.dumps(data).encode())).decode()
@@ -402,6 +403,7 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         is_versioned=schema.is_versioned,
         database=schema.database,
         has_commits=schema.database is not None and table.is_direct,
+        is_sequential=schema.is_sequential,
     )
     return found.as_inserts(SKIP) if table.takes_inserts and changing else found
 

@@ -127,6 +127,9 @@ class ViewState(StepState):
             self._rows, self._next_count = self._view.state_rows, monotonic() + COUNT_SECONDS
         return self._rows
 
+    def is_loading(self) -> bool:
+        return self._view is not None and self._view.is_loading
+
     def remove(self, slots: list[int]) -> None:
         self.view.remove(slots)
         self._removed += slots

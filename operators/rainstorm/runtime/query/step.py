@@ -8,7 +8,7 @@
    While large batches wait, flushes whose results change take a tenth, because the next one would retract many of them.
 4. A large flush is logged, and then emitted, one part with each answer. Input is only absorbed meanwhile.
 5. A query that reads `now()` does not flush before its clock runs (`job_clock.py`), not even when it is stopped.
-6. After each start, a lookup waits for the backlog of its table (`table_backlogs.py`).
+6. After each start or outage, a lookup waits for the backlog of its table (`table_backlogs.py`).
 """
 
 from __future__ import annotations

@@ -1,9 +1,10 @@
-"""Makes the lookups of a resumed query wait until their tables have caught up.
+"""Makes the lookups of a query wait until their tables have caught up.
 
 After an outage, a stream and its table each have a backlog, and two systems have no common order. Whichever is read
 faster, a row must not meet the table as it was before the outage. So no flush happens until each table has reported
-that it was read up to the start of this process (`src/worker/sources/source-clock.ts`). The task stores only which
-tables are `exhausted`, because those report nothing more.
+that it was read up to the start of this process, and up to the last start or failure of its own source
+(`src/worker/sources/source-clock.ts`). The task stores only which tables are `exhausted`, because those report nothing
+more.
 """
 
 from __future__ import annotations
@@ -24,8 +25,8 @@ class TableBacklogs:
 
     def __init__(self, state: ViewState, inputs: Mapping[Input, str]) -> None:
         self._state, self._names = state, {one: name for one, name in inputs.items() if one.is_awaited}
-        self._awaited = dict(self._names)
-        self._started_ms = int(time()) * 1000  # sources report whole seconds
+        # The time in milliseconds up to which each table must still be read. Sources report whole seconds.
+        self._awaited = dict.fromkeys(self._names, int(time()) * 1000)
 
     @property
     def _exhausted(self) -> frozenset[str]:
@@ -33,11 +34,16 @@ class TableBacklogs:
 
     @property
     def behind(self) -> list[Input]:
-        return [one for one, name in self._awaited.items() if name not in self._exhausted]
+        return [one for one in self._awaited if self._names[one] not in self._exhausted]
 
     def report(self, origin: Input, notice: Mapping[str, Any]) -> None:
         """Takes the `clock` of an input's notice. One that recovery repeats may be from before the outage."""
-        if origin in self._names and notice.get('isFinal'):
+        if origin not in self._names:
+            return
+        if notice.get('isFinal'):
             self._state.task.put('exhausted', self._exhausted | {self._names[origin]})
-        elif notice.get('readUntil', 0) >= self._started_ms:
+        elif 'readUntil' not in notice:
+            since = notice['failedAt'] if 'failedAt' in notice else notice['startedAt'] // 1000 * 1000
+            self._awaited[origin] = max(since, self._awaited.get(origin, 0))
+        elif notice['readUntil'] >= self._awaited.get(origin, 0):
             self._awaited.pop(origin, None)

@@ -17,7 +17,7 @@ from ...graph.nodes import Sink
 from ...graph.query import ROWS, Query, QueryOutput, TableClock
 from ...graph.time import Timed
 from ...sql.api import Split, find_tables, outline_of, undeclared_times
-from ..chunk import Chunk
+from ..chunk import FOREVER, NEVER, Chunk
 from ..clock import ACTIVE_AT, NEWEST, Clock, newest_in
 from ..context import UnsupportedError
 from ..stamps import warn_of_late
@@ -128,6 +128,9 @@ class QueryClock(Clock):
         """`give` hands `count` records of the current split to the query, or returns False (2)."""
         split_id, split = self._current_split()
         seen = Split(self.late, max(newest_in(split), self.watermark + self.late))
+        if self.keeps_late:
+            marks = (mark[0] for mark in map(self._mark, self._others(split_id)) if mark)
+            seen.ceiling = self.watermark if self._is_blocked() else min(marks, default=FOREVER)
         if not self._absorb(split_id, split, seen, give):
             return False
         self.count(self.node, count, count)
@@ -139,8 +142,17 @@ class QueryClock(Clock):
     def absorb_held(self, split_id: SplitId, give: Callable[[], bool]) -> None:
         """As `bypass`, for records that the query has held. Call `settle` after the last of them (4)."""
         split = self.splits.data.get(split_id) or self._open(split_id)
-        self._absorb(split_id, split, Split(self.late, newest_in(split)), give)
+        seen, known = Split(self.late, newest_in(split)), self.splits.data
+        if self.keeps_late:  # a split that is idle by now may have further held records
+            others = (one for one in self._others(split_id) if one in known or self._mark(one))
+            newest = (known[one][NEWEST] if one in known else NEVER for one in others)
+            seen.ceiling = min(newest, default=FOREVER) - self.late
+        self._absorb(split_id, split, seen, give)
         self.splits.put(split_id, split)
+
+    def _others(self, split_id: SplitId) -> set[SplitId]:
+        """The other splits, and one for each input, which stands for those that it has yet to announce."""
+        return {*self.splits.data, *((index, None) for index in self.tracked)} - {split_id}
 
     def _absorb(self, split_id: SplitId, split: list[Any], seen: Split, give: Callable[[], bool]) -> bool:
         assert self._query is not None
@@ -151,7 +163,7 @@ class QueryClock(Clock):
         if seen.newest != floor and seen.newest is not None:
             split[NEWEST] = self.changed[split_id] = seen.newest
         if seen.first_late is not None:
-            warn_of_late(self.node.label, *seen.first_late)
+            warn_of_late(self.node.label, *seen.first_late, self.node)
             self.context.late[self.node] += seen.dropped
             self.count(self.node, 0, -seen.dropped)
         return True

@@ -71,15 +71,19 @@ class Widening:
         plan = self._state.binding.plan
         assert plan is not None
         changed = {
-            name: after.columns[name]
+            name: (kind, after.columns[name])
             for before, after in zip(plan.inputs, declared.inputs)
             for name, kind in before.columns.items()
             if kind != after.columns.get(name, kind)
         }
         if not changed or 'has flushed' not in self._state.task.data:
             return ''
-        example = ' (so 2.50 may be 2.5, and NA null)' if 'string' in changed.values() else ''
-        return f'the results that were already sent, with {", ".join(changed)} in the earlier type{example}; {_TO_REDO}'
+        example = ' (so 2.50 may be 2.5, and NA null)' if any(new == 'string' for _, new in changed.values()) else ''
+        sent = f'the results that were already sent, with {", ".join(changed)} in the earlier type{example}'
+        # Starting over gains nothing for exact numbers, and a lookup would join old rows with today's table.
+        is_exact = all(kind.startswith(('int', 'decimal')) for kinds in changed.values() for kind in kinds)
+        has_lookup = any(one.name == 'lookup join' for one in plan.operators)
+        return sent if is_exact or has_lookup else f'{sent}; {_TO_REDO}'
 
     def widen(self, side: int, found: NarrowTypes) -> None:
         """Converts the state, so that the batch can be tried again. Raises NarrowTypesError if that is impossible."""

@@ -238,7 +238,7 @@ def _from_partials(
         if final is None:
             return None
         finals.append(f'({final})::{kind}')
-    return _combine(builder, rows, len(groups), split, finals, labels)
+    return _combine(builder, builder.stamps.on_time(rows, range(len(groups))), len(groups), split, finals, labels)
 
 
 def _operand(builder: Builder, call: Tree) -> tuple[str, ...]:

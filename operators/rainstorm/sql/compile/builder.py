@@ -32,6 +32,7 @@ from .notes import Label, Notes, StoreNote
 from .partitioning import KeyedOperator, Partitioner
 from .relation import Relation, Step, Term, smallest_keys
 from .sliding import is_unnest, projected_bounds
+from .stamps import Stamps, late_count
 
 Merge = Callable[[str], str]
 FLUSHED = parameter('flushed')
@@ -109,6 +110,7 @@ class Builder:
         # The stores that a flush both fills and empties.
         self.scratch: list[str] = []
         self.late_counts: dict[str, str] = {}  # as in `Plan`
+        self.stamps = Stamps(self.late_counts)
         # The key of each store of the operator that was described last.
         self._store_keys: dict[str, Sequence[str]] = {}
         self._described_bytes = 0
@@ -361,7 +363,7 @@ class Builder:
             return self._at_once(operator, key, inputs[0])
         if len(inputs) == 1 and any(n in inputs[0].floors for n in operator.key):
             self.describe(operator.name, 'emits each key once, when the watermark has passed it', shown, 'bounded')
-            return self._when_closed(operator, key, inputs[0])
+            return self._when_closed(operator, key, self.stamps.on_time(inputs[0], operator.key))
         rule = operator.rule if operator.key or operator.merge else 'recomputes everything'
         self.describe(operator.name, rule, shown, 'bounded' if operator.is_small and not shown else 'unbounded')
         stores = [self.store(one, key, merge=operator.merge) for one in inputs]
@@ -427,8 +429,7 @@ class Builder:
                       GROUP BY ts
 
         The output is final, so it is not stored, and a row of E is dead once passed(ts, before). A changing table
-        may still add such rows, which count as late. An update is one row with each sign, or with partial results
-        one with the weight 0.
+        may still add such rows, which count as late.
         """
         floors = {n: relation.floors[n] for n in operator.key if n in relation.floors}
 
@@ -437,9 +438,7 @@ class Builder:
 
         store = self.store(relation, key, merge=operator.merge, dead=closed(BEFORE), is_hashed=False)
         if not relation.append_only and any(one.keeps_late for one in self.inputs):
-            changes = 'greatest(sum(greatest(w, 0)), sum(greatest(-w, 0))) + count_if(w = 0)'
-            missed = store.merge(f'{store.new} AND {closed(BEFORE)}')
-            self.late_counts[store.name] = f'SELECT coalesce({changes}, 0)::BIGINT FROM ({missed})'
+            self.late_counts[store.name] = late_count(store.merge(f'{store.new} AND {closed(BEFORE)}'))
         rows = _body_rows(operator, relation, store, f'{store.all} WHERE {closed(NOW)} AND NOT {closed(BEFORE)}')
         query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(rows)})'
         return Relation((Term(query, frozenset({TIME}), is_costly=True),), tuple(operator.labels), True, floors=floors)

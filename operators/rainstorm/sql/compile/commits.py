@@ -17,13 +17,13 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from ..duckdb.errors import SqlError
-from ..duckdb.text import columns, commas, consolidated, hashed, parameter, union_all, with_keys_of
+from ..duckdb.text import commas, hashed, parameter, union_all, with_keys_of
 from ..plan import COMMIT, Table
 from .builder import Builder, Store
+from .history import History
 from .relation import Relation, Step, Term
 
 _WEIGHT = '1::BIGINT AS w FROM {}'
-_END = f'{(1 << 63) - 1}::BIGINT'
 _GROUPING = ('aggregate', 'session')
 _VALIDITY = 'valid_from, valid_until, w'
 
@@ -121,20 +121,9 @@ class Commits:
                 'lookup() can show a row its own database as of its commit only through a view that filters and '
                 'projects one table with a primary key. Use one lookup() for each table.'
             )
-        spec, history = inputs[term.table], self._history(term.table)
-        names, position, commit = columns(len(spec.columns)), *columns(2, len(spec.columns))
-        touched = consolidated(with_keys_of(current.old, history.new), names, self._variants(term.table))
-        # A table that is copied again has a commit only in its truncation.
-        since = f'max({commit}) OVER (ORDER BY {position})'
-        events = union_all(
-            [
-                f'SELECT {commas(names, f"{position} AS place", f"{since} AS valid_from", "w")} FROM ({history.new})',
-                f'SELECT {commas(names, "-1", "-1", "w")} FROM touched',
-            ]
-        )
-        replaced = f'lead(valid_from, 1, {_END}) OVER (PARTITION BY {commas(f"c{n}" for n in spec.key)} ORDER BY place)'
-        truncated = 'min(CASE WHEN w = 0 THEN valid_from END) OVER (ORDER BY place DESC)'
-        changed = f'SELECT *, least({replaced}, {truncated}) AS valid_until FROM ({events}) QUALIFY w > 0'
+        inputs[term.table].has_commits = True
+        history = History(self._builder, term.table)
+        touched, changed = history.touched(current), history.versions(history.by_commit)
 
         def converted(source: str, kept: str) -> str:
             selected = commas(f'{hashed(key)} AS h', table.columns, kept)
@@ -142,32 +131,9 @@ class Commits:
 
         replaced_rows = f'SELECT * REPLACE (-w AS w) FROM ({converted("FROM touched", "w")})'
         untouched = rows.merge(union_all([with_keys_of(rows.old, stream.new), replaced_rows]))
-        first_truncation = f'(SELECT coalesce(min({commit}), {_END}) FROM ({history.new}) WHERE w = 0)'
-        validity = f'-1::BIGINT AS valid_from, {first_truncation} AS valid_until, w'
+        validity = f'-1::BIGINT AS valid_from, {history.first_truncation} AS valid_until, w'
         parts = [f'SELECT {commas("h", table.columns, validity)} FROM ({untouched})', converted(changed, _VALIDITY)]
         return f'WITH touched AS MATERIALIZED ({touched}) {union_all(parts)}'
-
-    def _changes(self, table: int) -> Relation:
-        """Those of a batch, with their position and commit. A rejected row has values that could fail an expression."""
-        spec = self._builder.inputs[table]
-        width = len(spec.columns)
-        values = [f'c{n}' if n in spec.key else f'CASE WHEN is_put THEN c{n} END AS c{n}' for n in range(width)]
-        values += [f'{parameter(f"position{table}")} + 2 * n + is_put::BIGINT AS c{width}', f'{COMMIT} AS c{width + 1}']
-        weight = '(CASE WHEN is_put THEN 1 ELSE -1 END)::BIGINT AS w'
-        query = f'SELECT {commas(values, weight)} FROM {parameter(f"batch{table}")}'
-        return Relation((Term(query, frozenset(), table),), (*spec.columns, '', 'commit'), True)
-
-    def _variants(self, table: int) -> list[str]:
-        return self._builder.variants(self._changes(table).pick(range(len(self._builder.inputs[table].columns))))
-
-    def _history(self, table: int) -> Store:
-        """All changes of a table until the next flush. `run/history.py` adds its truncations, with the weight 0."""
-        spec = self._builder.inputs[table]
-        if not spec.history:
-            spec.history = self._builder.store(self._changes(table), [f'c{n}' for n in spec.key], dead='true').name
-            spec.has_commits = True
-            self._builder.scratch.append(spec.history)
-        return Store(spec.history, lambda rows: rows)
 
 
 def _applied(steps: Sequence[Step], rows: str, kept: str) -> str:

@@ -24,6 +24,7 @@ from ..script.copies import check_key
 from ..script.script import output_name, with_materialized_views
 from ..script.window_calls import explained
 from ..translate.translation import Translation, stored_table, translate
+from .aliases import place_of_duplicate
 from .builder import Builder, Recomputation
 from .clock import check_no_marker
 from .clock_calls import MARKER, at_clock, clock_calls, with_clock_time, with_markers
@@ -262,8 +263,9 @@ class _Compiler:
         """Binds the tree instead of the generated text, because its nodes know their place in the user's query."""
         self.database.run('SET errors_as_json = true')
         tree = self.syntax.serialized(query or self.query.node)
+        padding = ' ' * len(self.query.sql.encode())  # an error without a place gets that of the call
         try:
-            self.database.describe(f'FROM json_execute_serialized_sql({tree})')
+            self.database.describe(f'FROM {padding}json_execute_serialized_sql({tree})')
         except DuckError as error:
             details = json.loads(str(error))
             return details['exception_message'], int(details['position']) if details.get('position') else None
@@ -277,6 +279,7 @@ class _Compiler:
             message = re.sub(r'\s*Candidate functions:.*', '', message, flags=re.DOTALL)
         if 'extension' in message and 'INSTALL' in message:
             message = f"{message.partition(chr(10))[0]} RainStorm does not load DuckDB's extensions."
+        position = place_of_duplicate(self.query.node, message) or position
         text = str(at_place(f'invalid query: {message}', self.query.sql, position))
         for name, column in doubts:
             text += f'\n{explain_doubt(name, column, self.tables[name].doubts[column])}. '
@@ -469,12 +472,13 @@ class _Compiler:
             check_no_marker(builder)
             decision = 'it reads the current time'
         types = (format_type(from_duck(parse_duck(kind))) for _, kind in self.described)
+        name_of = builder.notes.naming({output_name(n): one for n, one in enumerate(self.names)})
         return Plan(
             version=LIBRARY_VERSION,
             columns=dict(zip(whole.names, types)),
             key=whole.key,
             append_only=result.append_only,
-            operators=builder.operators,
+            operators=[replace(one, key=tuple(map(name_of, one.key))) for one in builder.operators],
             warnings=warnings,
             inputs=builder.inputs,
             stores=builder.stores,
@@ -484,7 +488,7 @@ class _Compiler:
             is_whole=is_whole,
             time=whole.time,
             needs_order=builder.needs_order,
-            partitioning=None if isinstance(decision, str) else decision,
+            partitioning=None if isinstance(decision, str) else replace(decision, key=[*map(name_of, decision.key)]),
             obstacle=decision if isinstance(decision, str) else '',
             outputs=outputs,
             may_repeat_nulls=whole.may_repeat_nulls,

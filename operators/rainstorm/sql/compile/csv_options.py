@@ -24,6 +24,7 @@ _SOURCE_OPTIONS: dict[str, tuple[type, ...]] = {
     'inserts': (bool,),
     'types': (dict,),
     'follow': (bool,),
+    'migration': (str,),
 }
 SOURCE_USAGE = "write source('orders.jsonl', key := 'id', changes := true, types := {zip: 'VARCHAR'}, follow := true)"
 _USAGE = "write csv('sales.csv', delimiter := ';', header := true, skip := 2, decimal := ',', encoding := 'cp1252')"
@@ -36,7 +37,10 @@ def lines_arguments(call: Tree) -> tuple[str, dict[str, Any]]:
 
 def source_options(call: Tree) -> dict[str, Any]:
     """The options by name. Raises ValueError."""
-    return _options(call, _SOURCE_OPTIONS, SOURCE_USAGE)
+    options = _options(call, _SOURCE_OPTIONS, SOURCE_USAGE)
+    if options.get('migration') not in (None, 'old', 'new'):
+        raise ValueError("migration of source() must be 'old' or 'new'")
+    return options
 
 
 def _arguments(call: Tree, known: dict[str, tuple[type, ...]], usage: str) -> tuple[str, dict[str, Any]]:

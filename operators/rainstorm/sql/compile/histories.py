@@ -24,6 +24,7 @@ class History:
         slots: For each store, the columns of the operator's own key.
         is_bounded: Whether a limit holds for the rows of all its stores.
         keeps_all: Whether a store needs all rows of a partition.
+        keeps_values: Whether a store needs a row for each distinct value.
     """
 
     def __init__(self, builder: Builder, due: Relation, key: Sequence[int], shared: Sequence[int]) -> None:
@@ -31,7 +32,7 @@ class History:
         self._builder, self._due, self._key, self._shared = builder, due, list(key), shared
         (self._term,) = due.terms
         self.slots: dict[str, list[str]] = {}
-        self.is_bounded, self.keeps_all = True, False
+        self.is_bounded, self.keeps_all, self.keeps_values = True, False, False
 
     def with_earlier_rows(self, rows: str, calls: Mapping[int, Tree], place: int) -> str:
         """Adds the column N for each of `calls`. H has the rows that `frames.py` names. Only due rows have a `place`.
@@ -75,7 +76,9 @@ class History:
 
         kept = self._due.pick(used)
         kept = replace(kept, terms=(Term(needed(kept.terms[0].query), self._term.causes),))
-        return self._store(kept, 'earlier rows', needed, is_small=not any(one['distinct'] for one in calls))
+        is_distinct = any(one['distinct'] for one in calls)
+        self.keeps_values |= is_distinct
+        return self._store(kept, 'earlier rows', needed, is_small=not is_distinct)
 
     def _recent_rows(self, calls: Sequence[Tree], used: list[int]) -> tuple[Store, str]:
         """The store, and a condition for its rows that are still needed."""

@@ -12,6 +12,7 @@ from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Tree, column, column_index, conjuncts, substituted
 from ..duckdb.text import as_columns, columns, commas, consolidated, expanded, union_all, with_keys_of
 from ..plan import TIME
+from ..script.window_bounds import is_hop_table
 from .builder import FLUSHED, ONCE, Builder, Store
 from .event_time import BEFORE, NOW, Floor, column_floor, floor_of
 from .join_keys import Comparison, cross_comparisons, full_join_key, joined_keys
@@ -231,10 +232,15 @@ class JoinRule:
         """
         right = self.spec.right
         rows = union_all(f'SELECT {commas("0", right.columns, "w")} FROM ({term.query})' for term in right.terms)
-        self._describe('joins each change with constant rows', 'none')
         is_cross = self.spec.kind == 'INNER' and self.on == 'true' and not self.spec.is_asof
+        labels = self.spec.labels
+        if is_cross and right.width == 1 and is_hop_table(rows):
+            self.builder.describe('hop', 'assigns each row to its windows', (), 'none')
+            labels = (*labels[:-1], 'slides')
+        else:
+            self._describe('joins each change with constant rows', 'none')
         step = Step(tuple(self.outputs), None, self._clause(rows), self.spec.left.width if is_cross else None)
-        output = self.spec.left.then(step, self.spec.labels)
+        output = self.spec.left.then(step, labels)
         inner = range(right.width if self.spec.is_inner else 0)
         domains = {self.spec.left.width + n: f'SELECT c{n} FROM ({rows})' for n in inner}
         return replace(output, domains={**output.domains, **domains})
@@ -272,7 +278,18 @@ class JoinRule:
         right = self.builder.store(self.spec.right, self.right_key)
         query = self._joined(left.merge(left.new), with_keys_of(right.all, left.new))
         output = self._relation(query, [left.name], self.spec.left.append_only, self.spec.left.floors)
+        self._pass_stamps(output.terms[0], right)
         return replace(output, terms=(replace(output.terms[0], complete=self.spec.left.complete),))
+
+    def _pass_stamps(self, output: Term, right: Store) -> None:
+        """Joins the stamped changes of a timed table in the same way, for the windows that follow (`stamps.py`)."""
+        left, stamps = self.spec.left, self.builder.stamps
+        if left.floors and len(left.terms) == 1 and (stamped := stamps.of(left.terms[0])):
+            changes = Relation((Term(stamped.query, frozenset({stamped.cause})),), left.labels, True)
+            store = self.builder.store(changes, self.left_key, dead='true')
+            self.builder.scratch.append(store.name)
+            query = self._joined(store.new, with_keys_of(right.all, store.new))
+            stamps.add(output, replace(stamped, query=query, cause=store.name))
 
     def inner(self) -> Relation:
         """New left rows with the old right ones, plus all left rows with the new right ones. Weights multiply.

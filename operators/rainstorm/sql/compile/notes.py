@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -43,6 +43,15 @@ class Notes:
         outer, self._ctes = self._ctes, (*self._ctes, cte)
         yield
         self._ctes = outer
+
+    def naming(self, columns: Mapping[str, Sequence[str]]) -> Callable[[str], str]:
+        """Replaces the label of a computed column with its name in the first CTE or output of `columns` that has it."""
+        names: dict[int, str] = {}
+        for key, labels in self.results.items():
+            for label, name in zip(labels, columns.get(key, ())):
+                if isinstance(label, Label):
+                    names.setdefault(id(label), name)
+        return lambda label: names.get(id(label), label)
 
     def add_operator(self) -> None:
         self.owners.append(self._ctes)

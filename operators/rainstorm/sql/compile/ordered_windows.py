@@ -169,7 +169,8 @@ class _Window:
             return 'emits the first row of each key, and keeps the keys'
         if self._is_first:
             return 'emits the first row of each key when the watermark has passed it, and keeps the keys'
-        kept = 'all rows' if any(one.keeps_all for one in histories) else 'what later rows need'
+        needed = 'each distinct value' if any(one.keeps_values for one in histories) else 'what later rows need'
+        kept = 'all rows' if any(one.keeps_all for one in histories) else needed
         return f'emits each row once, when the watermark has passed it, and keeps {kept}'
 
     def _due(self, key: list[str]) -> tuple[str, Relation]:

@@ -10,6 +10,7 @@ from ..duckdb.types import from_duck, parse_duck, to_duck
 from ..plan import CLOCK, COMMIT, START
 from .builder import Builder, Store
 from .event_time import WATERMARK, Floor
+from .history import History
 from .relation import Relation, Step, Term
 from .timed_views import TIMED_CTE
 
@@ -48,6 +49,8 @@ def source(builder: Builder, table: int, is_static: bool) -> Relation:
     relation = Relation((Term(rows, frozenset(), table),), tuple(spec.columns), True, is_static)
     if spec.changing:
         relation = (_counted if spec.is_keyless else _upserts)(builder, table, relation)
+        if spec.is_stamped:
+            History(builder, table).stamp_changes(relation)
     elif spec.is_versioned:
         relation = _versions(builder, table, relation)
     floors = {}

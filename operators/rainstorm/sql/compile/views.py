@@ -8,7 +8,7 @@ if that is the only one in which the run has found such an operator. Otherwise i
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
 
@@ -20,7 +20,7 @@ from ..plan import RESULT, Operator, Plan, Table
 from ..script.script import output_name
 from .compiler import NotedPlan, compile_with_notes
 from .limits import deep_recursion
-from .notes import Label, StoreNote
+from .notes import StoreNote
 from .references import Query, input_name
 from .timed_views import TIMED_CTE
 
@@ -161,7 +161,7 @@ def _inlined_owner(operator: Operator, candidates: Sequence[tuple[str, Operator]
 
 
 def _stores_by_operator(noted: NotedPlan) -> list[list[ShownStore]]:
-    plan, aliases = noted.plan, _aliases(noted)
+    plan, name_of = noted.plan, noted.notes.naming(noted.columns)
     pending = {store for one in plan.inputs if one.changing for store, _ in one.inserts}
     names: list[list[str]] = [[] for _ in plan.operators]
     for name, note in noted.notes.stores.items():
@@ -177,24 +177,14 @@ def _stores_by_operator(noted: NotedPlan) -> list[list[ShownStore]]:
             title = 'results' if note.is_output else 'groups'
         else:
             title = f'{("left", "right")[inputs.index(name)]} rows' if len(inputs) == 2 else 'rows'
-        return ShownStore(name, note.title or title, _columns(note, aliases, name in pending), note.key, note.finals)
+        return ShownStore(name, note.title or title, _columns(note, name_of, name in pending), note.key, note.finals)
 
     return [[shown(name, operator, own) for name in own] for operator, own in zip(plan.operators, names)]
 
 
-def _aliases(noted: NotedPlan) -> dict[int, str]:
-    """By the identity of its label, the name that the first view or output gives to a computed column."""
-    aliases: dict[int, str] = {}
-    for key, labels in noted.notes.results.items():
-        for label, name in zip(labels, noted.columns.get(key, ())):
-            if isinstance(label, Label):
-                aliases.setdefault(id(label), name)
-    return aliases
-
-
-def _columns(note: StoreNote, aliases: Mapping[int, str], has_position: bool) -> dict[int, str]:
+def _columns(note: StoreNote, name_of: Callable[[str], str], has_position: bool) -> dict[int, str]:
     labels = note.labels[:-1] if has_position else note.labels
-    names = {n: aliases.get(id(one), one) or '(hidden)' for n, one in enumerate(labels) if n not in note.repeated}
+    names = {n: name_of(one) or '(hidden)' for n, one in enumerate(labels) if n not in note.repeated}
     return dict(zip(names, distinct_names(names.values())))
 
 

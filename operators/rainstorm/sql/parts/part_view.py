@@ -13,8 +13,9 @@ from ..compile.partitioning import SLOTS
 from ..duckdb.text import bind, commas, literal, parameter
 from ..duckdb.types import parquet_safe, parse_duck
 from ..plan import RESULT, TIME, Plan, StoreLayout
+from ..run.failures import reported
 from ..run.state import TableProgress
-from ..run.view import PART_BYTES, View, _reported
+from ..run.view import PART_BYTES, View
 from .part_plans import ARRIVED, KEYED, MERGE, READ, ROUNDS, Outbox, part_plan
 
 # A message counts its rows in 16 bits.
@@ -83,7 +84,7 @@ class PartView(View):
             return
         rows = f'step > {progress.released} AND step <= {progress.flushed}'
         shares = {0: 'true'} if owners is None else _conditions(Outbox.SLOT, owners)
-        with _reported():
+        with reported():
             start = self._database.value(f'SELECT rowid FROM {RESULT} WHERE {rows} LIMIT 1 OFFSET {progress.sent or 0}')
             size = 0
             for blocks in self._exported(self._layouts[RESULT], rows, shares, store.count if start is None else start):
@@ -96,12 +97,12 @@ class PartView(View):
         progress.sent, progress.released = None, progress.flushed
         if RESULT not in progress.causes:
             progress.unreleased = 0
-            with _reported():
+            with reported():
                 self._state.compact()
 
     def receive(self, data: bytes, round_number: int) -> None:
         """Takes a block of the previous part. Only the merging part needs to know its round."""
-        with _reported():
+        with reported():
             rows = self._opened(data)
             if self._role == KEYED:
                 outbox = Outbox(self._whole)
@@ -142,7 +143,7 @@ class PartView(View):
         assert self._whole.partitioning is not None
         slots = self._whole.partitioning.slots
         queries = [f'SELECT DISTINCT {slot}::BIGINT FROM {name}' for name, slot in slots.items()]
-        with _reported():
+        with reported():
             return {slot for query in queries for (slot,) in self._database.rows(query)}
 
     def leaving(self, owners: Sequence[int | None]) -> Iterator[tuple[str, bool, Block]]:
@@ -153,7 +154,7 @@ class PartView(View):
         assert self._whole.partitioning is not None
         progress, slots = self._state.progress, self._whole.partitioning.slots
         values, flushed = progress.parameters(), parameter('flushed')
-        with _reported():
+        with reported():
             for name, layout in self._layouts.items():
                 if self._state.is_spent(name, progress) or name == ARRIVED:
                     continue
@@ -177,7 +178,7 @@ class PartView(View):
 
     def adopt(self, store: str, is_flushed: bool, data: bytes) -> None:
         """Adds a block of `leaving`. The caller logs it, and the view must have no other unlogged changes."""
-        with _reported(), self._state.logged_by_caller() as step:
+        with reported(), self._state.logged_by_caller() as step:
             count = self._state.stores[store].insert(self._opened(data), 0 if is_flushed else step)
             self._state.stores[store].count += count
             if not is_flushed:
@@ -187,7 +188,7 @@ class PartView(View):
     def remove(self, slots: Sequence[int]) -> None:
         """Deletes the rows of some slots. The caller logs that."""
         assert self._whole.partitioning is not None
-        with _reported():
+        with reported():
             for name, slot in self._whole.partitioning.slots.items():
                 self._state.stores[name].remove(_is_among(slot, set(slots)))
 

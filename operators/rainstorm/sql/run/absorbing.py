@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
+from functools import cached_property
 
 from ..compile.sources import microseconds_of
 from ..duckdb.database import Database
@@ -33,6 +34,7 @@ class Split:
     has_times: bool = False  # a row has had a time
     # The time of the first late row, and the newest time before it.
     first_late: tuple[int, int] | None = None
+    ceiling: int = 1 << 63  # the other splits keep the watermark of a changing table at or below it
 
 
 def times_of(spec: Input, batch: Batch) -> str:
@@ -86,6 +88,7 @@ class Insertion:
             self._halve(range(self._batch.count), counts)
         return counts
 
+    @cached_property
     def times(self) -> str:
         """As `times_of`. The rows to which a view gives no time are rejected."""
         times, computed = times_of(self._spec, self._batch), self._spec.computed_time

@@ -1,14 +1,33 @@
-"""Keeps the truncations of a table whose earlier versions a lookup join still needs (`compile/commits.py`)."""
+"""Adds the truncations of a table to its history, and the rises of its watermark (`compile/history.py`)."""
 
 from __future__ import annotations
 
-from ..duckdb.text import commas, hashed
+from ..duckdb.text import commas, hashed, variable
 from ..plan import COMMIT, Input
 from ..read.typed_rows import TRUNCATIONS
+from .absorbing import Split
+from .state import TableProgress
+
+_TIME_MAX = 1 << 62
 
 
 def truncations_query(spec: Input, position: int) -> str:
     """The rows of `spec.history` for the truncations in the staged batch, which begins at `position`."""
     key_hash = hashed(['NULL'] * len(spec.key))  # `recasting.py` must be able to compute it again
-    values = commas(key_hash, ['NULL'] * len(spec.columns), f'{position} + 2 * rowid', COMMIT, '0')
+    commit = COMMIT if spec.has_commits else '0'
+    values = commas(key_hash, ['NULL'] * len(spec.columns), f'{position} + 2 * rowid', commit, '0')
     return f'SELECT {values} FROM staged WHERE problem IS NULL AND op IN {TRUNCATIONS}'
+
+
+def rises_query(times: str, progress: TableProgress, split: Split | None) -> str:
+    """The rows of `Input.rises` for a batch with these `times`: each watermark, after the first position it judges."""
+    position = variable(progress.position)
+    before = 'NULL' if progress.watermark is None else variable(progress.watermark)
+    first = f'SELECT 0, {position}, {before}, 1'
+    if split is None or split.ceiling < -_TIME_MAX:
+        return first
+    earlier = 'NULL' if split.newest is None or split.newest < -_TIME_MAX else variable(split.newest)
+    newest = f'greatest(max(time) OVER (ORDER BY n), {earlier})'
+    watermark = f'least({newest} - {split.late}, {variable(min(split.ceiling, _TIME_MAX))})'
+    marks = f'SELECT n, {watermark} AS watermark FROM ({times}) WHERE time IS NOT NULL'
+    return f'{first} UNION ALL SELECT 0, {position} + 2 * min(n) + 2, watermark, 1 FROM ({marks}) GROUP BY watermark'

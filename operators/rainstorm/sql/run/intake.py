@@ -13,11 +13,14 @@ from ..duckdb.text import bind, commas
 from ..duckdb.types import to_duck
 from ..plan import COMMIT, RESULT, Input
 from ..read.empty_columns import first_value_conditions
-from ..read.input_formats import Blocks, Format, Parquet
+from ..read.input_formats import Blocks, Format, Parquet, size_of
 from ..read.typed_rows import TypedRows
 from ..read.watched_values import strict_conditions, watches
 from .misfits import Guesses, Misfits
 from .state import State
+
+# If only parsing may use several threads, the batch must be staged. For a smaller one, that costs more than they save.
+STAGED_BYTES_MIN = 8 << 20
 
 
 class Intake:
@@ -42,7 +45,7 @@ class Intake:
         )
         return any('_JOIN' in plan or 'CROSS_PRODUCT' in plan for plan in plans)
 
-    def prepare(self, threads: int, may_reorder: bool) -> bool:
+    def prepare(self, blocks: Blocks, threads: int, may_reorder: bool) -> bool:
         """Sets the threads until the next batch. True if one statement can read this batch and insert it."""
         spec = self._spec
         if threads > 1:
@@ -52,7 +55,8 @@ class Intake:
         self._database.use_threads(threads if is_shared else 1)
         needs_rows = len(spec.inserts) != 1 or spec.is_timed or spec.changing or spec.is_numbered
         needs_rows = needs_rows or bool(spec.other_changes or spec.checks)
-        return not needs_rows and (threads == 1 or is_shared) and not self._has_join
+        parses_apart = threads > 1 and not is_shared and size_of(blocks) >= STAGED_BYTES_MIN
+        return not (needs_rows or parses_apart or self._has_join)
 
     def insert_directly(self, blocks: Blocks, input_format: Format, guesses: Guesses) -> tuple[str, int] | None:
         """Returns the store and the number of its new rows. None if a row is unusual; nothing is inserted then."""

@@ -38,6 +38,8 @@ _SLACK_BETWEEN_FLUSHES = 25
 _SLACK_OF_DYING_ROWS = 4
 # Counting the rows that the clock has passed reads all of them.
 _EXPIRY_CHECK_MICROSECONDS = 60_000_000
+# Restoring an entry of the changelog takes as long as restoring so many rows.
+_ROWS_PER_ENTRY = 10_000
 # Precedes the name of a store for the rows of a large flush (5).
 _STAGED = '+'
 
@@ -135,14 +137,22 @@ class State:
         self._unlogged: set[str] = set()
         self._snapshots: weakref.WeakSet[Generator[bytes, None, None]] = weakref.WeakSet()
         self._restored_pieces = self._next_expiry_check = 0
+        self._added_rows = 0  # including those that were restored, and those that have since been dropped
         self.large_flush: LargeFlush | None = None  # until it is logged (5)
         self._staged_step: int | None = None  # of the large flush whose rows `restore` has kept aside
 
     def added(self, store: str, count: int) -> None:
         if count:
             self.stores[store].count += count
+            self._added_rows += count
             self._unlogged.add(store)
             self.cause(store)
+
+    @property
+    def has_compact_log(self) -> bool:
+        """Whether the whole changelog takes less than twice as long to restore as the stored rows."""
+        cost = self._added_rows + _ROWS_PER_ENTRY * self.progress.step
+        return cost < 2 * sum(store.count for store in self.stores.values())
 
     def cause(self, cause: str) -> None:
         if cause not in self.progress.causes:
@@ -317,7 +327,9 @@ class State:
             self._staged_step = header.get('flush')
         for name, size in header['sizes'].items():
             store = self.stores[name.removeprefix(_STAGED)]
+            count = store.count
             (store.stage if name.startswith(_STAGED) else store.load)(files[:size])
+            self._added_rows += store.count - count
             files = files[size:]
         if progress := header.get('progress'):
             self.progress = Progress(**{**progress, 'tables': [TableProgress(**one) for one in progress['tables']]})

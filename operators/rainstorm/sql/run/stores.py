@@ -38,6 +38,7 @@ class StoredRows:
         self._order = 'step, h' if layout.merge else 'h, rowid' if keeps_order else 'h'
         self.count = 0
         self.row_bytes_min = 8 * (len(layout.types) + 3)  # with h, w and step
+        self.has_fixed_size = all(map(_FIXED_SIZE.fullmatch, layout.types))
         self.is_transient = layout.dead == 'true'  # each row dies in its flush
         self.has_dying_rows = layout.dead is not None
         self.expires_by_clock = parameter('before.clock') in (layout.dead or '')

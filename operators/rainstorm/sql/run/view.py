@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import copy
-import re
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
 from ..compile.sources import truncation
 from ..duckdb.database import UTC, Database
-from ..duckdb.errors import DuckError, SqlError
+from ..duckdb.errors import SqlError
 from ..duckdb.libc import contains
 from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.optimizers import FOR_CHANGES, allow_optimizers
@@ -23,14 +21,16 @@ from ..read.results import ROWS_AT_ONCE, Lines, NumberedLines, lines_query, null
 from .absorbing import Insertion, Split, drop_late
 from .batch import Batch
 from .event_times import event_times
+from .failures import reported
 from .growth import GrowthLimit
-from .history import truncations_query
+from .history import rises_query, truncations_query
 from .inspection import Inspector
 from .intake import Intake
+from .large_flushes import added_rows, divided
 from .misfits import NO_GUESSES, Guesses
 from .recasting import copy_state, is_lossless
 from .recomputing import can_recompute, computes_alike, needs_recomputing, recompute
-from .state import FlushedRows, LargeFlush, Progress, State
+from .state import LargeFlush, Progress, State
 from .unchanged import fill_unchanged
 
 # A store is compacted when it has this many rows more than twice what the last compaction kept.
@@ -39,7 +39,6 @@ SLACK_ROWS = 20_000
 PART_BYTES = 16 << 20
 # Fewer rows are not worth measuring.
 MEASURED_ROWS_MIN = 64
-_SUM_OVERFLOW = re.compile('Overflow in (HUGEINT addition|SUM of DECIMAL)')
 
 
 @dataclass(frozen=True)
@@ -94,7 +93,7 @@ class View:
         self._threads = 1  # for the largest batch since the last flush
         self._has_unlogged_flush = False
         self._late_changes = 0
-        with _reported():
+        with reported():
             self._database = Database(threads, memory_limit, spill_directory, plan.time_zone or UTC)
             self._calls = PythonCalls(self._database, [one for one in functions if one.name in plan.functions])
             self._state = State(self._database, plan, SLACK_ROWS if slack is None else slack)
@@ -147,11 +146,11 @@ class View:
         if not any(blocks):
             return Absorbed(0, [], None)
         blocks = read_marks(spec, blocks)
-        with _reported():
+        with reported():
             intake, may_reorder = self._intakes[index], may_reorder and not self._plan.needs_order
             # A small batch must not take the threads from the flush of the large ones before it.
             self._threads = max(threads_for(blocks, format), self._threads * may_reorder)
-            is_direct = intake.prepare(self._threads, may_reorder)
+            is_direct = intake.prepare(blocks, self._threads, may_reorder)
             if is_direct and not intake.had_problems and (added := intake.insert_directly(blocks, format, guesses)):
                 self._added(*added)
                 self._state.compact()
@@ -167,8 +166,10 @@ class View:
             if spec.is_timed:
                 if spec.late is not None and is_ordered:
                     split = Split(spec.late, progress.highest)
+                if spec.rises:
+                    self._insert(spec.rises, rises_query(insertion.times, progress, split))
                 rule = replace(spec, keeps_late=True) if spec.other_changes and not is_ordered else spec
-                late, highest = drop_late(self._database, batch, rule, insertion.times(), progress.watermark, split)
+                late, highest = drop_late(self._database, batch, rule, insertion.times, progress.watermark, split)
             for store, count in insertion.run().items():
                 self._added(store, count)
             if spec.history and batch.last_truncation is not None:
@@ -190,8 +191,11 @@ class View:
 
     def event_times(self, table: str, data: bytes, guesses: Guesses = NO_GUESSES) -> list[tuple[int, int]]:
         """The number and event time of each of these JSON Lines that fits the table. Nothing is absorbed."""
-        with _reported():
+        with reported():
             return event_times(self._database, self._plan.inputs[self._indexes[table]], data, guesses)
+
+    def _insert(self, store: str, rows: str) -> None:
+        self._added(store, self._state.stores[store].insert(rows, self._state.progress.step))
 
     def _added(self, store: str, count: int) -> None:
         self._state.added(store, count)
@@ -210,8 +214,7 @@ class View:
     def _truncate_within(self, index: int, last: int) -> None:
         """For a table with a history, whose staged batch has its `last` truncation in that row."""
         spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
-        rows = truncations_query(spec, progress.position)
-        self._added(spec.history, self._state.stores[spec.history].insert(rows, self._state.progress.step))
+        self._insert(spec.history, truncations_query(spec, progress.position))
         progress.cut = progress.position + 2 * last
         self._state.cause(truncation(index))
 
@@ -287,7 +290,7 @@ class View:
         before, counts = copy.deepcopy(progress), {name: store.count for name, store in state.stores.items()}
         # In the first flush no side of a join is known to be small.
         is_large = self._plan.is_whole or (START in progress.causes and bool(self._plan.statements))
-        with _reported():
+        with reported():
             state.discard_staged()
             if is_last := all(table.has_ended for table in progress.tables):
                 state.cancel_compactions()
@@ -328,23 +331,13 @@ class View:
     def _divide_if_large(self, before: Progress, counts: dict[str, int]) -> None:
         """`counts` has the rows of each store before the flush."""
         state, progress = self._state, self._state.progress
-        stores = {name: store for name, store in state.stores.items() if not state.is_spent(name, progress)}
-        added = {name: store.count - counts[name] for name, store in stores.items() if store.count > counts[name]}
-        if sum(added.values()) + progress.unreleased < MEASURED_ROWS_MIN:
+        if sum(added_rows(state, counts).values()) + progress.unreleased < MEASURED_ROWS_MIN:
             return
-        values = progress.parameters()
-        sizes = {name: stores[name].size(f'rowid >= {counts[name]}', values) for name in added}
-        results = stores[RESULT].size('true', values, sum(map(len, self._plan.columns))) if self._has_results else 0
-        if max(sum(sizes.values()), results) <= 2 * PART_BYTES:
+        label_bytes = sum(map(len, self._plan.columns)) if self._has_results else None
+        if rows := divided(state, counts, label_bytes, PART_BYTES):
+            state.large_flush, progress.sent = LargeFlush(before, rows), 0
+        else:
             self._small_flush = progress.flushed
-            return
-        per_part = {name: 1 + added[name] * PART_BYTES // size for name, size in sizes.items() if size}
-        rows = {
-            name: FlushedRows(counts[name], counts[name], store.count, per_part.get(name, 0))
-            for name, store in state.stores.items()
-        }
-        state.large_flush = LargeFlush(before, rows)
-        progress.sent = 0
 
     @property
     def _has_results(self) -> bool:
@@ -375,7 +368,7 @@ class View:
         if not self._has_results:
             return {}
         query = null_keys_query(self._outputs[output], self._next_results, self._plan.rows_of_output(output))
-        with _reported():
+        with reported():
             return {key.decode(): count for key, count in self._database.rows(query)}
 
     def results(self, form: str, times: Sequence[str] = (), previews: bool = False) -> Iterator[Lines]:
@@ -402,7 +395,7 @@ class View:
         if not self._has_results:
             progress.sent = None
             return
-        with _reported():
+        with reported():
             if progress.sent is None:
                 is_small = progress.unreleased <= ROWS_AT_ONCE or self._small_flush == progress.flushed
                 for output, query in enumerate(queries):
@@ -428,12 +421,17 @@ class View:
 
     def checkpoint(self) -> bytes:
         """The next entry of the changelog, which is empty if nothing has changed."""
-        with _reported():
+        with reported():
             entry = self._state.checkpoint()
             if self._has_unlogged_flush:
                 self._has_unlogged_flush = False
                 self._state.compact(follows_flush=True)
             return entry
+
+    @property
+    def is_loading(self) -> bool:
+        """Whether a snapshot would only repeat the changelog of a large load, and soon be outdated."""
+        return (not self._state.progress.flushed or self.has_parts) and self._state.has_compact_log
 
     def snapshot(self) -> Iterator[bytes]:
         """The state at the checkpoint that was just taken, in pieces. Other calls may come between the pieces."""
@@ -441,7 +439,7 @@ class View:
 
     def restore(self, data: bytes) -> None:
         """Applies pieces of a snapshot, and then entries of the changelog. An entry that is known is skipped."""
-        with _reported():
+        with reported():
             self._state.restore(data)
 
     def can_compute_as(self, plan: Plan) -> bool:
@@ -453,14 +451,14 @@ class View:
 
     def can_become(self, plan: Plan) -> bool:
         """Whether the stored values can be cast for a plan of which `can_convert` approves."""
-        with _reported():
+        with reported():
             if needs_recomputing(self._plan, plan):
                 return not self.has_parts and can_recompute(self._database, self._state, self._plan, plan)
             return not self.has_parts and is_lossless(self._database, self._plan, plan)
 
     def take_over(self, other: View) -> None:
         """Continues from the checkpoint that was just taken of a view with narrower types. This one must be new."""
-        with _reported():
+        with reported():
             if needs_recomputing(other._plan, self._plan):
                 recompute(other._state, other._plan, self._state, self._plan, self._database)
             else:
@@ -483,18 +481,3 @@ class View:
         """The number of stored rows that are still needed, as a snapshot would have them."""
         values = self._state.progress.parameters()
         return sum(store.live_count(values) for store in self._state.stores.values())
-
-
-@contextmanager
-def _reported() -> Iterator[None]:
-    try:
-        yield
-    except DuckError as error:
-        remedy = ''
-        if _SUM_OVERFLOW.search(error.summary):
-            remedy = ' A sum has too many digits. Cast its operand to DOUBLE, or to a DECIMAL with fewer places.'
-        elif error.is_about_data:
-            remedy = ' No single input row is to blame. Wrap the expression in try(...) to get null instead.'
-        elif str(error).startswith('Out of Memory'):
-            remedy = ' Allow the job more memory.'
-        raise SqlError(f'the query failed: {error.summary.rstrip(".")}.{remedy}') from error

@@ -12,6 +12,7 @@ UNION ALL has those, because a condition after the join with `i` would keep rows
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -146,6 +147,11 @@ def _of_months(time: str, slide: Length, size: Length, offset: Length) -> list[_
 
 def _backs(count: int, step: int) -> str:
     return f'SELECT to_microseconds(range * {step}) AS __back FROM range({count})' if count > 1 else ''
+
+
+def is_hop_table(query: str) -> bool:
+    """Whether a query of the optimized plan has the form of `_backs`."""
+    return bool(re.search(r'to_microseconds\(\S+"\*"\(\S+ CAST\(\d+ AS BIGINT\)\)\) AS c0 FROM \S+"range"\(', query))
 
 
 def session_query(gap: int, keys: int) -> str:

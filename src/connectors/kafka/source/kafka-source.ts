@@ -278,9 +278,10 @@ export class KafkaSource implements Source {
   }
 
   /** A split ends only once `position` says so, which may take a step without records. */
-  #stateOf(queue: PartitionQueue): 'open' | 'drain' | 'end' {
+  #stateOf(queue: PartitionQueue): 'open' | 'stall' | 'drain' | 'end' {
     if (this.#offsetOf(queue) >= queue.end) return 'end';
-    return queue.isDrained && this.#context.spec.follow ? 'drain' : 'open';
+    if (!queue.isDrained || !this.#context.spec.follow) return 'open';
+    return queue.hasOpenTransaction ? 'stall' : 'drain';
   }
 
   #offsetOf({ topic, index }: PartitionQueue): number {

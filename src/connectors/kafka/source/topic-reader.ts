@@ -317,6 +317,7 @@ function enqueue(queue: PartitionQueue, response: Fetched): void {
   if (response.error !== null) throw response.error;
   const { batches, endOffset } = committedBatches(response);
   queue.stableOffset = response.stableOffset;
+  queue.hasOpenTransaction = response.stableOffset < response.highWatermark;
   queue.firstStableOffset ??= response.stableOffset;
   if (endOffset !== null) queue.add(batches, endOffset);
 }

@@ -33,13 +33,22 @@ export class ChangeDecoder {
 
   get position(): ChangePosition {
     const partial = this.#partial && { ...this.#partial, commit: formatLsn(this.#partial.commit) };
-    const copied = this.#isCopied(this.#lsn) && { copied: this.#copied };
+    const copied = this.#isCopyAhead && { copied: this.#copied };
     return { kind: 'changes', lsn: formatLsn(this.#lsn), partial, ...copied };
   }
 
   /** True if some changes of a transaction have been decoded, and its commit has not, or if a copy is still ahead. */
   get isInTransaction(): boolean {
-    return this.#partial !== null || this.#isCopied(this.#lsn);
+    return this.#partial !== null || this.#isCopyAhead;
+  }
+
+  /** True if a deferred copy must be emitted before any further change. */
+  get isCopyDue(): boolean {
+    return this.#isCopyAhead && !this.#isCopied(this.#lsn);
+  }
+
+  get #isCopyAhead(): boolean {
+    return this.#copied?.deferred !== undefined || this.#isCopied(this.#lsn);
   }
 
   /** Passes `message` on to the tables that it concerns. */
@@ -56,6 +65,8 @@ export class ChangeDecoder {
           const problem = 'the server did not repeat a transaction that was partly read';
           throw failed(this.#context, `${problem}; start over with --restart`);
         }
+        if (this.#copied && this.#isCopied(this.#lsn) && !this.#isCopied(message.commit))
+          this.#lsn = parseLsn(this.#copied.lsn); // no commit before the copy is left
         this.#open = { commit: message.commit, xid: message.xid, count: 0 };
         return;
       case 'commit':
@@ -95,8 +106,11 @@ export class ChangeDecoder {
     if (open.count <= (this.#partial?.count ?? 0)) return [];
     this.#partial = { commit: open.commit, count: open.count };
     if (!this.#isCopied(open.commit)) return tables;
-    for (const each of tables) if (each.table.isAmong(this.#copied)) each.skip();
-    return tables.filter(({ table }) => !table.isAmong(this.#copied));
+    const isSkipped = ({ table }: ChangeRecords): boolean =>
+      table.isAmong(this.#copied) &&
+      (this.#copied?.deferred === undefined || table.downstream.lookedUpBy.length === 0);
+    for (const each of tables.filter(isSkipped)) each.skip();
+    return tables.filter((each) => !isSkipped(each));
   }
 
   /** Whether the tables that were copied again already have a commit at `lsn`. */

@@ -14,23 +14,20 @@ import { isDeepStrictEqual } from 'node:util';
 import { present, type Timer } from '../../../core/index.ts';
 import { asRetryable, failed, temporary } from '../../external/errors.ts';
 import type { SourceEnd } from '../../source.ts';
-import { quoteName } from '../../sql/statements.ts';
 import { serverError } from '../client/connection-errors.ts';
 import type { Inbox } from '../client/inbox.ts';
 import { ChangeDecoder } from './change-decoder.ts';
 import { ChangeRecords } from './change-records.ts';
 import { ChangeStep } from './change-step.ts';
 import { type Lsn, parseLsn, parseWalMessage, statusUpdate } from './pgoutput.ts';
-import { checkSlot, publicationName, slotName } from './replication-slot.ts';
+import { checkSlot, publicationLiteral, slotName } from './replication-slot.ts';
 import type { ChangePosition, CheckedSource } from './source-options.ts';
+import { ACCEPT_ANY_BYTES } from './source-sessions.ts';
 import type { SourceTable, Taken } from './source-table.ts';
 import { type CatalogMarks, catalogMarks, marksOfTable } from './table-marks.ts';
 import type { WatchedSessions } from './table-watch.ts';
 import { checkTimeline } from './timeline.ts';
 
-/** SQL_ASCII databases hold any bytes. Asked for UTF-8, the server would refuse a change that can no longer be corrected. */
-const ACCEPT_ANY_BYTES = `SELECT set_config('client_encoding', 'SQL_ASCII', false)
-  WHERE current_setting('server_encoding') = 'SQL_ASCII'`;
 /**
  * The server sends only what it has flushed. With `synchronous_commit = off`, that may lack the commits of the last
  * three `wal_writer_delay`. Waiting for the rest of the log would not do: an open transaction need not be flushed.
@@ -114,9 +111,8 @@ export class ChangeStream {
     this.#step = new ChangeStep(isBetweenTransactions(from) ? [] : tables);
     const records = tables.map((table) => new ChangeRecords(table, sessions.control, this.#step));
     this.#decoder = new ChangeDecoder(context, records, from);
-    const publication = quoteName(publicationName(context)).replaceAll("'", "''");
     this.#inbox = sessions.data.frames(
-      `START_REPLICATION SLOT ${slotName(context)} LOGICAL ${from.lsn} (proto_version '1', publication_names '${publication}')`,
+      `START_REPLICATION SLOT ${slotName(context)} LOGICAL ${from.lsn} (proto_version '1', publication_names ${publicationLiteral(context)})`,
     );
     this.#timer = context.clock.timer(TICK_MS, () => this.#tick());
     this.#receive();
@@ -132,11 +128,14 @@ export class ChangeStream {
     while (step.count < limit && !step.isFull && !hasCommitted && this.#next < frames.length) {
       await this.#decoder.decode(parseWalMessage(frames[this.#next]));
       this.#next += 1;
-      hasCommitted = continues && !this.#decoder.isInTransaction; // (3)
+      hasCommitted = continues && (!this.#decoder.isInTransaction || this.#decoder.isCopyDue); // (3)
     }
-    if (frames.length > 0 && this.#next === frames.length) this.#receive();
     const isDue = limit === 0 || hasCommitted || (this.#mayAdvance && this.#hasMoved);
-    if (step.count === 0 && !isDue) return null;
+    if (step.count === 0 && !isDue) {
+      // Not sooner: a task that waits for its query would find the first few changes in a step of their own.
+      if (frames.length > 0 && this.#next === frames.length) this.#receive();
+      return null;
+    }
     this.#mayAdvance = false;
     this.#markPassed();
     this.#taken = { ...this.#decoder.position, timeline: this.#taken.timeline, ...this.#marks };

@@ -7,7 +7,7 @@
  *
  * If a table that only mirrors and queries read has changed in a way that PostgreSQL does not report, it is truncated
  * and copied again. Other tables keep the slot, and continue where they were. The copy is ahead of them, so its changes
- * are skipped until they reach it, and all of that is one transaction.
+ * are skipped until they reach it, and all of that is one transaction. `migration-gap.ts` has the rule for `lookup()`.
  */
 import type { FileWriter } from '../../../hydfs/index.ts';
 import type { GroupMember } from '../../connector.ts';
@@ -23,6 +23,7 @@ import {
 } from '../../source.ts';
 import { Connection } from '../client/connection.ts';
 import { ChangeStream } from './change-stream.ts';
+import { dueCopy, MigrationGap } from './migration-gap.ts';
 import { parseLsn } from './pgoutput.ts';
 import { unpublishOthers } from './replication-slot.ts';
 import {
@@ -53,6 +54,8 @@ type Member = GroupMember<PostgresSourceOptions, FoundTable>;
 type Phase =
   /** Connecting or copying in the background. */
   | { readonly kind: 'preparing' }
+  /** A copy has been stored, and is logged before its gap is examined. */
+  | { readonly kind: 'copied'; readonly position: StartPosition }
   | { readonly kind: 'snapshot'; readonly steps: SnapshotSteps }
   | { readonly kind: 'changes'; readonly stream: ChangeStream }
   | { readonly kind: 'ended' }
@@ -130,10 +133,10 @@ export class DatabaseSource implements Source {
     if (phase.kind === 'failed') throw phase.error;
     if (phase.kind === 'ended') return { kind: 'end' };
     if (phase.kind === 'preparing') return { kind: 'waiting' };
-    const taken =
-      phase.kind === 'changes'
-        ? await this.#takeChanges(phase.stream, most)
-        : await this.#takeRows(phase.steps, most);
+    let taken: Taken | null;
+    if (phase.kind === 'copied') taken = this.#reopenAt(phase.position);
+    else if (phase.kind === 'changes') taken = await this.#takeChanges(phase.stream, most);
+    else taken = await this.#takeRows(phase.steps, most);
     if (taken === null) return this.#phase === phase ? { kind: 'waiting' } : this.take(first, most);
     const shares = taken.shares.length > 0 ? taken.shares : [{ table: this.#tables[0], lines: [] }];
     const tables: TableRecords[] = [];
@@ -172,27 +175,32 @@ export class DatabaseSource implements Source {
 
   async #takeChanges(stream: ChangeStream, most: number): Promise<Taken | null> {
     const { position } = this;
+    if (position.kind === 'changes' && dueCopy(this.#tables, position))
+      return this.#reopenAt(position);
     if (position.kind !== 'changes' || this.isInTransaction) return stream.take(most);
     const stale = this.#tables.filter((table) => table.staleness(position) !== undefined);
     if (stale.length === 0) return stream.take(most);
     for (const table of stale) {
-      const skipped = table.downstream.needsCommits
-        ? '; lookup() shows that copy also to the rows that were committed since the migration'
-        : '';
-      const message = `${table.staleness(position)}, so the table is copied again${skipped}`;
+      const message = `${table.staleness(position)}, so the table is copied again`;
       await table.warn({ topic: message, message });
     }
-    // The source is opened again once the new position is durable, and drops its slot only if no table needs it.
-    this.#fail(new OpenAgain());
+    // The source drops its slot only if no table needs it.
     const kept = stale.length < this.#tables.length && { changes: position };
-    return { shares: [], position: { kind: 'start', isRepeated: true, ...kept } };
+    return this.#reopenAt({ kind: 'start', isRepeated: true, ...kept });
+  }
+
+  /** The source is opened again once `position` is durable. */
+  #reopenAt(position: TablePosition): Taken {
+    this.#fail(new OpenAgain());
+    return { shares: [], position };
   }
 
   async #start(): Promise<void> {
     const { position } = this;
     if (this.#task.until !== null) this.#enter({ kind: 'ended' });
-    else if (position.kind === 'snapshot') this.#readSnapshot(position);
-    else if (position.kind === 'changes') await this.#follow(position);
+    else if (position.kind !== 'start') await this.#continueAt(position);
+    else if (position.changes && position.copy)
+      await this.#crossGap(position.changes, position.copy);
     else {
       const { sessions, writer } = await this.#connect();
       this.copying = 0;
@@ -206,9 +214,31 @@ export class DatabaseSource implements Source {
           sessions.data.close();
           sessions.control.close();
         })
-        .then((stored) => this.#readSnapshot(stored))
+        .then((stored) => this.#stored(position, stored))
         .catch((error: unknown) => this.#fail(error));
     }
+  }
+
+  async #continueAt(at: SnapshotPosition | ChangePosition): Promise<void> {
+    if (at.kind === 'snapshot') return this.#readSnapshot(at);
+    this.position = at;
+    const copy = dueCopy(this.#tables, at);
+    if (copy === null) await this.#follow(at);
+    else this.#readSnapshot(copy);
+  }
+
+  #stored(from: StartPosition, copy: SnapshotPosition): void {
+    if (from.changes && new MigrationGap(this.#tables, from.changes).mayHaveRows)
+      this.#enter({ kind: 'copied', position: { ...from, copy } });
+    else this.#readSnapshot(copy);
+  }
+
+  async #crossGap(from: ChangePosition, copy: SnapshotPosition): Promise<void> {
+    const gap = new MigrationGap(this.#tables, from);
+    const { control, data } = (await this.#connect()).sessions;
+    control.close();
+    const next = await gap.next(data, copy).finally(() => data.close());
+    await this.#continueAt(next);
   }
 
   #store(
@@ -232,7 +262,9 @@ export class DatabaseSource implements Source {
   }
 
   async #takeRows(steps: SnapshotSteps, most: number): Promise<Taken | null> {
-    const begun = this.position.kind === 'start' ? steps.begin(this.position) : null;
+    const from = this.position;
+    const isRepeated = from.kind !== 'start' || from.isRepeated === true;
+    const begun = from.kind === 'snapshot' ? null : steps.begin(isRepeated);
     const taken = begun ?? (await steps.take(most));
     if (taken !== null) return taken;
     const { lsn, timeline, marks, otherMarks, copied } = steps.at;

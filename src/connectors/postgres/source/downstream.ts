@@ -35,8 +35,12 @@ export interface Downstream {
   readonly heldColumns: readonly FieldTypes[];
   /** The key by which each query finds an old row. It is empty if the query needs the whole row. */
   readonly queriedKeys: readonly (readonly string[])[];
-  /** A query with `lookup()` reads them, so each change needs the position of its commit. */
+  /** A query with `lookup()` or `timed()` reads them, so each change needs the position of its commit. */
   readonly needsCommits: boolean;
+  /** The queries that read them in `lookup()`, and the option `migration` that each has for the table. */
+  readonly lookedUpBy: readonly StoredQuery[];
+  readonly migrations: readonly ('old' | 'new' | undefined)[];
+  readonly insertReaders: readonly StoredQuery[];
   /** A query takes only the inserts, and would take the rows of a new copy for further ones. */
   readonly hasInsertReader: boolean;
   /** Nothing else reads them, so no result depends on the rows that the table has kept. */
@@ -68,10 +72,11 @@ export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number):
   const heldColumns = ofQueries(job.spec, source, heldTypes);
   const queriedKeys = ofQueries(job.spec, source, ({ identities = {} }) => identities);
   const withLookups = ofQueries(job.spec, source, ({ reads, lookups }) => (lookups ? reads : {}));
-  const withInserts = ofQueries(job.spec, source, ({ inserts = [] }) =>
-    Object.fromEntries(inserts.map((name) => [name, true])),
-  );
-  const [needsCommits, hasInsertReader] = [withLookups.length > 0, withInserts.length > 0];
+  const withInserts = queriesListing(job.spec, source, 'inserts');
+  const lookups = queriesListing(job.spec, source, 'lookups');
+  const isTimed = queriesListing(job.spec, source, 'timedChanges').length > 0;
+  const needsCommits = withLookups.length > 0 || isTimed;
+  const hasInsertReader = withInserts.length > 0;
   const queries = {
     isQueryTable,
     isQueried,
@@ -79,6 +84,9 @@ export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number):
     heldColumns,
     queriedKeys,
     needsCommits,
+    lookedUpBy: lookups.map(({ query }) => query),
+    migrations: lookups.map(({ query, name }) => query.migrations?.[name]),
+    insertReaders: withInserts.map(({ query }) => query),
     hasInsertReader,
     hasOnlyInsertReaders: isQueryTable && withInserts.length === read.length,
   };
@@ -168,6 +176,17 @@ function ofQueries<T>(
       inputs.map((input) => pick(query)[input.source]).filter((found) => found !== undefined),
     );
   });
+}
+
+/** The queries that have the source in one of their lists, each with its name for the source. */
+function queriesListing(
+  spec: JobSpec,
+  source: number,
+  list: 'inserts' | 'lookups' | 'timedChanges',
+) {
+  return ofQueries(spec, source, (query) =>
+    Object.fromEntries((query[list] ?? []).map((name) => [name, { query, name }])),
+  );
 }
 
 /** Whether only queries read the changes of a source, so that they hold its current rows. */

@@ -10,6 +10,7 @@
 import { isFault, reasonOf } from '../../../core/index.ts';
 import { failed } from '../../external/errors.ts';
 import { retrying } from '../../external/outage.ts';
+import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import { holds } from '../client/catalog.ts';
 import { Connection, serverError } from '../client/connection.ts';
@@ -151,9 +152,18 @@ export async function dropSlotAndPublication(
   await dropSlot(context, connection);
 }
 
-/** A session that has just been terminated holds the slot for a moment longer. */
 async function dropSlot(context: SourceContext, connection: Connection): Promise<void> {
   const sql = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '${slotName(context)}'`;
+  await whenSlotIsFree(context, () => connection.query(sql));
+}
+
+/** A session that has just been terminated holds the slot for a moment longer. */
+export function whenSlotIsFree<T>(context: SourceContext, request: () => Promise<T>): Promise<T> {
   const when = (error: unknown): boolean => serverError(error)?.code === '55006';
-  await retrying(context, () => connection.query(sql), { firstPauseMs: 25, when });
+  return retrying(context, request, { firstPauseMs: 25, when });
+}
+
+/** The value of pgoutput's option `publication_names`, as SQL. */
+export function publicationLiteral(context: SourceContext): string {
+  return `'${quoteName(publicationName(context)).replaceAll("'", "''")}'`;
 }

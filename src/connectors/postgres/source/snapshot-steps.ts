@@ -9,7 +9,7 @@ import type { JoinedLines } from '../../external/route-lines.ts';
 import { type Chunks, wholeLines } from '../../results/whole-lines.ts';
 import { changeJson } from './json-encoder.ts';
 import { parseLsn } from './pgoutput.ts';
-import type { SnapshotPosition, StartPosition } from './source-options.ts';
+import type { SnapshotPosition } from './source-options.ts';
 import type { Share, SourceTable, Taken } from './source-table.ts';
 
 /** Where the rows of the last table end in the file. */
@@ -34,16 +34,16 @@ export class SnapshotSteps {
   }
 
   /** The step before the rows; null if no reader needs one. */
-  begin({ isRepeated, changes }: StartPosition): Taken | null {
-    const { copied } = this.at;
+  begin(isRepeated: boolean): Taken | null {
+    const { copied, lsn } = this.at;
     const loaded = this.#tables.filter((one) => (copied ? one.isAmong(copied) : one.isLoadedWhole));
     if (loaded.length === 0 && this.#tables.length === 1) return null;
-    const transaction = { hasEnded: false, beginsSnapshot: isRepeated !== true };
+    const transaction = { hasEnded: false, beginsSnapshot: !isRepeated };
     const shareOf = (table: SourceTable): Share => {
       const sqlTypes = table.downstream.needsSqlTypes ? this.#sqlTypes?.[table.oid] : undefined;
       const plain = changeJson('truncate', 'null', 'null', { sqlTypes });
       // The copy takes effect where the changes of the table stopped being read.
-      const truncation = changes ? table.withCommit(plain, parseLsn(changes.lsn)) : plain;
+      const truncation = copied && lsn ? table.withCommit(plain, parseLsn(lsn)) : plain;
       return {
         table,
         lines: isRepeated ? [Buffer.from(truncation)] : [],

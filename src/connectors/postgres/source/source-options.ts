@@ -45,6 +45,8 @@ export interface CopiedTables {
   /** The copy has every transaction whose commit record starts before this LSN. */
   readonly lsn: string;
   readonly oids: readonly number[];
+  /** The stored copy, if it is emitted only after the changes before it (`migration-gap.ts`). */
+  readonly deferred?: SnapshotPosition;
 }
 
 /** The unread part of the stored snapshot: the rest of one table, and the tables after it. */
@@ -77,6 +79,14 @@ export interface StartPosition {
   readonly isRepeated?: true;
   /** If only the stale ones are: where the changes of the others continue. */
   readonly changes?: ChangePosition;
+  /** Their stored copy, if a lookup may fail before it is emitted. Copying again on a resume would widen the gap. */
+  readonly copy?: SnapshotPosition;
 }
 
 export type TablePosition = StartPosition | SnapshotPosition | ChangePosition;
+
+/** Whether the source has yet to read some of the job's snapshot file. */
+export function needsSnapshotFile(at: TablePosition): boolean {
+  if (at.kind === 'snapshot') return true;
+  return (at.kind === 'start' ? at.copy : at.copied?.deferred) !== undefined;
+}

@@ -98,3 +98,7 @@ export interface Sessions {
   readonly data: Connection;
   readonly version: number;
 }
+
+/** SQL_ASCII databases hold any bytes. Asked for UTF-8, the server would refuse a change that can no longer be corrected. */
+export const ACCEPT_ANY_BYTES = `SELECT set_config('client_encoding', 'SQL_ASCII', false)
+  WHERE current_setting('server_encoding') = 'SQL_ASCII'`;

@@ -67,6 +67,11 @@ export class SourceTable {
     return this.downstream.mirrors === 'all' && !this.downstream.hasInsertReader;
   }
 
+  /** Whether a query looks this table up, and takes the inserts of `stream`. */
+  enriches(stream: SourceTable): boolean {
+    return this.downstream.lookedUpBy.some((one) => stream.downstream.insertReaders.includes(one));
+  }
+
   /** A change as JSON, with the position of its commit if a reader needs that. */
   withCommit(change: string, commit: Lsn): string {
     const isNeeded = this.downstream.needsCommits && this.context.options.envelope;

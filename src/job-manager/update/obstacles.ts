@@ -44,9 +44,13 @@ export async function obstacleInSources(
 export function obstacleInPlan(job: Pick<JobPlan, 'id' | 'spec'>): string | null {
   const { spec } = job;
   if (spec.queries === undefined) return 'it would have no query';
-  const ofSources = spec.sources.map((_, index) => obstacleInSource(job, index));
-  const ofSinks = sinkSpecs(spec).map(obstacleInSink);
-  return [obstacleInLookups(spec), ...ofSources, ...ofSinks].find(Boolean) ?? null;
+  return obstacleInReading(job) ?? sinkSpecs(spec).map(obstacleInSink).find(Boolean) ?? null;
+}
+
+/** The obstacle in how the job reads its sources, which no flag removes. */
+export function obstacleInReading(job: Pick<JobPlan, 'id' | 'spec'>): string | null {
+  const ofSources = job.spec.sources.map((_, index) => obstacleInSource(job, index));
+  return [obstacleInLookups(job.spec), ...ofSources].find(Boolean) ?? null;
 }
 
 function obstacleInSource(job: Pick<JobPlan, 'id' | 'spec'>, index: number): string | null {

@@ -1,0 +1,81 @@
+/** Finds the queries and tables that hold rows which a job's Python steps have made. */
+import {
+  inputsOf,
+  isUpsert,
+  type JobSink,
+  type JobSpec,
+  type SinkSpec,
+  type StoredQuery,
+  sinksOf,
+  stepsOfFile,
+} from '../../job/index.ts';
+
+/** Steps that pass on the records of their inputs, without any function that makes a row. */
+const NEUTRAL_KINDS = ['sql', 'timed', 'union', 'late'];
+
+export function sinksAfterSteps(spec: JobSpec): string[] {
+  return sinksOf({ id: '', spec })
+    .filter((output) => output.sink.ofQuery && appliesChangedResults(output))
+    .map(({ sink }) => sink.file);
+}
+
+/** The keyed sinks that take the results of a query whose plan is known only once rows arrive. */
+export function sinksWithoutPlan(spec: JobSpec): SinkSpec[] {
+  return sinksOf({ id: '', spec }).flatMap((output) => {
+    const found = queryBefore(output);
+    return found?.isDirect && found.query.plan === null && isUpsert(output.sink) ? output.sink : [];
+  });
+}
+
+/** Whether steps lie between a changing query and the sink. */
+function appliesChangedResults(output: JobSink): boolean {
+  const found = queryBefore(output);
+  return found !== undefined && !found.isDirect && isChanging(found.query);
+}
+
+function queryBefore({
+  spec,
+  stage: writer,
+}: JobSink): { query: StoredQuery; isDirect: boolean } | undefined {
+  const { protocol, name } = spec.stages[writer - 1];
+  const [maker] = protocol === 'none' ? inputsOf(spec.stages, writer) : [writer];
+  const part = spec.stages[maker - 1]?.part;
+  if (part === undefined) return undefined;
+  const steps = stepsOfFile(spec.stages, part.of);
+  const named = (wanted: string | undefined) => steps.find((step) => step.name === wanted);
+  const output = part.outputs.find(({ stages }) => protocol !== 'none' || stages.includes(name));
+  const last = named(output?.after);
+  let first = last;
+  while (first !== undefined && first.kind !== 'sql') first = named(first.inputs[0]);
+  const query = spec.queries?.find(({ of, step }) => of === part.of && step === first?.name);
+  return query && { query, isDirect: first === last };
+}
+
+export function queriesAfterSteps(spec: JobSpec): string[] {
+  return (spec.queries ?? [])
+    .filter((query) => keepsRows(query) && followsSteps(spec, query))
+    .map(({ step }) => step);
+}
+
+/** An earlier stage of a job file counts as a step. */
+function followsSteps({ stages }: JobSpec, { of, step }: StoredQuery): boolean {
+  const steps = stepsOfFile(stages, of);
+  const inputs = stages.flatMap(({ part }) => (part?.of === of ? part.inputs : []));
+  const upstream = new Set([step]);
+  for (const name of upstream) {
+    if (inputs.some((input) => input.source === name && input.stages.length > 0)) return true;
+    const found = steps.find((each) => each.name === name);
+    if (found !== undefined && !NEUTRAL_KINDS.includes(found.kind)) return true;
+    for (const input of found?.inputs ?? []) upstream.add(input);
+  }
+  return false;
+}
+
+function isChanging({ plan, mayChange }: StoredQuery): boolean {
+  if (plan === null) return mayChange === true;
+  return (plan.outputs ?? [plan]).some(({ appendOnly }) => !appendOnly);
+}
+
+function keepsRows(query: StoredQuery): boolean {
+  return isChanging(query) || (query.plan?.operators.some(({ state }) => state !== 'none') ?? true);
+}

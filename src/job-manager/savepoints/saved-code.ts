@@ -1,0 +1,58 @@
+/** What a savepoint records of the code of a job with queries, so that a restore can detect an edit. */
+import { scrypt } from 'node:crypto';
+import { normalize } from 'node:path';
+import { promisify } from 'node:util';
+import type { FileSystem } from '../../hydfs/index.ts';
+import { canonicalJson, type JobPlan, type JobSpec } from '../../job/index.ts';
+import { lastScripts } from '../runs/script-versions.ts';
+import type { SavepointHeader } from './savepoint-file.ts';
+
+const DIGEST_BYTES = 16;
+
+export async function savedCode(
+  fs: FileSystem,
+  { id, spec }: JobPlan,
+  savepoint: string,
+): Promise<Pick<SavepointHeader, 'scripts' | 'variables'>> {
+  if (spec.queries === undefined) return {};
+  return { scripts: await lastScripts(fs, id), variables: await variablesOf(spec, savepoint) };
+}
+
+/**
+ * What differs between the saved job and the one that restores it. A script may have another name.
+ * @returns null if an earlier release took the savepoint, unless its job has stopped there and is known here
+ */
+export async function editedSince(
+  fs: FileSystem,
+  header: SavepointHeader,
+  { saved, plan }: { readonly saved: JobSpec; readonly plan: JobPlan },
+): Promise<string[] | null> {
+  const before = header.scripts ?? (header.isFinal ? await lastScripts(fs, header.job) : undefined);
+  if (before === undefined) return null;
+  const { scripts = {}, variables } = await savedCode(fs, plan, header.id);
+  const isRun = (path: string): boolean => plan.spec.stages.some(({ run }) => run === path);
+  const edited = Object.entries(scripts)
+    .filter(([path, digest]) =>
+      path in before
+        ? before[path] !== digest
+        : isRun(path) && !Object.values(before).includes(digest),
+    )
+    .map(([path]) => normalize(path));
+  const hasSameSettings =
+    settingOf(saved, 'args') === settingOf(plan.spec, 'args') &&
+    variables === (header.variables ?? variables);
+  return hasSameSettings ? edited : [...edited, 'a setting'];
+}
+
+/** Variables may be passwords, so their digest is salted and slow. */
+async function variablesOf(spec: JobSpec, salt: string): Promise<string> {
+  const derive = promisify<string, string, number, Buffer>(scrypt);
+  return (await derive(settingOf(spec, 'env'), salt, DIGEST_BYTES)).toString('hex');
+}
+
+/** It does not depend on the parts into which a file is cut. */
+function settingOf({ stages }: JobSpec, key: 'args' | 'env'): string {
+  const written = stages.filter(({ protocol }) => protocol !== 'none');
+  const byName = new Map(written.map((stage) => [stage.part?.of ?? stage.name, stage[key]]));
+  return canonicalJson([...byName.values()]);
+}
