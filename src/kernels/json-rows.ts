@@ -6,7 +6,7 @@
  * It writes what `connectors/postgres/source/json-encoder.ts` does, and leaves out a row with any value that is not
  * usual for its column. `test/connectors/postgres/snapshot-lines.test.ts` compares the two.
  */
-import { ByteSink } from './growable.ts';
+import { ByteSink, type Bytes, bytesOf, copyBytes } from './growable.ts';
 import { skipNumber } from './json-member.ts';
 import { writeEscape } from './json-string.ts';
 
@@ -63,6 +63,7 @@ export function jsonRows({ text, columns, after }: JsonRowsArgs): JsonRows {
     (sum, { before }) => sum + before.length + VALUE_BYTES,
     after.length,
   );
+  const [labels, lineEnd] = [columns.map(({ before }) => bytesOf(before)), bytesOf(after)];
   const unusual = [];
   let count = 0;
   out.reset(SCRATCH_BYTES_KEPT);
@@ -71,10 +72,10 @@ export function jsonRows({ text, columns, after }: JsonRowsArgs): JsonRows {
     out.reserve(GROWTH * (to - from) + fixed);
     let end = from - 1;
     for (let n = 0; n < columns.length && (n === 0 || end >= 0); n++) {
-      append(columns[n].before, 0, columns[n].before.length);
+      appendWhole(labels[n]);
       end = appendValue(b, end + 1, columns[n].form);
     }
-    if (end === to) append(after, 0, after.length);
+    if (end === to) appendWhole(lineEnd);
     else {
       out.length = at;
       unusual.push({ from, to, at });
@@ -183,6 +184,11 @@ function append(from: Uint8Array, at: number, end: number): number {
   for (let i = at; i < end; i++) to[length++] = from[i];
   out.length = length;
   return end;
+}
+
+function appendWhole(from: Bytes): void {
+  copyBytes(from, 0, out, out.length, from.bytes.length);
+  out.length += from.bytes.length;
 }
 
 function isDigit(byte: number): boolean {

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { type LogBatch, OutputDriver, TRANSACTION_BYTES_MAX } from '../../src/connectors/index.ts';
 import { seededRandom, systemClock } from '../../src/core/index.ts';
@@ -13,14 +14,19 @@ interface Followed {
   append(text: string): Promise<unknown>;
 }
 
-async function follow(t: ExecutionContext, keep: 'all' | 'last', offset = 0): Promise<Followed> {
+async function follow(
+  t: ExecutionContext,
+  keep: 'all' | 'last',
+  offset = 0,
+  heldBytes?: number,
+): Promise<Followed> {
   const spec = specOf(1, [1]);
   const output = sinkOf(planJob('0af3', { ...spec, sink: { ...spec.sink, keep } }));
   const fs = await openFiles(simDisk().mount());
   await fs.create(outputFileName(output));
   const { signal } = new AbortController();
   const options = { from: { offset }, countsResults: true, clock: systemClock, signal };
-  const driver = new OutputDriver({ fs, output, ...options });
+  const driver = new OutputDriver({ fs, output, heldBytes, ...options });
   t.teardown(() => driver.close().then(() => fs.close()));
   return { fs, driver, append: (text) => fs.append(outputFileName(output), Buffer.from(text)) };
 }
@@ -74,6 +80,26 @@ test('a transaction is one batch, and an open one waits until its job has ended'
   driver.flush({ isComplete: true });
   await driver.run(destination);
   t.deepEqual(destination.batches.slice(2), [['5']]);
+});
+
+test('the driver reads the next batch of a table while the destination writes one', async (t) => {
+  const { driver, append } = await follow(t, 'all', 0, 1000);
+  await append('1\n');
+  const destination = collector({ bytes: 2, records: 1 });
+  const collect = destination.append.bind(destination);
+  destination.append = async (batch) => {
+    if (batch.from === 0) {
+      await append('2\n');
+      while (driver.readTo === batch.to) await setImmediate();
+      await append('3\n');
+      await append('4\n');
+      t.is(driver.readTo, 4);
+    }
+    await collect(batch);
+  };
+  driver.flush({ isComplete: true });
+  await driver.run(destination);
+  t.deepEqual(destination.batches, [['1'], ['2'], ['3'], ['4']]);
 });
 
 test('a batch is shortened between transactions, and inside one only if that is allowed', async (t) => {

@@ -10,7 +10,8 @@
  * 1. Batches are consecutive, and each starts where the destination says that it is.
  * 2. A batch ends between two transactions. The exceptions are one that the job has ended in, limits with
  *    `splitsTransactions`, and without `heldBytes` a transaction of more than `TRANSACTION_BYTES_MAX`.
- * 3. One call to the destination is in progress at a time, so the log is read no faster than it is taken.
+ * 3. One call to the destination is in progress at a time, so the log is read no faster than it is taken. With `heldBytes`,
+ *    the driver reads one more batch during that call.
  * 4. A transaction of more than `heldBytes` is staged in the log: the driver only counts its results until it has ended,
  *    and the destination then reads it again in parts.
  */
@@ -147,7 +148,7 @@ export class OutputDriver {
       this.advance(destination.delivered);
       const to = destination.pending ?? (await this.#nextEnd(destination));
       if (to === null) return;
-      await destination.append(await this.batchTo(to));
+      await this.#append(destination, await this.batchTo(to));
     }
   }
 
@@ -217,6 +218,20 @@ export class OutputDriver {
   async close(): Promise<void> {
     this.#stop.abort();
     await this.#pieces.return(undefined);
+  }
+
+  async #append(destination: LogDestination, batch: LogBatch): Promise<void> {
+    const { heldBytes = 0 } = this.#options;
+    let wanted = Math.min(batch.to + destination.limits.bytes, batch.from + heldBytes);
+    const readAhead = async (): Promise<void> => {
+      while (this.#reader.readTo < wanted) await this.#more();
+    };
+    readAhead().catch(() => {}); // the next call of `#more` throws the same error
+    try {
+      await destination.append(batch);
+    } finally {
+      wanted = 0;
+    }
   }
 
   #enter(mode: Mode): void {

@@ -50,7 +50,7 @@ export interface SnapshotFile {
   readonly fs: FileSystem;
   readonly writer: FileWriter;
   readonly kernels: KernelPool;
-  /** Called with the number of rows in each batch that has been stored. */
+  /** Called with the number of rows in each batch that has been read. */
   readonly onRows: (count: number) => void;
 }
 
@@ -266,6 +266,7 @@ async function copyTables(
   await fs.trim(writer.name, offset);
   const stored: StoredTable[] = [];
   let [seq, end] = [writer.position.seq, offset];
+  let written = Promise.resolve();
   for (const table of tables) {
     const { context, columns } = table;
     const isMirrored = context.isMirrored === true;
@@ -278,11 +279,14 @@ async function copyTables(
       const { bytes, count } = await snapshotLines(layout, Buffer.concat(batch), kernels);
       seq += 1;
       end += bytes.length;
-      await writer.append({ seq, parts: [bytes] });
+      await written;
+      written = writer.append({ seq, parts: [bytes] });
+      written.catch(() => {}); // awaited once the next batch has been converted
       onRows(count);
     }
     stored.push({ end, ...(table.types && { types: table.types }) });
   }
+  await written;
   await data.query('COMMIT');
   const [first, ...rest] = stored;
   return { kind: 'snapshot', offset, ...first, ...(rest.length > 0 && { rest }) };
