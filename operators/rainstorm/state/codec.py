@@ -63,7 +63,8 @@ class Codec:
 
     def is_compact(self, store: Store) -> bool:
         """Whether a restore would read little, or little more than a new snapshot, which is then not worth its time."""
-        if store.steps and all(step.is_loading() for step in store.steps.values()):
+        loading = [step for step in store.steps.values() if step.is_loading()]
+        if loading and store.size() == sum(step.rows() for step in loading):
             return True
         if store.has_spilled() or any(step.rows() for step in store.steps.values()):
             return False

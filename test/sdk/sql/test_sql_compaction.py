@@ -103,6 +103,14 @@ class Loading(unittest.TestCase):
         self.assertEqual(self.compactions(SUMS, 30), [1, 9])
         self.assertEqual(self.compactions(SUMS, 1)[:4], [1, 9, 3, 3])
 
+    @mock.patch.object(stores, 'BACKGROUND_ROWS_MIN', 0)
+    def test_a_load_is_compacted_only_if_it_is_very_large_or_memory_is_short(self):
+        plan = compile_query(SUMS, {'a': Table({'k': 'int64', 'v': 'int64'})})
+        for rows, is_ample, compacted in ((300, True, 0), (300, False, 300), (500, True, 500)):
+            with closing(View(plan, slack=1)) as view, mock.patch.object(Database, 'has_ample_memory', is_ample):
+                view.absorb('a', b''.join(b'%d,1\n' % n for n in range(rows)), Csv(['k', 'v']))
+                self.assertEqual(view._state.stores['store0']._compacted_rows, compacted)
+
 
 class Sorting(unittest.TestCase):
     @mock.patch.multiple(stores, UNSORTED_ROWS_MIN=0, FEW_ROWS=100)

@@ -1,6 +1,7 @@
 """The shortcuts for large batches, small batches and Parquet columns give the results of the general path."""
 
 import json
+import random
 import struct
 import unittest
 from contextlib import closing
@@ -9,8 +10,12 @@ from unittest import mock
 from halves import long
 from rainstorm.sql.api import JSON_LINES, ColumnBlocks, Csv, Table, View, compile_query
 from rainstorm.sql.compile import aggregates
+from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.read import input_formats
+from rainstorm.sql.read.results import json_text
 from rainstorm.sql.run import intake, misfits, stores
+from rainstorm.state.codec import Codec
+from rainstorm.state.store import Store
 
 
 def outcome(plan, data, layout):
@@ -54,6 +59,25 @@ class Speedups(unittest.TestCase):
                     view.absorb('t', b'1\n', Csv(['n']))
                     view.checkpoint()
                 self.assertFalse(view.is_loading, ending)
+
+    def test_only_the_keys_of_another_step_call_for_a_snapshot_during_a_load(self):
+        store = Store(True)
+        query, other = (store.step(name, '') for name in ('query', 'other'))
+        other.task.put('position', 1)
+        with mock.patch.multiple(query, is_loading=lambda: True, rows=lambda: 50_000):
+            self.assertTrue(Codec().is_compact(store))
+            other.table('totals').put('key', 1)
+            store.changes()
+            self.assertFalse(Codec().is_compact(store))
+
+    def test_a_double_is_spelled_as_its_cast_spells_it(self):
+        dice = random.Random(1)
+        values = [0.0, -0.0, *(base**n for base in (2.0, 10.0) for n in range(-60, 60))]
+        values += [float(f'{dice.uniform(-10, 10):.{dice.randrange(18)}f}e{dice.randint(-7, 18)}') for _ in range(50_000)]
+        with closing(Database()) as database:
+            database.load_columns('t', {'v': ('DOUBLE', struct.pack(f'{len(values)}d', *values))}, len(values))
+            spellings = f'SELECT v::VARCHAR AS expected, {json_text("v", ("DOUBLE",))} AS found FROM t'
+            self.assertEqual(database.texts(f'FROM ({spellings}) WHERE expected <> found LIMIT 5'), [])
 
     @long
     @mock.patch.object(input_formats, '_cores', lambda: 3)

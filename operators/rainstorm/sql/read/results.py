@@ -67,7 +67,9 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
     if kind in ('DOUBLE', 'FLOAT'):
         special = f"""WHEN isnan({value}) THEN '"NaN"' """
         special += f"""WHEN {value} > 0 THEN '"Infinity"' WHEN {value} < 0 THEN '"-Infinity"'"""
-        return f'CASE WHEN isfinite({value}) THEN {value}::VARCHAR {special} END'
+        # The JSON writer takes a third of the cast's time, and spells a double without an exponent in the same way.
+        plain = f'WHEN abs({value}) BETWEEN 1e-4 AND 1e15 THEN to_json({value})::VARCHAR ' * (kind == 'DOUBLE')
+        return f'CASE {plain}WHEN isfinite({value}) THEN {value}::VARCHAR {special} END'
     if kind.startswith('TIMESTAMP'):
         return _timestamp_text(value, kind)
     if kind == 'INTERVAL':
@@ -230,6 +232,7 @@ class NumberedLines:
             self._ends.append(self._ends[-1] + database.run(f'INSERT INTO lines {query}'))
         self.count = self._ends[-1]
         self._bytes = int(database.value('SELECT coalesce(sum(strlen(line)), 1)::BIGINT FROM lines'))
+        database.use_threads(1)  # several would copy each part twice more, to keep its order
 
     def part(self, start: int, size: int) -> Iterator[Lines]:
         """About `size` bytes from line `start` on, of one output."""

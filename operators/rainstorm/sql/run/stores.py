@@ -23,6 +23,8 @@ BACKGROUND_ROWS_MIN = 100_000
 _LOADING_GROWTH = 8
 # Fewer rows do not show how well they merge.
 LOADING_ROWS_MIN = 100_000
+# The first flush merges all rows anyway. Until then, the slack is larger by this factor while memory is ample.
+_LOADING_SLACK = 16
 _FIXED_SIZE = re.compile(r'(U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL|DATE|TIME)[^[]*')
 
 
@@ -162,9 +164,12 @@ class StoredRows:
             if is_pinned or (not statement.is_done and self.count <= 2 * count + slack):
                 return
             may_wait = self._switch_to_copy(statement, count) and may_wait
-        if not self._is_due(slack, values['flushed'] != variable(0)):
+        has_flushed = values['flushed'] != variable(0)
+        if not self._is_due(slack, has_flushed):
             return
         may_wait = may_wait and database.has_ample_memory
+        if may_wait and not has_flushed and self.count < _LOADING_SLACK * slack:
+            return
         if is_pinned and not may_wait:
             return
         self._sorts, self._compacted_rows = self._wants_sorting, self.count
