@@ -14,6 +14,7 @@
 Each round runs the peer and RainStorm in turn, and compares their results. Times are wall-clock times from the start
 of the command until a reader sees the last row. The ratio is the peer's time divided by RainStorm's. The script starts
 one PostgreSQL server, which holds both sources and copies. The shapes `wide` and `text` have a fifth of the rows.
+Memory is the peak of RainStorm's largest process in any round.
 """
 
 from __future__ import annotations
@@ -85,6 +86,7 @@ class Round:
         self.columns = SHAPES[shape]
         self.definition = f'CREATE TABLE t ({", ".join(f"{name} {kind}" for name, (kind, _) in self.columns.items())})'
         self.connections: dict[str, psycopg.Connection[Any]] = {}
+        self.peak_mebibytes: list[int] = []  # of each job
 
     def __enter__(self) -> Round:
         for name in ('source', 'ours', 'peer'):
@@ -144,9 +146,11 @@ class Round:
             with self.timer(seconds):
                 command = [self.options.executable, *arguments]
                 job = subprocess.Popen(command, cwd=self.folder, stdin=subprocess.DEVNULL, stderr=log)
-                job.wait() if is_done is None else self.wait(is_done, job)
-            job.send_signal(signal.SIGINT)
-            if job.wait():
+                os.waitid(os.P_PID, job.pid, os.WEXITED | os.WNOWAIT) if is_done is None else self.wait(is_done, job)
+            os.kill(job.pid, signal.SIGINT)
+            _, job.returncode, usage = os.wait4(job.pid, 0)
+            self.peak_mebibytes.append(usage.ru_maxrss >> 10)
+            if job.returncode:
                 raise SystemExit((self.folder / 'log').read_text())
 
     def compare(self) -> None:
@@ -284,18 +288,19 @@ def main() -> None:
     options = parser.parse_args()
     os.environ['PGPASSWORD'] = PASSWORD
     with server(options.port) as root:
-        print('| Case | Shape | RainStorm | Peer | Ratio |\n|---|---|---|---|---|')
+        print('| Case | Shape | RainStorm | Peer | Ratio | Memory |\n|---|---|---|---|---|---|')
         for shape in options.shapes:
             for method in dict.fromkeys(METHODS[case] for case in options.cases):
-                rounds = []
+                rounds, peaks = [], []
                 for _ in range(options.rounds):
                     with tempfile.TemporaryDirectory(dir=root) as folder, Round(options, shape, Path(folder)) as one:
                         rounds.append(method(one))
-                for case in rounds[0]:
+                        peaks.append(one.peak_mebibytes)
+                for case, peak in zip(rounds[0], map(max, zip(*peaks))):
                     pairs = [times[case] for times in rounds]
                     ours, peer = map(statistics.median, zip(*pairs))
                     ratio = statistics.median(theirs / own for own, theirs in pairs)
-                    print(f'| {case} | {shape} | {ours:.1f} s | {peer:.1f} s | {ratio:.2f} |', flush=True)
+                    print(f'| {case} | {shape} | {ours:.1f} s | {peer:.1f} s | {ratio:.2f} | {peak} MiB |', flush=True)
 
 
 if __name__ == '__main__':
