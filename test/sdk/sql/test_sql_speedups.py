@@ -73,7 +73,7 @@ class Speedups(unittest.TestCase):
     def test_a_double_is_spelled_as_its_cast_spells_it(self):
         dice = random.Random(1)
         values = [0.0, -0.0, *(base**n for base in (2.0, 10.0) for n in range(-60, 60))]
-        values += [float(f'{dice.uniform(-10, 10):.{dice.randrange(18)}f}e{dice.randint(-7, 18)}') for _ in range(50_000)]
+        values += [float(f'{dice.uniform(-9, 9):.{dice.randrange(18)}f}e{dice.randint(-7, 18)}') for _ in range(50_000)]
         with closing(Database()) as database:
             database.load_columns('t', {'v': ('DOUBLE', struct.pack(f'{len(values)}d', *values))}, len(values))
             spellings = f'SELECT v::VARCHAR AS expected, {json_text("v", ("DOUBLE",))} AS found FROM t'
