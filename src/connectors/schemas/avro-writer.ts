@@ -57,6 +57,7 @@ function write(parts: Buffer[], type: AvroType, json: unknown, place: Place): vo
     const entries = Object.entries(json);
     if (entries.length > 0) parts.push(long(entries.length));
     for (const [key, value] of entries) {
+      if (!key.isWellFormed()) throw new BadData('has a key that is not valid UTF-8');
       parts.push(withLength(Buffer.from(key)));
       write(parts, type.items, value, inside(place, key));
     }

@@ -61,3 +61,9 @@ test('usual JSON becomes the same Avro by either route, and other JSON takes onl
     }
   }
 });
+
+test('the key of a map must be valid text, like any string', (t) => {
+  const schema = new AvroSchema('{"type":"map","values":"int"}');
+  t.is(schema.fromJson('{"é":1}').toString('hex'), '0204c3a90200');
+  t.throws(() => schema.fromJson('{"\\udcfe":1,"\\udcff":2}'), { message: /not valid UTF-8/ });
+});
