@@ -11,8 +11,8 @@ export interface JsonValue {
 const INTEGER = /^-?\d+$/;
 const DECIMAL = /^(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|NaN|-?Infinity)$/;
 export const NOT_FINITE = /^(?:NaN|-?Infinity)$/;
-/** With PostgreSQL's infinities and dates before the year 1. */
-const DATE = /^(?:[+-]?\d{4,}-\d\d-\d\d(?: BC)?|-?infinity)$/;
+/** With the infinities and the dates before the year 1 of PostgreSQL and DuckDB. */
+const DATE = /^(?:[+-]?\d{4,}-\d\d-\d\d(?: BC| \(BC\))?|-?infinity)$/;
 const TIME = /^\d\d:\d\d:\d\d(?:\.\d{1,9})?$/;
 const LOCAL = /^(?:[+-]?\d{4,}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d{1,9})?(?: BC)?|-?infinity)$/;
 const INSTANT =

@@ -146,8 +146,7 @@ async function outcome(t: ExecutionContext, sink: string, isLoaded: boolean) {
   const table = `${sink}_${isLoaded}`;
   const columns = SQL_COLUMNS.map((column) => column.join(' '));
   if (!sink.startsWith('own')) await server.sql(`CREATE TABLE ${table} (${columns}, UNIQUE (id))`);
-  const settings = { url: server.url(table), env: { PGPASSWORD: PASSWORD } };
-  const { destination } = await (await submitSink(t, postgresConnector, settings, SINKS[sink]))();
+  const { destination } = await openSink(t, table, SINKS[sink]);
   const rejected: unknown[] = [];
   let from = 0;
   const append = async (lines: string[]) => {
@@ -198,3 +197,47 @@ for (const sink of Object.keys(SINKS)) {
     },
   );
 }
+
+async function openSink(t: ExecutionContext, table: string, spec: Partial<SinkSpec> = {}) {
+  const settings = { url: server.url(table), env: { PGPASSWORD: PASSWORD } };
+  return (await submitSink(t, postgresConnector, settings, spec))();
+}
+
+testUnless(
+  postgresMissing,
+  'inserts and upserts read an interval as a literal @long',
+  async (t) => {
+    const fields = `year,month,day,hour,minute,second(1),year to month,day to hour,day to minute,
+    day to second,hour to minute,hour to second,minute to second(1)`.split(/,\s*/);
+    const texts =
+      '90|-1.5| +7 |1:30|-1:30|1:30.5|1:02:03|2 1:30|1 day 1:30 ago|1 week 5|1-2|P1Y2DT3M|P0001';
+    const values = texts.split('|');
+    const columns = fields.map((field, i) => `c${i} interval ${field}`);
+    const ids = Array.from({ length: LOADED_ROWS_MIN }, (_, id) => id);
+    const textOf = (id: number) => values[id % values.length];
+    const literals = ids.map((id) => `(${id}, ${fields.map(() => `'${textOf(id)}'`)})`);
+    await server.sql(`CREATE TABLE spans (id integer PRIMARY KEY, ${columns},
+    list interval minute[] DEFAULT '{01:30:00}'); INSERT INTO spans VALUES ${literals}`);
+    const lines = ids.map((id) => {
+      const cells = Object.fromEntries(fields.map((_, i) => [`c${i}`, textOf(id)]));
+      return JSON.stringify({ id, ...cells, list: [90] });
+    });
+    const rowsOf = (table: string) => server.sql(`SELECT * FROM ${table} ORDER BY id`);
+    for (const sink of ['inserts', 'upserts']) {
+      await server.sql(`CREATE TABLE spans_${sink} (LIKE spans INCLUDING INDEXES)`);
+      const writer = await openSink(t, `spans_${sink}`, SINKS[sink]);
+      t.deepEqual(await writer.appendTyped({ id: 'int32' }, ...lines), []);
+      t.deepEqual(await rowsOf(`spans_${sink}`), await rowsOf('spans'));
+    }
+  },
+);
+
+testUnless(postgresMissing, "a query's date before the year 1 stays a date @long", async (t) => {
+  const writer = await openSink(t, 'eras');
+  for (const day of ['0044-03-15 (BC)', '0001-12-31 (BC)'])
+    t.deepEqual(await writer.appendTyped({ day: 'date' }, JSON.stringify({ day })), []);
+  t.deepEqual(await server.sql('SELECT pg_typeof(day), day FROM eras ORDER BY day'), [
+    'date|0044-03-15 BC',
+    'date|0001-12-31 BC',
+  ]);
+});

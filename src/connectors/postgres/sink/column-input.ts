@@ -49,8 +49,8 @@ function columnInput(column: TableColumn, isOwn: boolean): (field: Field) => str
     }
     const isArray = column.isArray && field.kind === 'nested' && field.text[0] === '[';
     return isArray
-      ? arrayInput(field, typeName.slice(1), name)
-      : scalarInput(field, typeName, name);
+      ? arrayInput(field, typeName.slice(1), column)
+      : scalarInput(field, typeName, column);
   };
 }
 
@@ -63,8 +63,9 @@ function wouldConvert(field: Field, typeName: string, created: DataType | null):
   return field.type === undefined || !NOT_FINITE.test(text);
 }
 
-function scalarInput(field: Field, typeName: string, name: string): string | null {
+function scalarInput(field: Field, typeName: string, column: TableColumn): string | null {
   const { kind, type } = field;
+  const { name, sqlType } = column;
   if (kind === 'null') return null;
   const bytes = typeName === 'bytea' ? bytesIn(field) : undefined;
   if (bytes !== undefined) return `\\x${Buffer.from(bytes).toString('hex')}`;
@@ -78,7 +79,8 @@ function scalarInput(field: Field, typeName: string, name: string): string | nul
     );
   }
   if (kind === 'string' && isJson(typeName)) return JSON.stringify(text);
-  if (typeName === 'interval' && kind !== 'string') return intervalInput(field) ?? text;
+  if (typeName === 'interval')
+    return (kind === 'string' ? undefined : intervalInput(field)) ?? withUnits(text, sqlType);
   if (typeName === 'numeric' && type?.kind === 'decimal') return padded(text, type.scale ?? 0);
   if (/^(?:date|timestamp)/.test(typeName)) return withEra(text);
   // Python writes a float that is a whole number as 2.0.
@@ -108,11 +110,22 @@ function intervalInput(field: Field): string | undefined {
   return `P${interval.months}M${interval.days + days}DT${seconds}S`;
 }
 
-function arrayInput(array: Field, typeName: string, name: string): string {
+/**
+ * A column's fields decide what a last number without a unit counts, and whether `1:30` begins with minutes. COPY
+ * knows them, but a parameter is parsed as a plain interval, so that 90 in an `interval minute` would be one minute.
+ */
+function withUnits(text: string, sqlType: string): string {
+  const [, first, last] = /^interval (?:(\w+) to )?(\w+)/.exec(sqlType) ?? [];
+  if (last === undefined) return text;
+  if (first === 'minute') return text.replace(/(?<=(?:^|\s)[+-]?)\d+:\d+(?!\S)/, '0:$&');
+  return /(?:^|\s)[+-]?[\d.]+\s*$/.test(text) ? `${text} ${last}` : text;
+}
+
+function arrayInput(array: Field, typeName: string, column: TableColumn): string {
   const elements = elementsOf(array).map((element) => {
     const isDimension = element.kind === 'nested' && element.text[0] === '[' && !isJson(typeName);
-    if (isDimension) return arrayInput({ ...array, ...element }, typeName, name);
-    const text = scalarInput(element, typeName, name);
+    if (isDimension) return arrayInput({ ...array, ...element }, typeName, column);
+    const text = scalarInput(element, typeName, column);
     return text === null ? 'NULL' : `"${text.replace(/["\\]/g, '\\$&')}"`;
   });
   return `{${elements.join(typeName === 'box' ? ';' : ',')}}`;
