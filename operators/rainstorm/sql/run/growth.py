@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
+from ..duckdb.text import variable
 from ..plan import Plan
 from .stores import StoredRows
 
@@ -28,7 +29,7 @@ class GrowthLimit:
         if memory is None or (self._database.threads > 1 and not self._has_product):
             return store.insert(query, step)
         most = max(memory // store.row_bytes_min, GROWTH_MAX * stored_rows)
-        limited = f'FROM ({query}) LIMIT {most + 1}'
+        limited = f'FROM ({query}) LIMIT {variable(most + 1)}'
         # Counting pairs of rows takes no memory, and little time beside writing them.
         is_counted = self._is_product and stored_rows**2 > most
         count: int = self._database.value(f'SELECT count(*) FROM ({limited})') if is_counted else 0
