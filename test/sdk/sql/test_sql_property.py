@@ -14,7 +14,7 @@ from rainstorm.runtime.query.step import QueryOperator
 from rainstorm.sql.api import SqlError
 from rainstorm.sql.compile import builder, event_time, joins
 from rainstorm.sql.duckdb.text import consolidated
-from rainstorm.sql.run import state
+from rainstorm.sql.run import few_rows, state
 from rainstorm.sql.run.stores import StoredRows
 from sql_model.compacted_trial import CompactedTrial
 from sql_model.edit_trial import EditTrial
@@ -43,6 +43,8 @@ def reported(trial):
         slow.cancel()
 
 
+# Only the first batch of each view and table takes the usual route for certain.
+@mock.patch.object(few_rows, 'BATCHES_BEFORE_PLANNING', 1)
 class RandomQueries(unittest.TestCase):
     def test_results_equal_the_batch_answer(self):
         for seed in range(*map(int, (SEEDS or scaled('0:3', '0:6')).split(':'))):

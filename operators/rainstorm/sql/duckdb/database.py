@@ -172,6 +172,16 @@ class Database:
         finally:
             self.run(f'SET threads = {self.threads}')
 
+    @contextmanager
+    def transaction(self) -> Iterator[None]:
+        self.run('BEGIN')
+        try:
+            yield
+        except DuckError:
+            self.run('ROLLBACK')
+            raise
+        self.run('COMMIT')
+
     def write_lines(self, blocks: Sequence[bytes], part_bytes: int) -> int:
         """Spreads blocks of whole lines over files of about `part_bytes`. Returns the size of the largest.
 

@@ -29,6 +29,7 @@ _SIGNATURES = {
     'query': (c_int, [c_void_p, c_char_p, c_void_p]),
     'prepare': (c_int, [c_void_p, c_char_p, c_void_p]),
     'bind_int64': (c_int, [c_void_p, c_uint64, c_int64]),
+    'bind_varchar': (c_int, [c_void_p, c_uint64, c_char_p]),
     'execute_prepared': (c_int, [c_void_p, c_void_p]),
     'extract_statements': (c_uint64, [c_void_p, c_char_p, c_void_p]),
     'result_error': (c_char_p, [c_void_p]),

@@ -1,7 +1,10 @@
-"""Parses a statement once, if it runs again with other values for its `variable` integers.
+"""Parses a statement once, if it runs again with other values for its variables.
 
-That saves a quarter of a small statement's time. Planning cannot be saved: DuckDB binds and plans a prepared statement
-again whenever it reads a table or a file. So it also sees tables that were replaced, and the present optimizers.
+That saves a quarter of a small statement's time. DuckDB binds and plans a prepared statement again whenever it reads a
+table or a file. So it also sees tables that were replaced, and the present optimizers.
+
+A statement that has its rows in a `text_variable` reads neither, and keeps its plan until any table that is not
+temporary is created or dropped. From then on DuckDB would plan it for every run, so it is prepared again.
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ _STATEMENTS_MAX = 2000
 # Longer texts are not kept, because they contain data, such as the numbers of rejected rows.
 _LENGTH_MAX = 1 << 17
 _BEGINNINGS = ('INSERT INTO ', 'SELECT ', 'COPY (', 'CREATE OR REPLACE TEMP TABLE ')
+_CATALOG_CHANGES = ('CREATE TABLE ', 'CREATE OR REPLACE TABLE ', 'DROP TABLE ')
 
 
 class PreparedStatements:
@@ -26,6 +30,7 @@ class PreparedStatements:
         self._library, self._connection = load_library(), connection
         self._runs: dict[tuple[str, ...], int] = {}
         self._prepared: dict[tuple[str, ...], c_void_p] = {}
+        self._planned: set[tuple[str, ...]] = set()  # those with a text
         self._due: list[tuple[str, ...]] = []  # a failure to prepare one would abort the open transaction
         self._is_in_transaction = False
 
@@ -34,12 +39,20 @@ class PreparedStatements:
         if sql in ('BEGIN', 'COMMIT', 'ROLLBACK'):
             self._prepare_due()
             self._is_in_transaction = sql == 'BEGIN'
+        elif sql.startswith(_CATALOG_CHANGES):
+            self._drop_plans()
         texts, values = split_variables(sql)
-        statement = self._find(texts) if sql.startswith(_BEGINNINGS) and len(sql) <= _LENGTH_MAX else None
+        if any(isinstance(one, str) for one in values):
+            statement = self._find_planned(texts)
+        else:
+            statement = self._find(texts) if sql.startswith(_BEGINNINGS) and len(sql) <= _LENGTH_MAX else None
         if statement is None:
             return bool(self._library.duckdb_query(self._connection, with_variables(sql).encode(), byref(result)))
         for number, value in enumerate(values, 1):
-            self._library.duckdb_bind_int64(statement, number, value)  # a failure would leave it unbound, which fails
+            if isinstance(value, str):
+                self._library.duckdb_bind_varchar(statement, number, value.encode())
+            else:
+                self._library.duckdb_bind_int64(statement, number, value)
         return bool(self._library.duckdb_execute_prepared(statement, byref(result)))
 
     def _find(self, texts: tuple[str, ...]) -> c_void_p | None:
@@ -51,6 +64,17 @@ class PreparedStatements:
             self._due.append(texts)
         self._prepare_due()
         return self._prepared.get(texts)
+
+    def _find_planned(self, texts: tuple[str, ...]) -> c_void_p | None:
+        if texts not in self._planned:
+            self._planned.add(texts)
+            self._prepare(texts)
+        return self._prepared.get(texts)
+
+    def _drop_plans(self) -> None:
+        for texts in self._planned & self._prepared.keys():
+            self._library.duckdb_destroy_prepare(byref(self._prepared.pop(texts)))
+        self._planned.clear()
 
     def _prepare_due(self) -> None:
         while self._due and not self._is_in_transaction:
@@ -69,5 +93,6 @@ class PreparedStatements:
         for statement in self._prepared.values():
             self._library.duckdb_destroy_prepare(byref(statement))
         self._prepared.clear()
+        self._planned.clear()
         self._runs.clear()
         self._due.clear()

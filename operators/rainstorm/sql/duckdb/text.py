@@ -49,16 +49,21 @@ def variable(value: int) -> str:
     return f'(\0#{value}\0)::BIGINT'
 
 
+def text_variable(text: str) -> str:
+    """The same for a VARCHAR without NUL."""
+    return f'(\0#{literal(text)}\0)::VARCHAR'
+
+
 def bind(statement: str, values: Mapping[str, str]) -> str:
     parts = statement.split('\0')
     parts[1::2] = [parameter(name) if name[0] == '#' else values[name] for name in parts[1::2]]
     return ''.join(parts)
 
 
-def split_variables(statement: str) -> tuple[tuple[str, ...], list[int]]:
+def split_variables(statement: str) -> tuple[tuple[str, ...], list[int | str]]:
     """The texts around the variables of a bound statement, and their values."""
     parts = statement.split('\0')
-    return tuple(parts[::2]), [int(one[1:]) for one in parts[1::2]]
+    return tuple(parts[::2]), [one[2:-1].replace("''", "'") if one[1] == "'" else int(one[1:]) for one in parts[1::2]]
 
 
 def with_variables(statement: str) -> str:

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import csv
 import io
+import json
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, Union
 
 from ..duckdb.database import Database
-from ..duckdb.text import commas, distinct_names, identifier, json_pointer, literal
+from ..duckdb.text import commas, distinct_names, identifier, json_pointer, literal, text_variable
 from ..duckdb.types import DataType, parse_duck, to_duck
 from .conversion import is_nested, scalars_of, with_decimal_point
 from .json_lines import check_object, parse_line
@@ -138,6 +139,28 @@ class JsonLines:
         positions = frozenset(n for n, name in enumerate(wanted) if name in structs)
         return Raw(table, values, structs=positions, is_marked=is_marked)
 
+    def inline(self, blocks: Blocks, wanted: Columns) -> tuple[int, Raw] | None:
+        """The number of rows, and what a strict `read` gives, but from a variable. None if they need the file.
+
+        `from_json` converts values as `read_json` does, but it overlooks repeated fields and values of the wrong shape.
+        """
+        if not wanted or distinct_names(wanted) != list(wanted) or self._structs(wanted):
+            return None
+        data = b''.join(blocks)
+        if any(isinstance(one, ValueError) for one in self.repair(data, wanted)):
+            return None
+        exact = {name: kind for name, kind in wanted.items() if not shows_rounding(kind)}
+        marked = mark_lines(data, exact, keeps_spelling=False)
+        lines, is_marked = [one for one in marked.split(b'\n') if one.strip()], marked is not data
+        rows, shape = text_variable(f'[{b",".join(lines).decode()}]'), literal(json.dumps([self._columns(wanted)]))
+        table = f'(SELECT unnest(from_json({rows}, {shape}), max_depth := 2)) AS raw'
+        values = [self.value(field, kind, is_marked) for field, kind in zip(self._layout(wanted)[1], wanted.values())]
+        return len(lines), Raw(table, values, is_marked=is_marked)
+
+    def _columns(self, wanted: Columns) -> dict[str, str]:
+        """The fields of a line, each with the type as which it is read."""
+        return _fields(wanted)
+
     def _structs(self, wanted: Columns) -> dict[str, dict[str, DataType]]:
         """The scalars of each column that can be read as a struct. As JSON, its text would be parsed twice more."""
         if self != JSON_LINES or distinct_names(wanted) != list(wanted):
@@ -147,7 +170,7 @@ class JsonLines:
     def _layout(self, wanted: Columns) -> tuple[str, list[str]]:
         """The arguments of `read_json`, and an expression for each field."""
         if distinct_names(wanted) == list(wanted):
-            return _columns_argument(_fields(wanted)), [f'raw.{identifier(name)}' for name in wanted]
+            return _columns_argument(self._columns(wanted)), [f'raw.{identifier(name)}' for name in wanted]
         # Slower, but DuckDB has no columns whose names are empty or differ only in case.
         line = "CASE WHEN json_type(raw.line) = 'OBJECT' THEN raw.line ELSE error('not an object') END"
         members = ((f'json_extract({line}, {json_pointer(name)})', kind) for name, kind in wanted.items())
@@ -185,10 +208,12 @@ class Changes(JsonLines):
 
     further_fields: ClassVar[Mapping[str, str]] = {}
 
-    def _layout(self, wanted: Columns) -> tuple[str, list[str]]:
+    def _columns(self, wanted: Columns) -> dict[str, str]:
         row = f'STRUCT({commas(f"{identifier(name)} {kind}" for name, kind in _fields(wanted).items())})'
-        fields = {'op': 'VARCHAR', 'before': row, 'after': row, 'unchanged': 'VARCHAR[]', **self.further_fields}
-        return _columns_argument(fields), [f'raw."after".{identifier(name)}' for name in wanted]
+        return {'op': 'VARCHAR', 'before': row, 'after': row, 'unchanged': 'VARCHAR[]', **self.further_fields}
+
+    def _layout(self, wanted: Columns) -> tuple[str, list[str]]:
+        return _columns_argument(self._columns(wanted)), [f'raw."after".{identifier(name)}' for name in wanted]
 
     def _check_shape(self, value: Any, wanted: Collection[str]) -> None:
         check_object(value, ('op', 'before', 'after', 'unchanged'))

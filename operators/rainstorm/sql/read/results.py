@@ -156,6 +156,11 @@ def _written_type(plan: Plan, name: str, position: int) -> DuckType:
     return duck
 
 
+def written_fields(plan: Plan) -> list[tuple[str, str, DuckType]]:
+    """The columns of the result, for `json_object`."""
+    return [(name, f'c{n}', _written_type(plan, name, n)) for n, name in enumerate(plan.columns)]
+
+
 def lines_query(
     plan: Plan, form: str, condition: str, times: Sequence[str], is_repeatable: bool, table: str = RESULT
 ) -> str:
@@ -164,7 +169,7 @@ def lines_query(
     With `is_repeatable`, a restored view gets the lines in the same order.
     """
     rows = f'FROM {table} WHERE {condition}'
-    fields = [(name, f'c{n}', _written_type(plan, name, n)) for n, name in enumerate(plan.columns)]
+    fields = written_fields(plan)
     row = json_object(fields)
     if form not in ('rows', 'changes', 'upserts'):
         raise ValueError(f'unknown form of results: {form!r}')
@@ -213,12 +218,12 @@ def _has_null(values: Sequence[str]) -> str:
 def read_lines(database: Database, query: str, is_small: bool) -> Iterator[Lines]:
     """The lines of a query, which is evaluated before the first piece is returned."""
     if is_small:
-        yield from _pieces(*_copied(database, query), _WHOLE_PIECES * PIECE_BYTES)
+        yield from pieces_of(*_copied(database, query), _WHOLE_PIECES * PIECE_BYTES)
         return
     count = database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {query}')
     for start in range(0, count, ROWS_AT_ONCE):
         rows = f'FROM lines WHERE rowid >= {start} AND rowid < {start + ROWS_AT_ONCE}'
-        yield from _pieces(*_copied(database, rows), PIECE_BYTES)
+        yield from pieces_of(*_copied(database, rows), PIECE_BYTES)
     database.run('DROP TABLE lines')
 
 
@@ -242,7 +247,7 @@ class NumberedLines:
         end = min(start + 1 + size * self.count // self._bytes, self._ends[output])
         left = 2 * size
         rows = f'FROM lines WHERE rowid >= {start} AND rowid < {end}'
-        for lines in _pieces(*_copied(self._database, rows), PIECE_BYTES):
+        for lines in pieces_of(*_copied(self._database, rows), PIECE_BYTES):
             yield replace(lines, output=output)
             left -= len(lines.data)
             if left <= 0:
@@ -258,7 +263,7 @@ def _copied(database: Database, query: str) -> tuple[int, bytes]:
     return count, database.file.read() if count else b''
 
 
-def _pieces(count: int, data: bytes, size: int) -> Iterator[Lines]:
+def pieces_of(count: int, data: bytes, size: int) -> Iterator[Lines]:
     """`count` lines in pieces of about `size` bytes."""
     if count and len(data) <= size and not data.startswith(b'-'):
         yield Lines('put', count, data)

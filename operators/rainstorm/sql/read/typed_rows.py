@@ -10,7 +10,7 @@ from ..duckdb.text import columns, commas, identifier, literal
 from ..duckdb.types import DataType, to_duck
 from ..plan import COMMIT, Input
 from .conversion import MISSING, checked_cast, converted, scalars_of
-from .input_formats import Blocks, Changes, CommittedChanges, Format, JsonLines
+from .input_formats import Blocks, Changes, CommittedChanges, Format, JsonLines, Raw
 from .long_numbers import may_be_rounded_text
 from .members import any_member, paths_to
 from .postgres_values import misfit_of, typed_value
@@ -48,7 +48,7 @@ class TypedRows:
 
     def __init__(self, spec: Input, input_format: Format, is_strict: bool) -> None:
         self._spec, self._format, self._is_strict = spec, input_format, is_strict
-        self._types = {name: parse_type(kind) for name, kind in spec.columns.items()}
+        self.types = {name: parse_type(kind) for name, kind in spec.columns.items()}
 
     def read(self, database: Database, blocks: Blocks, unusual: Iterable[str] = ()) -> str:
         """Puts the batch into the database's input file, and returns the query.
@@ -56,13 +56,16 @@ class TypedRows:
         A strict query also fails at a typed row that meets one of the conditions in `unusual`. The other has the
         positions of those that a row meets in the column `unusual`, each followed by a space.
         """
-        spec, names = self._spec, list(self._types)
         if self._is_strict and isinstance(self._format, JsonLines):
-            raw = self._format.read(database, blocks, self._types, is_strict=True)
+            raw = self._format.read(database, blocks, self.types, is_strict=True)
         else:
-            raw = self._format.read(database, blocks, self._types)
+            raw = self._format.read(database, blocks, self.types)
+        return self.query(raw, unusual)
+
+    def query(self, raw: Raw, unusual: Iterable[str]) -> str:
+        spec, names = self._spec, list(self.types)
         raws, values, problems = [], [], []
-        for n, (name, data_type) in enumerate(self._types.items()):
+        for n, (name, data_type) in enumerate(self.types.items()):
             text, written = raw.values[n], f'r{n}'
             if n not in raw.typed and name in spec.spelling.get('commas', ()):
                 raws.append(f'{text} AS written{n}')
@@ -83,7 +86,7 @@ class TypedRows:
         if spec.time is not None:
             missing = f'{literal(f"the event time {names[spec.time]} has no finite value")}'
             # Few functions accept a TIMESTAMPTZ_NS.
-            time = f'c{spec.time}' + '::TIMESTAMP_NS' * (self._types[names[spec.time]][0] == 'timestamptz_ns')
+            time = f'c{spec.time}' + '::TIMESTAMP_NS' * (self.types[names[spec.time]][0] == 'timestamptz_ns')
             problems.append(f'WHEN NOT coalesce(isfinite({time}), false) THEN {missing}')
         kept = columns(len(names))
         if self._is_strict:
@@ -107,7 +110,7 @@ class TypedRows:
         return f"CASE WHEN {problem} IS NOT NULL THEN error('unusual row') END::VARCHAR" if self._is_strict else problem
 
     def _typed(self, name: str, raw: str) -> str:
-        data_type, is_inferred = self._types[name], name in self._spec.inferred
+        data_type, is_inferred = self.types[name], name in self._spec.inferred
         if name in self._spec.meanings and (value := typed_value(raw, data_type, self._spec.meanings[name])):
             return value
         cast = checked_cast(raw, '', data_type, is_inferred) if self._is_strict else None
@@ -137,7 +140,7 @@ class TypedRows:
         """A WHEN clause for a number with two meanings, or nothing if the column has none."""
         spelling = self._spec.spelling
         has_commas = name in spelling.get('commas', ())
-        is_open = is_number(self._types[name]) and (has_commas or name in spelling.get('ambiguous', ()))
+        is_open = is_number(self.types[name]) and (has_commas or name in spelling.get('ambiguous', ()))
         if not (is_open or (has_commas and name in spelling.get('cast', ()))):
             return ''
         remedy = f"{_AMBIGUITY}; read the file with csv(..., decimal := ',') or decimal := '.'"
@@ -146,7 +149,7 @@ class TypedRows:
 
     def _misfit(self, name: str, raw: str, value: str) -> str:
         """A WHEN clause for the problem of a value that does not fit, or nothing if all values do."""
-        data_type = self._types[name]
+        data_type = self.types[name]
         if self._is_strict:
             return self._unusual(name, data_type, raw, value)
         if to_duck(data_type) == 'VARCHAR':
@@ -170,12 +173,12 @@ class TypedRows:
         For a table without a key, `k0, k1, ...` are the whole old row, and `had_row` says whether the table took it.
         """
         assert isinstance(self._format, Changes)
-        names, is_keyless = list(self._types), self._spec.is_keyless
+        names, is_keyless = list(self.types), self._spec.is_keyless
         key = range(len(names)) if is_keyless else self._spec.key
         raws += ['lower(raw.op) AS op', 'raw.unchanged']
         misfits = []
         for n in key:
-            old = self._format.value(f'raw."before".{identifier(names[n])}', self._types[names[n]], is_marked)
+            old = self._format.value(f'raw."before".{identifier(names[n])}', self.types[names[n]], is_marked)
             raws.append(f'{old} AS old{n}')
             values.append(f'{self._typed(names[n], f"old{n}")} AS k{n}')
             misfits.append(self._misfit(names[n], f'old{n}', f'k{n}'))

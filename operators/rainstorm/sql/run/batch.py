@@ -62,7 +62,8 @@ class Batch:
         if spec.other_changes:
             self._keep_inserts()
         elif isinstance(input_format, Changes):
-            self.rows = self._split_changes()
+            self.is_truncating = self.last_truncation is not None
+            self.rows = split_changes(spec, self.last_truncation)
 
     def _stage_strictly(self) -> int | None:
         try:
@@ -121,34 +122,10 @@ class Batch:
             )
         self._database.run(f'DELETE {others}')
 
-    def _split_changes(self) -> str:
-        """Makes a delete of the old key and a put of each change. Only a history needs what precedes a truncation."""
-        key, last = self._spec.key, self.last_truncation
-        self.is_truncating = last is not None
-        rows = f'FROM staged WHERE rowid > {-1 if last is None else last}'
-        if self._spec.history:
-            rows = f'FROM staged WHERE NOT coalesce(op IN {TRUNCATIONS}, false)'
-        is_delete = f'coalesce(op IN {DELETES}, false)'
-        if self._spec.is_keyless:
-            new, old = columns(len(self._spec.columns)), (f'k{n}' for n in range(len(self._spec.columns)))
-            return (
-                f'(SELECT rowid AS n, {commas(new)}, true AS is_put {rows} AND NOT {is_delete} AND problem IS NULL '
-                f'UNION ALL SELECT rowid, {commas(old)}, false {rows} AND had_row)'
-            )
-        is_moved = ' OR '.join(f'k{n} IS DISTINCT FROM c{n}' for n in key)
-        further = commas((f'k{n}' for n in key), [COMMIT] * self._spec.has_commits)
-        deleted = commas(f'k{n}' if n in key else 'NULL' for n in range(len(self._spec.columns)))
-        names = commas(map(literal, self._spec.columns))
-        positions = f'list_transform(unchanged, lambda one: list_position([{names}], one) - 1)'
-        unchanged = f'coalesce(list_filter({positions}, lambda one: one IS NOT NULL AND problem IS NULL), [])'
-        return (
-            f'(SELECT rowid AS n, {commas(columns(len(self._spec.columns)))}, '
-            f'problem IS NULL AS is_put, {unchanged} AS unchanged, {further} {rows} AND NOT {is_delete} UNION ALL '
-            f'SELECT rowid, {deleted}, false, [], {further} {rows} AND ({is_delete} OR {is_moved}))'
-        )
-
     def store_changes(self) -> None:
         """Copies the rows to the table `changes`, in which they can be updated."""
+        if not self._spec.other_changes:
+            self.rows = split_changes(self._spec, self.last_truncation, has_unchanged=True)
         self._database.run(f'CREATE OR REPLACE TEMP TABLE changes AS FROM {self.rows}')
         self.rows, self._table, self._number = 'changes', 'changes', 'n'
 
@@ -180,3 +157,34 @@ class Batch:
                 self._positions = [n for n, row in enumerate(rows) if row is not None]
         found = [(n if self._positions is None else self._positions[n], text) for n, text in self._problems.items()]
         return sorted(found + self._malformed)
+
+
+def split_changes(spec: Input, last: int | None = None, has_unchanged: bool = False) -> str:
+    """Makes a delete of the old key and a put of each change in `staged`.
+
+    Only a history needs what precedes the `last` truncation. The column `unchanged` is slow to plan, and stays empty
+    without `has_unchanged`.
+    """
+    key = spec.key
+    rows = f'FROM staged WHERE rowid > {-1 if last is None else last}'
+    if spec.history:
+        rows = f'FROM staged WHERE NOT coalesce(op IN {TRUNCATIONS}, false)'
+    is_delete = f'coalesce(op IN {DELETES}, false)'
+    if spec.is_keyless:
+        new, old = columns(len(spec.columns)), (f'k{n}' for n in range(len(spec.columns)))
+        return (
+            f'(SELECT rowid AS n, {commas(new)}, true AS is_put {rows} AND NOT {is_delete} AND problem IS NULL '
+            f'UNION ALL SELECT rowid, {commas(old)}, false {rows} AND had_row)'
+        )
+    is_moved = ' OR '.join(f'k{n} IS DISTINCT FROM c{n}' for n in key)
+    further = commas((f'k{n}' for n in key), [COMMIT] * spec.has_commits)
+    deleted = commas(f'k{n}' if n in key else 'NULL' for n in range(len(spec.columns)))
+    names = commas(map(literal, spec.columns))
+    positions = f'list_transform(unchanged, lambda one: list_position([{names}], one) - 1)'
+    unchanged = f'coalesce(list_filter({positions}, lambda one: one IS NOT NULL AND problem IS NULL), [])'
+    unchanged = unchanged if has_unchanged else '[]'
+    return (
+        f'(SELECT rowid AS n, {commas(columns(len(spec.columns)))}, '
+        f'problem IS NULL AS is_put, {unchanged} AS unchanged, {further} {rows} AND NOT {is_delete} UNION ALL '
+        f'SELECT rowid, {deleted}, false, [], {further} {rows} AND ({is_delete} OR {is_moved}))'
+    )

@@ -32,7 +32,7 @@ class Intake:
         return {**self._state.progress.parameters(), f'batch{self._index}': rows}
 
     @cached_property
-    def _has_join(self) -> bool:
+    def has_join(self) -> bool:
         """Whether an insertion joins, as for a long IN list. Several threads then insert its rows in any order."""
         nulls = (f'NULL::{to_duck(parse_type(kind))} AS c{n}' for n, kind in enumerate(self._spec.columns.values()))
         others = f'0 AS n, true AS is_put, 0 AS {COMMIT}'
@@ -51,12 +51,12 @@ class Intake:
         if threads > 1:
             reuse_freed_memory()
         has_results = any(store == RESULT for store, _ in spec.inserts)  # these keep the order of the input
-        is_shared = threads > 1 and may_reorder and not (has_results and self._has_join)
+        is_shared = threads > 1 and may_reorder and not (has_results and self.has_join)
         self._database.use_threads(threads if is_shared else 1)
         needs_rows = len(spec.inserts) != 1 or spec.is_timed or spec.changing or spec.is_numbered
         needs_rows = needs_rows or bool(spec.other_changes or spec.checks)
         parses_apart = threads > 1 and not is_shared and size_of(blocks) >= STAGED_BYTES_MIN
-        return not (needs_rows or parses_apart or self._has_join)
+        return not (needs_rows or parses_apart or self.has_join)
 
     def insert_directly(self, blocks: Blocks, input_format: Format, guesses: Guesses) -> tuple[str, int] | None:
         """Returns the store and the number of its new rows. None if a row is unusual; nothing is inserted then."""

@@ -12,12 +12,11 @@ An entry or piece is the length of its header (4 bytes, little-endian), the head
 
 from __future__ import annotations
 
-import copy
 import json
 import weakref
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ..compile.event_time import BEFORE, NOW
@@ -81,9 +80,14 @@ class Progress:
     clock: int | None = None
     flushed_clock: int | None = None
 
+    def copy(self) -> Progress:
+        tables = [TableProgress(**vars(one)) for one in self.tables]
+        return Progress(**{**vars(self), 'tables': tables, 'causes': list(self.causes)})
+
     def to_json(self) -> dict[str, Any]:
         """Earlier releases refuse an unknown member."""
-        return {name: one for name, one in asdict(self).items() if one is not None or not name.endswith('clock')}
+        members = {**vars(self), 'tables': [dict(vars(one)) for one in self.tables], 'causes': list(self.causes)}
+        return {name: one for name, one in members.items() if one is not None or not name.endswith('clock')}
 
     def parameters(self) -> dict[str, str]:
         values = {'flushed': variable(self.flushed), 'released': variable(self.released)}
@@ -133,7 +137,7 @@ class State:
         self.stores = {layout.name: StoredRows(database, layout, plan.needs_order) for layout in plan.stores}
         self.progress = Progress([TableProgress() for _ in plan.inputs])
         self._fingerprint, self._slack = plan.fingerprint, slack
-        self._logged_progress = copy.deepcopy(self.progress)
+        self._logged_progress = self.progress.copy()
         self._unlogged: set[str] = set()
         self._snapshots: weakref.WeakSet[Generator[bytes, None, None]] = weakref.WeakSet()
         self._restored_pieces = self._next_expiry_check = 0
@@ -205,10 +209,10 @@ class State:
         if progress.logged <= progress.flushed:
             progress.logged, progress.step = progress.step, progress.step + 1
         yield progress.logged
-        self._logged_progress = copy.deepcopy(progress)
+        self._logged_progress = progress.copy()
 
     def continue_from(self, progress: Progress) -> None:
-        self.progress, self._logged_progress = copy.deepcopy(progress), copy.deepcopy(progress)
+        self.progress, self._logged_progress = progress.copy(), progress.copy()
 
     def _durable_progress(self) -> Progress:
         return self.large_flush.undone(self.progress) if self.large_flush else self.progress
@@ -228,7 +232,7 @@ class State:
                 rows = f'step > {variable(durable.logged)} AND {_apart_from(flush, name)}'
                 files[name] = self.stores[name].export(rows, durable.parameters())
         self.progress.logged, self.progress.step = self.progress.step, self.progress.step + 1
-        self._unlogged, self._logged_progress = set(), copy.deepcopy(self.progress)
+        self._unlogged, self._logged_progress = set(), self.progress.copy()
         return self._framed({**header, 'progress': self._durable_progress().to_json()}, files)
 
     def _next_part(self, flush: LargeFlush) -> dict[str, bytes]:
@@ -333,7 +337,7 @@ class State:
             files = files[size:]
         if progress := header.get('progress'):
             self.progress = Progress(**{**progress, 'tables': [TableProgress(**one) for one in progress['tables']]})
-            self._logged_progress = copy.deepcopy(self.progress)
+            self._logged_progress = self.progress.copy()
             if self._staged_step == self.progress.flushed:
                 for store in self.stores.values():
                     store.end_staging(keeps_rows=True)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
@@ -15,6 +14,7 @@ from ..duckdb.optimizers import FOR_CHANGES, allow_optimizers
 from ..duckdb.python_calls import Probes, PythonCalls, PythonFunction
 from ..duckdb.text import bind, variable
 from ..plan import CLOCK, RESULT, START, TIME, Plan, Statement
+from ..read.few_results import are_few, read_few
 from ..read.input_formats import Blocks, Changes, Format, threads_for
 from ..read.marked_values import read_marks
 from ..read.results import ROWS_AT_ONCE, Lines, NumberedLines, lines_query, null_keys_query, read_lines
@@ -22,6 +22,7 @@ from .absorbing import Insertion, Split, drop_late
 from .batch import Batch
 from .event_times import event_times
 from .failures import reported
+from .few_rows import FewRows
 from .growth import GrowthLimit
 from .history import rises_query, truncations_query
 from .inspection import Inspector
@@ -102,6 +103,7 @@ class View:
             self._database.run('SET max_expression_depth = 2000')
         self._growth = GrowthLimit(self._database, plan)
         self._intakes = [Intake(self._database, self._state, spec, index) for index, spec in enumerate(plan.inputs)]
+        self._few_rows = [FewRows(self._database, self._state, plan, index) for index in range(len(plan.inputs))]
 
     def close(self) -> None:
         try:
@@ -151,6 +153,11 @@ class View:
             # A small batch must not take the threads from the flush of the large ones before it.
             self._threads = max(threads_for(blocks, format), self._threads * may_reorder)
             is_direct = intake.prepare(blocks, self._threads, may_reorder)
+            if counts := self._few_rows[index].insert(intake, blocks, format, guesses):
+                for store, count in counts:
+                    self._added(store, count)
+                self._state.compact()
+                return Absorbed(0, [], None)
             if is_direct and not intake.had_problems and (added := intake.insert_directly(blocks, format, guesses)):
                 self._added(*added)
                 self._state.compact()
@@ -287,7 +294,7 @@ class View:
             return
         state, progress = self._state, self._state.progress
         values = progress.parameters()
-        before, counts = copy.deepcopy(progress), {name: store.count for name, store in state.stores.items()}
+        before, counts = progress.copy(), {name: store.count for name, store in state.stores.items()}
         # In the first flush no side of a join is known to be small.
         is_large = self._plan.is_whole or (START in progress.causes and bool(self._plan.statements))
         with reported():
@@ -399,7 +406,12 @@ class View:
             if progress.sent is None:
                 is_small = progress.unreleased <= ROWS_AT_ONCE or self._small_flush == progress.flushed
                 for output, query in enumerate(queries):
-                    yield from (replace(one, output=output) for one in read_lines(self._database, query, is_small))
+                    plan, form = self._outputs[output], forms[output][0]
+                    if progress.released and are_few(plan, form, progress.unreleased):
+                        found = read_few(self._database, plan, form, rows, self._plan.rows_of_output(output))
+                    else:
+                        found = read_lines(self._database, query, is_small)
+                    yield from (replace(one, output=output) for one in found)
             else:
                 numbered = self._lines = self._lines or NumberedLines(self._database, queries)
                 if previews and progress.previewed < numbered.count:

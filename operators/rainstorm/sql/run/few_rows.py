@@ -1,0 +1,89 @@
+"""Inserts a few JSON Lines with statements that are planned only once.
+
+DuckDB keeps the plan of a statement that reads neither a table nor a file. These therefore get the lines as a variable,
+and stage them in a CTE. They fail at any row that needs more than inserting, and the batch then takes the usual route.
+"""
+
+from __future__ import annotations
+
+from contextlib import nullcontext
+
+from ..duckdb.database import Database
+from ..duckdb.errors import DuckError
+from ..duckdb.text import bind
+from ..plan import Plan
+from ..read.empty_columns import first_value_conditions
+from ..read.input_formats import Blocks, Changes, CommittedChanges, Format, JsonLines, size_of
+from ..read.typed_rows import TRUNCATIONS, TypedRows
+from ..read.watched_values import strict_conditions, watches
+from .batch import split_changes
+from .intake import Intake
+from .misfits import Guesses, Misfits
+from .state import State
+
+# Python checks the shape of each line. For more input, that takes longer than planning.
+LINES_MAX, _BYTES_MAX = 256, 48 << 10
+# Each statement parses the lines again.
+_STATEMENTS_MAX = 4
+# Planning these statements pays off only for a table that keeps getting small batches.
+BATCHES_BEFORE_PLANNING = 3
+
+
+class FewRows:
+    def __init__(self, database: Database, state: State, plan: Plan, index: int) -> None:
+        spec = plan.inputs[index]
+        self._database, self._state, self._spec, self._index = database, state, spec, index
+        needs_table = spec.is_timed or spec.other_changes or len(spec.inserts) + len(spec.checks) > _STATEMENTS_MAX
+        self._is_possible = bool(spec.inserts) and not needs_table and not plan.functions
+        self._small_batches = 0
+
+    def _accepts(self, intake: Intake, blocks: Blocks, input_format: Format) -> bool:
+        """A join might not read the rows, and so not check them."""
+        if intake.had_problems or not (self._is_possible and isinstance(input_format, JsonLines)):
+            return False
+        if size_of(blocks) > _BYTES_MAX or sum(one.count(b'\n') for one in blocks) > LINES_MAX:
+            return False
+        self._small_batches += 1
+        return self._small_batches > BATCHES_BEFORE_PLANNING and not intake.has_join
+
+    def insert(self, intake: Intake, blocks: Blocks, input_format: Format, guesses: Guesses) -> list[tuple[str, int]]:
+        """Returns how many rows each store has gained. If that list is empty, the batch needs the usual route."""
+        if not self._accepts(intake, blocks, input_format):
+            return []
+        database, spec, progress = self._database, self._spec, self._state.progress
+        input_format = CommittedChanges() if spec.has_commits else input_format
+        assert isinstance(input_format, JsonLines)
+        typed = TypedRows(spec, input_format, is_strict=True)
+        if (inlined := input_format.inline(blocks, typed.types)) is None:
+            return []
+        count, raw = inlined
+        database.write_lines(blocks, 2 * _BYTES_MAX)  # new fields are looked for in the file
+        misfits = Misfits(database, spec, blocks, input_format, guesses)
+        misfits.check_fields()
+        misfits.check_spellings()
+        rows = typed.query(raw, strict_conditions(spec, watches(spec, guesses.as_written)))
+        values = {**progress.parameters(), f'batch{self._index}': self._staged(rows, input_format, guesses)}
+        try:
+            for check in spec.checks:
+                database.rows(bind(check, values))
+            with database.transaction() if len(spec.inserts) > 1 else nullcontext():
+                added = [
+                    (name, self._state.stores[name].insert(bind(query, values), progress.step))
+                    for name, query in spec.inserts
+                ]
+        except DuckError:  # the usual route reports it
+            return []
+        progress.tables[self._index].position += 2 * count if spec.changing else count * spec.is_numbered
+        return added
+
+    def _staged(self, typed: str, input_format: Format, guesses: Guesses) -> str:
+        """As `Batch.rows`. No filter of the query can move below the numbering, so every row is checked."""
+        unusual = ['problem IS NOT NULL', *first_value_conditions(self._spec, guesses.empty).values()]
+        if isinstance(input_format, Changes):
+            unusual += [f'op IN {TRUNCATIONS}', 'len(unchanged) > 0']
+        is_usual = f"CASE WHEN {' OR '.join(unusual)} THEN error('unusual row') ELSE true END"
+        checked = f'FROM ({typed}) WHERE {is_usual}'
+        if not isinstance(input_format, Changes):
+            return f'(SELECT row_number() OVER () - 1 AS n, *, true AS is_put {checked})'
+        staged = f'SELECT row_number() OVER () - 1 AS rowid, * {checked}'
+        return f'(WITH staged AS MATERIALIZED ({staged}) FROM {split_changes(self._spec)})'

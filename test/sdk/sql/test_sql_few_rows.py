@@ -1,0 +1,126 @@
+"""The routes for a few rows and a few results agree with the usual ones. SQL_SEEDS=FROM:UNTIL runs other seeds."""
+
+import os
+import random
+import unittest
+from contextlib import closing
+from unittest import mock
+
+from halves import long, scaled
+from rainstorm.sql.api import CHANGES, CSV_OBJECTS, JSON_LINES, Guesses, NarrowTypes, Table, View, compile_query
+from rainstorm.sql.read import few_results
+from rainstorm.sql.run import few_rows, growth
+
+SEEDS = range(*map(int, os.environ.get('SQL_SEEDS', scaled('0:2', '0:16')).split(':')))
+VALUES = {
+    'int64': ['1', '-0', '"7"', '9223372036854775807', '9223372036854775808', '1.0', '"007"'],
+    'string': ['"a"', '"A"', '"it\'s $1 é\u00a0\u2028"', r'"\u0000\n\"\\"', '1.50', '1e2', '{"a": [1.0]}', '"null"'],
+    'double': ['0.0', '-0.0', '0.1', '1e308', 'NaN', '-Infinity', '"1.5"', '0.12345678901234567890'],
+    'decimal(30,10)': ['1.5', '1.50', '12345678901234567890.0123456789', '"2"', '1e3'],
+    'boolean': ['true', 'false', '"true"'],
+    'date': ['"2024-02-29"', '"0001-01-01"', '"infinity"'],
+    'timestamp': ['"2024-01-01T00:00:00"', '"2024-01-01 00:00:00"', '"2024-01-01T00:00:00.000001"'],
+    'json': ['{"a": 1, "a": 2}', '[1,]', '"x"', '0.12345678901234567890'],
+    'list<int64>': ['[]', '[1, null]', '[1.5]'],
+    'struct<a:int64>': ['{"a": 1}', '{}', '{"a": 1, "a": 2}'],
+}
+ODD_VALUES = ['null', '""', '"NA"', 'true', '[]', r'"\ud800"', '"\0"']
+ODD_LINES = [
+    *('', ' \r', 'null', '[]', '7', '{}', '{"id": 1', '{"id": 1}, {"id": 2}', '{"id": 1, "id": 2}', '\v{"id": 1}'),
+    *('{"ID": 1, "n": 1,}', '{"op": "t"}', '{"op": "x"}', '{"op": "u", "before": 1, "after": {"id": 1}}'),
+    *('{"op": "u", "after": {"id": 1, "id": 2}}', '{"op": "u", "after": {"id": 1, "n": 2}, "unchanged": ["v"]}'),
+]
+QUERIES = [
+    'SELECT v, count(*) AS c, sum(n) AS total FROM t GROUP BY 1',
+    'FROM t',
+    'FROM t WHERE n > 2',
+    'SELECT id, v, (n * 30)::TINYINT AS small FROM t',
+    'SELECT count(v) AS c, max(n) AS most FROM t',
+    'SELECT a.id, b.v, (a.n * 30)::TINYINT AS small FROM t a JOIN t b ON a.n = b.id',
+    'SELECT DISTINCT ON (n) n, id, v FROM t',
+]
+NUMBERS = {'t': Table({'id': 'int64', 'n': 'int64'}, followed=True)}
+
+
+def outcomes(plan, batches, layout, form, is_few):
+    """What became of each batch, with the results after it."""
+    found = []
+    with (
+        mock.patch.object(few_rows, 'BATCHES_BEFORE_PLANNING', 0 if is_few else len(batches)),
+        mock.patch.object(few_results, 'ROWS_MAX', 1000 * is_few),
+        closing(View(plan, slack=8)) as view,
+    ):
+        for batch in batches:
+            absorbed = view.absorb('t', batch, layout)
+            view.flush()
+            results = [(one.kind, one.count, one.data) for one in view.results(form)]
+            view.checkpoint()
+            found.append((batch, absorbed.rejected, absorbed.is_truncating, results, view._state.progress.to_json()))
+    return found
+
+
+def random_line(rng, kind, is_change):
+    def row():
+        value = rng.choice(ODD_VALUES if rng.random() < 0.05 else VALUES[kind])
+        return f'{{"id": {rng.randrange(4)}, "n": {rng.randrange(6)}, "v": {value}}}'
+
+    if rng.random() < 0.08:
+        return rng.choice(ODD_LINES)
+    return f'{{"op": "{rng.choice("cuud")}", "before": {row()}, "after": {row()}}}' if is_change else row()
+
+
+class FewRows(unittest.TestCase):
+    def assert_agree(self, plan, batches, layout, form='changes'):
+        for few, usual in zip(*(outcomes(plan, batches, layout, form, is_few) for is_few in (True, False))):
+            self.assertEqual(few, usual)
+
+    def test_random_batches(self):
+        for seed in SEEDS:
+            rng = random.Random(seed)
+            sql, kind = QUERIES[seed % len(QUERIES)], list(VALUES)[seed % len(VALUES)]
+            layout, key = rng.choice([JSON_LINES, CSV_OBJECTS, CHANGES, CHANGES]), rng.choice([(), ('id',)])
+            table = Table({'id': 'int64', 'n': 'int64', 'v': kind}, True, key, layout is CHANGES or bool(key))
+            plan = compile_query(sql, {'t': table})
+            lines = ([random_line(rng, kind, layout is CHANGES) for _ in range(rng.randint(1, 3))] for _ in range(12))
+            batches = ['\n'.join([*one, '']).encode() for one in lines]
+            with self.subTest(seed=seed, sql=sql, table=table):
+                self.assert_agree(plan, batches, layout, rng.choice(['changes', 'upserts' if plan.key else 'changes']))
+
+    @long
+    def test_each_odd_line(self):
+        plan = compile_query('FROM t', {'t': Table(dict.fromkeys(('id', 'n', 'v'), 'int64'), True, ('id',), True)})
+        for layout, usual in ((JSON_LINES, '{"id": 1, "v": 1}'), (CHANGES, '{"op": "c", "after": {"id": 1, "v": 1}}')):
+            self.assert_agree(plan, [f'{line}\n'.encode() for odd in ODD_LINES for line in (usual, odd)], layout)
+
+    def test_a_row_that_the_query_drops_is_still_checked(self):
+        for rest in ('WHERE id > 5', 'WHERE id > 5 AND id < 3', 'WHERE false', 'LIMIT 1', 'LIMIT 0'):
+            with self.subTest(rest):
+                plan = compile_query(f'FROM t {rest}', NUMBERS)
+                self.assert_agree(plan, [b'{"id": 9}\n{"id": 1, "n": "x"}\n'], JSON_LINES)
+
+    def test_a_new_field_is_found(self):
+        plan = compile_query('FROM t', {'t': Table({'id': 'int64'}, followed=True, is_open=True)})
+        with closing(View(plan)) as view:
+            for _ in range(few_rows.BATCHES_BEFORE_PLANNING + 1):
+                view.absorb('t', b'{"id": 1}\n', JSON_LINES, guesses=Guesses(is_open=True))
+            with self.assertRaises(NarrowTypes):
+                view.absorb('t', b'{"id": 1, "more": 2}\n', JSON_LINES, guesses=Guesses(is_open=True))
+
+    @mock.patch.object(growth, 'GROWTH_MAX', 1 << 30)
+    def test_a_steady_change_runs_four_prepared_statements(self):
+        with closing(View(compile_query('SELECT id, sum(n) FROM t GROUP BY 1', NUMBERS), memory_limit=1 << 30)) as view:
+            library = view._database._library
+            for number in range(7):
+                with (
+                    mock.patch.object(library, 'duckdb_query', wraps=library.duckdb_query) as parse,
+                    mock.patch.object(library, 'duckdb_execute_prepared', wraps=library.duckdb_execute_prepared) as run,
+                ):
+                    view.absorb('t', b'{"id": 1, "n": %d}\n' % number, JSON_LINES)
+                    view.flush()
+                    list(view.results('changes'))
+                    view.checkpoint()
+            self.assertEqual((parse.call_count, run.call_count), (0, 4))
+
+
+if __name__ == '__main__':
+    unittest.main()
