@@ -88,7 +88,7 @@ test('the reader waits while two rounds are unacknowledged by any task', (t) => 
   t.false(pace.isFull(ports));
 });
 
-test('a source waits while four small transactions are unacknowledged by a query', (t) => {
+test('a source waits while a query has not acknowledged a small step, or four that were cut', (t) => {
   const port = { placedSeq: 0, ackedSeq: 0 };
   const pace = new TransactionPace([port]);
   const isFullAfter = (bytes: number, hasEnded = true): boolean => {
@@ -96,11 +96,14 @@ test('a source waits while four small transactions are unacknowledged by a query
     pace.sent({ bytes, transaction: { hasEnded } });
     return pace.isFull;
   };
-  t.false([1, 1, 1, 1 << 20].some((bytes) => isFullAfter(bytes)));
-  t.false(isFullAfter(1, false));
+  t.false(isFullAfter(1 << 20));
   t.true(isFullAfter(1));
-  port.ackedSeq = 2;
+  port.ackedSeq = 4;
   t.false(pace.isFull);
+  for (const isFull of [false, false, false, true]) {
+    t.false(isFullAfter(1, false));
+    t.is(isFullAfter(1), isFull);
+  }
 });
 
 test('a savepoint waits for the last part of a flush', (t) => {

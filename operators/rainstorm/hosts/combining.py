@@ -51,10 +51,10 @@ class Combination:
         self._bytes += size
         return self._bytes < self._bytes_max and monotonic() < self._since + SECONDS_MAX
 
-    @property
-    def patience(self) -> float:
-        """The seconds to wait for another batch."""
-        return BACKLOG_SECONDS if self._bytes >= BACKLOG_BYTES else 0
+    def patience(self, head: dict[str, Any]) -> float:
+        """The seconds to wait for another batch. Within a transaction, an answer would only log unflushed rows."""
+        is_open = (head.get('notice') or {}).get('transaction') == 'open'
+        return BACKLOG_SECONDS if is_open or self._bytes >= BACKLOG_BYTES else 0
 
     def answered(self, size: int) -> None:
         if self._bytes:

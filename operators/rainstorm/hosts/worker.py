@@ -306,7 +306,7 @@ class Worker:
             self.runner.end_input(index)
         has_room = combination.add(len(data)) and is_combinable and self._answered <= 0 and not self._blanks
         is_awaiting = has_room and not self.runner.is_flush_overdue
-        if is_awaiting and self.connection.has_batch(combination.patience, True):
+        if is_awaiting and self.connection.has_batch(combination.patience(head), True):
             combination.records += records
         elif is_absorbed and self._answered <= 0:
             combination.records += records

@@ -70,6 +70,18 @@ class Pace(unittest.TestCase):
         found = [(head['records'], [one['record'] for one in head.get('failed', ())], data) for head, data in answers]
         self.assertEqual(found, [(5, [2], b''), (1, [], b'5\n')])
 
+    def test_the_host_waits_for_more_input_only_after_a_long_flush(self):
+        def flush(view, flush=View.flush, **options):
+            flush(view, **options)
+            self.now += durations.pop(0)
+
+        process, durations, waits = opened(f"{SUM}.to('out')"), [0.1, 1, 0], []
+        process.has_batch = lambda seconds, *_: waits.append(seconds > 0)
+        self.patch(View, 'flush', flush)
+        for _ in range(3):
+            send(process, 1)
+        self.assertEqual(waits[-2:], [False, True])
+
     def test_the_flushes_of_several_queries_leave_half_of_the_time_for_input(self):
         def flush(view, flush=View.flush, **options):
             flush(view, **options)

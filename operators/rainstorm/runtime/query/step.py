@@ -4,7 +4,8 @@
    nor before each input that begins with a snapshot has ended it. In a rebuild, every followed input does,
    or is another stage that the engine reports to have caught up.
 2. A flush is postponed only while another batch is waiting, so that none is left over when the input pauses.
-3. The flushes of all queries take at most half of the time. Until the next one is due, the host waits for more input.
+3. The flushes of all queries take at most half of the time. Until the next one is due, the host waits for more input,
+   except after a short flush of a small change: such a wait would double the latency of a steady stream.
    While large batches wait, flushes whose results change take a tenth, because the next one would retract many of them.
 4. A large flush is logged, and then emitted, one part with each answer. Input is only absorbed meanwhile.
 5. A query that reads `now()` does not flush before its clock runs (`job_clock.py`), not even when it is stopped.
@@ -36,6 +37,8 @@ if TYPE_CHECKING:
 
 # How long results may be postponed while batches keep coming.
 FLUSH_SECONDS = 0.05
+# Without a backlog, the host does not wait for this much of the time until the next flush is due (3).
+SKIPPED_REST_SECONDS = 0.2
 # Results that change are postponed for so many times the last flush, within this limit (3).
 BACKLOG_REST_FACTOR, BACKLOG_REST_SECONDS_MAX = 9, 3.0
 # So much input for one answer shows a backlog. A steady stream also has a batch waiting, but a small one.
@@ -159,7 +162,8 @@ class QueryOperator(QueryTables):
         if self._is_in_transaction:  # (1)
             return
         is_free = not self.state.view.has_statements  # its results are ready, and would be logged as state
-        if has_batch is None or is_free or self.is_overdue or not has_batch(max(0, self._rests_until - now)):
+        rest = self._rests_until - now - (0 if self._is_behind else SKIPPED_REST_SECONDS)
+        if has_batch is None or is_free or self.is_overdue or not has_batch(max(0, rest)):
             self.flush()  # (2), (3)
 
     @property
