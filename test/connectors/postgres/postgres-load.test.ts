@@ -241,3 +241,19 @@ testUnless(postgresMissing, "a query's date before the year 1 stays a date @long
     'date|0001-12-31 BC',
   ]);
 });
+
+testUnless(
+  postgresMissing,
+  'a deletion that would miss a row of an inheritance child is rejected @long',
+  async (t) => {
+    await server.sql(`CREATE TABLE visits (id integer PRIMARY KEY); INSERT INTO visits VALUES (1), (2);
+    CREATE TABLE old_visits () INHERITS (visits); INSERT INTO old_visits VALUES (3)`);
+    const writer = await openSink(t, 'visits', KEYED);
+    t.deepEqual(await writer.apply('\\D1\t{"id":1}'), []);
+    for (const change of ['\\D3\t{"id":3}', '\\X']) {
+      const [{ reason }] = await writer.apply(change);
+      t.regex(reason, /inheritance child old_visits/);
+    }
+    t.deepEqual(await server.sql('SELECT id FROM visits ORDER BY id'), ['2', '3']);
+  },
+);

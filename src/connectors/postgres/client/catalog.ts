@@ -26,6 +26,8 @@ export interface TableDefinition extends TableName {
   readonly kind: string;
   readonly comment: string | null;
   readonly hasRowSecurity: boolean;
+  /** It has or once had inheritance children, other than partitions. */
+  readonly hasChildren?: boolean;
   readonly columns: readonly TableColumn[];
 }
 
@@ -38,6 +40,7 @@ export async function describeTable(
     `SELECT json_build_object(
        'oid', c.oid::bigint, 'schema', n.nspname, 'table', c.relname, 'kind', c.relkind,
        'comment', obj_description(c.oid, 'pg_class'), 'hasRowSecurity', row_security_active(c.oid),
+       'hasChildren', c.relkind = 'r' AND c.relhassubclass,
        'columns', ARRAY(
          SELECT json_build_object(
            'name', attname, 'type', atttypid::bigint, 'typeName', coalesce(base.typname, t.typname),

@@ -3,6 +3,7 @@ import { quoteName } from '../../sql/statements.ts';
 import { RowRejected } from '../../types/row.ts';
 import type { TableColumn, TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
+import { checkInheritedRows } from './inherited-rows.ts';
 import { PARAMETERS_MAX, parameters, rowsOf, typedNulls, type Values } from './upsert.ts';
 
 export interface KeyedTable {
@@ -16,6 +17,7 @@ export async function deleteRows(
   { table, keys }: KeyedTable,
   given: Values,
 ): Promise<void> {
+  await checkInheritedRows(connection, table, keys, given);
   const values = given.filter((key) => !key.includes(null));
   for (const key of given.filter((each) => each.includes(null))) {
     const known = key.filter((value) => value !== null);
@@ -80,6 +82,7 @@ export async function moveRow(
   { table, keys }: KeyedTable,
   [from, to]: Values,
 ): Promise<void> {
+  await checkInheritedRows(connection, table, keys, [from]);
   const [old, next] = [0, keys.length].map((first) =>
     keys.map((key, i) => `${quoteName(key)} = $${first + i + 1}`),
   );
@@ -94,6 +97,7 @@ export async function moveRow(
 
 /** TRUNCATE would block readers, and show an empty table to those with an older snapshot. */
 export async function deleteAll(connection: Connection, table: TableDefinition): Promise<void> {
+  await checkInheritedRows(connection, table);
   await runUnlimited(connection, `DELETE FROM ${rowsOf(table)}`);
 }
 

@@ -2,6 +2,7 @@
 import { nameList, quoteName } from '../../sql/statements.ts';
 import type { Connection } from '../client/connection.ts';
 import { type KeyedTable, runUnlimited } from './delete-rows.ts';
+import { checkInheritedRows } from './inherited-rows.ts';
 import { PARAMETERS_MAX, parameters, rowsOf, type Values } from './upsert.ts';
 
 export class PendingKeys {
@@ -29,6 +30,7 @@ export class PendingKeys {
   }
 
   async add(values: Values): Promise<void> {
+    await checkInheritedRows(this.#connection, this.#keyed.table, this.#keyed.keys, values);
     for (const chunk of this.#chunks(values)) {
       const rows = parameters(chunk).map((row) => `(${row})`);
       await this.#connection.query(`INSERT INTO ${this.#name} VALUES ${rows}`, chunk.flat());
@@ -37,6 +39,7 @@ export class PendingKeys {
 
   /** A null key equals no other, so such rows are deleted now. */
   async addAll(): Promise<void> {
+    await checkInheritedRows(this.#connection, this.#keyed.table);
     const [table, keys] = [rowsOf(this.#keyed.table), this.#keys];
     await runUnlimited(
       this.#connection,
