@@ -8,7 +8,7 @@ from contextlib import closing
 from dataclasses import replace
 
 from halves import scaled
-from rainstorm.sql.api import CHANGES, JSON_LINES, SKIP, Plan, SqlError, Table, View, compile_query
+from rainstorm.sql.api import CHANGES, JSON_LINES, SKIP, Plan, SqlError, Table, View, compile_query, outline_of
 
 ORDERS, PRODUCTS = {'id': 'int64', 'k': 'int64', 'ts': 'timestamp'}, {'k': 'int64', 'v': 'int64', 'g': 'int64'}
 STREAM, KEYED = Table(ORDERS, True), Table(PRODUCTS, True, ('k',), True)
@@ -198,6 +198,10 @@ class RandomHistories(unittest.TestCase):
 
 
 class Rules(unittest.TestCase):
+    def test_the_tables_of_all_lookups_are_found(self):
+        joins = ' '.join(f'JOIN lookup({name}) USING (k)' for name in 'abcd')
+        self.assertEqual(outline_of(f'FROM o {joins}').looked_up, list('abcd'))
+
     def test_a_window_after_the_join_closes(self):
         sql = """SELECT date_trunc('hour', ts), sum(v) FROM timed(o, 'ts') JOIN lookup(p) USING (k) GROUP BY 1"""
         with closing(View(compile_query(sql, TABLES['keyed']))) as view:

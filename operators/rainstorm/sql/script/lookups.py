@@ -88,7 +88,7 @@ def tables_by_side(query: Tree) -> tuple[set[str], set[str]]:
             is_within = is_within or name.startswith(_PREFIX)
             if name.lower() not in ctes:
                 found[is_within].add(name)
-            elif (key := (id(ctes[name.lower()]), is_within)) not in visited:
+            elif (key := (id(ctes[name.lower()][0]), is_within)) not in visited:
                 visited.add(key)
                 definition, outer = ctes[name.lower()]
                 visit(definition, outer, is_within)
