@@ -228,6 +228,29 @@ testUnless(
   { isSerial: true },
 );
 
+testUnless(
+  postgresMissing,
+  'a longer varchar, or text, is no migration for a lookup',
+  async (t) => {
+    const shop = await shopOf(t, 'lengthened');
+    const retype = (type: string) =>
+      server.sql(`ALTER TABLE lengthened.kinds ALTER name TYPE ${type}`);
+    await retype('varchar(40)');
+    await shop.begin();
+    await retype('varchar(50)');
+    await shop.trade(100);
+    const job = shop.run();
+    await shop.matchesTruth();
+    await retype('text');
+    await shop.trade(100);
+    await shop.matchesTruth();
+    t.notRegex(job.stderr(), /copied again/);
+    await retype('varchar USING upper(name)');
+    await until(() => /has rewritten.*copied again/.test(job.stderr()), { what: 'the new copy' });
+  },
+  { isSerial: true },
+);
+
 for (const isStopped of [false, true]) {
   const title = `rows wait while their table is unavailable${isStopped ? ', and so does a stop' : ''}`;
   testUnless(

@@ -217,7 +217,7 @@ testSource('changes that PostgreSQL never reports raise a warning', async (t) =>
     ['ALTER TABLE @ ALTER cents TYPE int USING cents * 100', /ALTER TABLE has rewritten/],
     ['ALTER TABLE @ ADD fee int', /^$/],
     ['ALTER TABLE @ ADD fee int DEFAULT 7', /does not report its default in existing rows/],
-    ['ALTER TABLE @ RENAME cents TO amount', /a column has been dropped, renamed/],
+    ['ALTER TABLE @ RENAME cents TO amount', /the column amount has been dropped, renamed/],
   ];
   for (const [i, [migration, warning]] of migrations.entries()) {
     await sql(partitioned(`quiet${i}`, ', cents int'));

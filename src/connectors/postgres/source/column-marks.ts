@@ -3,12 +3,18 @@ import { createHash } from 'node:crypto';
 import type { JobWarning } from '../../../job/index.ts';
 import type { FieldState, TableState } from './table-state.ts';
 
+/** Short digests: of its name, type and enum labels; of its version; and for a `varchar`, the first one as if it were `text`. */
+type FieldMarks = readonly [definition: string, version: string, asText?: string];
+
+/** The OID and the modifier with which the definitions of these types begin. */
+const [VARCHAR, TEXT] = [/^1043 \S+/, '25 -1'];
+
 export interface ColumnMarks {
   /** How many columns the table has had, and a digest of their names and types. */
   readonly count: number;
   readonly digest: string;
-  /** By column number, two short digests: of its name, type and enum labels, and of its version. Earlier releases stored none. */
-  readonly each?: readonly (readonly [string, string])[];
+  /** By column number. Earlier releases stored none. */
+  readonly each?: readonly FieldMarks[];
   /** The highest OID of an enum label. A label with a higher one is new, and changes no row. */
   readonly newestLabel?: number;
 }
@@ -32,13 +38,18 @@ export function changedColumns(
   read: ReadColumns,
 ): JobWarning | null {
   if (before === undefined) return null;
+  // To a query, `varchar` is `text`. A conversion between them that changes values rewrites the table.
+  const typeOf = ([own, , asText]: FieldMarks) => (read === null ? own : (asText ?? own));
+  const isSame = (a: FieldMarks, b: FieldMarks) => a[0] === b[0] || typeOf(a) === typeOf(b);
+  const name = before.each && firstChanged(before, fields, read, isSame);
   const isChanged =
     before.each === undefined
       ? digestOfFields(fields.slice(0, before.count)) !== before.digest
-      : differs(before, fields, read, 0);
+      : name !== undefined;
   if (isChanged) {
-    const message =
-      'a column has been dropped, renamed or given another type, or a value of its enum has been renamed';
+    const column =
+      name === undefined || name.includes('.pg.dropped.') ? 'a column' : `the column ${name}`;
+    const message = `${column} has been dropped, renamed or given another type, or a value of its enum has been renamed`;
     return { topic: 'columns', message };
   }
   const fills = read === null && fields.slice(before.count).some((each) => each.fills);
@@ -53,25 +64,28 @@ export function areUntouched(
   { fields }: TableState,
   read: ReadColumns,
 ): boolean {
-  return read !== null && before?.each !== undefined && !differs(before, fields, read, 1);
+  if (read === null || before?.each === undefined) return false;
+  return firstChanged(before, fields, read, (a, b) => a[1] === b[1]) === undefined;
 }
 
-function differs(
+function firstChanged(
   { each = [], newestLabel = 0 }: ColumnMarks,
   fields: readonly FieldState[],
   read: ReadColumns,
-  part: 0 | 1,
-): boolean {
-  const numbers = read?.map((name) => fields.findIndex((field) => field.name === name));
-  return (numbers ?? [...each.keys()]).some(
-    (at) => at < 0 || marksOfField(fields[at], newestLabel)[part] !== each.at(at)?.[part],
-  );
+  isSame: (before: FieldMarks, now: FieldMarks) => boolean,
+): string | undefined {
+  const isChanged = (at: number): boolean =>
+    at < 0 || at >= each.length || !isSame(each[at], marksOfField(fields[at], newestLabel));
+  if (read === null) return fields.find((_, at) => at < each.length && isChanged(at))?.name;
+  return read.find((name) => isChanged(fields.findIndex((field) => field.name === name)));
 }
 
-function marksOfField(field: FieldState, newestLabel: number): [string, string] {
+function marksOfField(field: FieldState, newestLabel: number): FieldMarks {
   const labels = field.labels.filter(([oid]) => oid <= newestLabel);
   const short = (value: unknown): string => digest([JSON.stringify(value)]).slice(0, 6);
-  return [short([field.definition, labels]), short(field.version)];
+  const marks = [short([field.definition, labels]), short(field.version)] as const;
+  const asText = field.definition.replace(VARCHAR, TEXT);
+  return asText === field.definition ? marks : [...marks, short([asText, labels])];
 }
 
 function digestOfFields(fields: readonly FieldState[]): string {
