@@ -129,6 +129,37 @@ test('after an outage, the stream waits for the backlog of its table', async (t)
   t.is(await sold, 5);
 });
 
+test('the file of a second lookup is replaced too', async (t) => {
+  const shop = new Shop(t, "'items.csv') USING (item) LEFT JOIN lookup('prices.csv'");
+  shop.place.write('items.csv', 'item,shelf\ntea,1\n');
+  shop.place.write('prices.csv', 'item,price\ntea,3\njam,5\n');
+  shop.run();
+  t.is(await shop.priceOf(0), 3);
+  shop.place.write('prices.csv', 'item,price\ntea,4\n');
+  await shop.untilPrice('tea', 4);
+  t.is(await shop.sell('jam'), null);
+});
+
+test('a stop waits for the backlog of a table too', async (t) => {
+  const shop = new Shop(t, "source('prices.jsonl', key := 'item')");
+  const line = (price: number) => `{"item": "tea", "price": ${price}}\n`;
+  shop.place.write('prices.jsonl', line(3));
+  const first = shop.run();
+  await shop.priceOf(0);
+  first.interrupt();
+  await first.ended;
+  appendFileSync(shop.place.path('prices.jsonl'), line(4).repeat(3_000_000) + line(5));
+  const sold = shop.sell('tea');
+  shop.run();
+  const hasReadSale = async () => {
+    const { stdout } = await shop.place.run(['tasks', 'priced', '--json']);
+    return JSON.parse(stdout || '[]')[0]?.counts.in === 2;
+  };
+  await until(hasReadSale, { what: 'the sale' });
+  t.is((await shop.place.run(['stop', 'priced'])).code, 0);
+  t.is(await sold, 5);
+});
+
 test('a JSON version in which no row has a field gives a warning', async (t) => {
   const shop = new Shop(t, "'prices.jsonl'");
   shop.place.write('prices.jsonl', '{"item": "jam"}\n{"item": "tea", "price": 3}\n');

@@ -10,7 +10,8 @@
  *   C3  The times are logged with the records, and so are the same in every attempt.
  *   C4  Each attempt first sends `startedAt`, by which a query knows that the end of this input may be a mere stop.
  *   C5  A table in `lookup()` sends `failedAt` after each failure, even while a `take` is pending. Its query then waits
- *       for a later `readUntil`. So does a stop, which would otherwise release the waiting rows.
+ *       for a later `readUntil`.
+ *   C6  A stop releases the rows that wait for such a table, so the table is first read up to the time of the stop.
  */
 import { findEnd, type Source, type SourceEnd, type SourceStep } from '../../connectors/index.ts';
 import { type Fault, reasonOf } from '../../core/index.ts';
@@ -61,9 +62,9 @@ function hasClock(spec: JobSpec, stage: number): boolean {
 export class SourceOutages {
   /** The time of the last failure, if `lookup()` waits for the source (C5). */
   failedAt: number | null = null;
+  readonly isAwaited: boolean;
   readonly #context: TaskContext;
   readonly #events: OutageEvents;
-  readonly #isAwaited: boolean;
   /** Those that have not been stored. */
   readonly #warnings: string[];
 
@@ -72,9 +73,9 @@ export class SourceOutages {
     const readers = clockReaders(spec, { index });
     this.#context = context;
     this.#events = events;
-    this.#isAwaited = readers.some(({ source, stage }) => isAwaitedTable(spec, source, stage));
+    this.isAwaited = readers.some(({ source, stage }) => isAwaitedTable(spec, source, stage));
     const meanwhile = `while ${spec.sources[index].file} is unavailable, and until its backlog has been read`;
-    this.#warnings = this.#isAwaited ? [`rows wait for lookup() ${meanwhile}`] : [];
+    this.#warnings = this.isAwaited ? [`rows wait for lookup() ${meanwhile}`] : [];
     if (readers.some(({ stage }) => hasClock(spec, stage)))
       this.#warnings.push(`now() stands still ${meanwhile}`);
   }
@@ -89,7 +90,7 @@ export class SourceOutages {
         .warn({ topic: message, message })
         .catch((error: unknown) => log.warn(message, { notStored: reasonOf(error) }));
     }
-    if (!this.#isAwaited) return;
+    if (!this.isAwaited) return;
     this.failedAt = Math.floor(services.clock.wall());
     this.#events.failed();
   }
@@ -105,7 +106,7 @@ export interface SourceClockOptions {
   readonly context: TaskContext;
   readonly source: Source;
   readonly ports: readonly ChannelPort[];
-  readonly outages: Pick<SourceOutages, 'failedAt'>;
+  readonly outages: Pick<SourceOutages, 'failedAt' | 'isAwaited'>;
   /** An end has been found, so the task should take a step. */
   readonly found: () => void;
 }
@@ -121,6 +122,7 @@ export class SourceClock {
   /** In whole ticks. */
   #askedAt: number | null = null;
   #reported: number | null = null;
+  #stoppedAt: number | null = null;
   #reportedFailure: number | null = null;
 
   constructor(options: SourceClockOptions) {
@@ -141,9 +143,11 @@ export class SourceClock {
     return { startedAt: this.#wall };
   }
 
-  /** Whether a lookup waits for the source to catch up after an outage (C5). */
-  get isAwaited(): boolean {
-    return (this.#options.outages.failedAt ?? 0) > (this.#reported ?? 0);
+  /** Whether the source may end now. The first call gives the time of the stop (C6). */
+  allowsStop(): boolean {
+    const { isAwaited, failedAt } = this.#options.outages;
+    this.#stoppedAt ??= wholeTicks(this.#wall);
+    return !isAwaited || (this.#reported ?? 0) >= Math.max(this.#stoppedAt, failedAt ?? 0);
   }
 
   /** The failure that has yet to be reported, if there is one (C5). */

@@ -273,8 +273,9 @@ export class SourceTask implements Task {
     if (log.isStopping) return; // nothing is read beyond a stop that is being logged (F3)
     if (this.#asked === 'nothing' && isSatisfied(ports)) this.#asked = 'drain'; // (F10)
     const asked = live.marks.isInTransaction ? 'nothing' : this.#asked; // finish the transaction first (F9)
-    const canEnd = live.source.canEnd !== false && !this.#owesReport && !live.clock?.isAwaited;
-    const ends = (asked === 'drain' && canEnd) || this.#isUnfinished;
+    const canEnd = live.source.canEnd !== false && !this.#owesReport;
+    const ends =
+      (asked === 'drain' && canEnd && live.clock?.allowsStop() !== false) || this.#isUnfinished;
     if (ends && log.stopAt === null && this.#hasCaughtUp(live)) return this.#stopHere(live);
     if (asked === 'pause') {
       const isBusy = this.#isReading || log.isLogging;
