@@ -2,8 +2,6 @@
 
 All recipes read the same replay of a history that ends just before now, once for each of `--scales`. Their results must
 equal those of `shop.py` while the jobs still run, and a longer history must leave no more state.
-
-The replay must never pause for the recipes' idle time. On a machine that is too busy for that, pass `--backlog`.
 """
 
 from __future__ import annotations
@@ -27,7 +25,7 @@ from typing import Any
 
 from followed import ROOT, Job, Mismatch, ResultFile, difference
 from shop import DAY, IDLE, LATE, ORACLES, ORDER_GAP_MAX, RESULTS, Topics, history
-from shop_topics import FAST, Replay, broker
+from shop_topics import FAST, SLOW, Replay, broker
 
 RECIPES = ROOT / 'operators/examples/time'
 HOURS = 48
@@ -131,7 +129,8 @@ def run_scale(options: argparse.Namespace, scale: int, folder: Path) -> dict[str
             kills = min((one.job.kills for one in waiting), default=options.kills)
             return (kills + 1) / (options.kills + 1)
 
-        replay.send(1 if options.backlog else FAST)
+        replay.send(FAST)
+        replay.send(SLOW)  # commits the rows from which the jobs infer their types
         with ThreadPoolExecutor(len(trials) + 1) as pool:
             sending = pool.submit(replay.run, ready, ended)
             states = dict(zip(options.recipes, pool.map(lambda one: one.run(replay), trials)))
@@ -154,7 +153,6 @@ def main() -> int:
     parser.add_argument('--seed', type=int, default=1)
     parser.add_argument('--kills', type=int, default=2, help='for each recipe, after it has written a new result')
     parser.add_argument('--scales', default='1,10', help=f'the lengths of the histories, in units of {HOURS} hours')
-    parser.add_argument('--backlog', action='store_true', help='send the whole history first; needs --kills 1')
     parser.add_argument('--port', type=int, default=19_092, help='the first of four for the broker')
     options = parser.parse_args()
     scales, measured = options.scales.split(','), []
