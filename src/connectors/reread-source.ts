@@ -102,6 +102,10 @@ export class RereadSource implements Source {
     return this.#source.isReachable !== false;
   }
 
+  get checkedAt(): number | undefined {
+    return this.#source.checkedAt;
+  }
+
   get warnings(): number {
     return this.#source.warnings ?? 0;
   }

@@ -122,6 +122,11 @@ export interface Source {
   readonly splits?: Splits | undefined;
   /** False while its server cannot be reached: no split counts as idle then. */
   readonly isReachable?: boolean;
+  /**
+   * The wall time at which it last asked for new splits and for more of the drained ones, and got an answer; 0 before
+   * that. Silence is measured only up to this time. Absent if each `take` looks.
+   */
+  readonly checkedAt?: number | undefined;
   /** False while the stream must not be ended, because its reader needs more. */
   readonly canEnd?: boolean;
   /** True if `position` is inside a transaction that the source has committed. The rest follows without delay. */

@@ -51,6 +51,8 @@ export interface SplitNotice {
   readonly releases?: number;
   /** The wall clock in milliseconds. */
   readonly now?: number;
+  /** The earlier time up to which the drained splits are known to have been silent; 0 if there is none. Otherwise `now`. */
+  readonly checkedAt?: number;
   /** Only on markers, which then say nothing else about their source. */
   readonly clock?: ClockNotice;
   /** The version that the rows belong to. */

@@ -186,7 +186,8 @@ test('a followed log stays one split when it is rotated, and ends when it is del
   t.deepEqual([...reader.splits.keys()], ['in/a.log', 'in/c.log']);
   const quiet = reader.notices.length;
   await reader.until('three ticks', () => reader.notices.length >= quiet + 3);
-  for (const notice of reader.notices.slice(quiet)) t.deepEqual(Object.keys(notice), ['now']);
+  for (const { checkedAt: _, ...notice } of reader.notices.slice(quiet))
+    t.deepEqual(Object.keys(notice), ['now']);
   b.append();
   await drained(7);
   t.deepEqual([...reader.records.values()], [a.written, b.written, c.written]);

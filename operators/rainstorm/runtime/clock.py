@@ -14,6 +14,7 @@
 9. The rows of a table's snapshot have no order. Their newest time counts only after the last of them.
 10. Files that are read one after the other would all wait for the last one. The clock keeps only the newest
     WAITING_RECORDS of them, and fails the job if a later file reaches further back.
+11. A split is idle only as of the time at which its own source last checked it. Other inputs tick during its outage.
 """
 
 from __future__ import annotations
@@ -97,6 +98,10 @@ class Clock(StatefulOperator):
     def keeps_late(self) -> bool:
         return not self.is_strict
 
+    @property
+    def may_pause_in_snapshot(self) -> bool:
+        return False
+
     def rebuild(self) -> None:
         super().rebuild()
         self.buffer.rebuild()
@@ -105,6 +110,7 @@ class Clock(StatefulOperator):
         self._ended: frozenset[int] = task.get('ended', frozenset())
         self._opened: int = task.get('opened', 0)
         self._siblings: int = task.get('siblings', ALONE)  # of the records that wait
+        self._checked: dict[int, int] = {}  # by input (11); each notice repeats it, so it is not stored
         self._index_marks()
 
     def push(self, side: int, chunk: Chunk) -> None:
@@ -332,11 +338,20 @@ class Clock(StatefulOperator):
 
     def before_records(self, index: int, notice: dict[str, Any]) -> None:
         self._start(index)
+        self._note_check(index, notice)
         names = [*notice.get('opened', ()), *([notice['split']] if self.waypoints and 'split' in notice else ())]
         for split_id in (one for name in names for one in self._ids(index, name)):
             self._open(split_id)
 
+    def _note_check(self, index: int, notice: dict[str, Any]) -> None:
+        if self.node.idle and 'now' in notice:
+            before = self._checked.get(index, 0)
+            self._checked[index] = notice.get('checkedAt', notice['now']) * 1000
+            if self._checked[index] < before:
+                self._index_marks()
+
     def after_records(self, index: int, notice: dict[str, Any]) -> None:
+        self._note_check(index, notice)
         for split_id in (one for name in notice.get('drained', ()) for one in self._ids(index, name)):
             self._open(split_id)[IS_DRAINED] = True
         for split_id in (one for name in notice.get('ended', ()) for one in self._ids(index, name)):
@@ -390,12 +405,12 @@ class Clock(StatefulOperator):
             return None
         if split_id[2:] and (index, *split_id[2:]) not in self._ranks:  # an update has removed its route
             return None
-        if is_drained:
+        if is_drained and not self.may_pause_in_snapshot:
             newest = newest_in(split)
         if is_drained and now is not None and self.node.time is ARRIVAL:
             newest = max(newest, now)
-        elif is_drained and now is not None and idle and now - (active_at or 0) >= idle:
-            newest = max(newest, now - idle)
+        elif is_drained and idle and (checked := self._checked.get(index, 0)) - (active_at or 0) >= idle:
+            newest = max(newest_in(split), checked - idle)
         return newest - self.late, order, split_id
 
     def _index_marks(self) -> None:
@@ -425,8 +440,9 @@ class Clock(StatefulOperator):
             watermark, order, self.held_by = lowest
         else:
             known = [self.state.task.data.get('closed', NEVER), *map(newest_in, self.splits.data.values())]
-            if self.context.now is not None and self.node.needs_ticks:
-                known.append(self.context.now - self.node.idle)
+            checks = (self._checked.get(one, 0) for one in self.tracked if self.node.idle and one not in self._ended)
+            if self.node.needs_ticks and (checked := min(checks, default=self.context.now)):
+                known.append(checked - self.node.idle)
             watermark, order, self.held_by = max(known) - self.late, FOREVER, None
         return max(watermark, self.watermark), order if watermark >= self.watermark else -1
 

@@ -117,6 +117,10 @@ export class ExternalSource implements Source {
     return !isBroken && this.#connection?.opened.isReachable !== false;
   }
 
+  get checkedAt(): number | undefined {
+    return this.#connection?.opened.checkedAt;
+  }
+
   get isInTransaction(): boolean {
     return this.#connection?.opened.isInTransaction === true;
   }

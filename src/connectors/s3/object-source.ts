@@ -42,6 +42,10 @@ export class ObjectSource implements Source {
     this.#bytesBefore = this.#bytesOf(this.position.file);
   }
 
+  get checkedAt(): number {
+    return this.#list.completeAt ?? 0;
+  }
+
   get bytesRead(): number {
     return this.#bytesBefore + (this.#current?.bytesRead ?? 0);
   }

@@ -125,6 +125,10 @@ export class LogSet implements Source {
     return this.#warnings.count;
   }
 
+  get checkedAt(): number {
+    return this.#lookedAt ?? 0;
+  }
+
   get bytesRead(): number {
     return this.#bytes;
   }

@@ -87,6 +87,10 @@ export class MergedSet implements Source {
     return { ...all, places, isPartial: true };
   }
 
+  get checkedAt(): number {
+    return this.#newFiles?.completeAt ?? 0;
+  }
+
   get bytesRead(): number {
     return this.#bytes;
   }

@@ -4,7 +4,8 @@
  * Invariants
  *   N1  A change of a split is logged in the same entry as the position that includes it.
  *   N2  `now` is the time at which the source was asked, and a split counts as drained only if the source still
- *       said so afterwards. Time spent in backpressure or recovery therefore never looks like silence.
+ *       said so afterwards. Time spent in backpressure or recovery therefore never looks like silence. Nor does
+ *       the wait for a server or for the next listing: such a source adds the time of its last answer, `checkedAt`.
  *   N3  Only Python parts that keep order get notices and markers. Other consumers see plain blocks.
  *   N4  The rows of a snapshot wait in the consumer to be sorted. What one marker releases commits in one log entry,
  *       so a snapshot is followed by a number of markers that grows with its size.
@@ -146,9 +147,12 @@ export class SourceNotices {
     return this.#source.splits ?? this.#sole;
   }
 
-  #stamp(): Pick<SplitNotice, 'now'> {
+  #stamp(): Pick<SplitNotice, 'now' | 'checkedAt'> {
     this.#stampedAt = this.#askedAt;
-    return this.#ticks ? { now: this.#askedAt } : {};
+    if (!this.#ticks) return {};
+    const now = this.#askedAt;
+    const checkedAt = Math.floor(this.#source.checkedAt ?? now);
+    return checkedAt < now ? { now, checkedAt } : { now };
   }
 
   #marker(consumer: number, notice: SplitNotice, line: number): RoutedBlock {

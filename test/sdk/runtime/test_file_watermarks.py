@@ -202,6 +202,24 @@ class FollowedFiles(Quiet):
         self.assertEqual(feed(process, {'now': 159_000}, []), [])
         self.assertEqual(feed(process, {'now': 160_000}, []), [[54, '0.54'], [57, '0.57']])
 
+    def test_silence_counts_only_until_the_source_last_checked(self):
+        process = opened(IDLE, ['scans'])
+        feed(process, {'split': 'a', 'now': 100_000}, SCANS[0][-1:], opened=['a', 'b'], drained=['a', 'b'])
+        self.assertEqual(feed(process, {'now': 200_000, 'checkedAt': 159_000}, []), [])
+        self.assertEqual(feed(process, {'now': 201_000, 'checkedAt': 160_000}, []), [[57, '0.57']])
+
+    def test_the_ticks_of_one_source_do_not_make_another_idle(self):
+        process = opened(f'scans = rainstorm.union(scans, depots)\n{IDLE}', ['scans', 'depots'], perFile=True)
+
+        def tick_depots(**notice):
+            head = {'kind': 'batch', 'input': 1, 'records': 1, 'marker': True, 'notice': notice}
+            return results_of(process.ask(head, b'\n'))
+
+        tick_depots(now=100_000, opened=['d'], drained=['d'])
+        feed(process, {'split': 'a', 'now': 100_000}, SCANS[0][-1:], opened=['a'], drained=['a'])
+        self.assertEqual(feed(process, {'now': 200_000}, []), [])
+        self.assertEqual(tick_depots(now=200_000), [[57, '0.57']])
+
     def test_a_job_that_was_stored_without_the_rule_keeps_its_plan(self):
         process = LocalProcess(f'{HEAD}{LOOKUP}\n{TIMED}')
         scans = next(source for source in process.stream['sources'] if source['name'] == 'scans')

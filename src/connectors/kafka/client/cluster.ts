@@ -101,6 +101,12 @@ export class Cluster {
       .sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
+  /** How many partitions these topics have together. */
+  async countPartitions(names: string[]): Promise<number> {
+    const { topics } = await this.#describe(this.#contact, names);
+    return topics.reduce((sum, { partitions }) => sum + partitions.length, 0);
+  }
+
   /** For a running job. A broker that has just started may not know the topic yet, so it is waited for. */
   async topic(name: string): Promise<Topic> {
     const topic = await this.findTopic(name);

@@ -61,6 +61,8 @@ export class KafkaSource implements Source {
   readonly #decoder: MessageDecoder;
   readonly #publisher: GroupPublisher | null;
   readonly #text = new ByteSink(2 * STEP_BYTES);
+  /** It changes together with `splits`. */
+  checkedAt = 0;
   position: SourcePosition;
   #position: Position;
   /** The offsets in `#position`, by the name of a topic that is read. */
@@ -275,6 +277,7 @@ export class KafkaSource implements Source {
     const { splits } = this;
     if (splits === undefined) return;
     for (const queue of this.#reader.queues) splits[this.#stateOf(queue)](splitOf(queue));
+    this.checkedAt = this.#reader.checkedAt;
   }
 
   /** A split ends only once `position` says so, which may take a step without records. */

@@ -12,6 +12,8 @@ export class PartitionQueue {
   stableOffset: number | null = null;
   /** The same at the first fetch. */
   firstStableOffset: number | null = null;
+  /** The wall time before the last fetch that was answered. */
+  fetchedAt = 0;
   /** The last fetch found an open transaction, which withholds its own messages and all later ones. */
   hasOpenTransaction = false;
   /** The end of the partition when it was last looked up without a fetch. Only `lag` uses it. */

@@ -7,10 +7,11 @@
  * 3. The first failure stops every partition. If the others went on, they would advance the watermark past
  *    records that cannot be fetched.
  * 4. A bounded read that stays at an open transaction fails, so that the engine shows why it waits and limits the wait.
+ * 5. For event time, new partitions are added before the messages of a fetch, which would advance the watermark past theirs.
  */
 import { present, sleep } from '../../../core/index.ts';
 import { temporary } from '../../external/errors.ts';
-import type { Cluster, Topic } from '../client/cluster.ts';
+import { Cluster, type Topic } from '../client/cluster.ts';
 import { translate } from '../client/failures.ts';
 import { committedBatches, type Fetched, fetchPartitions } from '../client/fetch.ts';
 import { EARLIEST, LATEST, listOffsets } from '../client/offsets.ts';
@@ -78,6 +79,10 @@ export class TopicReader {
   /** Since when each partition has been at an open transaction (4). */
   readonly #blockedSince = new Map<PartitionQueue, number>();
   readonly #topics = new Map<string, ReadTopic>();
+  /** The wall time before the last search for new topics and partitions. */
+  #listedAt = 0;
+  /** A further connection, whose requests do not wait behind a long poll (5). */
+  #counter: Promise<Cluster> | null = null;
   #failure: { readonly error: unknown } | null = null;
 
   constructor(options: TopicReaderOptions) {
@@ -92,6 +97,12 @@ export class TopicReader {
     const isSilent = ({ askedAt, queues }: Leader): boolean =>
       askedAt !== null && askedAt < oldest && queues.some((queue) => queue.isDrained);
     return this.#failure === null && ![...this.#leaders.values()].some(isSilent);
+  }
+
+  /** As in `Source`. */
+  get checkedAt(): number {
+    const drained = this.queues.filter((queue) => queue.isDrained);
+    return drained.reduce((oldest, { fetchedAt }) => Math.min(oldest, fetchedAt), this.#listedAt);
   }
 
   /** The position of each queue, with the leader epoch in which it is read. */
@@ -197,18 +208,39 @@ export class TopicReader {
   }
 
   async #watchTopics(): Promise<void> {
-    const { context, cluster, changed } = this.#options;
+    const { context } = this.#options;
     const intervalMs = 'topics' in context.checked ? PATTERN_METADATA_MS : METADATA_MS;
     for (;;) {
       await sleep(context.clock, intervalMs, this.#stopped.signal);
       if (this.#stopped.signal.aborted) return;
-      const topics = await currentTopics(context, cluster);
-      this.#checkTopics(topics);
-      const count = this.queues.length;
-      this.#addPartitions(topics.map((topic) => ({ topic, offsets: [], ends: null })));
-      if (this.queues.length > count) changed();
+      const topics = await this.#listTopics();
       await Promise.all(topics.map((topic) => this.#refreshLag(topic)));
     }
+  }
+
+  /** Starts to read the new topics and partitions among them. */
+  async #listTopics(): Promise<Topic[]> {
+    const { context, cluster, changed } = this.#options;
+    const wall = context.clock.wall();
+    const topics = await currentTopics(context, cluster);
+    this.#checkTopics(topics);
+    const count = this.queues.length;
+    this.#addPartitions(topics.map((topic) => ({ topic, offsets: [], ends: null })));
+    this.#listedAt = wall;
+    if (this.queues.length > count) changed();
+    return topics;
+  }
+
+  /** (5) */
+  async #addNewPartitions(): Promise<void> {
+    const { context, cluster } = this.#options;
+    if (!context.spec.follow || context.spec.splits === undefined) return;
+    this.#counter ??= Cluster.connect(
+      { ...cluster.context, signal: AbortSignal.any([context.signal, this.#stopped.signal]) },
+      cluster.known,
+    );
+    const count = await (await this.#counter).countPartitions([...this.#topics.keys()]);
+    if (count > this.queues.length) await this.#listTopics();
   }
 
   /** A topic that is gone or back needs the stored offsets, so the source is opened again. */
@@ -252,6 +284,7 @@ export class TopicReader {
   async #fetch(leader: Leader, wanted: PartitionQueue[], mayWait: boolean): Promise<boolean> {
     const { cluster, changed } = this.#options;
     leader.askedAt = cluster.context.clock.now();
+    const wall = cluster.context.clock.wall();
     const responses = await fetchPartitions(cluster, {
       partitions: wanted.map(({ topic, index, fetchOffset: offset }) => ({
         topic: this.#read(topic).topic,
@@ -262,12 +295,14 @@ export class TopicReader {
       waitMs: mayWait ? LONG_POLL_MS : 0,
       isolation: 'committed',
     });
+    if (responses.some(({ records }) => records.length > 0)) await this.#addNewPartitions();
     const served = new Set<PartitionQueue>();
     for (const response of responses) {
       const queue = this.queue(response.topic, response.index);
       const before = queue.fetchOffset;
       if (response.error?.apiId === 'OFFSET_OUT_OF_RANGE') await this.#passGap(queue);
       else enqueue(queue, response);
+      queue.fetchedAt = wall;
       if (queue.fetchOffset !== before) served.add(queue);
       this.#checkBlocked(queue);
     }

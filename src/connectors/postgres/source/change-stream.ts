@@ -58,6 +58,8 @@ export interface StreamEvents {
 export class ChangeStream {
   /** The end of the server's log at the last check. */
   serverLsn: Lsn;
+  /** The wall time before that check; 0 for the first one. */
+  checkedAt = 0;
   readonly #context: CheckedSource;
   readonly #sessions: WatchedSessions;
   readonly #events: StreamEvents;
@@ -252,9 +254,11 @@ export class ChangeStream {
   #check(): void {
     this.#isChecking = true;
     const at = { lsn: this.#taken.lsn, ...this.#marks };
+    const wall = this.#context.clock.wall();
     this.#checking = check(this.#context, this.#sessions, at).then(
       ({ serverLsn, marks }) => {
         this.serverLsn = serverLsn;
+        this.checkedAt = wall;
         this.#marks = marks;
         this.#isChecking = false;
       },

@@ -102,6 +102,10 @@ export class DatabaseSource implements Source {
     return phase.kind === 'changes' ? !phase.stream.isBehind : phase.kind !== 'preparing';
   }
 
+  get checkedAt(): number {
+    return this.#phase.kind === 'changes' ? this.#phase.stream.checkedAt : 0;
+  }
+
   get isInTransaction(): boolean {
     const at = this.position;
     if (at.kind === 'start') return false;
