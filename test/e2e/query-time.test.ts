@@ -93,3 +93,13 @@ test('the changes in a folder keep their order, and a bounded table loses none @
   await place.done(t, ['sql', query, ...options]);
   t.deepEqual(countsIn(place), [4500, 4500]);
 });
+
+test('in a single file, the last row of a key wins with an idle time too @long', async (t) => {
+  const place = new Place(t);
+  place.write('a.jsonl', jsonl([3, 2].map((n) => ({ id: 1, n, ts: iso(n) }))));
+  const table = "timed('a.jsonl', 'ts', late := '5m', idle := '1s')";
+  place.write('job.sql', `SELECT sum(n) AS n FROM tumble(${table}, '1h') GROUP BY window_start`);
+  follow(t, place, '--key', 'a=id');
+  await place.untilLines(1);
+  t.deepEqual(countsIn(place), [2]);
+});

@@ -18,9 +18,11 @@ if TYPE_CHECKING:
 def add_order_facts(graph: Graph, node: Query, schemas: Sequence[Schema], sources: Mapping[str, Any]) -> None:
     """A step or an earlier stage hides the transactions and snapshots of a source."""
     for table, schema in zip(node.tables, schemas):
+        facts = sources.get(graph.names[table.origin], {}) if table.clock or table.is_direct else {}
+        if table.has_idle and table.key and facts.get('isSole'):
+            schema.is_one_file = not (facts.get('isFolder') or facts.get('connector'))
         if not (table.is_direct and schema.followed and (schema.form != ROWS or table.key)):
             continue
-        facts = sources.get(graph.names[table.origin], {})
         if not facts.get('isStage') and any(one.time and one.name == table.name for one in find_tables(node.text)):
             is_own = graph.sole_consumer(table.origin) in (node, table.node)  # another reader would see the commits
             if facts.get('connector') != 'postgres' or (is_own and facts['isSole'] and 'database' in facts):

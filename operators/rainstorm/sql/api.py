@@ -40,7 +40,7 @@ from .read.empty_columns import null_paths, with_nulls
 from .read.empty_objects import named_objects
 from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, merged_given, rounds_given
 from .read.inference import NESTING_MAX, infer_columns, parse_sql_type, sql_type
-from .read.input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, Csv, Format
+from .read.input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, RELAYED_CHANGES, Csv, Format
 from .read.json_lines import parse_line
 from .read.members import PATH_SEPARATOR, column_of_path, with_members
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
@@ -81,6 +81,7 @@ __all__ = [
     'PATH_SEPARATOR',
     'PLAIN_JSON',
     'READ',
+    'RELAYED_CHANGES',
     'REQUEST',
     'RESULT',
     'SECONDS',

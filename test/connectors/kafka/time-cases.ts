@@ -2,7 +2,9 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { Workshop } from '../../crash/program.ts';
 import { until } from '../../helpers/poll.ts';
+import { start } from '../postgres/killed-job.ts';
 import { follow, lettersOf, readAll } from './jobs.ts';
 import type { Sent } from './servers.ts';
 import { kafkaTest } from './shared-broker.ts';
@@ -171,3 +173,93 @@ kafkaTest('a partition with an open transaction is not idle', async (t, { client
   t.deepEqual(place.lines(), ['{"m":1}', '{"m":2}', '{"m":3}', '{"m":4}']);
   await running.suspend();
 });
+
+kafkaTest(
+  'a new partition is read before later messages of the others',
+  async (t, { client, url, place }) => {
+    const send = (partition: number, minute: number) =>
+      client.produce('widened', [{ value: JSON.stringify({ ts: iso(minute) }), partition }]);
+    await client.create('widened', 1);
+    await send(0, 1);
+    const query = `SELECT minute(ts) AS m FROM timed('${url('widened')}', 'ts')`;
+    const running = follow(t, place, ['sql', query, '--follow', '--to', 'out.txt']);
+    await place.untilLines(1);
+    await client.call('grow', 'widened', 2);
+    await send(1, 2);
+    await send(0, 3);
+    await until(() => place.lines().length === 3 || running.stderr().includes('dropped'), {
+      what: 'the message of the new partition',
+    });
+    t.deepEqual(place.lines().toSorted(), ['{"m":1}', '{"m":2}', '{"m":3}']);
+    await running.suspend();
+  },
+);
+
+for (const [topic, idle] of [
+  ['copied', ''],
+  ['copied_idle', ", idle := '1s'"],
+]) {
+  kafkaTest(
+    `no row of Debezium's snapshot is late: ${topic}`,
+    async (t, { client, url, place }) => {
+      const send = (op: string, ...minutes: number[]) =>
+        client.produce(
+          topic,
+          minutes.map((id) => ({
+            value: JSON.stringify({ op, after: { id, ts: iso(id) } }),
+            partition: id % 2,
+          })),
+        );
+      await client.create(topic, 2);
+      await send('r', 30, 31, 2, 3, 14);
+      const query = `SELECT count(*) AS n FROM tumble(timed('${url(topic)}', 'ts'${idle}), '10m') GROUP BY window_start`;
+      const options = ['--follow', '--key', `${topic}=id`, '--changes', topic, '--to', 'out.txt'];
+      const running = follow(t, place, ['sql', query, ...options]);
+      if (idle === '') {
+        const hasRead = async () => /watermark/.test((await place.run(['jobs'])).stdout);
+        await until(hasRead, { what: 'the first part of the snapshot' });
+        await send('r', 25);
+        await send('u', 2, 3);
+      }
+      await place.untilLines(3);
+      t.deepEqual(place.lines(), ['{"n":2}', '{"n":1}', idle === '' ? '{"n":1}' : '{"n":2}']);
+      await running.suspend();
+    },
+  );
+}
+
+kafkaTest(
+  'a partition does not become idle while the job is frozen',
+  async (t, { client, url, place }) => {
+    const send = (partition: number, n: number, time: number) =>
+      client.produce('frozen_job', [{ value: JSON.stringify({ n }), time, partition }]);
+    await client.create('frozen_job', 2);
+    await send(1, 1, at(0));
+    const workshop = new Workshop();
+    t.teardown(() => workshop.close());
+    const query = `SELECT max(n) AS n FROM timed('${url('frozen_job')}?timeField=ts', 'ts', idle := '1s') GROUP BY ts`;
+    const job = start(
+      await workshop.build(),
+      place.dir,
+      'sql',
+      query,
+      '--follow',
+      '--to',
+      'out.txt',
+    );
+    t.teardown(async () => {
+      job.child.kill('SIGKILL');
+      await job.closed;
+    });
+    await place.untilLines(1);
+    job.child.kill('SIGSTOP');
+    await send(0, 0, Date.now() + 1_800_000); // the pending fetch returns only this one
+    const sentAt = Date.now();
+    await send(1, 2, sentAt);
+    await until(() => Date.now() > sentAt + 1500, { what: 'the idle time' });
+    await send(1, 3, Date.now() + 2000);
+    job.child.kill('SIGCONT');
+    await place.untilLines(2);
+    t.is(place.lines()[1], '{"n":2}');
+  },
+);

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from halves import long
-from rainstorm.sql.api import CHANGES, JSON_LINES, Plan, Table, View, compile_query
+from rainstorm.sql.api import JSON_LINES, RELAYED_CHANGES, Plan, Table, View, compile_query
 
 TABLE = Table({'id': 'int64', 'v': 'int64', 'ts': 'timestamp'}, True, ('id',), True, is_sequential=True)
 TIMED = "timed(t, 'ts', late := '2s')"
@@ -52,7 +52,7 @@ def results(sql: str, table: Table, flushes: list[list[Change]], batch_size: int
                 for entry in log:
                     view.restore(entry)
             lines = (json.dumps(one) + '\n' for one in changes[start : start + batch_size])
-            view.absorb('t', ''.join(lines).encode(), CHANGES)
+            late += view.absorb('t', ''.join(lines).encode(), RELAYED_CHANGES).late
         view.flush()
         rows += [line for one in view.results('rows') for line in one.data.decode().splitlines()]
         late += view.take_late_changes()
@@ -64,6 +64,37 @@ class Stamps(unittest.TestCase):
     def test_a_change_is_late_after_a_row_of_its_batch_has_completed_its_window(self) -> None:
         changes = [put(1, 1, 1), put(2, 11, 1), put(1, 1, 5), put(3, 12, 1), put(1, 1, 9)]
         self.assertEqual(results(SUMS, TABLE, [changes]), (['{"start":0,"total":5}'], 1))
+
+    def test_a_snapshot_raises_the_watermark_only_with_the_next_change(self) -> None:
+        snapshot = [{**put(n, seconds, 1), 'op': 'r'} for n, seconds in enumerate((1, 25, 2, 11))]
+        changes = [*snapshot, {**put(4, 24, 1), 'op': 'c'}, {**put(5, 3, 1), 'op': 'c'}]
+        expected = ['{"start":0,"total":2}', '{"start":10,"total":1}'], 1
+        for table in (TABLE, TABLE.as_inserts('skip')):
+            self.assertEqual(results(SUMS, table, [changes]), expected)
+            self.assertEqual(results(SUMS, table, [[one] for one in changes]), expected)
+
+    @long
+    def test_without_stamps_a_punctual_change_counts_and_a_dropped_one_is_reported(self) -> None:
+        rng = random.Random(1)
+        times = [n + rng.randrange(25) for n in range(30)] + [59]
+        changes = [put(n, seconds, 1 << n) for n, seconds in enumerate(times)]
+        closed = sum(1 << n for n, seconds in enumerate(times) if seconds < 50)
+
+        def counted(table: Table, size: int) -> int:
+            """A bit for each change in a result."""
+            rows, late = results(SUMS, table, [changes[n : n + size] for n in range(0, len(changes), size)])
+            bits: int = sum(json.loads(row)['total'] for row in rows)
+            self.assertEqual(late, bin(closed ^ bits).count('1'))
+            return bits
+
+        punctual = counted(TABLE, 1)
+        self.assertNotEqual(punctual, closed)
+        for size in (1, 3, 7, 16):
+            self.assertEqual(counted(replace(TABLE, is_sequential=False), size) & punctual, punctual)
+
+    def test_late_updates_of_one_group_are_counted_one_by_one(self) -> None:
+        flushes = [[put(1, 1, 1), put(2, 2, 2), put(3, 20, 1)], [put(1, 1, 5), put(2, 2, 6)]]
+        self.assertEqual(results(SUMS, replace(TABLE, is_sequential=False), flushes)[1], 2)
 
     @long
     def test_any_batches_give_the_results_of_a_flush_after_each_transaction(self) -> None:

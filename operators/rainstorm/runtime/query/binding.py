@@ -78,7 +78,7 @@ _LATER_MEMBERS = (
     'meanings',
 )
 # These are stored only if they are set, because earlier releases refuse them.
-_OPTIONAL_MEMBERS = ('is_versioned', 'database', 'is_sequential')
+_OPTIONAL_MEMBERS = ('is_versioned', 'database', 'is_sequential', 'is_one_file')
 
 
 @dataclass
@@ -112,6 +112,7 @@ class Schema:
     is_versioned: bool = False  # as in `Table`
     database: int | None = None  # as in `Table`; it is set only in a query with lookup(), or if `is_sequential`
     is_sequential: bool = False  # as in `Table`; it is set only for changes in timed()
+    is_one_file: bool = False  # it is set only for keyed rows in timed() with an idle time
 
     def take_layout(self, table: TableInput, layout: Mapping[str, Any]) -> None:
         """`layout` has the `delimiter`, `names` and `decimals` that were detected in a CSV file."""

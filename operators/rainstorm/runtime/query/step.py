@@ -89,9 +89,6 @@ class QueryOperator(QueryTables):
     def _finish(self) -> None:
         if self.role is None:
             self._versions.check_complete()
-        for table in self.backlogs.behind if self.state.has_view and self.state.view.has_changed else ():
-            problem = f'the job ended before it had caught up with {table.name}'
-            warn(f'{self.name} {table.name} behind', f'{problem}, so lookup() may have used outdated rows')
         self.clock.tick()
         if self.clock.is_starting:  # (5)
             problem = 'the job was stopped before it had caught up with its sources, so now() has no safe value'
@@ -113,6 +110,8 @@ class QueryOperator(QueryTables):
             now = before - {name} if transaction == 'end' else before | {name}
             if now != before:
                 self.state.task.put(phase, now)
+        if transaction == 'snapshot' and self.state.binding.plan is None:
+            self.state.task.put('held snapshot', self._task('held snapshot') | {name})
         if transaction == 'end' and self._name_of(origin) in self._loading:
             self.state.task.put('loaded', self._task('loaded') | {self._name_of(origin)})
 

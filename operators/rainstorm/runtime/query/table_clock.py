@@ -6,6 +6,7 @@
    be sorted only if their order shows in the results (`keeps_order`).
 3. No row of a changing table is late here. The query counts a change as long as its window is open.
 4. Until the query has a plan, it holds the records with their splits, and the watermark stands still.
+5. A topic may pause within Debezium's snapshot, whose times count once another change follows or the split is idle.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from ...graph.query import ROWS, Query, QueryOutput, TableClock
 from ...graph.time import Timed
 from ...sql.api import Split, find_tables, outline_of, undeclared_times
 from ..chunk import FOREVER, NEVER, Chunk
-from ..clock import ACTIVE_AT, NEWEST, Clock, newest_in
+from ..clock import ACTIVE_AT, NEWEST, NEWEST_UNORDERED, Clock, newest_in
 from ..context import UnsupportedError
 from ..stamps import warn_of_late
 from .rows import rows_of
@@ -65,10 +66,16 @@ class QueryClock(Clock):
         return is_timed or any(isinstance(one, Timed) for one in self._later_steps)
 
     @property
+    def _keeps_key_order(self) -> bool:
+        """Whether the last row of a key wins, as it does without a clock."""
+        query = self._query
+        return self.node.keeps_key_order or bool(query and query.state.binding.schemas[self._reader[1]].is_one_file)
+
+    @property
     def keeps_order(self) -> bool:
         """Whether the records wait to be sorted by time (2). Those of a bounded table never wait for long."""
         query, (node, side) = self._query, self._reader
-        if self.node.keeps_key_order:
+        if self._keeps_key_order:
             return False
         if query is None:
             return True
@@ -87,6 +94,10 @@ class QueryClock(Clock):
         query, (node, side) = self._query, self._reader
         plan = query and query.state.binding.plan
         return query.keeps_late(side) if query and plan else bool(node.tables[side].key)
+
+    @property
+    def may_pause_in_snapshot(self) -> bool:
+        return self.node.keeps_key_order
 
     def _is_blocked(self) -> bool:
         return self._awaits_plan or super()._is_blocked()
@@ -122,7 +133,7 @@ class QueryClock(Clock):
         assert self._query is not None
         is_plain = not (self.context.is_unordered or self.waypoints or self._has_ordered_source)
         is_due = count >= RECORDS_MIN or self._query.state.binding.schemas[self._reader[1]].followed
-        return self.node.keeps_key_order or (is_plain and is_due and not self.keeps_order)
+        return self._keeps_key_order or (is_plain and is_due and not self.keeps_order)
 
     def bypass(self, count: int, give: Callable[[], bool]) -> bool:
         """`give` hands `count` records of the current split to the query, or returns False (2)."""
@@ -156,12 +167,14 @@ class QueryClock(Clock):
 
     def _absorb(self, split_id: SplitId, split: list[Any], seen: Split, give: Callable[[], bool]) -> bool:
         assert self._query is not None
-        floor = seen.newest
+        floor = seen.newest if newest_in(split) == split[NEWEST] else None
         with self._query.absorbing(seen):
             if not give():
                 return False
-        if seen.newest != floor and seen.newest is not None:
-            split[NEWEST] = self.changed[split_id] = seen.newest
+        if seen.counted != floor and seen.counted is not None:
+            split[NEWEST] = self.changed[split_id] = seen.counted
+        if seen.has_times and seen.newest != seen.counted:  # (5)
+            split[NEWEST_UNORDERED:] = [seen.newest]
         if seen.first_late is not None:
             warn_of_late(self.node.label, *seen.first_late, self.node)
             self.context.late[self.node] += seen.dropped

@@ -14,13 +14,14 @@ from ..._rows import Row
 from ..._warnings import warn
 from ...formats.data_types import parse_type
 from ...graph.nodes import Source
-from ...graph.query import OPTIONS, ROWS, Query
+from ...graph.query import MESSAGES, OPTIONS, ROWS, Query
 from ...sql.api import (
     CHANGES,
     CSV_OBJECTS,
     GROUP_FILES,
     JSON_LINES,
     NOT_GIVEN,
+    RELAYED_CHANGES,
     ColumnBlocks,
     FirstValues,
     Format,
@@ -154,7 +155,7 @@ class QueryTables(StatefulOperator):
         elif schema.is_csv or schema.has_values or not is_plain_json(data, schema.form):
             return False
         else:
-            layout = JSON_LINES if schema.form == ROWS else CHANGES
+            layout = JSON_LINES if schema.form == ROWS else self._changes(side)
 
         def open_records() -> Callable[[int], Any]:
             return (read().origins if csv else data.decode().split('\n')).__getitem__
@@ -297,6 +298,15 @@ class QueryTables(StatefulOperator):
     def keeps_late(self, side: int) -> bool:
         return self._spec(side).keeps_late
 
+    def _changes(self, side: int) -> Format:
+        """The format of a table's changes, which depends on whether their snapshot is one transaction."""
+        graph, table = self.context.graph, self.node.tables[side]
+        if not self._spec(side).is_timed or self.state.binding.schemas[side].form == MESSAGES:
+            return CHANGES
+        announced = self._task('snapshot') | self._task('held snapshot')
+        is_transaction = any(graph.names[one] in announced for one in graph.upstream(table.node))
+        return CHANGES if is_transaction else RELAYED_CHANGES
+
     def _is_ordered(self, side: int) -> bool:
         """Whether the rows move the watermark. Changes may do so in a snapshot too, because no flush interrupts it."""
         if self.keeps_late(side):
@@ -305,7 +315,7 @@ class QueryTables(StatefulOperator):
 
     def _absorb_lines(self, side: int, data: bytes, given: DataType) -> list[tuple[int, Exception]]:
         schema = self.state.binding.schemas[side]
-        layout = CHANGES if schema.form != ROWS else CSV_OBJECTS if schema.is_csv else JSON_LINES
+        layout = self._changes(side) if schema.form != ROWS else CSV_OBJECTS if schema.is_csv else JSON_LINES
         blocks = [as_column(data) if schema.has_values else data]
         rejected = self._absorb(side, blocks, layout, self._is_ordered(side), given=given)
         if given != NOT_GIVEN:

@@ -32,7 +32,7 @@ from .notes import Label, Notes, StoreNote
 from .partitioning import KeyedOperator, Partitioner
 from .relation import Relation, Step, Term, smallest_keys
 from .sliding import is_unnest, projected_bounds
-from .stamps import Stamps, late_count
+from .stamps import Stamps
 
 Merge = Callable[[str], str]
 FLUSHED = parameter('flushed')
@@ -110,7 +110,7 @@ class Builder:
         # The stores that a flush both fills and empties.
         self.scratch: list[str] = []
         self.late_counts: dict[str, str] = {}  # as in `Plan`
-        self.stamps = Stamps(self.late_counts)
+        self.stamps = Stamps(inputs, self.late_counts)
         # The key of each store of the operator that was described last.
         self._store_keys: dict[str, Sequence[str]] = {}
         self._described_bytes = 0
@@ -437,8 +437,6 @@ class Builder:
             return f'({" OR ".join(floor.exceeds(f"c{n}", when) for n, floor in floors.items())})'
 
         store = self.store(relation, key, merge=operator.merge, dead=closed(BEFORE), is_hashed=False)
-        if not relation.append_only and any(one.keeps_late for one in self.inputs):
-            self.late_counts[store.name] = late_count(store.merge(f'{store.new} AND {closed(BEFORE)}'))
         rows = _body_rows(operator, relation, store, f'{store.all} WHERE {closed(NOW)} AND NOT {closed(BEFORE)}')
         query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(rows)})'
         return Relation((Term(query, frozenset({TIME}), is_costly=True),), tuple(operator.labels), True, floors=floors)

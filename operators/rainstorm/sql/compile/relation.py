@@ -66,6 +66,8 @@ class Term:
     timed: str = ''
     # Sets of columns such that all rows that agree in one come in the same flush, as those of a session do.
     complete: tuple[frozenset[int], ...] = ()
+    # Whether its late changes have been counted (`stamps.py`).
+    is_judged: bool = False
 
     def then(self, step: Step) -> Term:
         origins = tuple(one.then(step) for one in self.origins)

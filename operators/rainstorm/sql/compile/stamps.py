@@ -4,7 +4,8 @@
 2. So `history.py` *stamps* each change with that watermark. The stamp travels in the place of the weight, which
    stateless steps and joins with static tables pass on. Its lowest bit is set for an insert.
 3. The watermark never falls, so a row's deletion counts only if its insertion did.
-4. A change that has passed another operator has no stamp, and counts until its window has been emitted.
+4. A change without a stamp has the watermark of the previous flush. That is never higher than its own, so it may count
+   although it is late, but is never dropped although it is on time.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from dataclasses import dataclass, replace
 from functools import reduce
 
 from ..duckdb.text import commas, consolidated, parameter
+from ..plan import TIME, Input
 from .event_time import BEFORE
 from .relation import Relation, Term
 
@@ -25,12 +27,6 @@ _WATERMARK, _WEIGHT = f'nullif(w >> 1, {-_TIME_MAX})', '(2 * (w & 1) - 1)::BIGIN
 def stamp(watermark: str, weight: str) -> str:
     """The column `w` of a change whose weight is 1 or -1 (2)."""
     return f'2 * least(greatest({watermark}, {-_TIME_MAX}), {_TIME_MAX}) + ({weight} > 0)::BIGINT AS w'
-
-
-def late_count(missed: str) -> str:
-    """An update is one row with each sign, or with partial results one with the weight 0."""
-    changes = 'greatest(sum(greatest(w, 0)), sum(greatest(-w, 0))) + count_if(w = 0)'
-    return f'SELECT coalesce({changes}, 0)::BIGINT FROM ({missed})'
 
 
 @dataclass(frozen=True)
@@ -45,8 +41,8 @@ class Stamped:
 class Stamps:
     """Adds to `late_counts`, which is as in `Plan`."""
 
-    def __init__(self, late_counts: dict[str, str]) -> None:
-        self._late_counts = late_counts
+    def __init__(self, inputs: list[Input], late_counts: dict[str, str]) -> None:
+        self._inputs, self._late_counts = inputs, late_counts
         self._by_query: dict[str, Stamped] = {}
 
     def add(self, term: Term, stamped: Stamped) -> None:
@@ -68,18 +64,27 @@ class Stamps:
         new(out) = changes in stamped(R) whose key had not passed at their own watermark
         """
         passed = ' OR '.join(relation.floors[n].exceeds(f'c{n}', BEFORE) for n in key if n in relation.floors)
-        if not passed:
+        if not passed or relation.append_only or not any(one.keeps_late for one in self._inputs):
             return relation
         return replace(relation, terms=tuple(self._unless(passed, one, relation.columns) for one in relation.terms))
 
     def _unless(self, passed: str, term: Term, names: list[str]) -> Term:
-        if (stamped := self.of(term)) is None:
+        if term.is_judged or len(term.causes) != 1 or TIME in term.causes:  # the changes of a table come from one store
             return term
+        if (stamped := self.of(term)) is None:  # the operator ignores them (4)
+            self._count(min(term.causes), f'FROM ({term.query}) WHERE {passed}', names)
+            return replace(term, is_judged=True)
         is_late = passed.replace(parameter(f'{BEFORE}.watermark{stamped.table}'), _WATERMARK)
         late, kept = (
             f'SELECT {commas(names, _WEIGHT)} FROM (FROM ({stamped.query}) WHERE {condition})'
             for condition in (is_late, f'NOT ({is_late})')
         )
-        count, others = late_count(consolidated(late, names)), self._late_counts.get(stamped.cause)
-        self._late_counts[stamped.cause] = f'SELECT ({others}) + ({count})' if others else count
-        return replace(term, query=kept, causes=frozenset({stamped.cause}))
+        self._count(stamped.cause, late, names)
+        return replace(term, query=kept, causes=frozenset({stamped.cause}), is_judged=True)
+
+    def _count(self, cause: str, late: str, names: list[str]) -> None:
+        """An update is one row with each sign. One that the operator would not have noticed does not count."""
+        changes = 'greatest(sum(greatest(w, 0)), sum(greatest(-w, 0)))'
+        count = f'SELECT coalesce({changes}, 0)::BIGINT FROM ({consolidated(late, names)})'
+        others = self._late_counts.get(cause)
+        self._late_counts[cause] = f'SELECT ({others}) + ({count})' if others else count

@@ -224,6 +224,10 @@ class Changes(JsonLines):
                 check_object(value[name], wanted)
 
 
+class RelayedChanges(Changes):
+    """Changes whose source does not report where a snapshot ends. Only `op` shows its rows."""
+
+
 class CommittedChanges(Changes):
     """Changes with the further field `commit`, which the rows of a snapshot lack."""
 
@@ -254,7 +258,7 @@ Format = Union[Csv, JsonLines, Parquet]
 JSON_LINES = JsonLines()
 # The rows of a CSV file as objects of strings.
 CSV_OBJECTS = JsonLines(is_empty_null=True)
-CHANGES = Changes()
+CHANGES, RELAYED_CHANGES = Changes(), RelayedChanges()
 PARQUET = Parquet()
 
 

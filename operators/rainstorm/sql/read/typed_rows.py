@@ -19,6 +19,7 @@ from .spellings import is_ambiguous, is_calendar, is_number, respelled, without_
 DELETES = "('d', 'delete')"
 TRUNCATIONS = "('t', 'truncate')"
 INSERTS = "('c', 'r', 'insert', 'snapshot')"
+SNAPSHOT_ROWS = "('r', 'snapshot')"
 _PUTS = "('c', 'u', 'r', 'insert', 'update', 'snapshot')"
 _UPDATES = "('u', 'update')"
 _MICROSECONDS = {'timestamp_ns': 'TIMESTAMP', 'timestamptz_ns': 'TIMESTAMPTZ'}

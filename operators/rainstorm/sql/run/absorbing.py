@@ -9,15 +9,16 @@ from functools import cached_property
 from ..compile.sources import microseconds_of
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, SqlError
-from ..duckdb.text import bind
+from ..duckdb.text import bind, variable
 from ..plan import Input
 from ..read.postgres_values import requests_after_overflow
-from .batch import Batch
+from .batch import SNAPSHOT_NUMBERS, Batch
 from .misfits import NarrowTypes
 from .state import State
 
 # Finding out why a row fails takes a statement, so further rows of a batch get a general message.
 EXPLAINED_ROWS_MAX = 100
+TIME_MAX = 1 << 62  # microseconds
 _OVERFLOW = re.compile(r'(Overflow in \w+ of|Could not cast value .* to|Casting value .* to type) DECIMAL\(38\b')
 
 
@@ -25,16 +26,27 @@ _OVERFLOW = re.compile(r'(Overflow in \w+ of|Could not cast value .* to|Casting 
 class Split:
     """The clock of a file or partition, in microseconds. Absorbing its rows raises `newest`.
 
-    A row is late if it is more than `late` behind `newest`, or behind an earlier row of the batch.
+    A row is late if it is more than `late` behind `newest`, or behind an earlier row of the batch. The rows of a
+    snapshot have no order, so their times count only from the next row that belongs to none.
     """
 
     late: int
     newest: int | None
     dropped: int = 0  # for the caller to count
     has_times: bool = False  # a row has had a time
+    counted: int | None = None  # `newest` at the last row that was absorbed and belongs to no snapshot
     # The time of the first late row, and the newest time before it.
     first_late: tuple[int, int] | None = None
     ceiling: int = 1 << 63  # the other splits keep the watermark of a changing table at or below it
+
+
+def counted_times(times: str, split: Split, has_snapshot: bool) -> str:
+    """A query for `n`, `time`, and the split's `newest` time with that row, which is null for a row of a snapshot."""
+    earlier = 'NULL' if split.newest is None or split.newest < -TIME_MAX else variable(split.newest)
+    newest = f'greatest(max(time) OVER (ORDER BY n), {earlier})'
+    if has_snapshot:
+        newest = f'CASE WHEN n NOT IN ({SNAPSHOT_NUMBERS}) THEN {newest} END'
+    return f'SELECT n, time, {newest} AS newest FROM ({times}) WHERE time IS NOT NULL'
 
 
 def times_of(spec: Input, batch: Batch) -> str:
@@ -55,11 +67,16 @@ def drop_late(
         return 0, None
     limits = [] if watermark is None else [watermark]
     conditions, earlier = [], None if split is None else split.newest
-    if split is not None:
+    if split is not None and batch.has_snapshot:
+        times = counted_times(times, split, has_snapshot=True)
+        conditions.append(f'time < max(newest) OVER (ORDER BY n) - {split.late}')
+    elif split is not None:
         limits += [] if split.newest is None else [split.newest - split.late]
         if lowest < highest - split.late:
             conditions.append(f'time < max(time) OVER (ORDER BY n ROWS UNBOUNDED PRECEDING) - {split.late}')
+    if split is not None:
         split.newest, split.has_times = highest if split.newest is None else max(highest, split.newest), True
+        split.counted = database.value(f'SELECT max(newest) FROM ({times})') if batch.has_snapshot else split.newest
     if limits and lowest < max(limits):
         conditions.append(f'time < {max(limits)}')
     if not conditions or spec.keeps_late:

@@ -10,11 +10,13 @@ from ..duckdb.errors import DuckError, MalformedError, SqlError
 from ..duckdb.optimizers import keeping_order
 from ..duckdb.text import columns, commas, literal
 from ..plan import COMMIT, FAIL, Input
-from ..read.input_formats import Blocks, Changes, CommittedChanges, Format, Parquet, threads_for
+from ..read.input_formats import Blocks, Changes, CommittedChanges, Format, Parquet, RelayedChanges, threads_for
 from ..read.row_groups import RowGroups
-from ..read.typed_rows import DELETES, INSERTS, TRUNCATIONS, TypedRows
+from ..read.typed_rows import DELETES, INSERTS, SNAPSHOT_ROWS, TRUNCATIONS, TypedRows
 from ..read.watched_values import strict_conditions, watches
 from .misfits import NO_GUESSES, Guesses, Misfits
+
+SNAPSHOT_NUMBERS = f'SELECT rowid FROM staged WHERE op IN {SNAPSHOT_ROWS}'
 
 
 class Batch:
@@ -64,6 +66,9 @@ class Batch:
         elif isinstance(input_format, Changes):
             self.is_truncating = self.last_truncation is not None
             self.rows = split_changes(spec, self.last_truncation)
+        # Whether it has rows of a snapshot that may go on after the next flush.
+        may_have_snapshot = spec.is_timed and isinstance(input_format, RelayedChanges)
+        self.has_snapshot = may_have_snapshot and bool(database.rows(f'{SNAPSHOT_NUMBERS} LIMIT 1'))
 
     def _stage_strictly(self) -> int | None:
         try:

@@ -5,10 +5,8 @@ from __future__ import annotations
 from ..duckdb.text import commas, hashed, variable
 from ..plan import COMMIT, Input
 from ..read.typed_rows import TRUNCATIONS
-from .absorbing import Split
+from .absorbing import TIME_MAX, Split, counted_times
 from .state import TableProgress
-
-_TIME_MAX = 1 << 62
 
 
 def truncations_query(spec: Input, position: int) -> str:
@@ -19,15 +17,14 @@ def truncations_query(spec: Input, position: int) -> str:
     return f'SELECT {values} FROM staged WHERE problem IS NULL AND op IN {TRUNCATIONS}'
 
 
-def rises_query(times: str, progress: TableProgress, split: Split | None) -> str:
+def rises_query(times: str, progress: TableProgress, split: Split | None, has_snapshot: bool) -> str:
     """The rows of `Input.rises` for a batch with these `times`: each watermark, after the first position it judges."""
     position = variable(progress.position)
     before = 'NULL' if progress.watermark is None else variable(progress.watermark)
     first = f'SELECT 0, {position}, {before}, 1'
-    if split is None or split.ceiling < -_TIME_MAX:
+    if split is None or split.ceiling < -TIME_MAX:
         return first
-    earlier = 'NULL' if split.newest is None or split.newest < -_TIME_MAX else variable(split.newest)
-    newest = f'greatest(max(time) OVER (ORDER BY n), {earlier})'
-    watermark = f'least({newest} - {split.late}, {variable(min(split.ceiling, _TIME_MAX))})'
-    marks = f'SELECT n, {watermark} AS watermark FROM ({times}) WHERE time IS NOT NULL'
+    watermark = f'least(newest - {split.late}, {variable(min(split.ceiling, TIME_MAX))})'
+    counted = counted_times(times, split, has_snapshot)
+    marks = f'SELECT n, {watermark} AS watermark FROM ({counted}) WHERE newest IS NOT NULL'
     return f'{first} UNION ALL SELECT 0, {position} + 2 * min(n) + 2, watermark, 1 FROM ({marks}) GROUP BY watermark'

@@ -127,7 +127,7 @@ class View:
         Args:
             table: The table's name in the query.
             data: Whole rows, or several blocks of them.
-            format: A `Csv`, `JSON_LINES`, `CSV_OBJECTS`, `PARQUET`, or for a changing table `CHANGES`.
+            format: A `Csv`, `JSON_LINES`, `CSV_OBJECTS`, `PARQUET`, `CHANGES` or `RELAYED_CHANGES`.
             split: The clock of the file or partition, for a table that has none of its own. The caller then advances
                 the table's watermark, since only it knows which splits are to come.
             is_ordered: False for rows without an order, such as a table's snapshot. They do not make each other late.
@@ -174,7 +174,7 @@ class View:
                 if spec.late is not None and is_ordered:
                     split = Split(spec.late, progress.highest)
                 if spec.rises:
-                    self._insert(spec.rises, rises_query(insertion.times, progress, split))
+                    self._insert(spec.rises, rises_query(insertion.times, progress, split, batch.has_snapshot))
                 rule = replace(spec, keeps_late=True) if spec.other_changes and not is_ordered else spec
                 late, highest = drop_late(self._database, batch, rule, insertion.times, progress.watermark, split)
             for store, count in insertion.run().items():
@@ -184,8 +184,10 @@ class View:
             progress.position += 2 * batch.count if spec.changing else batch.count * spec.is_numbered
             if spec.late is not None and highest is not None:
                 progress.highest = highest if progress.highest is None else max(highest, progress.highest)
-                if is_ordered or spec.other_changes:  # no flush interrupts a snapshot
-                    self.advance(table, progress.highest - spec.late)
+                # Unordered rows are one transaction, which no flush interrupts.
+                counted = split.counted if split else progress.highest if spec.other_changes else None
+                if counted is not None:
+                    self.advance(table, counted - spec.late)
             self._state.compact()
         rejected = batch.rejected()
         intake.had_problems = bool(rejected)
