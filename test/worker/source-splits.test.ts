@@ -307,3 +307,23 @@ test('after a pause, a source has time to hear of new input before the next tick
   };
   t.deepEqual([1, 2, 4, 60, 61, 62, 63, 64, 65].filter(ticksAt), [1, 2, 4, 64, 65]);
 });
+
+test('a log is drained even if each look at it takes longer than the polling interval', async (t) => {
+  const { fs, dir } = await setUp(t);
+  writeFileSync(join(dir, 'in/a.log'), '1\n');
+  const plan = { id: 'j', spec: await acceptSource(fs, dir, 'file: in/a.log, follow: true') };
+  const timer = (_: number, fire: () => void) => {
+    const pending = setImmediate(fire);
+    return { cancel: () => clearImmediate(pending) };
+  };
+  const source = await openSource({
+    ...{ plan, index: 0, fs, log: silentLog, from: null, until: null, epoch: 1 },
+    clock: { ...stillClock, timer },
+    kernels: new KernelPool({ threads: 0, log: silentLog }),
+    routes: { consumers: 1, slots: new Uint16Array(1024), keyBy: [] },
+    arrived: () => undefined,
+  });
+  t.teardown(() => source.close());
+  t.like(await source.take(0, 100), { kind: 'records', count: 1 });
+  t.like(await source.take(1, 100), { kind: 'waiting' });
+});

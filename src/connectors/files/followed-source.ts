@@ -170,7 +170,8 @@ export class FollowedSource implements Source {
 
   async take(first: number, most: number): Promise<SourceStep> {
     if (this.#hasEnded) return { kind: 'end' };
-    while (this.#isDirty) {
+    // If a look takes longer than the polling interval, the log is always dirty. The next poll wakes the task.
+    for (let looks = 0; this.#isDirty && (looks < 2 || !this.#polls); looks++) {
       this.#isDirty = false;
       const cut = await this.#log.take(first, most);
       this.#watch.follow(this.name, this.#log.growing);
