@@ -10,6 +10,7 @@
 
 from __future__ import annotations
 
+import sys
 from _thread import start_new_thread
 from _weakref import ref
 from time import monotonic
@@ -19,9 +20,7 @@ from .._bytecode import kept_bytecode
 from .._report import counters, silent_steps
 from .._warnings import take_warnings
 from ..graph.aggregate import Aggregate
-from ..graph.description import describe, describe_parts
-from ..graph.planner import plan, prefers_replicas
-from ..graph.short_input import is_short
+from ..graph.description import describe
 from ..runtime.context import Failure, Rollback
 from ..runtime.runner import Runner
 from ..runtime.sinks import LineSink
@@ -35,10 +34,11 @@ from .letters import Letters
 from .migration import Migration
 from .opening import open_part
 from .part_output import PartOutput
+from .planning import Planning
 from .recycling import Recycler
 from .source_readers import SourceReaders, origins_in
 from .state_guard import StateGuard
-from .table_clocks import choose_clocks, keep_stored_clocks, use_listed_clocks
+from .table_clocks import keep_stored_clocks
 from .watermarks import lowest_watermark, take_newest
 
 TYPE_CHECKING = False
@@ -70,13 +70,12 @@ ENDS_PER_POSITION = 1 << 16
 LAST_POSITION = 1 << 68
 
 
-class Worker:
+class Worker(Planning):
     line_sink = LineSink
     returns_results = False  # as in `Context`
 
     def __init__(self, graph: Graph, connection: Connection, does_more: Callable[[], bool] = lambda: False) -> None:
-        self.graph = graph
-        self.connection = connection
+        super().__init__(graph, connection)
         self.does_more = does_more  # whether the file has code after `run()`
         self.may_continue = False  # the outputs are complete, and this process is to run that code
         self.store: Store | None = None
@@ -123,35 +122,6 @@ class Worker:
         if head['kind'] == 'open' and (self.graph.timed_tables() or self.graph.fusions):  # the steps have counts
             self.connection.write('described', **describe(self.graph))
 
-    def on_sources(self, head: Head, _: bytes) -> None:
-        if self.graph.fusions:
-            self.graph.fusions.fuse_new(head['queries'])
-        choose_clocks(self.graph, head['split'], head['queries'])
-        self.connection.write('described', **describe(self.graph))
-
-    def _use_listed_steps(self, head: Head) -> None:
-        """`head` repeats what a description has decided."""
-        if self.graph.fusions:
-            self.graph.fusions.use(head.get('fused', ()))
-        if 'clocks' in head:
-            use_listed_clocks(self.graph, head['clocks'])
-
-    def on_inspect(self, _: Head, __: bytes) -> None:
-        from .._memory import memory_of
-
-        found = ((step, memory_of(step.fn, step.kind == 'aggregate')) for step in self.graph.user_steps())
-        self.connection.write('inspected', changes=[[step.name, variable] for step, variable in found if variable])
-
-    def on_measure(self, head: Head, _: bytes) -> None:
-        self.connection.write('measured', short=is_short(head['sizes']))
-
-    def on_plan(self, head: Head, _: bytes) -> None:
-        self._use_listed_steps(head)
-        self.graph.is_per_file = head.get('perFile', False)
-        is_replicated = head.get('replicated') or (head.get('mayReplicate', False) and prefers_replicas(self.graph))
-        parts = plan(self.graph, head['parallel'], head['splitSources'], head.get('orderedSinks', ()), is_replicated)
-        self.connection.write('planned', parts=describe_parts(self.graph, parts))
-
     def on_open(self, head: Head, _: bytes) -> None:
         graph, self.codec = self.graph, Codec()
         is_current = 'part' in head
@@ -191,13 +161,11 @@ class Worker:
     def _sink(self, context: Context, node: Sink) -> Operator:
         return self._unsent.sink(context, node)
 
-    def on_compile(self, head: Head, data: bytes) -> None:
-        self._use_listed_steps(head)
+    def on_pin(self, head: Head, _: bytes) -> None:
         with kept_bytecode():
-            from .compiling import compile_queries
+            from .late_imports import PinnedModules
 
-            self.connection.write('compiled', **compile_queries(self.graph, head, data))
-            from ..runtime.query import step  # noqa: F401  `open` needs it, and the engine is busy until then
+        sys.meta_path.insert(0, PinnedModules(head['modules'], self.connection))
 
     def on_take(self, head: Head, _: bytes) -> None:
         from .functions import GeneratorServer

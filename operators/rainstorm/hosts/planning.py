@@ -1,0 +1,59 @@
+"""Answers the questions that the engine asks about a graph before it opens any part."""
+
+from __future__ import annotations
+
+from .._bytecode import kept_bytecode
+from ..graph.description import describe, describe_parts
+from ..graph.planner import plan, prefers_replicas
+from ..graph.short_input import is_short
+from .table_clocks import choose_clocks, use_listed_clocks
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ..graph.graph import Graph
+    from .protocols import Connection, Head
+
+
+class Planning:
+    """`on_KIND` handles a frame of that kind. `Worker` adds the frames that run a part."""
+
+    def __init__(self, graph: Graph, connection: Connection) -> None:
+        self.graph = graph
+        self.connection = connection
+
+    def on_sources(self, head: Head, _: bytes) -> None:
+        if self.graph.fusions:
+            self.graph.fusions.fuse_new(head['queries'])
+        choose_clocks(self.graph, head['split'], head['queries'])
+        self.connection.write('described', **describe(self.graph))
+
+    def _use_listed_steps(self, head: Head) -> None:
+        """`head` repeats what a description has decided."""
+        if self.graph.fusions:
+            self.graph.fusions.use(head.get('fused', ()))
+        if 'clocks' in head:
+            use_listed_clocks(self.graph, head['clocks'])
+
+    def on_inspect(self, _: Head, __: bytes) -> None:
+        from .._memory import memory_of
+
+        found = ((step, memory_of(step.fn, step.kind == 'aggregate')) for step in self.graph.user_steps())
+        self.connection.write('inspected', changes=[[step.name, variable] for step, variable in found if variable])
+
+    def on_measure(self, head: Head, _: bytes) -> None:
+        self.connection.write('measured', short=is_short(head['sizes']))
+
+    def on_plan(self, head: Head, _: bytes) -> None:
+        self._use_listed_steps(head)
+        self.graph.is_per_file = head.get('perFile', False)
+        is_replicated = head.get('replicated') or (head.get('mayReplicate', False) and prefers_replicas(self.graph))
+        parts = plan(self.graph, head['parallel'], head['splitSources'], head.get('orderedSinks', ()), is_replicated)
+        self.connection.write('planned', parts=describe_parts(self.graph, parts))
+
+    def on_compile(self, head: Head, data: bytes) -> None:
+        self._use_listed_steps(head)
+        with kept_bytecode():
+            from .compiling import compile_queries
+
+            self.connection.write('compiled', **compile_queries(self.graph, head, data))
+            from ..runtime.query import step  # noqa: F401  `open` needs it, and the engine is busy until then
