@@ -105,6 +105,8 @@ export { TaskLog } from './task-log.ts';
 export { noteOnParts, noteOnRecords } from './text/programs.ts';
 export type {
   BatchAnswer,
+  CodeCheck,
+  CodeFile,
   Continuation,
   ContinuationEnd,
   DeadInput,

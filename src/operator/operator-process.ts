@@ -76,6 +76,8 @@ export interface ProcessOptions {
 
 export class OperatorProcess {
   readonly stderr = new StderrTail();
+  /** Wall time, for comparison with the stamps of files. */
+  readonly startedAt: number;
   #options: ProcessOptions;
   readonly #child: ChildProcess;
   readonly #directory: string | null;
@@ -91,6 +93,7 @@ export class OperatorProcess {
   constructor(options: ProcessOptions) {
     const { command } = options;
     this.#options = options;
+    this.startedAt = options.clock.wall();
     this.#directory = command.cwd === '' ? mkdtempSync(join(tmpdir(), PRIVATE_PREFIX)) : null;
     this.#child = startChild(command, this.#directory);
     if (this.pid !== 0) options.groups.started(this.pid, this.#directory ?? '');
@@ -112,6 +115,11 @@ export class OperatorProcess {
 
   get isAlive(): boolean {
     return this.pid !== 0 && this.#child.exitCode === null && this.#child.signalCode === null;
+  }
+
+  /** A stamp in the future comes from another clock, and does not count. */
+  wasRunningAt(wallMs: number): boolean {
+    return this.startedAt < wallMs && wallMs <= this.#options.clock.wall();
   }
 
   /** True after `exited` was called. */

@@ -217,21 +217,21 @@ export class ProcessSupervisor {
     const { rebuild, checkLoaded } = this.#options;
     if (rebuild === null && checkLoaded === undefined) return this.#run(session);
     this.#become({ kind: 'replaying', session });
-    const isWanted = (): boolean =>
-      this.#phase.kind === 'replaying' && this.#phase.session === session;
-    const onSend = (): void => this.#watch.progress();
-    const replay = async (): Promise<void> => {
-      if (rebuild !== null && isWanted()) await session.replay(rebuild(), isWanted, onSend);
+    const isWanted = (): boolean => this.#phase.kind === 'replaying' && this.session === session;
+    const prepare = async (): Promise<void> => {
+      const files = checkLoaded ? await checkLoaded() : [];
+      if (!isWanted()) return;
+      // It may have loaded an earlier text. It is replaced only once, because a script may write its own modules.
+      const isStale = files.some(({ savedAt }) => session.process.wasRunningAt(savedAt));
+      if (isStale && this.#rebuildFailures === 0) return session.process.kill();
+      session.protocol.pin?.(files);
+      if (rebuild !== null) await session.replay(rebuild(), isWanted, () => this.#watch.progress());
+      if (isWanted()) this.#run(session);
     };
-    (checkLoaded?.().then(replay) ?? replay()).then(
-      () => {
-        if (isWanted()) this.#run(session);
-      },
-      (error: unknown) => {
-        const reason = reasonOf(error);
-        if (isWanted()) this.#fail('OPERATOR_REBUILD_FAILED', { inputs: session.sent, reason });
-      },
-    );
+    prepare().catch((error: unknown) => {
+      const reason = reasonOf(error);
+      if (isWanted()) this.#fail('OPERATOR_REBUILD_FAILED', { inputs: session.sent, reason });
+    });
   }
 
   /** Handles a script that keeps reading without replying: it replies at the end of input (L8). */

@@ -2,7 +2,7 @@ import type { Clock, Fault } from '../core/index.ts';
 import type { OperatorProcess } from './operator-process.ts';
 import type { GroupsFile } from './process-groups.ts';
 import type { Protocol } from './protocol.ts';
-import type { InputBatch, KeptState, OperatorEvent, TaskLogSink } from './types.ts';
+import type { CodeCheck, InputBatch, KeptState, OperatorEvent, TaskLogSink } from './types.ts';
 
 /** Settings of a supervisor, and its callbacks. */
 export interface SupervisorOptions {
@@ -15,7 +15,7 @@ export interface SupervisorOptions {
   readonly maxInFlightBytes: number;
   readonly crashLimit: number;
   readonly rebuild: (() => AsyncIterable<InputBatch | KeptState>) | null;
-  readonly checkLoaded?: (() => Promise<void>) | undefined;
+  readonly checkLoaded?: CodeCheck | undefined;
   /** Takes over a process that waits to run the code after `run()`. */
   readonly keep: (process: OperatorProcess) => void;
   /** A batch has all its answers. */

@@ -260,7 +260,7 @@ export interface OperatorPoolOptions {
    */
   readonly restore?: () => AsyncIterable<KeptState | InputBatch>;
   /** Awaited whenever a process has loaded its script, before it gets any input. */
-  readonly checkLoaded?: (() => Promise<void>) | undefined;
+  readonly checkLoaded?: CodeCheck | undefined;
   /** Why state in a process's own variables must fail the operator; absent if it can be recovered. */
   readonly refusesOwnState?: string;
   /** Takes a process at its end if its file has code after `run()` (`batch/continuation.ts`). */
@@ -292,3 +292,17 @@ export interface ContinuationEnd {
   /** The end of what the process printed, for a message. */
   readonly trace: string;
 }
+
+/** A script of a job, or a local module that it may import. */
+export interface CodeFile {
+  /** As the job records it. */
+  readonly name: string;
+  readonly path: string;
+  readonly sha256: string;
+  /** Wall time. */
+  readonly savedAt: number;
+  readonly isModule: boolean;
+}
+
+/** Resolves with the files as they are now, or rejects if a process must not run them. */
+export type CodeCheck = () => Promise<readonly CodeFile[]>;

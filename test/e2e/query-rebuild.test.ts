@@ -10,6 +10,7 @@ import {
 } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
+import { sqlite } from '../connectors/sqlite/python-client.ts';
 import { until } from '../helpers/poll.ts';
 import { Place, type Running } from './helpers/place.ts';
 
@@ -165,4 +166,36 @@ test.serial('a bounded query writes its new table again with wider types', async
   await place.done(t, ['sql', "SELECT v FROM 'in.csv'", ...TO]);
   const counts = 'SELECT quote(v), count(*) FROM t GROUP BY v';
   t.is(select(place, counts), "'10' 100000 '2.50' 1 'free' 1");
+});
+
+test.serial('a rebuild keeps the rows that were added after --overwrite', async (t) => {
+  const place = new Place(t);
+  const log = place.write('in.csv', 'k,v\n1,1\n');
+  place.write(
+    'q.sql',
+    "COPY (SELECT k, v AS total FROM 'in.csv') TO 'sqlite:r.db/t' (keep 'last', key (k))",
+  );
+  const running = start(t, place, ['run', 'q.sql', '--follow', '--overwrite']);
+  await untilTotals(place, '1 1');
+  await sqlite(place.path('r.db'), 'INSERT INTO t VALUES (9, 9)');
+  appendFileSync(log, '2,x\n');
+  await until(() => select(place, 'SELECT total FROM t').includes('x'), { what: 'the text' });
+  t.is(select(place, 'SELECT k FROM t ORDER BY k'), '1 2 9');
+  t.regex(running.stderr(), /rebuil|again/);
+  await suspend(t, running);
+});
+
+test.serial('a rebuild does not upsert beside rows whose keys had another type', async (t) => {
+  const place = new Place(t);
+  const log = place.write('in.csv', 'k,total\n2026-01-01,1\n');
+  place.write('q.sql', "COPY (FROM 'in.csv') TO 'sqlite:r.db/t' (keep 'last', key (k))");
+  const words = ['run', 'q.sql', '--follow'];
+  const first = start(t, place, words);
+  await untilTotals(place, "'2026-01-01' 1");
+  appendFileSync(log, '2026-01-02 10:00:00,2\n');
+  t.regex((await first.ended).stderr.replace(/\s+/g, ' '), /key k would change from date/);
+  await sqlite(place.path('r.db'), 'DELETE FROM t');
+  const second = start(t, place, words);
+  await untilTotals(place, "'2026-01-01T00:00:00' 1 '2026-01-02T10:00:00' 2");
+  await suspend(t, second);
 });

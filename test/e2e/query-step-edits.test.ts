@@ -186,6 +186,41 @@ test.serial('a restarted process does not run an edit that no command has applie
   await job.shows('DE|20 FR|10 IT|10');
 });
 
+/** Makes a script save its next text while it loads, as an editor might. */
+const SAVES = "import glob, os\nfor draft in glob.glob('*.draft'): os.rename(draft, __file__)\n";
+
+test.serial('a save while a job is submitted counts as an edit', async (t) => {
+  t.timeout(600_000);
+  const job = new EditedQuery(t, '');
+  job.place.write('q.py', before(1).replace('orders =', `${SAVES}$&`));
+  job.place.write('q.draft', before(10));
+  job.start(RUN);
+  await t.throwsAsync(job.shows('DE|2 FR|1'), { message: /found\s+an\s+edit\s+of\s+q\.py/ });
+  job.start(RUN);
+  await job.shows('DE|20 FR|10');
+});
+
+test.serial('a process does not run an edit that was undone while it loaded', async (t) => {
+  const job = await started(t);
+  await job.suspend();
+  job.place.write('q.py', before(10).replace('orders =', `${SAVES}$&`));
+  job.place.write('q.draft', before(1));
+  add(job, 'IT');
+  job.start(RUN);
+  await until(() => job.rows().includes('IT'), { what: 'the new row' });
+  t.is(job.rows(), 'DE|2 FR|1 IT|1');
+});
+
+test.serial('a late import does not load an edit that no command has applied', async (t) => {
+  const late = "    if order['country'] == 'IT':\n        import tags\n$&";
+  const job = await started(t, before(1).replace('    assert', late));
+  job.place.write('tags.py', "PREFIX = 'new-'");
+  add(job, 'IT');
+  await t.throwsAsync(job.shows('DE|2 FR|1 IT|1'), { message: /an\s+edit\s+of\s+tags\.py/ });
+  job.start(RUN);
+  await job.shows('DE|2 FR|1 IT|1');
+});
+
 test.serial('a savepoint detects other variables elsewhere, but no edit in a move', async (t) => {
   const text = before(1).replace("'points': 1", "'points': int(__import__('os').environ['N'])");
   const job = await started(t, text, 'DE|2 FR|1', [...RUN, '--env', 'N=1']);
@@ -234,7 +269,7 @@ test.serial('an untyped query rebuilds its file', async (t) => {
 
 test.serial('an untyped query needs types to rebuild its table', async (t) => {
   const job = await started(t, untyped(1));
-  t.regex(await update(job, untyped(10)), /^2 .*with types=.*--rebuild.*--keep-state/);
+  t.regex(await update(job, untyped(10)), /^0 warning: .*with types=.*--rebuild/);
   t.regex(await update(job, keyed(10), '--rebuild'), /^0 .*a new version/);
   t.is(job.rows(), 'DE|20 FR|10 XX|10');
 });
@@ -283,19 +318,56 @@ const bounded = (points: number): string =>
     )
     .replace('import rainstorm', 'import os, time, rainstorm');
 
+async function startedBounded(t: ExecutionContext) {
+  t.timeout(600_000);
+  const job = new EditedQuery(t, '');
+  const { place } = job;
+  add(job, 'XX');
+  appendFileSync(place.path('in.csv'), `IT,1,${'x'.repeat(1000)}\n`.repeat(30_000));
+  mkdirSync(place.path('slow'));
+  place.write('q.py', bounded(1));
+  const running = job.start(RUN);
+  await hasLetter(job);
+  return { job, place, running };
+}
+
+for (const words of [['update', 'q'], RETRY]) {
+  test.serial(`${words.join(' ')} continues a bounded job that it cannot rebuild`, async (t) => {
+    const { place, running } = await startedBounded(t);
+    place.write('q.py', bounded(1).replace("!= 'XX'", "!= ''"));
+    t.regex(await place.done(t, words), /keeps\s+the\s+rows/);
+    rmSync(place.path('slow'), { recursive: true });
+    await running.ended;
+    t.regex(place.text('out.csv'), /IT,30000\b/);
+  });
+}
+
+test.serial('run --from continues a bounded job that it cannot rebuild', async (t) => {
+  t.timeout(600_000);
+  const job = new EditedQuery(t, '');
+  const { place } = job;
+  const text = bounded(1).replace(/totals\.to.*/s, 'totals.run()');
+  const run = (rate: number): string[] => {
+    const stages = [{ name: 'q', type: 'aggregate', run: 'q.py' }];
+    const files = { sources: [{ file: '-' }], sink: { file: 'out.jsonl', format: 'value' } };
+    return ['run', place.write('q.json', JSON.stringify({ name: 'q', rate, stages, ...files }))];
+  };
+  add(job, 'XX');
+  appendFileSync(place.path('in.csv'), 'IT,1,1\n'.repeat(30_000));
+  place.write('q.py', text);
+  job.start(run(20));
+  await hasLetter(job);
+  await save(t, job);
+  place.write('q.py', `${text}\n# edited`);
+  t.regex(await place.done(t, [...run(1e6), '--from', 'saved']), /keeps\s+the\s+rows/);
+  t.regex(place.text('out.jsonl'), /\b30000\b/);
+});
+
 for (const words of [RUN, RETRY]) {
   test.serial(`${words.join(' ')} rebuilds an unfinished job that follows nothing`, async (t) => {
-    t.timeout(600_000);
-    const job = new EditedQuery(t, '');
-    const { place } = job;
-    add(job, 'XX');
-    appendFileSync(place.path('in.csv'), `IT,1,${'x'.repeat(1000)}\n`.repeat(30_000));
-    mkdirSync(place.path('slow'));
-    place.write('q.py', bounded(1));
-    job.start(RUN);
-    await hasLetter(job);
-    t.regex(await update(job, bounded(10)), /^2 .*suspend the job q.*--keep-state/);
+    const { job, place } = await startedBounded(t);
     await job.suspend();
+    place.write('q.py', bounded(10));
     rmSync(place.path('slow'), { recursive: true });
     await place.done(t, words);
     const [, ...rows] = place.text('out.csv').trim().split(/\s+/);

@@ -158,7 +158,7 @@ test.serial('a query that is added at a savepoint warns that it starts empty', a
   write(total('old', TO) + total('added', 'sqlite:shop.db/u'));
   await place.done(t, ['savepoint', 'j', 'saved', '--stop']);
   await first.ended;
-  const second = start(t, place, ['run', 'j.py', '--from', 'saved']);
+  const second = start(t, place, ['run', 'j.py', '--from', 'saved', '--keep-state']);
   appendFileSync(place.path('in.csv'), 'DE,2,1\n');
   await shows(second, sql, 'DE|3 FR|1');
   second.interrupt();

@@ -185,7 +185,7 @@ test.serial('a savepoint from before a new version is refused, and the job stays
   add(job, 'DE,2,1');
   const { code, stderr } = await job.place.run([...RUN, '--from', 'saved', '--restart']);
   t.is(code, 2);
-  t.regex(stderr.replace(/\s+/g, ' '), /has rebuilt .*without --from and --restart/);
+  t.regex(stderr.replace(/\s+/g, ' '), /has taken over .*without --from and --restart/);
   job.start();
   await job.shows('DE|26 FR|35');
 });
@@ -201,6 +201,18 @@ test.serial('update does not advise a new version that a resting job cannot get'
   const said = await job.update(joined('max(price)'));
   t.regex(said, /^2 .*a new version cannot be built/);
   t.notRegex(said, /run its command again/);
+});
+
+test.serial('nor does it if the obstacle is a sink or deleted input', async (t) => {
+  const stream = "COPY (SELECT price FROM 'in.csv') TO 'prices.jsonl';";
+  const job = new EditedQuery(t, REVENUE + stream);
+  job.start();
+  await job.shows('DE|25 FR|35');
+  await job.suspend();
+  t.regex(await job.update(COUNTS + stream), /^2 .*cannot be built.*only added to \S*prices/);
+  t.regex(await job.update(COUNTS), /^2 .*run its command again/);
+  job.place.write('in.csv', 'country,channel,price\n');
+  t.regex(await job.update(COUNTS), /^2 .*cannot be built.*have been deleted/);
 });
 
 test.serial('a job that only adds rows commits nothing after the switch', async (t) => {

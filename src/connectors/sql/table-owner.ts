@@ -5,6 +5,7 @@
  *    Its `writer` is `owner of` and the name of the table, and its `job` is the owner's id and name.
  * 2. Each transaction locks and checks that row, so no earlier owner commits after a takeover.
  * 3. A job that starts from a savepoint continues the rows of the saved job, and so acts under that job's id.
+ *    The row's `epoch` counts these restores, which shows the next one that the table may have moved on.
  * 4. A table has no owner if only earlier releases have written it.
  * 5. A job that rebuilds another, or is its new version, becomes the owner only in the transaction that replaces the rows,
  *    and only if one of its `previousOwners` still has the table.
@@ -14,6 +15,7 @@ import { ownsRows, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
 import type { SqlTable } from './sql-table.ts';
+import type { TableFindings } from './table-findings.ts';
 
 type Context = ConnectorContext<unknown, SinkSpec>;
 
@@ -22,7 +24,12 @@ const REPLACED = -1;
 /** Call it in the transaction that creates the sink's progress row. */
 export async function takeOver(context: Context, table: SqlTable): Promise<void> {
   const { ownedBy, previousOwners } = context.spec;
-  if (!ownsRows(context.spec) || ownedBy !== undefined) return;
+  if (!ownsRows(context.spec)) return;
+  if (ownedBy !== undefined) {
+    const sql = `UPDATE ${table.progress} SET epoch = epoch + 1 WHERE writer = $1 AND job LIKE $2`;
+    await table.query(sql, [rowOf(table), `${ownedBy} %`]); // (3)
+    return;
+  }
   // Without a row, the transactions of the previous owner would have nothing to lock (4, 5).
   const [owner, onConflict] = previousOwners
     ? [previousOwners[0], 'NOTHING']
@@ -59,7 +66,7 @@ export async function checkOwner(
   table: SqlTable,
   { mayInherit = false } = {},
 ): Promise<void> {
-  if (!ownsRows(context.spec)) return;
+  if (!ownsRows(context.spec) && context.spec.previousOwners === undefined) return;
   const sql = `SELECT job FROM ${table.progress} WHERE writer = $1 ${table.forShare}`;
   const [row] = await table.query(sql, [rowOf(table)]);
   if (row === undefined) return; // (4)
@@ -80,7 +87,19 @@ export function checkNotReplaced(context: Context, delivered: number): void {
   throw failed(context, `${problem}; take them back with --restart --overwrite`);
 }
 
-function rowOf(table: SqlTable): string {
+/** The progress table must exist. */
+export async function findOwner(
+  table: Pick<SqlTable, 'id' | 'progress'>,
+  database: { query(sql: string, values: string[]): Promise<readonly Record<string, unknown>[]> },
+): Promise<Pick<TableFindings, 'owner'>> {
+  const sql = `SELECT job, epoch FROM ${table.progress} WHERE writer = $1`;
+  const [row] = await database.query(sql, [rowOf(table)]);
+  if (row === undefined) return {};
+  const [id, name] = String(row.job).split(' ');
+  return { owner: { id, name, restores: Number(row.epoch) } };
+}
+
+function rowOf(table: Pick<SqlTable, 'id'>): string {
   return `owner of ${table.id}`;
 }
 

@@ -4,6 +4,7 @@ import type { ConnectorContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
 import { nameList } from '../sql/statements.ts';
 import { findingsOf, isSameSet, type TableFindings } from '../sql/table-findings.ts';
+import { findOwner } from '../sql/table-owner.ts';
 import { keyColumns } from '../sql/table-settings.ts';
 import type { SqliteTable } from './sqlite-table.ts';
 import { declaredKey, folded } from './table-schema.ts';
@@ -52,7 +53,9 @@ export async function checkTable(
   const plain = columns.filter((one) => one.hidden === 0 && one.dflt_value === null);
   const namesOf = (some: typeof columns): string[] => some.map(({ name }) => String(name));
   const shape = { all: namesOf(columns), plain: namesOf(plain), results: spec.resultColumns ?? [] };
+  const progress = await table.query('SELECT 1 FROM pragma_table_info($1)', [table.progress]);
   return {
+    ...(progress.length > 0 && (await findOwner(table, table))),
     ...(mayChange && { viewProblems: await viewProblems(table, shape) }),
     hasRows: (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0,
     ...findings,

@@ -29,6 +29,7 @@ import { withFirstFiles } from '../runs/consumed-input.ts';
 import { warningsOfNewFiles } from '../runs/earlier-run.ts';
 import {
   refuseMixedRows,
+  refuseRetypedKeys,
   warningsOfAddedRows,
   warningsOfViews,
   withFittedTables,
@@ -44,6 +45,7 @@ import { isQueried } from '../streams/limit-tasks.ts';
 import { refusePartialTables } from '../streams/lookup-tables.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
+import { describedVersion } from '../update/loaded-code.ts';
 import { storeWritten, writtenOf } from '../update/written-job.ts';
 import { seenBy } from './seen-by.ts';
 
@@ -80,7 +82,9 @@ export async function acceptJob(
   }
   if (spec.sources !== request.spec.sources) await checkSources(spec, fs);
   const written = writtenOf(job); // it may throw, so it precedes the steps that must be awaited
-  const scripts = storeScripts(fs, id, { ...request, spec });
+  const scripts = describedVersion(job, options.clock).then((judged) =>
+    storeScripts(fs, id, { ...request, spec, judged }),
+  );
   const accepting =
     request.savepoint === undefined
       ? acceptNew(options, { id, request, job })
@@ -119,6 +123,7 @@ async function acceptNew(
   options.checkResolved?.(replacing);
   if (isQueried(job)) refuseRedelivery(replacing, delivered);
   if (rebuilt === null) await refuseMixedRows(fs, known, replacing);
+  else refuseRetypedKeys(replacing, known.newest(spec.name)?.spec ?? replacing);
   if (!request.overwrite) refuseOccupiedMirrors(resolved.spec, owned, (url) => known.writerOf(url));
   const held = withHeldQueries(withFittedTables(replacing));
   const fitted = await fitSinks(fs, { id, spec: held }, accepted);

@@ -14,7 +14,12 @@ import type { LetterRetry } from '../retry/letter-retry.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { namedSavepoint } from '../runs/rebuild.ts';
 import { resumePoints } from '../runs/resume-points.ts';
-import { editedScripts, hasMadeNothing, noteOnScripts } from '../runs/script-versions.ts';
+import {
+  editedScripts,
+  hasMadeNothing,
+  noteOnScripts,
+  versionOf,
+} from '../runs/script-versions.ts';
 import { type CodeUpdateOptions, updateCode } from '../update/code-update.ts';
 import { reloadChangedTables } from '../update/reload-tables.ts';
 import { differingSetting, readWritten } from '../update/written-job.ts';
@@ -162,7 +167,8 @@ async function takeCode(
 ): Promise<string[] | null> {
   const { fs, known } = options;
   const plan = known.planOf(view.job);
-  const brought = { spec: plan.spec, manifest };
+  const judged = await versionOf({ spec: plan.spec, manifest });
+  const brought = { spec: plan.spec, manifest, judged };
   // Nodes of an earlier release may still run the jobs that they started, so those keep their spec.
   const edited = await editedScripts(fs, view.job, brought);
   const isEdited = edited.length > 0 && (await readWritten(fs, view)) !== null;
@@ -177,6 +183,7 @@ async function takeCode(
         dropState,
         keepState,
         edited: isReplaceable ? [] : edited, // the old steps have made no rows
+        judged,
         hasSameParsing,
         ...(hasOtherTypes && { spec }),
       };

@@ -3,16 +3,19 @@
 import type { SubmitRequest } from '../../api/index.ts';
 import { isFault, randomId } from '../../core/index.ts';
 import { type JobPlan, nextCode } from '../../job/index.ts';
+import { isResting } from '../../leader/index.ts';
 import { checkMended } from '../package/check-operators.ts';
 import { adoptPackage } from '../package/job-package.ts';
 import type { RetryWish } from '../retry/letter-retry.ts';
-import { editedScripts, recordScripts } from '../runs/script-versions.ts';
+import { editedScripts, recordScripts, type Version, versionOf } from '../runs/script-versions.ts';
 import { checkQueries } from '../update/check-state.ts';
 import { planCode } from '../update/code-update.ts';
 import { admitCode } from '../update/loaded-code.ts';
 import { judgeOldRows } from '../update/old-rows.ts';
 import { readWritten } from '../update/written-job.ts';
 import { adoptBrought, type ResumeOptions } from './resume-job.ts';
+
+type JudgedRequest = SubmitRequest & { readonly judged: Version };
 
 /** Code that is refused changes nothing: the job neither pauses nor adopts it. */
 export function retrySteps(
@@ -21,17 +24,19 @@ export function retrySteps(
   request: SubmitRequest,
 ): Pick<RetryWish, 'beforePause' | 'prepare'> & { readonly warnings: readonly string[] } {
   const warnings: string[] = [];
-  let checked: Promise<void> | null = null;
-  const check = (): Promise<void> => {
-    checked ??= checkCode(options, plan, request).then((found) => void warnings.push(...found));
-    return checked;
+  let judged: Version | undefined;
+  const check = async (): Promise<void> => {
+    if (judged !== undefined) return;
+    const version = await versionOf({ spec: plan.spec, manifest: request.manifest });
+    warnings.push(...(await checkCode(options, plan, { ...request, judged: version })));
+    judged = version;
   };
   const prepare = async (): Promise<void> => {
     await check();
     await adoptBrought(options, plan.id, request);
-    await admitCode(options.fs, plan);
+    await admitCode(options.fs, plan, judged);
     // Otherwise the next run would rebuild the rows that the user has chosen to keep.
-    if (request.keepState) await recordScripts(options.fs, plan.id, request);
+    if (request.keepState) await recordScripts(options.fs, plan.id, { ...request, judged });
   };
   return { beforePause: check, prepare, warnings };
 }
@@ -40,7 +45,7 @@ export function retrySteps(
 async function checkCode(
   options: ResumeOptions,
   plan: JobPlan,
-  request: SubmitRequest,
+  request: JudgedRequest,
 ): Promise<readonly string[]> {
   const { id: from = plan.id, manifest } = request;
   let staged = plan;
@@ -58,11 +63,11 @@ async function checkCode(
 async function checkOldRows(
   options: ResumeOptions,
   plan: JobPlan,
-  { manifest, keepState }: SubmitRequest,
+  { manifest, keepState, judged }: JudgedRequest,
 ): Promise<readonly string[]> {
   const { fs, known } = options;
   const { id, spec } = plan;
-  const edited = await editedScripts(fs, id, { spec, manifest });
+  const edited = await editedScripts(fs, id, { spec, manifest, judged });
   if (edited.length === 0) return [];
   const written = await readWritten(fs, known.find(id));
   const now = await planCode(options, plan, {
@@ -73,7 +78,12 @@ async function checkOldRows(
     if (!isFault(error, 'UPDATE_UNSUPPORTED')) throw error;
     return plan; // a retry ignores other sources and sinks
   });
-  const oldRows = await judgeOldRows(options, plan, { specs: [spec, now.spec], edited, keepState });
+  const oldRows = await judgeOldRows(options, plan, {
+    specs: [spec, now.spec],
+    edited,
+    keepState,
+    isRunning: !isResting(known.find(id).state),
+  });
   if (oldRows.kind === 'rebuild') throw oldRows.need;
   return oldRows.warnings;
 }

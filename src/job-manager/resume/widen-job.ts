@@ -1,11 +1,13 @@
 /** Continues a job that has failed for a guessed type, when its command is run again, possibly with other `--types`. */
 import type { SubmitRequest, Submitted } from '../../api/index.ts';
+import { startsWithSnapshot } from '../../connectors/index.ts';
 import { fault, isFault, randomId } from '../../core/index.ts';
 import { INLINE_QUERY, type JobSpec, type RebuiltJob } from '../../job/index.ts';
-import type { JobView } from '../../leader/index.ts';
+import { isResting, type JobView } from '../../leader/index.ts';
 import { checkClient } from '../package/client-versions.ts';
 import { isSameJob } from '../runs/known-jobs.ts';
 import {
+  declaredTypes,
   differInTypes,
   inheritInput,
   isNamedByCommand,
@@ -40,6 +42,21 @@ export async function narrowJob(options: Options, spec: JobSpec): Promise<JobVie
   return null;
 }
 
+/** The resting job for whose database tables `spec` declares more types, after a migration that it has not seen yet. */
+async function migratedJob(
+  { fs, known }: Options,
+  { spec, overwrite }: SubmitRequest,
+): Promise<JobView | null> {
+  const view = known.unfinished(spec);
+  if (view === null || overwrite || !isResting(view.state) || isSameJob(view, spec)) return null;
+  const { queries, sources } = known.planOf(view.job).spec;
+  if (!queries || !sources.some(startsWithSnapshot) || (await known.leftNothing(view))) return null;
+  const written = await readWritten(fs, view);
+  if (written === null || !differInTypes(written.spec, spec)) return null;
+  const [before, now] = [written.spec, spec].map(declaredTypes);
+  return Object.keys(before).every((column) => Object.hasOwn(now, column)) ? view : null;
+}
+
 /** A new job that takes the place of another as with `--restart`, although that may have another name. */
 interface Replacement {
   readonly replaces: string;
@@ -56,7 +73,7 @@ export async function continueNarrowJob(
 ): Promise<Submitted | Replacement | null> {
   const { spec, restart } = request;
   if (!restart) refuseSecondName(options, spec);
-  const view = await narrowJob(options, spec);
+  const view = (await narrowJob(options, spec)) ?? (await migratedJob(options, request));
   if (view === null || (restart && view.name === spec.name)) return null;
   const { id = randomId(options.random) } = request;
   if (restart) return { replaces: view.job, request: { ...request, id } };

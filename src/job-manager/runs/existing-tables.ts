@@ -98,6 +98,25 @@ export async function refuseMixedRows(
   }
 }
 
+/**
+ * A rebuild that only upserts finds the rows of `old` by their keys. Only an integer is sure to stay the same key in a wider type.
+ * @throws TABLE_MISFIT
+ */
+export function refuseRetypedKeys(spec: JobSpec, old: JobSpec): void {
+  for (const sink of sinkSpecs(spec)) {
+    if (!isUpsert(sink) || ownsRows(sink) || !findingsOf(sink).hasRows) continue;
+    const before = sinkSpecs(old).find(({ file }) => file === sink.file);
+    for (const key of sink.keyBy) {
+      const [was, is] = [before, sink].map(
+        (one) => one && new Map(findingsOf(one).declared).get(String(key)),
+      );
+      if (was === undefined || was === is || /^u?int\d/.test(was)) continue;
+      const problem = `the key ${key} would change from ${was} to ${is}, so the earlier rows could stay beside the new ones; empty the table, and run the same command again`;
+      throw fault('TABLE_MISFIT', { url: sink.file, problem });
+    }
+  }
+}
+
 /** Says which tables keep their rows (1). */
 export function warningsOfAddedRows(spec: JobSpec): string[] {
   return addingSinks(spec).map(
@@ -176,6 +195,6 @@ function mayAddToRows(spec: JobSpec, sink: SinkSpec): boolean {
   return isQueryJob(spec) && namesTable(sink.file) && !ownsRows(sink) && !isDeclared;
 }
 
-function findingsOf({ connector }: SinkSpec): TableFindings {
+export function findingsOf({ connector }: SinkSpec): TableFindings {
   return connector?.checked ?? {};
 }

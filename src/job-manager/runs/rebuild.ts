@@ -6,6 +6,7 @@
  * 2. It runs only if every source still has what was read, or is a table whose current rows suffice, and if no result is repeated or taken back from a reader.
  *    A followed query with `lookup()` is never rebuilt, because the earlier versions of its table are gone.
  * 3. A followed query holds its results until each of its sources has caught up, and then replaces the earlier ones at once.
+ * 4. `--overwrite` empties a table once. A rebuild after that deletes no rows that others have added since.
  */
 import { canRebuildFrom, destinationFileName } from '../../connectors/index.ts';
 import { isFault } from '../../core/index.ts';
@@ -98,17 +99,31 @@ async function readInheritance(
   if ('gone' in input) return { obstacle: lostRows(input.gone) };
   const sinks: RebuiltJob['sinks'][number][] = [];
   for (const output of sinksOf(plan)) {
-    const { file, connector, replacesRows = 0 } = output.sink;
-    const owned = ownsRows(output.sink) &&
-      namesTable(file) && { owners: await ownersOf(fs, output) };
-    if (replacesRows === ALL_ROWS) sinks.push({ file, rows: ALL_ROWS, ...owned });
+    const { file, connector, previousOwners } = output.sink;
+    const isOwned = namesTable(file) && (ownsRows(output.sink) || previousOwners !== undefined);
+    const owned = isOwned && { owners: await ownersOf(fs, output) };
+    const earlier = await rowsToDelete(fs, output);
+    if (earlier === ALL_ROWS) sinks.push({ file, rows: ALL_ROWS, ...owned });
     else if (connector !== undefined && isUpsert(output.sink)) sinks.push({ file, ...owned });
-    else if (isNewTable(output.sink) && isReplaceable(plan.spec, output.sink)) {
-      sinks.push({ file, rows: Math.max(replacesRows, await deliveredRows(fs, output)) });
-    }
+    else if (isNewTable(output.sink) && isReplaceable(plan.spec, output.sink))
+      sinks.push({ file, rows: Math.max(earlier, await deliveredRows(fs, output)), ...owned });
+    else if (owned) sinks.push({ file, ...owned });
   }
   const behind = (await isRereading(fs, plan)) && { wasCatchingUp: true as const };
   return { savepoint: await namedSavepoint(fs, plan), ...behind, sources: input.sources, sinks };
+}
+
+/** How many earlier rows the job may still delete: none after its first transaction (4). */
+async function rowsToDelete(fs: FileSystem, output: JobSink): Promise<number> {
+  const { replacesRows = 0 } = output.sink;
+  return replacesRows > 0 && (await readDelivery(fs, output)).delivered === 0 ? replacesRows : 0;
+}
+
+/** Whether the job has `--overwrite`, and has emptied none of its tables yet (4). */
+export async function hasUnusedOverwrite(fs: FileSystem, plan: JobPlan): Promise<boolean> {
+  const tables = sinksOf(plan).filter(({ sink }) => sink.replacesRows === ALL_ROWS);
+  const rows = await Promise.all(tables.map((output) => rowsToDelete(fs, output)));
+  return rows.length > 0 && !rows.includes(0);
 }
 
 export function lostRows(file: string): string {
@@ -190,7 +205,11 @@ export async function withObstacle(
 function adviceToDeclare(spec: JobSpec, { declaration }: WiderTypes): string {
   if (declaration === undefined || spec.stages.some(({ part }) => part?.mode === 'keyed'))
     return '';
-  const types = isQueryJob(spec) ? `--types '${declaration}'` : `${declaration} in types=`;
+  const earlier = Object.entries(declaredTypes(spec))
+    .filter(([column]) => !`,${declaration}`.includes(`,${column}=`))
+    .map((entry) => entry.join('='));
+  const all = [...earlier, declaration].join(',');
+  const types = isQueryJob(spec) ? `--types '${all}'` : `${declaration} in types=`;
   return `to convert its state and continue, run the same command with ${types}; otherwise `;
 }
 
@@ -271,6 +290,12 @@ async function store(
 /** Whether two written jobs differ at most in their `--types`, and in the name that is derived from the command. */
 export function differInTypes(one: JobSpec, other: JobSpec): boolean {
   return specFingerprint(withoutTypes(one)) === specFingerprint(withoutTypes(other));
+}
+
+/** The `--types` of a job whose query has accepted its arguments, by column. */
+export function declaredTypes({ stages }: JobSpec): Readonly<Record<string, string>> {
+  const [options = '{}'] = stages.find(({ run }) => isQuery(run))?.args ?? [];
+  return JSON.parse(options).types ?? {};
 }
 
 export function isNamedByCommand({ name, stages }: JobSpec): boolean {

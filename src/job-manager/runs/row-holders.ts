@@ -76,6 +76,6 @@ function isChanging({ plan, mayChange }: StoredQuery): boolean {
   return (plan.outputs ?? [plan]).some(({ appendOnly }) => !appendOnly);
 }
 
-function keepsRows(query: StoredQuery): boolean {
+export function keepsRows(query: StoredQuery): boolean {
   return isChanging(query) || (query.plan?.operators.some(({ state }) => state !== 'none') ?? true);
 }

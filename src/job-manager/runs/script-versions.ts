@@ -44,6 +44,8 @@ interface Brought {
   readonly spec: JobSpec;
   /** what a job of a cluster brings; others are run from where they are */
   readonly manifest?: PackageManifest | undefined;
+  /** Digests that were taken earlier. They stand for their local files, so that a later save counts as another edit. */
+  readonly judged?: Version | undefined;
 }
 
 /** Records the scripts with which the new job `job` starts. This is idempotent. */
@@ -140,7 +142,7 @@ export function changedScripts(before: readonly Version[], version: Version): st
   );
 }
 
-export async function versionOf({ spec, manifest }: Brought): Promise<Version> {
+export async function versionOf({ spec, manifest, judged }: Brought): Promise<Version> {
   const version: Record<string, string> = {};
   for (const [i, { run }] of spec.stages.entries()) {
     const sha =
@@ -149,7 +151,9 @@ export async function versionOf({ spec, manifest }: Brought): Promise<Version> {
         : digestIn(manifest, writtenStage(spec.stages, i + 1));
     if (sha !== null) version[run] = sha;
   }
-  return { ...(await filesIn({ spec, manifest })), ...version };
+  const now = { ...(await filesIn({ spec, manifest })), ...version };
+  if (judged === undefined || manifest !== undefined) return now;
+  return Object.fromEntries(Object.entries(now).map(([path, sha]) => [path, judged[path] ?? sha]));
 }
 
 /** The SHA-256 of what the scripts import from beside them, and of files that they name, by their path. */

@@ -5,7 +5,7 @@
  * 2. A file whose results are in the savepoint is written again as a whole. In HyDFS, it takes the place of what the
  *    saved job, or an unfinished one after it, has written.
  * 3. An external system is refused if the newest job of this name has sent it results since the savepoint.
- * 4. So is a table whose rows a rebuild or a new version has replaced, because the saved job no longer owns it.
+ *    `continued-tables.ts` has the rules for the table of a changing query.
  */
 import { destinationFileName, locateSink, readEarlier } from '../../connectors/index.ts';
 import { fault } from '../../core/index.ts';
@@ -18,7 +18,6 @@ import {
   type SinkAgain,
   sinksOf,
 } from '../../job/index.ts';
-import { readDelivery } from '../../worker/index.ts';
 import { findDestination } from '../resolve/checks.ts';
 import { publishedName } from '../results/hydfs-file.ts';
 import { readLeft } from '../results/left-results.ts';
@@ -29,7 +28,7 @@ import {
   isMadeBy,
   sinkWithFileOf,
 } from '../runs/accept-destination.ts';
-import { maintainsRows } from '../runs/existing-tables.ts';
+import { changingTables, hasSentSince } from './continued-tables.ts';
 import type { SavedSink, SavepointHeader } from './savepoint-file.ts';
 
 export interface SinkRestoreOptions {
@@ -62,7 +61,6 @@ export async function acceptRestoredSinks(
       before.findIndex(({ sink }) => sink.file === output.sink.file),
       before.findIndex(({ name }) => name === output.name),
     ].find((index) => index >= 0);
-    await refuseRebuiltTable(options, output);
     await refuseRepeats(options, output);
     const saved = continues === undefined ? null : options.header.sinks[continues];
     restored.push({ ...(await acceptSink(options, output, saved)), continues: continues ?? -1 });
@@ -95,36 +93,15 @@ export function formChange({ sink: before }: JobSink, { sink: now }: JobSink): s
 
 /** 3. */
 async function refuseRepeats(
-  { fs, header, newest, refused }: SinkRestoreOptions,
+  { fs, header, saved, newest, refused }: SinkRestoreOptions,
   { sink }: JobSink,
 ): Promise<void> {
   if (newest === null || sink.connector === undefined || isUpsert(sink) || sink.again === 'append')
     return;
-  for (const [i, output] of sinksOf(newest).entries()) {
-    if (output.sink.file !== sink.file) continue;
-    const saved = newest.id === header.job ? header.sinks[i] : null;
-    const { results, pending } = await readDelivery(fs, output);
-    if (pending === null && results <= (saved?.kind === 'url' ? saved.results : 0)) continue;
-    throw refused(
-      `job ${newest.id.slice(0, 8)} has sent results to ${sink.file} that the savepoint does not cover, and they would be sent again; use a newer savepoint, or allow that with \`again: append\``,
-    );
-  }
-}
-
-/** 4. */
-async function refuseRebuiltTable(
-  { fs, saved, newest, refused }: SinkRestoreOptions,
-  { sink: { file, again } }: JobSink,
-): Promise<void> {
-  if (newest === null || again === 'append') return;
-  const [before, now] = [saved, newest].map((plan) =>
-    sinksOf(plan).find(({ sink }) => sink.file === file),
-  );
-  if (!before || !maintainsRows(before.sink) || now?.sink.previousOwners === undefined) return;
-  if ((before.sink.ownedBy ?? saved.id) === newest.id) return;
-  if ((await readDelivery(fs, now)).delivered === 0) return;
+  if (changingTables(saved).some(({ file }) => file === sink.file)) return;
+  if (!(await hasSentSince(fs, header, newest, sink.file))) return;
   throw refused(
-    `job ${newest.id.slice(0, 8)} has rebuilt ${file}, so its rows no longer fit the savepoint; to return to earlier code, run or update the job with that code, without --from and --restart`,
+    `job ${newest.id.slice(0, 8)} has sent results to ${sink.file} that the savepoint does not cover, and they would be sent again; use a newer savepoint, or allow that with \`again: append\``,
   );
 }
 

@@ -37,12 +37,14 @@ import {
 import { KernelPool } from '../../kernels/index.ts';
 import { decodeCbor } from '../../wire/index.ts';
 import { SourceRoutes, seedSource } from '../../worker/index.ts';
+import { refuseOccupiedMirrors } from '../resolve/resolve-mirror.ts';
 import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { markOutdated } from '../runs/script-versions.ts';
 import { removeFile } from '../stored/job-disk.ts';
 import { checkDropped } from '../update/check-state.ts';
 import { judgeOldRows, judgeUnknownCode, type OldRows, rebuildNote } from '../update/old-rows.ts';
+import { judgeLaterRows, refuseTakenTables } from './continued-tables.ts';
 import { warningsOfEmptyQueries } from './empty-queries.ts';
 import { acceptRestoredSinks, formChange, isCarried, type RestoredSink } from './restore-sinks.ts';
 import {
@@ -185,6 +187,7 @@ export class Restore {
         ...(hasTextKeys && { hasTextKeys }),
       };
     });
+    refuseTakenTables(withSinks(resolved, sinks));
     const continued = this.#sources(resolved, (pair) => {
       const change = sourceChange(pair);
       if (change === null) return continuedSource(pair, this.#header);
@@ -207,7 +210,10 @@ export class Restore {
   }
 
   /** Writes positions, state and results to the files of the new job. Returns notes for the user. */
-  async seed(spec: JobSpec, { dropState = [], keepState }: SubmitRequest): Promise<string[]> {
+  async seed(
+    spec: JobSpec,
+    { dropState = [], keepState, overwrite }: SubmitRequest,
+  ): Promise<string[]> {
     const { fs } = this.#options;
     const plan = planJob(this.#job.id, spec);
     checkDropped(dropState, this.saved.spec, spec);
@@ -238,11 +244,22 @@ export class Restore {
         ...warningsOfEmptyQueries(this.saved.spec, spec),
         ...oldRows.warnings,
       ];
+    const own = sinkSpecs(this.saved.spec).map(({ file }) => file);
+    if (!overwrite) refuseOccupiedMirrors(spec, own, (url) => this.#options.known.writerOf(url));
     await markOutdated(fs, plan);
     return [rebuildNote(oldRows.need)];
   }
 
   async #judgeOldRows(plan: JobPlan, keepState: boolean | undefined): Promise<OldRows> {
+    const options = { ...this.#options, header: this.#header, saved: this.saved, keepState };
+    const later = await judgeLaterRows(options, plan);
+    if (later.kind === 'rebuild') return later;
+    const edit = await this.#judgeEdit(plan, keepState);
+    if (edit.kind === 'rebuild') return edit;
+    return { kind: 'keep', warnings: [...later.warnings, ...edit.warnings] };
+  }
+
+  async #judgeEdit(plan: JobPlan, keepState: boolean | undefined): Promise<OldRows> {
     const saved = this.saved.spec;
     if (!saved.queries || !plan.spec.queries) return { kind: 'keep', warnings: [] };
     const edited = await editedSince(this.#options.fs, this.#header, { saved, plan });

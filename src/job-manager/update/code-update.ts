@@ -28,18 +28,18 @@ import {
   UPDATE_FEATURE,
   withSettings,
 } from '../../job/index.ts';
-import { checkUpdatable, type Leader } from '../../leader/index.ts';
+import { checkUpdatable, isResting, type Leader } from '../../leader/index.ts';
 import { checkLoads, type OperatorCommand } from '../../operator/index.ts';
 import { storedState } from '../../worker/index.ts';
 import { withDefaultArguments } from '../package/default-arguments.ts';
 import { adoptPackage } from '../package/job-package.ts';
 import { checkSpec } from '../resolve/check-spec.ts';
-import { isOutdated, markOutdated } from '../runs/script-versions.ts';
+import { isOutdated, markOutdated, type Version } from '../runs/script-versions.ts';
 import { describeJob } from '../streams/describe-job.ts';
 import { warningsOfFixedTables } from '../streams/lookup-tables.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
 import { type CheckStateOptions, checkDropped, checkState } from './check-state.ts';
-import { admitCode } from './loaded-code.ts';
+import { admitCode, isStale } from './loaded-code.ts';
 import { judgeOldRows, rebuildNote } from './old-rows.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
 import { codeOf, replan, unsupportedChange } from './replan.ts';
@@ -58,6 +58,8 @@ export interface CodeChange extends Omit<UpdateRequest, 'job'> {
   readonly hasSameParsing?: boolean;
   /** The scripts and files that differ from those that the job last ran. */
   readonly edited: readonly string[];
+  /** The digests from which `edited` was found. */
+  readonly judged: Version;
   /** The job stays at rest, so a rebuild can wait until it resumes. */
   readonly mayDefer?: boolean;
 }
@@ -95,6 +97,7 @@ export async function updateCode(
     specs: [stored, planned.spec],
     edited: [...change.edited, ...(hasOtherSettings(before, written) ? ['a setting'] : [])],
     keepState: change.keepState,
+    isRunning: !isResting(record.state),
   });
   const isDeferred = oldRows.kind === 'rebuild';
   if (isDeferred && !change.mayDefer) throw oldRows.need;
@@ -116,7 +119,7 @@ export async function updateCode(
   const fingerprint = isRewritten ? specFingerprint(written.spec) : record.fingerprint;
   if (isRewritten) await storeWritten(fs, job, written);
   if (isDeferred) await markOutdated(fs, plan);
-  else await admitCode(fs, plan);
+  else await admitCode(fs, plan, change.judged);
   failpoint('update.checked');
   await leader.update(job, spec, fingerprint);
   failpoint('update.decided');
@@ -140,9 +143,11 @@ export async function planCode(
     await load(stored);
     return { spec: withCode(stored), warnings: [] };
   }
-  const opened = await withDefaultArguments(written.spec, async (each) =>
-    describeJob(each, await load(each), options.clock),
-  );
+  const opened = await withDefaultArguments(written.spec, async (each) => {
+    const describe = async () => describeJob(each, await load(each), options.clock);
+    const first = await describe();
+    return (await isStale(first, options.clock)) ? describe() : first;
+  });
   const described = await withCompleteFiles(opened, options.fs, stored);
   const parsing = hasSameParsing === true ? null : written.parsing;
   const { baseDir, files, requirements, envFrom } = written.spec;

@@ -48,7 +48,7 @@ export function obstacleInPlan(job: Pick<JobPlan, 'id' | 'spec'>): string | null
 }
 
 /** The obstacle in how the job reads its sources, which no flag removes. */
-export function obstacleInReading(job: Pick<JobPlan, 'id' | 'spec'>): string | null {
+function obstacleInReading(job: Pick<JobPlan, 'id' | 'spec'>): string | null {
   const ofSources = job.spec.sources.map((_, index) => obstacleInSource(job, index));
   return [obstacleInLookups(job.spec), ...ofSources].find(Boolean) ?? null;
 }

@@ -3,15 +3,19 @@
  * `run --from` and `dlq retry` all ask here.
  *
  * 1. Any change of the job's scripts, arguments or variables counts, because a step may depend on all of them.
- * 2. A job that holds such rows is rebuilt, or else the edit is refused. With `--keep-state`, the rows stay.
- * 3. Once input is gone or results have left as a stream, no job could give the new code's answer. A query then keeps
- *    its rows as any stateful step does: each record is processed once, by the old code or by the new. That does not
- *    hold for the steps after a query, which would have to retract rows that they have not made.
+ * 2. A job that holds such rows is rebuilt. With `--keep-state`, the rows stay.
+ * 3. If it cannot be rebuilt, a query keeps its rows as any stateful step does: each record is processed once, by the old
+ *    code or by the new. Released programs rely on that. With steps after a changing query, the edit is refused instead,
+ *    because they would have to retract rows that they have not made.
  */
 import { type Fault, fault, isFault } from '../../core/index.ts';
 import type { JobPlan, JobSpec } from '../../job/index.ts';
+import { isFollowed } from '../results/open-results.ts';
 import { queriesAfterSteps, sinksAfterSteps } from '../runs/row-holders.ts';
 import { type RebuildOptions, rebuildObstacle } from './rebuild-obstacle.ts';
+
+const RUNS_TO_ITS_END =
+  'a bounded job is not rebuilt while it runs; use --restart to recompute them';
 
 export interface Edit {
   /** Both count, because the edit may add the first step or remove the last. */
@@ -19,6 +23,7 @@ export interface Edit {
   /** What has changed (1); nothing if this is empty. */
   readonly edited: readonly string[];
   readonly keepState?: boolean | undefined;
+  readonly isRunning?: boolean;
 }
 
 export type OldRows =
@@ -33,7 +38,7 @@ export type OldRows =
 export async function judgeOldRows(
   options: RebuildOptions,
   plan: JobPlan,
-  { specs, edited, keepState }: Edit,
+  { specs, edited, keepState, isRunning }: Edit,
 ): Promise<OldRows> {
   const holder = holderIn(specs);
   if (edited.length === 0 || holder === undefined) return { kind: 'keep', warnings: [] };
@@ -43,10 +48,13 @@ export async function judgeOldRows(
   const change = `${changed}, and ${holder} holds rows that the old steps made`;
   const need = fault('EDIT_NEEDS_REBUILD', { name: plan.spec.name, change });
   const obstacle = await rebuildObstacle(options, plan);
-  if (obstacle === null) return { kind: 'rebuild', need };
-  if (specs.flatMap(sinksAfterSteps).length > 0 || !obstacle.isFinal)
-    throw cannotRebuild(need, obstacle.reason);
-  return { kind: 'keep', warnings: [`${warning}, because ${obstacle.reason}`] }; // (3)
+  if (specs.flatMap(sinksAfterSteps).length > 0) {
+    if (obstacle !== null) throw cannotRebuild(need, obstacle);
+    return { kind: 'rebuild', need };
+  }
+  const reason = obstacle ?? (isRunning && !isFollowed(plan) ? RUNS_TO_ITS_END : null);
+  if (reason === null) return { kind: 'rebuild', need };
+  return { kind: 'keep', warnings: [`${warning}, because ${reason}`] }; // (3)
 }
 
 /** Code that cannot be compared may be unchanged, so it is rebuilt if possible, but never refused. */

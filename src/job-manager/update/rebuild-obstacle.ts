@@ -17,19 +17,12 @@ export interface RebuildOptions {
   readonly clock: Clock;
 }
 
-interface Obstacle {
-  readonly reason: string;
-  /** Input is gone or results have left, so starting over would not help either. */
-  readonly isFinal: boolean;
-}
-
 export async function rebuildObstacle(
   options: RebuildOptions,
   plan: JobPlan,
-): Promise<Obstacle | null> {
+): Promise<string | null> {
   const reloaded = plan.spec.sources.find(({ reload }) => reload?.everyMs !== undefined);
-  if (reloaded !== undefined)
-    return { reason: `the earlier versions of ${reloaded.file} are gone`, isFinal: true };
+  if (reloaded !== undefined) return `the earlier versions of ${reloaded.file} are gone`;
   if (!isFollowed(plan)) return ofBoundedJob(options.fs, plan);
   const switched = withSwitchedSinks(plan.spec, { sources: [], sinks: [] });
   // The job only upserts into these tables. They are no streams, but it cannot tell its rows from others.
@@ -41,12 +34,9 @@ export async function rebuildObstacle(
   );
   const spec = withSinks(switched, sinks);
   const reason = obstacleInPlan({ ...plan, spec }) ?? (await ofFollowedInput(options, plan));
-  if (reason !== null) return { reason, isFinal: true };
+  if (reason !== null) return reason;
   if (shared.length === 0) return null;
-  return {
-    reason: `an untyped query cannot replace the rows of ${shared[0]} (declare its input with types=, then use \`update --rebuild\` while it runs)`,
-    isFinal: false,
-  };
+  return `an untyped query cannot replace the rows of ${shared[0]} (declare its input with types=, then use \`update --rebuild\` while it runs)`;
 }
 
 async function ofFollowedInput(options: RebuildOptions, plan: JobPlan): Promise<string | null> {
@@ -56,12 +46,12 @@ async function ofFollowedInput(options: RebuildOptions, plan: JobPlan): Promise<
   return obstacleInSources({ fs, host: connectorHost(options, plan.id) }, plan, plan.spec);
 }
 
-async function ofBoundedJob(fs: FileSystem, plan: JobPlan): Promise<Obstacle | null> {
+async function ofBoundedJob(fs: FileSystem, plan: JobPlan): Promise<string | null> {
   const input = await consumedInput(fs, plan);
-  if ('gone' in input) return { reason: lostRows(input.gone), isFinal: true };
+  if ('gone' in input) return lostRows(input.gone);
   const { savepoint: _, ...spec } = plan.spec;
   const own = await planRebuild(fs, { ...plan, spec });
-  if ('obstacle' in own) return { reason: own.obstacle, isFinal: true };
+  if ('obstacle' in own) return own.obstacle;
   if (!('obstacle' in (await planRebuild(fs, plan)))) return null;
-  return { reason: 'its sinks may hold results from before its savepoint', isFinal: false };
+  return 'its sinks may hold results from before its savepoint';
 }

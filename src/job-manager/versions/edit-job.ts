@@ -21,12 +21,12 @@ import { removePackage } from '../package/job-package.ts';
 import { isFollowed } from '../results/open-results.ts';
 import { type ResumeOptions, resumeJob } from '../resume/resume-job.ts';
 import { isSameJob } from '../runs/known-jobs.ts';
-import { editedScripts, recordScripts } from '../runs/script-versions.ts';
+import { editedScripts, recordScripts, versionOf } from '../runs/script-versions.ts';
 import { obstacle as savepointObstacle } from '../savepoints/saved-frames.ts';
 import { updateCode } from '../update/code-update.ts';
-import { obstacleInReading } from '../update/obstacles.ts';
 import { refusalOf } from '../update/old-rows.ts';
 import { readWritten } from '../update/written-job.ts';
+import { declineVersion } from './new-version.ts';
 import { isHalfSwitched, switchProgress } from './switch-progress.ts';
 import type { VersionKeeper } from './version-keeper.ts';
 
@@ -64,19 +64,23 @@ export async function updateOrReplace(
   const wasAtWork = [view, ...known.pending(view.job)].some(({ state }) => !isResting(state));
   const inPlace = async (): Promise<Updated> => {
     const { spec: stored } = known.planOf(view.job);
-    const edited = await editedScripts(fs, view.job, { spec: stored, manifest });
-    const change = { ...request, edited, mayDefer: !wasAtWork };
+    const judged = await versionOf({ spec: stored, manifest });
+    const edited = await editedScripts(fs, view.job, { spec: stored, manifest, judged });
+    const change = { ...request, edited, judged, mayDefer: !wasAtWork };
     const { isDeferred, ...updated } = await updateCode(options, known.record(view.job), change);
     if (!isDeferred)
-      await recordScripts(fs, view.job, { spec: known.planOf(view.job).spec, manifest });
+      await recordScripts(fs, view.job, { spec: known.planOf(view.job).spec, manifest, judged });
     if (wasAtWork && isResting(view.state)) await leader.resume(view.job);
     return updated;
   };
   const version = spec && { id, spec, overwrite, manifest, filesOf: view.job };
   const replace = version && wasAtWork ? () => keeper.start(view, version) : null;
+  const decline =
+    version &&
+    ((advice: Fault) => declineVersion(options, known.planOf(view.job), version, advice));
   const work = request.rebuild
     ? rebuilding(known.planOf(view.job), replace)
-    : () => edit(options, view, inPlace, replace, request.keepState);
+    : () => edit(options, view, { inPlace, replace, decline }, request.keepState);
   return keeper.discardFor(view.job, SUPERSEDED, work);
 }
 
@@ -119,7 +123,9 @@ export async function resumeOrReplace(
   const edited = await editedScripts(fs, view.job, { spec: known.planOf(view.job).spec, manifest });
   return keeper.discardFor(view.job, SUPERSEDED, async () => {
     const mayNeedVersion = edited.length > 0 || (await mayHaveLostTable(options, view));
-    return mayNeedVersion ? edit(options, view, resume, replace, request.keepState) : resume();
+    return mayNeedVersion
+      ? edit(options, view, { inPlace: resume, replace }, request.keepState)
+      : resume();
   });
 }
 
@@ -137,12 +143,19 @@ async function building(
   return (await editedScripts(fs, version.job, { spec, manifest })).length === 0 ? version : null;
 }
 
-/** 1. @param replace null if no version can start now */
+interface Routes<T> {
+  readonly inPlace: () => Promise<T>;
+  /** Null if no version can start now. */
+  readonly replace: (() => Promise<T>) | null;
+  /** Without `replace`: throws why a version would be refused later too, or else `advice`. */
+  readonly decline?: ((advice: Fault) => Promise<never>) | undefined;
+}
+
+/** 1. */
 async function edit<T>(
   options: ResumeOptions,
   view: JobView,
-  inPlace: () => Promise<T>,
-  replace: (() => Promise<T>) | null,
+  { inPlace, replace, decline = (advice) => Promise.reject(advice) }: Routes<T>,
   keepState = false,
 ): Promise<T> {
   const plan = options.known.planOf(view.job);
@@ -160,12 +173,8 @@ async function edit<T>(
     if (!isFault(error) || !MISFITS.some((code) => code === error.code)) throw error;
     if (keepState || plan.spec.queries === undefined || !isFollowed(plan))
       throw withAdvice(error, plan);
-    if (replace === null) {
-      const obstacle = obstacleInReading(plan);
-      if (obstacle === null) throw withAdvice(error, plan, { isResting: true });
-      throw withAdvice(error, plan, { refusal: fault('VERSION_REFUSED', { obstacle }) });
-    }
-    return replace().catch((refusal: unknown) => {
+    const next = replace?.() ?? decline(withAdvice(error, plan, { isResting: true }));
+    return next.catch((refusal: unknown) => {
       throw isFault(refusal, 'VERSION_REFUSED') ? withAdvice(error, plan, { refusal }) : refusal;
     });
   }

@@ -1,7 +1,7 @@
 /** Accepts and submits a new version of a job. A refusal changes nothing but the new version's own files. */
 import type { PackageManifest, SubmitRequest } from '../../api/index.ts';
 import { boundSink, canRebuildFrom, startsWithSnapshot } from '../../connectors/index.ts';
-import { failpoint, fault } from '../../core/index.ts';
+import { type Fault, failpoint, fault } from '../../core/index.ts';
 import {
   isPipe,
   type JobPlan,
@@ -34,8 +34,8 @@ export interface VersionRequest {
   /** As it is written. */
   readonly spec: JobSpec;
   readonly overwrite: boolean;
-  /** The code is unchanged, so the `--overwrite` of the old job still applies. */
-  readonly onlyWidens?: true;
+  /** It only widens the types of a job whose `--overwrite` has not taken effect yet. */
+  readonly keepsOverwrite?: boolean;
   readonly manifest: PackageManifest | undefined;
   /** The job that has those files of `manifest` that are not stored under `id`. */
   readonly filesOf: string;
@@ -57,12 +57,8 @@ export async function startVersion(
   const { id } = request;
   const plan = known.planOf(old.job);
   if (plan.spec.names === 'hydfs') leader.requireFeature('job-versions', 'build a new version');
-  const code = nextCode(plan.spec.code && { ...plan.spec.code, dropped: undefined }, id);
   const { resolved, destinations } = await unlessRefused(options, id, async () => {
-    await inherit(options, plan, request);
-    const { uploads } = plan.spec;
-    const written = { ...request.spec, ...(uploads && { uploads }), code, replaces: old.job };
-    const accepted = await accept(options, plan, request, await copyUploads(fs, written, id));
+    const accepted = await accept(options, plan, request);
     await confirmLeadership(options);
     const { state, draining } = known.record(old.job);
     const hasLeft = state !== old.state && state !== 'failed' && isResting(state);
@@ -78,7 +74,24 @@ export async function startVersion(
   await leader.submit(job.spec, { id, fingerprint: specFingerprint(request.spec) });
   failpoint('version.submitted');
   const notes = [...resolved.notes, ...notesOnVersion(plan, job)];
-  return { job: id, revision: code.revision, notes };
+  return { job: id, revision: codeAfter(plan, id).revision, notes };
+}
+
+/** Checks a version without starting it. @throws what `startVersion` would, or else the user fault `otherwise` */
+export function declineVersion(
+  options: ResumeOptions,
+  old: JobPlan,
+  request: VersionRequest,
+  otherwise: Fault,
+): Promise<never> {
+  return unlessRefused(options, request.id, async () => {
+    await accept(options, old, request);
+    throw otherwise;
+  });
+}
+
+function codeAfter({ spec: { code } }: JobPlan, id: string): NonNullable<JobSpec['code']> {
+  return nextCode(code && { ...code, dropped: undefined }, id);
 }
 
 /** Gives the new version its files, its environment, and what a rebuild needs to know. */
@@ -118,11 +131,14 @@ function addingWriters(plan: JobPlan): string[] {
 async function accept(
   options: ResumeOptions,
   old: JobPlan,
-  { id, spec: given, overwrite, onlyWidens, manifest }: VersionRequest,
-  written: JobSpec,
+  version: VersionRequest,
 ): Promise<AcceptedJob> {
   const { fs, leader, known } = options;
-  const opened = await openJob(id, written, options);
+  const { id, spec: given, overwrite, keepsOverwrite, manifest } = version;
+  await inherit(options, old, version);
+  const [{ uploads }, code] = [old.spec, codeAfter(old, id)];
+  const written = { ...given, ...(uploads && { uploads }), code, replaces: old.id };
+  const opened = await openJob(id, await copyUploads(fs, written, id), options);
   const host = connectorHost(options, old.id);
   refuseIf(await obstacleInSources({ fs, host }, old, opened.spec));
   await requireInputs(fs, opened.spec, undefined);
@@ -131,7 +147,7 @@ async function accept(
   const job = { ...opened, spec: withDataFormat(opened.spec, leader.nodes(), undefined) };
   const request: SubmitRequest = { spec: given, overwrite, manifest, restart: true };
   const checkResolved = (spec: JobSpec): void => {
-    const allowed = overwrite || onlyWidens ? spec : withoutInheritedOverwrite(spec, old.spec);
+    const allowed = overwrite || keepsOverwrite ? spec : withoutInheritedOverwrite(spec, old.spec);
     refuseIf(obstacleInPlan({ id, spec: allowed }));
   };
   return acceptJob({ ...options, checkResolved }, { id, job, request });

@@ -30,7 +30,7 @@ import { connectorHost, releaseJob } from '../resolve/external-systems.ts';
 import { isFollowed } from '../results/open-results.ts';
 import type { ResumeOptions } from '../resume/resume-job.ts';
 import { forgetJob } from '../runs/forget-job.ts';
-import { typesToRebuildWith } from '../runs/rebuild.ts';
+import { hasUnusedOverwrite, typesToRebuildWith } from '../runs/rebuild.ts';
 import { readablePlan } from '../stored/job-disk.ts';
 import { readWritten } from '../update/written-job.ts';
 import { type NewVersion, startVersion, type VersionRequest } from './new-version.ts';
@@ -212,7 +212,8 @@ export class VersionKeeper {
       const manifest = written && (await readManifest(fs, view.job, plan.spec.code?.id));
       if (written && manifest && known.find(view.name).job === old.job) {
         const request = { id: randomId(random), spec: written.spec, manifest, filesOf: view.job };
-        const widening = { ...request, overwrite: false, onlyWidens: true } as const;
+        const keepsOverwrite = await hasUnusedOverwrite(fs, plan);
+        const widening = { ...request, overwrite: false, keepsOverwrite };
         await this.start(old, widening).catch((error: unknown) => {
           if (!isFault(error) || error.code === 'CONTROL_UNAVAILABLE') throw error;
           return this.#warn(view.name, `the query was not rebuilt: ${error.message}`);

@@ -29,6 +29,7 @@ import type {
 } from '../protocol.ts';
 import { removeSpillFolders } from '../spill-folders.ts';
 import type {
+  CodeFile,
   DetachedFailure,
   LastOutputs,
   LastWords,
@@ -176,6 +177,13 @@ class BatchSession implements ProtocolSession {
       (this.#parsesJson && !tags?.columnar && hasShortNumbers(text)) || undefined;
     const head = { kind: 'batch', records: inputs, shortNumbers, ...tags };
     this.#process.write(frameHead(head, text.length), text);
+  }
+
+  pin(files: readonly CodeFile[]): void {
+    const modules = files
+      .filter(({ isModule }) => isModule)
+      .map(({ name, path, sha256 }) => [name, path, sha256]);
+    if (modules.length > 0) this.#process.write(frameHead({ kind: 'pin', modules }));
   }
 
   restore(state: Buffer): void {

@@ -61,7 +61,11 @@ type StreamRequest = Question | { readonly kind: 'describe'; readonly inspects: 
 /** Has another process call `inspectStream` (D5). */
 export type Inspector = (request: StreamRequest, data: Uint8Array) => Promise<unknown>;
 
-type Described = StreamDescription & { readonly suspected: SuspectedState };
+type Described = StreamDescription & {
+  readonly suspected: SuspectedState;
+  /** See `OperatorProcess.startedAt`. */
+  readonly startedAt?: number;
+};
 
 interface Started {
   readonly process: OperatorProcess;
@@ -117,7 +121,7 @@ export async function describeStream(
   if (inspects) started.process.write(frameHead({ kind: 'inspect' }));
   const suspected = inspects ? await started.inspected : [];
   keepWaiting(command, started, clock);
-  return { ...description, suspected };
+  return { ...description, suspected, startedAt: started.process.startedAt };
 }
 
 /**

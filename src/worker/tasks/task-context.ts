@@ -3,7 +3,12 @@ import type { Clock, Fault, Logger, Random } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { Attempt, JobPlan } from '../../job/index.ts';
 import type { KernelPool } from '../../kernels/index.ts';
-import type { Operator, OperatorCommand, OperatorPoolOptions } from '../../operator/index.ts';
+import type {
+  CodeCheck,
+  Operator,
+  OperatorCommand,
+  OperatorPoolOptions,
+} from '../../operator/index.ts';
 import type { Inbox } from '../channels/inbox.ts';
 import type { ChannelPort } from '../channels/output-port.ts';
 import type { SlotChange } from '../channels/output-slots.ts';
@@ -34,7 +39,7 @@ export interface TaskServices {
   /** Makes the operator command of a stage. */
   resolveOperator(plan: JobPlan, stage: number): Promise<OperatorCommand>;
   /** For a job whose scripts can be edited under it: the operator's `checkLoaded`. */
-  loadedCodeCheck?(plan: JobPlan): (() => Promise<void>) | undefined;
+  loadedCodeCheck?(plan: JobPlan): CodeCheck | undefined;
   /** The environment that holds a job's secrets, if it is not that of this process. */
   environmentOf?(job: string): Readonly<Record<string, string | undefined>> | undefined;
   /** Opens the operator of an attempt; default `openOperator`. A simulation has no processes. */

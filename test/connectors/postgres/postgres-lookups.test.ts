@@ -321,3 +321,30 @@ testUnless(postgresMissing, 'the job continues after a price column has widened'
     await shop.matchesTruth();
   }
 });
+
+testUnless(
+  postgresMissing,
+  '--types may precede a failure, whose advice repeats them',
+  async (t) => {
+    const shop = await shopOf(t, 'declared');
+    await server.sql('ALTER TABLE declared.products ALTER price TYPE int');
+    shop.writeQuery(', inserts := true', 'p.price', ", migration := 'old'");
+    const first = shop.run();
+    await shop.untilRows(2);
+    first.interrupt();
+    await first.ended;
+    const order = `INSERT INTO orders (product) VALUES (1); INSERT INTO truth SELECT max(id), 11, 'a' FROM orders`;
+    await server.sql(`SET search_path = declared; ALTER TABLE products ALTER price TYPE bigint;
+    UPDATE products SET price = 11 WHERE id = 1; ${order}`);
+    const second = shop.run('--types', 'products.price=int64');
+    await shop.matchesTruth();
+    await server.sql(
+      `SET search_path = declared; ALTER TABLE orders ALTER product TYPE bigint; ${order}`,
+    );
+    const both = 'products.price=int64,orders.product=int64';
+    const { stderr } = await second.ended;
+    t.true(stderr.includes(`--types '${both}'`), stderr);
+    shop.run('--types', both);
+    await shop.matchesTruth();
+  },
+);

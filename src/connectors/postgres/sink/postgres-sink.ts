@@ -17,6 +17,7 @@ import {
   type TableFindings,
 } from '../../sql/table-findings.ts';
 import { openTableGroup } from '../../sql/table-group.ts';
+import { findOwner } from '../../sql/table-owner.ts';
 import { checkTableSink, keyColumns, PROGRESS_TABLE } from '../../sql/table-settings.ts';
 import type { TableSink } from '../../sql/table-writer.ts';
 import { parseAddress, quoteTable, tableTarget } from '../client/address.ts';
@@ -176,7 +177,8 @@ async function checkTarget(context: Context, connection: Connection): Promise<Ch
       throw failed(context, 'the user lacks the DELETE privilege on the table; grant it');
   } else if (!context.isOfQuery || !(await may('SELECT'))) return { schema, ...findings };
   const hasRows = await holds(connection, `EXISTS (SELECT FROM ${quoteTable(table)})`);
-  return { schema, hasRows, ...findings };
+  const names = progress && { id: quoteTable(table), progress: quoteTable(progress) };
+  return { schema, hasRows, ...findings, ...(names && (await findOwner(names, connection))) };
 }
 
 async function checkTable(
