@@ -208,8 +208,7 @@ class Round:
         for database in ('ours', 'peer'):
             self.sql(database, self.definition)
         seconds: list[float] = []
-        types = ['--types', 'document=JSON'] if 'document' in self.columns else []
-        self.rainstorm(seconds, ['sql', "FROM 'in.csv'", *types, '--to', f'{self.url("ours")}/t'])
+        self.rainstorm(seconds, ['sql', "FROM 'in.csv'", '--to', f'{self.url("ours")}/t'])
         with self.timer(seconds):
             self.psql('peer', r"\copy t FROM 'in.csv' CSV HEADER")
         self.compare()

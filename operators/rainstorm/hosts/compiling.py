@@ -30,6 +30,7 @@ from ..sql.api import (
 )
 from .folders import add_filename, add_logged_columns, add_partitions, unite_schemas, unknown_name, warnings_of_missing
 from .lookup_tables import add_lookup_facts, lookups_of
+from .sink_types import apply_sink_types, keep_sink_types
 from .source_tables import apply_registered_types, row_types, source_tables
 from .timed_changes import add_order_facts, timed_changes
 
@@ -61,12 +62,14 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
             stored = Binding.decode(head['stored'][name]) if name in head['stored'] else None
             if stored and _has_tables(node, stored):
                 schemas, fresh = [replace(one) for one in stored.schemas], []
+                keep_sink_types(graph, node, schemas)
             else:
                 fresh = [_NewTable(graph, node, table, head['sources'], samples) for table in node.tables]
                 schemas = [one.schema for one in fresh]
                 add_lookup_facts(graph, node, schemas, head['sources'])
                 add_order_facts(graph, node, schemas, head['sources'])
                 apply_registered_types(graph, node, schemas, head['sources'])
+                apply_sink_types(graph, node, schemas, head.get('sinkTypes', {}))
             requests = [one for one in head.get('wider', ()) if one.get('step') == name]
             for table, schema in zip(node.tables, schemas):
                 for request in (one for one in requests if one['table'] == table.name):

@@ -14,6 +14,7 @@ entry = view.checkpoint()  # View(plan).restore(entry) continues from here
 from .compile.awaited import awaited_tables
 from .compile.compiler import compile_query
 from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text
+from .compile.copied_columns import copied_columns
 from .compile.doubts import late_order_warnings
 from .compile.filenames import FILENAME
 from .compile.limits import deep_recursion
@@ -125,6 +126,7 @@ __all__ = [
     'column_of_path',
     'common_type',
     'compile_query',
+    'copied_columns',
     'time_zone_named',
     'contains',
     'deep_recursion',

@@ -61,6 +61,8 @@ class Spelling(TypedDict, total=False):
     cast: list[str]
     # Those of `commas` in which 1,200 is not a number either, because little else in the file suggests decimal commas.
     unsure: list[str]
+    # The text columns that hold numbers for a sink to parse. A table of any format may have them.
+    digits: list[str]
 
 
 @dataclass(frozen=True)

@@ -1,5 +1,5 @@
 /** What the check of a sink finds in its table. It is stored with the job. */
-import { isUpsert, parseType, type SinkSpec } from '../../job/index.ts';
+import { type FieldTypes, isUpsert, parseType, type SinkSpec } from '../../job/index.ts';
 import { NULL, type Row } from '../types/row.ts';
 import { KEYLESS_CASCADE } from './deletions.ts';
 import type { ForeignKey } from './sql-table.ts';
@@ -13,6 +13,8 @@ export interface TableFindings {
   readonly misfit?: Misfit;
   /** Of a query: the names and types of the columns that RainStorm's own table gets even if there are no results. */
   readonly declared?: readonly (readonly [string, string])[];
+  /** Of a query and a user's table: the types in which copied values arrive as written: `string`, `json` or `digits`. */
+  readonly sinkTypes?: FieldTypes;
   /** One for each column that a view uses, and that the results would remove or give another type. */
   readonly viewProblems?: readonly string[];
   /** The foreign keys by which a change of another table changes its rows, if it has any. */
@@ -77,6 +79,18 @@ function misfitOf(sink: SinkSpec, table: TableShape): Pick<TableFindings, 'misfi
   if (missing === undefined) return table.keyProblem === null ? {} : { misfit: ofKey };
   const ofColumns = `the table has no column '${missing}'; add it, or choose a new table`;
   return { misfit: { ...ofKey, ofColumns } };
+}
+
+/** @param needed gets the name and type of a result column; null if its column takes any type alike */
+export function neededTypes(
+  { resultTypes = {}, format }: SinkSpec,
+  needed: (name: string, type: string) => string | null,
+): Pick<TableFindings, 'sinkTypes'> {
+  const others = Object.entries(resultTypes).flatMap(([name, type]) => {
+    const other = needed(name, type);
+    return other === null ? [] : [[name, other]];
+  });
+  return others.length === 0 || format !== 'value' ? {} : { sinkTypes: Object.fromEntries(others) };
 }
 
 export function declaredColumns(sink: SinkSpec): Pick<TableFindings, 'declared'> {

@@ -3,7 +3,7 @@ import type { SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
 import { nameList } from '../sql/statements.ts';
-import { findingsOf, isSameSet, type TableFindings } from '../sql/table-findings.ts';
+import { findingsOf, isSameSet, neededTypes, type TableFindings } from '../sql/table-findings.ts';
 import { findOwner } from '../sql/table-owner.ts';
 import { keyColumns } from '../sql/table-settings.ts';
 import type { SqliteTable } from './sqlite-table.ts';
@@ -19,7 +19,7 @@ export async function checkTable(
   if (!table.exists) return {};
   const [{ spec }, keys] = [context, keyColumns(context)];
   const columns = await table.query(
-    'SELECT name, hidden, dflt_value FROM pragma_table_xinfo($1) WHERE hidden <> 1',
+    'SELECT name, type, hidden, dflt_value FROM pragma_table_xinfo($1) WHERE hidden <> 1',
     [table.id],
   );
   const names = columns.filter(({ hidden }) => hidden === 0).map(({ name }) => String(name));
@@ -54,8 +54,18 @@ export async function checkTable(
   const namesOf = (some: typeof columns): string[] => some.map(({ name }) => String(name));
   const shape = { all: namesOf(columns), plain: namesOf(plain), results: spec.resultColumns ?? [] };
   const progress = await table.query('SELECT 1 FROM pragma_table_info($1)', [table.progress]);
+  // SQLite keeps times as text too, and those still get one spelling.
+  const texts = namesOf(
+    columns.filter(({ type }) => /char|clob|text|json/i.test(String(type))),
+  ).map(folded);
+  const copiedType = (name: string, type: string): string | null => {
+    if (!texts.includes(folded(name))) return null;
+    if (/^(?:struct|list|map)</.test(type)) return 'json';
+    return /^(?:int64|integer|double|decimal)/.test(type) ? 'string' : null;
+  };
   return {
     ...(progress.length > 0 && (await findOwner(table, table))),
+    ...(!table.isOwn && neededTypes(spec, copiedType)),
     ...(mayChange && { viewProblems: await viewProblems(table, shape) }),
     hasRows: (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0,
     ...findings,

@@ -15,6 +15,7 @@ import type { Clock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   checkStorable,
+  type FieldTypes,
   type JobSpec,
   notesOnLostTypes,
   resolveDelivery,
@@ -38,7 +39,12 @@ import { withPartitionedQueries } from './partition-queries.ts';
 import { readColumns } from './read-columns.ts';
 import { notesOnMirrors } from './resolve-mirror.ts';
 import { resolveParquetSinks } from './resolve-parquet.ts';
-import { withDetectedFormats, withoutResultShapes, withQueries } from './resolve-queries.ts';
+import {
+  sinkTypesOf,
+  withDetectedFormats,
+  withoutResultShapes,
+  withQueries,
+} from './resolve-queries.ts';
 import { type HeadersOf, resolveSinks } from './resolve-sink.ts';
 import type { ResolveSourceOptions } from './resolve-source.ts';
 import { resolveSources } from './resolve-sources.ts';
@@ -70,7 +76,7 @@ export interface Resolving {
   readonly input?: InputAccess;
 }
 
-type Draft = PlannedJob & { readonly headersOf?: HeadersOf };
+type Draft = PlannedJob & { readonly headersOf?: HeadersOf; readonly sinkTypes?: FieldTypes };
 type Change = Partial<Draft> | Promise<Partial<Draft>>;
 type Pass = (job: Draft & Resolving) => Change;
 type Reading = Draft & Resolving & { readonly input: InputAccess };
@@ -83,9 +89,7 @@ const PASSES: readonly Pass[] = [
   decideKeys,
   decideDelivery,
   reading(decideSources),
-  compileQueries,
-  ({ spec, job, facts, clock }) => withPartitionedQueries(spec, job, facts, clock),
-  reading(checkSinksOfQueries),
+  resolveQueries,
   completeSinks,
   reading(({ spec, job }) => checkUnits(spec, bundledOf(spec, job.commands))),
   reading(({ spec, job }) => withSourceTypes(spec, bundledOf(spec, job.commands))),
@@ -97,15 +101,28 @@ const PASSES: readonly Pass[] = [
   reading(({ spec }) => ({ notes: [...notesOnMirrors(spec), ...notesOnLostTypes(spec)] })),
 ];
 
+const QUERY_PASSES: readonly Pass[] = [
+  compileQueries,
+  ({ spec, job, facts, clock }) => withPartitionedQueries(spec, job, facts, clock),
+  reading(checkSinksOfQueries),
+];
+
 /** @throws what the passes throw */
 export async function runPasses(given: Resolving): Promise<ResolvedJob> {
   const resolving = { ...given, job: await withTableClocks(given.job, given.facts, given.clock) };
-  let draft: Draft = { spec: resolving.job.spec, readers: [], notes: [] };
-  for (const pass of PASSES) {
-    const { notes = [], ...change } = await pass({ ...draft, ...resolving });
+  const first = { ...resolving, spec: resolving.job.spec, readers: [], notes: [] };
+  const { spec, notes } = await runInTurn(PASSES, first);
+  return { spec, notes };
+}
+
+/** The result has only the notes of these passes. */
+async function runInTurn(passes: readonly Pass[], first: Draft & Resolving): Promise<Draft> {
+  let draft: Draft & Resolving = { ...first, notes: [] };
+  for (const pass of passes) {
+    const { notes = [], ...change } = await pass(draft);
     draft = { ...draft, ...change, notes: [...draft.notes, ...notes] };
   }
-  return { spec: draft.spec, notes: draft.notes };
+  return draft;
 }
 
 function reading(pass: (job: Reading) => Change): Pass {
@@ -170,9 +187,16 @@ function takesColumns({ keyBy }: StageSpec, bundled: string | null): boolean {
   return (bundled !== null && BY_COLUMN.has(bundled)) || keyBy.some((f) => typeof f === 'number');
 }
 
+/** A sink can be checked only with a plan. If its table then declares types, the query is compiled again. */
+async function resolveQueries(draft: Draft & Resolving): Promise<Draft> {
+  const guessed = await runInTurn(QUERY_PASSES, draft);
+  const sinkTypes = sinkTypesOf(guessed.spec);
+  return sinkTypes === undefined ? guessed : runInTurn(QUERY_PASSES, { ...draft, sinkTypes });
+}
+
 async function compileQueries(draft: Draft & Resolving): Promise<Partial<Draft>> {
-  const { job, facts, clock, input } = draft;
-  const options = { clock, stored: facts.queries, ...(input && { sampled: input }) };
+  const { job, facts, clock, input, sinkTypes } = draft;
+  const options = { clock, stored: facts.queries, sinkTypes, ...(input && { sampled: input }) };
   const spec = await withQueries(draft.spec, job, options);
   const warnings = (spec.queries ?? []).flatMap(({ plan }) => plan?.warnings ?? []);
   return { spec, notes: warnings.map((text) => `warning: ${text}`) };

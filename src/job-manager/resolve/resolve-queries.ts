@@ -1,4 +1,5 @@
 /** Has the SQL queries of a job compiled, from what its sources declare or begin with. */
+import type { TableFindings } from '../../connectors/index.ts';
 import { type Clock, fault } from '../../core/index.ts';
 import {
   type FieldTypes,
@@ -60,13 +61,14 @@ export interface CompileOptions {
   readonly stored?: readonly StoredQuery[] | undefined;
   /** Without it, no source is read. */
   readonly sampled?: QueryInput;
+  readonly sinkTypes?: FieldTypes | undefined;
 }
 
 /** `spec`, whose streams are planned, with its queries. @throws GRAPH_UNSUPPORTED, OPERATOR_START_FAILED */
 export async function withQueries(
   planned: JobSpec,
   { written, streams, commands }: DescribedJob,
-  { clock, stored = [], sampled }: CompileOptions,
+  { clock, stored = [], sampled, sinkTypes }: CompileOptions,
 ): Promise<JobSpec> {
   const queries: StoredQuery[] = [];
   let spec = planned;
@@ -90,6 +92,7 @@ export async function withQueries(
         clocks: stream.clocks,
         fused: stream.fused,
         wider,
+        ...(sinkTypes && { sinkTypes }),
       };
       return compileQueries(commands[i], clock, request, data);
     };
@@ -111,6 +114,15 @@ export async function withQueries(
     }
   }
   return queries.length === 0 ? spec : { ...spec, queries, sqlVersion: SQL_VERSION };
+}
+
+/** What the check of a job's only sink has found, if a query may copy sampled columns into it. */
+export function sinkTypesOf(spec: JobSpec): FieldTypes | undefined {
+  const sinks = sinkSpecs(spec);
+  if (sinks.length !== 1 || spec.queries?.length !== 1) return undefined;
+  if (!spec.queries[0].plan?.operators.every(({ state }) => state === 'none')) return undefined;
+  if (spec.sources.some(({ file }) => namesTable(file))) return undefined;
+  return (sinks[0].connector?.checked as TableFindings | undefined)?.sinkTypes;
 }
 
 /** `spec` without what only the checks of its sinks need. */

@@ -63,6 +63,8 @@ SAMPLE_BYTES = 256 * 1024
 TIME_TYPES = ('timestamp', 'timestamp_ns', 'timestamptz', 'timestamptz_ns', 'date')
 # Stands for the columns that `types=` does not name.
 UNDECLARED = 'a column that is not in types'
+# In `Schema.copied`: a number that is passed on as text, so that it keeps all its digits.
+DIGITS = 'digits'
 _NUMBERS = re.compile(r'(list<)*(u?int\d+|float|double|decimal\(([12]?\d|3[0-8]),\d+\))>*')
 _LATER_MEMBERS = (
     'guessed',
@@ -113,6 +115,7 @@ class Schema:
     database: int | None = None  # as in `Table`; it is set only in a query with lookup(), or if `is_sequential`
     is_sequential: bool = False  # as in `Table`; it is set only for changes in timed()
     is_one_file: bool = False  # it is set only for keyed rows in timed() with an idle time
+    copied: dict[str, str] = field(default_factory=dict)  # the types that the sink declares (`hosts/sink_types.py`)
 
     def take_layout(self, table: TableInput, layout: Mapping[str, Any]) -> None:
         """`layout` has the `delimiter`, `names` and `decimals` that were detected in a CSV file."""
@@ -237,7 +240,10 @@ class Binding:
         for schema, later in zip(schemas, guesses):
             members = {name: schema.pop(name) for name in _OPTIONAL_MEMBERS}
             later.update((name, one) for name, one in members.items() if one is not getattr(Schema, name))
+        copied = [one.pop('copied') for one in schemas]
         data = {**vars(self), 'schemas': schemas, 'plan': self.plan and self.plan.to_json(), 'guesses': guesses}
+        if any(copied):
+            data['copied'] = copied
         return b64encode(zlib.compress(json.dumps(data).encode())).decode()
 
     @staticmethod
@@ -247,6 +253,8 @@ class Binding:
         sampled = [{'guessed': list(one['columns'] or ()) if one['is_inferred'] else []} for one in data['schemas']]
         guesses = data.get('guesses') or sampled
         schemas = [Schema(**one, **guessed) for one, guessed in zip(data['schemas'], guesses)]
+        for schema, copied in zip(schemas, data.get('copied', ())):
+            schema.copied = copied
         others = {name: data[name] for name in ('untyped', 'generation') if name in data}
         plan = data['plan'] and Plan.from_json(data['plan'])
         if plan and 'guesses' not in data:
@@ -334,9 +342,10 @@ def _with_encoding(declared: str, own: str) -> str:
 
 
 def declared_types(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
-    """Those that the user has given to columns of the table."""
+    """Those that the user has given to columns of the table, or to the columns that they are copied into."""
+    copied = {name: 'string' if kind == DIGITS else kind for name, kind in schema.copied.items()}
     shared = {column: kind for name, kind in node.types.items() if (column := _column_of(name, table, schema))}
-    return {**shared, **{_spelled(name, schema) or name: kind for name, kind in table.types.items()}}
+    return {**copied, **shared, **{_spelled(name, schema) or name: kind for name, kind in table.types.items()}}
 
 
 def _column_of(name: str, table: TableInput, schema: Schema) -> str | None:
@@ -387,6 +396,8 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
     if schema.commas is not None:
         unsure = [name for name in commas if schema.commas[name] == COMMAS_IN_TEXT and not schema.are_commas_usual]
         spelling.update({'commas': commas, 'cast': [], 'unsure': unsure})
+    if digits := [name for name, kind in schema.copied.items() if kind == DIGITS and columns[name] == 'string']:
+        spelling['digits'] = digits
     found = Table(
         {**columns, **dict.fromkeys(lists, 'string')},
         followed=schema.followed,

@@ -9,7 +9,7 @@ from collections.abc import Collection
 from ..duckdb.text import commas, literal
 from ..duckdb.types import INTEGERS, DataType, to_duck
 from ..plan import Spelling
-from .conversion import with_decimal_point
+from .conversion import MISSING, with_decimal_point
 
 # Twelve hundred where decimals follow a comma, and 1.2 elsewhere.
 AMBIGUOUS = r' *[+-]?[1-9]\d{0,2}\.\d{3} *'
@@ -37,6 +37,12 @@ def respelled(raw: str, data_type: DataType, spelling: Spelling) -> str:
     if 'date_formats' in spelling and is_calendar(data_type):
         return f'coalesce({commas((_parsed(raw, one) for one in spelling["date_formats"]), raw)})'
     return raw
+
+
+def as_digits(raw: str, spelling: Spelling) -> str:
+    """For a column in `Spelling.digits`, which has the missing values and the thousands of a number."""
+    markers = commas(map(literal, ('', *MISSING)))
+    return f'CASE WHEN NOT list_contains([{markers}], {raw}) THEN {respelled(raw, ("double",), spelling)} END'
 
 
 def without_comma(raw: str) -> str:

@@ -14,7 +14,7 @@ from .input_formats import Blocks, Changes, CommittedChanges, Format, JsonLines,
 from .long_numbers import may_be_rounded_text
 from .members import any_member, paths_to
 from .postgres_values import misfit_of, typed_value
-from .spellings import is_ambiguous, is_calendar, is_number, respelled, without_comma
+from .spellings import as_digits, is_ambiguous, is_calendar, is_number, respelled, without_comma
 
 DELETES = "('d', 'delete')"
 TRUNCATIONS = "('t', 'truncate')"
@@ -71,6 +71,8 @@ class TypedRows:
             if n not in raw.typed and name in spec.spelling.get('commas', ()):
                 raws.append(f'{text} AS written{n}')
                 text, written = without_comma(text), f'written{n}'
+            if name in spec.spelling.get('digits', ()):
+                text = as_digits(text, spec.spelling)
             raws.append(f'{text if n in raw.typed else respelled(text, data_type, spec.spelling)} AS r{n}')
             if n in raw.structs:
                 values.append(f'TRY_CAST(r{n} AS {to_duck(data_type)}) AS c{n}')

@@ -13,6 +13,7 @@ import {
   declaredColumns,
   findingsOf,
   isSameSet,
+  neededTypes,
   removedColumnProblem,
   type TableFindings,
 } from '../../sql/table-findings.ts';
@@ -26,6 +27,7 @@ import { Connection, serverError } from '../client/connection.ts';
 import { type ConnectionOptions, connectionOptions } from '../client/connection-options.ts';
 import { Alterations } from './alterations.ts';
 import { changedTypes } from './column-types.ts';
+import { copiedType } from './copied-types.ts';
 import { CrashMarker, isUnlogged, mayKeepMarker } from './crash-marker.ts';
 import { DroppedOffsets } from './dropped-offsets.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
@@ -216,6 +218,11 @@ async function checkTable(
     has: (column) => table.columns.some(({ name }) => name === column),
     isSame: (one, other) => one === other,
   });
+  if (!isOwnTable(table))
+    return {
+      ...findings,
+      ...neededTypes(context.spec, (name) => copiedType(table, name)),
+    };
   if (!isOwn) return findings;
   const { resultColumns = [] } = context.spec;
   const viewProblems: string[] = [];

@@ -1,0 +1,45 @@
+"""Lets a user's table declare the types of the sampled columns that a query only copies into it.
+
+A guess would change their values: 1.10 would arrive in a text column as 1.1, and a JSON object with the members of
+other rows.
+"""
+
+from __future__ import annotations
+
+from ..graph.nodes import Sink
+from ..graph.query import ROWS
+from ..runtime.query.binding import DIGITS
+from ..sql.api import copied_columns
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from ..graph.graph import Graph
+    from ..graph.query import Query
+    from ..runtime.query.binding import Schema
+
+
+def apply_sink_types(graph: Graph, node: Query, schemas: Sequence[Schema], types: Mapping[str, str]) -> None:
+    """`types` has what the job's only sink needs, by the name of a result column."""
+    for column, result in _copies(graph, node, schemas).items() if types else ():
+        (schema,) = schemas
+        has_other_marks = column in (*schema.ambiguous, *(schema.commas or ()))
+        if result in types and not (types[result] == DIGITS and has_other_marks):
+            schema.copied[column] = types[result]
+
+
+def keep_sink_types(graph: Graph, node: Query, schemas: Sequence[Schema]) -> None:
+    """A column that an edited query computes with returns to its guessed type."""
+    for schema in (one for one in schemas if one.copied):
+        copies = _copies(graph, node, schemas)
+        schema.copied = {column: kind for column, kind in schema.copied.items() if column in copies}
+
+
+def _copies(graph: Graph, node: Query, schemas: Sequence[Schema]) -> dict[str, str]:
+    if len(schemas) != 1 or not isinstance(graph.sole_consumer(node), Sink):
+        return {}
+    (table,), (schema,) = node.tables, schemas
+    if not schema.is_inferred or schema.form != ROWS or table.key or table.time or table.clock:
+        return {}
+    return copied_columns(node.text, schema.columns or {})

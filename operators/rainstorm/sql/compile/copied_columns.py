@@ -1,0 +1,51 @@
+"""Finds the columns that a query only copies. Their types decide nothing but the values that it writes."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import closing
+
+from ..duckdb.database import Database
+from ..duckdb.syntax import Syntax, Tree, walk
+from .references import Query
+
+_STAR_OPTIONS = ('columns', 'expr', 'replace_list', 'rename_list', 'qualified_exclude_list')
+
+
+def copied_columns(sql: str, columns: Collection[str]) -> dict[str, str]:
+    """For each such column of a query over one table, the name of its result.
+
+    `SELECT *, price * 2 FROM t WHERE id > 0` copies all but `price` and `id`.
+    """
+    with closing(Database()) as database:
+        query = Query(Syntax(database), sql)
+        if not query.is_row_by_row():
+            return {}
+    node, by_name = query.node, {name.lower(): name for name in columns}
+    if len(by_name) < len(columns) or node['from_table']['column_name_alias']:
+        return {}
+    table = node['from_table']['alias'].lower()
+    pairs: list[tuple[str, str]] = []
+    expressions: list[Tree] = [node['where_clause']]
+    for item in node['select_list']:
+        *owners, name = [one.lower() for one in item.get('column_names', [item.get('relation_name', ''), '*'])]
+        is_of_table = owners in ([], [''], [table])
+        if is_of_table and item['class'] == 'STAR' and not any(map(item.get, _STAR_OPTIONS)):
+            excluded = {one.lower() for one in item['exclude_list']}
+            pairs += [(column, column) for column in columns if column.lower() not in excluded]
+        elif is_of_table and item['class'] == 'COLUMN_REF' and name in by_name:
+            pairs.append((by_name[name], item['alias'] or by_name[name]))
+        else:
+            expressions.append(item)
+    used: set[str] = set()
+    for one in walk(expressions):
+        names = [name.lower() for name in one.get('column_names', ())]
+        if one.get('class') in ('STAR', 'POSITIONAL_REFERENCE') or names == [table]:
+            return {}
+        used.update(names)
+    sources = [column for column, _ in pairs]
+    return {
+        column: result
+        for column, result in pairs
+        if sources.count(column) == 1 and used.isdisjoint((column.lower(), result.lower()))
+    }

@@ -1,0 +1,14 @@
+/** The type in which a query should read a column of a file that it copies into a user's table. */
+import type { TableDefinition } from '../client/catalog.ts';
+
+/** A double holds any number with so many digits. */
+const DOUBLE_DIGITS = 15;
+
+/** As in `TableFindings.sinkTypes`. Null if a guessed type loses nothing that the column could hold. */
+export function copiedType(table: TableDefinition, name: string): string | null {
+  const { typeName = '', sqlType = '' } = table.columns.find((one) => one.name === name) ?? {};
+  if (['text', 'varchar', 'bpchar', 'citext'].includes(typeName)) return 'string';
+  if (typeName === 'json' || typeName === 'jsonb') return 'json';
+  const fitsDouble = Number(/^numeric\((\d+)/.exec(sqlType)?.[1]) <= DOUBLE_DIGITS;
+  return typeName === 'numeric' && !fitsDouble ? 'digits' : null;
+}
