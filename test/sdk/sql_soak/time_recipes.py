@@ -130,7 +130,7 @@ def run_scale(options: argparse.Namespace, scale: int, folder: Path) -> dict[str
             return (kills + 1) / (options.kills + 1)
 
         replay.send(FAST)
-        replay.send(SLOW)  # commits the rows from which the jobs infer their types
+        replay.send(1 if options.backlog else SLOW)  # commits the rows from which the jobs infer their types
         with ThreadPoolExecutor(len(trials) + 1) as pool:
             sending = pool.submit(replay.run, ready, ended)
             states = dict(zip(options.recipes, pool.map(lambda one: one.run(replay), trials)))
@@ -153,6 +153,7 @@ def main() -> int:
     parser.add_argument('--seed', type=int, default=1)
     parser.add_argument('--kills', type=int, default=2, help='for each recipe, after it has written a new result')
     parser.add_argument('--scales', default='1,10', help=f'the lengths of the histories, in units of {HOURS} hours')
+    parser.add_argument('--backlog', action='store_true', help='send the whole history first; needs --kills 1')
     parser.add_argument('--port', type=int, default=19_092, help='the first of four for the broker')
     options = parser.parse_args()
     scales, measured = options.scales.split(','), []
