@@ -129,7 +129,7 @@ test('after an outage, the stream waits for the backlog of its table', async (t)
   t.is(await sold, 5);
 });
 
-test('the file of a second lookup is replaced too', async (t) => {
+test.serial('the file of a second lookup is replaced too', async (t) => {
   const shop = new Shop(t, "'items.csv') USING (item) LEFT JOIN lookup('prices.csv'");
   shop.place.write('items.csv', 'item,shelf\ntea,1\n');
   shop.place.write('prices.csv', 'item,price\ntea,3\njam,5\n');
@@ -140,7 +140,7 @@ test('the file of a second lookup is replaced too', async (t) => {
   t.is(await shop.sell('jam'), null);
 });
 
-test('a stop waits for the backlog of a table too', async (t) => {
+test.serial('a stop waits for the backlog of a table too', async (t) => {
   const shop = new Shop(t, "source('prices.jsonl', key := 'item')");
   const line = (price: number) => `{"item": "tea", "price": ${price}}\n`;
   shop.place.write('prices.jsonl', line(3));
