@@ -115,6 +115,10 @@ CONVERTED = [
 
 
 class Followed(unittest.TestCase):
+    def test_a_first_value_with_many_digits_is_a_number(self) -> None:
+        task = Task('SELECT price FROM t', priced(None)).send(priced(0.1 + 0.2))
+        self.assertEqual(task.results, [("{'price': 0.30000000000000004}", 1)])
+
     def test_converted_state_gives_the_results_of_the_wider_type_across_restarts(self) -> None:
         for query in CONVERTED[: scaled(1, len(CONVERTED))]:
             with self.subTest(query):

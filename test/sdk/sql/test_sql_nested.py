@@ -55,6 +55,15 @@ class NestedJson(unittest.TestCase):
             found, _ = self.read('{"s":null,"u":{"s":null}}', *(one % value for one in shapes))
             self.assertEqual(found, [one % json.dumps(value) for one in shapes])
 
+    def test_text_is_not_taken_for_a_marked_number(self):
+        line = '{"s":"\ufdd0123","l":["\ufdd01"],"j":{"a":"\ufdd012","b":0.12345678901234567891}}'
+        self.assertEqual(self.read('{"s":"a","l":["a"],"j":{}}\n{"j":[1]}', line), ([line], []))
+
+    def test_a_misfit_shows_a_long_number_as_it_was_written(self):
+        with contextlib.closing(View(compile_query('FROM t', {'t': Table({'l': 'list<int64>'}, True)}))) as view:
+            rejected = view.absorb('t', b'{"l":[0.12345678901234567891]}\n', JSON_LINES).rejected
+        self.assertIn('"[0.12345678901234567891]" does not fit', str(rejected))
+
     def run_query(self, query, sample, later=''):
         """The results, the warnings of the plan, and those printed while the rows were read."""
         columns, doubts = infer_columns(sample.encode(), JSON_LINES)

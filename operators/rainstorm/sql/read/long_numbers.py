@@ -1,18 +1,20 @@
 """Protects long numbers from DuckDB's JSON parser, which reads those with a point or an exponent as doubles.
 
 A number that is read as text also needs protection if a double is spelled in another way, as with 1.50, 1e3 and -0.
-Such a number travels as a string that begins with `_MARK`, a noncharacter, until it is converted to its type.
+Such a number travels as a string that begins with `_MARK`, until it is converted to its type.
 """
 
 from __future__ import annotations
 
 import json
+import os
 import re
 from collections.abc import Iterator, Mapping
 
 from ..duckdb.types import INTEGERS, DataType, to_duck
 
-_MARK = '\ufdd0'
+# Random, so that no input has it. It must therefore never be stored or shown. Digits could pass for a long number.
+_MARK = '\ufdd0' + ''.join(chr(ord('a') + byte % 26) for byte in os.urandom(14))
 # Begins a string that holds the text of a whole JSON value.
 VERBATIM = _MARK + '='
 _MARKED = rf'{_MARK}([-+\d.eE]+)'
@@ -142,9 +144,19 @@ def unmarked(text: str) -> str:
     return f"CASE WHEN contains({text}, '{_MARK}') THEN {restored} ELSE {text} END"
 
 
+def written_json(text: str) -> str:
+    """An expression for JSON text with its numbers as they were written."""
+    return rf"""regexp_replace({text}::VARCHAR, '"{_MARKED}"', '\1', 'g')"""
+
+
+def shown_value(raw: str) -> str:
+    """An expression for the beginning of a raw value, in quotes, for a message."""
+    return f"to_json(left(regexp_replace({written_json(raw)}, '{_MARK}=?', '', 'g'), 80))"
+
+
 def unmarked_json(text: str) -> str:
     """Short numbers are spelled as DuckDB does, because it depends on the rest of a batch whether they are marked."""
-    restored = rf"""regexp_replace({text}, '"{_MARKED}"', '\1', 'g')"""
+    restored = written_json(text)
     is_long = rf"regexp_matches({text}, '[\d.]{{16}}')"
     return (
         f"CASE WHEN NOT contains({text}, '{_MARK}') THEN {text}::VARCHAR WHEN {is_long} THEN {restored} "

@@ -11,7 +11,7 @@ from ..duckdb.types import DataType, to_duck
 from ..plan import COMMIT, Input
 from .conversion import MISSING, checked_cast, converted, scalars_of
 from .input_formats import Blocks, Changes, CommittedChanges, Format, JsonLines, Raw
-from .long_numbers import may_be_rounded_text
+from .long_numbers import may_be_rounded_text, shown_value
 from .members import any_member, paths_to
 from .postgres_values import misfit_of, typed_value
 from .spellings import as_digits, is_ambiguous, is_calendar, is_number, respelled, without_comma
@@ -136,7 +136,7 @@ class TypedRows:
         found = name in self._spec.meanings and misfit_of(value, self._spec.meanings[name])
         if not found:
             return ''
-        shown = f'{literal(f"column {name}: ")} || to_json(left({raw}::VARCHAR, 80))'
+        shown = f'{literal(f"column {name}: ")} || {shown_value(raw)}'
         return f'WHEN {found[0]} THEN {shown} || {literal(_MISFIT + found[1])}'
 
     def _ambiguity(self, name: str, raw: str) -> str:
@@ -157,7 +157,7 @@ class TypedRows:
             return self._unusual(name, data_type, raw, value)
         if to_duck(data_type) == 'VARCHAR':
             return ''
-        message = f'{literal(f"column {name}: ")} || to_json(left({raw}::VARCHAR, 80)) || '
+        message = f'{literal(f"column {name}: ")} || {shown_value(raw)} || '
         shown = to_duck(data_type).lower() if data_type[0] == 'decimal' else self._spec.columns[name]
         remedy = ', which was guessed from the first rows' if name in self._spec.inferred else ''
         if data_type[0] in _MICROSECONDS and not remedy:

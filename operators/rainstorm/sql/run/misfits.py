@@ -32,6 +32,7 @@ from ..read.empty_objects import respelled_members
 from ..read.given_types import NOT_GIVEN, given_member, given_replacement
 from ..read.inference import infer_columns
 from ..read.input_formats import CSV_OBJECTS, JSON_LINES, Blocks, Csv, Format, JsonLines
+from ..read.long_numbers import written_json
 from ..read.members import PATH_SEPARATOR, column_of_path
 from ..read.new_fields import new_fields, warn_of_new_fields
 from ..read.postgres_values import request_for
@@ -276,7 +277,8 @@ class Misfits:
         is_text = isinstance(self._format, Csv)
         raw = self._format.read(self._database, self._blocks, {name: ('string',) if is_text else ('json',)})
         values = f'FROM (SELECT {raw.values[0]} AS value FROM {raw.table}) WHERE value IS NOT NULL AND ({condition})'
-        texts = [one for (one,) in self._database.texts(f'SELECT value::VARCHAR {values} LIMIT {SAMPLED_VALUES}')]
+        sample = f'SELECT {written_json("value")} {values} LIMIT {SAMPLED_VALUES}'
+        texts = [one for (one,) in self._database.texts(sample)]
         lines = ''.join(f'{{"v":{json.dumps(one) if is_text else one}}}\n' for one in texts) or '{"v":null}\n'
         layout = CSV_OBJECTS if self._guesses.is_csv else JSON_LINES
         given = 'struct', {'v': given_member(self._guesses.given, name)}
