@@ -35,6 +35,7 @@ import {
 } from './sqlite-thread.ts';
 import {
   affinityOf,
+  asDocument,
   declaredType,
   type SqliteValue,
   sqliteValue,
@@ -217,7 +218,7 @@ export class SqliteTable implements SqlTable {
     )) {
       const set = columns.filter(({ name }) => group.columns.includes(name));
       const runs = group.rows.map((row) =>
-        set.map((column) => sqliteValue(row.get(column.name) ?? NULL, column)),
+        set.map((column) => this.#valueOf(row.get(column.name) ?? NULL, column)),
       );
       // SQLite would generate a key, or store a row that no upsert finds.
       const keys = this.#keys.map((key) => group.columns.map(folded).indexOf(folded(key)));
@@ -376,6 +377,16 @@ export class SqliteTable implements SqlTable {
   #keyEquals(turn: number, operator = '='): string[] {
     const first = turn * this.#keys.length + 1;
     return this.#keys.map((key, i) => `${quoteName(key)} ${operator} ?${first + i}`);
+  }
+
+  /** A JSON key of a query stays bare, so that it finds the rows that earlier releases wrote. @throws RowRejected */
+  #valueOf(field: Field, column: Column): SqliteValue {
+    const { isOfQuery, spec } = this.#context;
+    const isDocument =
+      field.type?.kind === 'json' &&
+      (isOfQuery || spec.resultColumns !== undefined) &&
+      !this.#keys.map(folded).includes(folded(column.name));
+    return sqliteValue(isDocument ? asDocument(field, column) : field, column);
   }
 
   /** @throws RowRejected */

@@ -4,7 +4,7 @@
  */
 import type { DataType } from '../../job/index.ts';
 import { asStoredJson } from '../types/nested-bytes.ts';
-import { type Field, JSON_NUMBER, RowRejected } from '../types/row.ts';
+import { type Field, JSON_NUMBER, jsonOf, RowRejected } from '../types/row.ts';
 import { bytesIn, doubleOf, isEmptyCell, signed, unicodeOf } from '../types/values.ts';
 
 export type SqliteValue = null | bigint | number | string | Uint8Array;
@@ -77,6 +77,12 @@ export function sqliteValue(field: Field, column: ValueColumn): SqliteValue {
   throw new RowRejected(
     `the column '${column.name}' would round ${text}; declare it as TEXT, or round the value`,
   );
+}
+
+/** A JSON string or boolean as JSON text, unless the column declares another type. A number is JSON as it is. */
+export function asDocument(field: Field, column: ValueColumn): Field {
+  const isBare = field.kind === 'string' || field.kind === 'boolean';
+  return isBare && /^$|JSON/i.test(column.type) ? { kind: 'nested', text: jsonOf(field) } : field;
 }
 
 /** SQLite gives numeric affinity to every type that it does not know. */

@@ -205,3 +205,17 @@ test('one instant is one key in SQLite, whatever its offset', async (t) => {
     'b|2025-05-01T13:00:00+01:00|3',
   ]);
 });
+
+test('a JSON column of a query holds JSON, unless the table declares another type', async (t) => {
+  const place = new Place(t);
+  const values = ['"123"', '123', '"str"', 'true', '""', '"{}"', '{}'];
+  place.write('in.jsonl', values.map((doc) => `{"doc":${doc}}\n`).join(''));
+  const path = place.path('out.db');
+  await sqlite(path, 'CREATE TABLE declared (doc JSON, name TEXT)');
+  for (const table of ['created', 'declared']) {
+    const query = "SELECT doc, doc AS name FROM 'in.jsonl'";
+    await place.done(t, ['sql', query, '--types', 'doc=JSON', '--to', `sqlite:${path}/${table}`]);
+    t.deepEqual(await sqlite(path, `SELECT doc FROM ${table}`), values);
+  }
+  t.deepEqual(await sqlite(path, 'SELECT name FROM declared WHERE rowid = 3'), ['str']);
+});
