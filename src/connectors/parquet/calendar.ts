@@ -5,6 +5,7 @@ const MS_PER_DAY = 86_400_000;
 /** The Gregorian calendar repeats every 400 years, which extends the range of `Date`. */
 const DAYS_PER_ERA = 146_097;
 const DATE = /^(?:\d{4}|[+-]\d{6})-\d\d-\d\d$/;
+const ANY_YEAR = /^([+-]?\d{4,7})(-.*?)( BC| \(BC\))?$/;
 const TIME = /^([01]\d|2[0-3]):([0-5]\d):([0-5]\d)(?:\.(\d{1,9}))?$/;
 const TIMESTAMP = /^(.{10}|.{13})[T ]([\d:.]{8,18})(Z|[+-](?:[01]\d|2[0-3])(?::[0-5]\d){1,2})?$/;
 
@@ -51,6 +52,18 @@ export function parseDate(text: string): number | null {
   if (Number.isNaN(days) || formatDate(days) !== text) return null;
   parsed = { days, text };
   return days;
+}
+
+/**
+ * Moves a date or timestamp by whole eras to a year of four digits. Its own may be longer, or BC as PostgreSQL and
+ * DuckDB write that. `days` is how much later the original is.
+ */
+export function inUsualEra(text: string): { readonly text: string; readonly days: number } {
+  const [match, digits, rest, bc] = ANY_YEAR.exec(text) ?? [];
+  if (match === undefined) return { text, days: 0 };
+  const year = bc === undefined ? Number(digits) : 1 - Number(digits);
+  const eras = Math.floor(year / 400);
+  return { text: pad(year - eras * 400, 4) + rest, days: eras * DAYS_PER_ERA };
 }
 
 /** Nanoseconds since midnight; null if `text` is not a time of day. */

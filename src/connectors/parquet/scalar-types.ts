@@ -13,7 +13,14 @@ import {
   signed,
   unscaled,
 } from '../types/values.ts';
-import { parseDate, parseTime, parseTimestamp } from './calendar.ts';
+import {
+  inUsualEra,
+  NANOS_PER_DAY,
+  parseDate,
+  parseTime,
+  parseTimestamp,
+  type Timestamp,
+} from './calendar.ts';
 
 export type SchemaElement = ParquetWriter['schema'][number];
 
@@ -67,7 +74,8 @@ const SCALARS: Partial<Record<DataType['kind'], Scalar>> = {
   date: {
     element: { type: 'INT32', converted_type: 'DATE', logical_type: { type: 'DATE' } },
     isNatural: isString,
-    convert: ({ text }) => parseDate(text) ?? undefined,
+    convert: ({ text, type }) =>
+      parseDate(text) ?? (type?.kind === 'date' ? distantDays(text) : undefined),
   },
   time: time('MICROS'),
   time_ns: time('NANOS'),
@@ -150,12 +158,32 @@ function timestamp(isAdjustedToUTC: boolean, unit: 'MICROS' | 'NANOS'): Scalar {
   return {
     element: { type: 'INT64', logical_type: { type: 'TIMESTAMP', isAdjustedToUTC, unit } },
     isNatural: ({ text, type }) => type?.kind.startsWith('timestamp') || LOCAL_OR_UTC.test(text),
-    convert: ({ text }) => {
-      const time = parseTimestamp(text);
+    convert: ({ text, type }) => {
+      const isTyped = type?.kind.startsWith('timestamp');
+      if (isTyped && text.endsWith('infinity')) return infinity(text, 64n);
+      const time = parseTimestamp(text) ?? (isTyped ? distantTime(text) : null);
       if (time === null || (time.offset !== null) !== isAdjustedToUTC) return undefined;
       return time.nanos % step === 0n ? signed(64, time.nanos / step) : undefined;
     },
   };
+}
+
+/** As DuckDB stores it: the largest integer, or its negative. */
+function infinity(text: string, bits: bigint): bigint {
+  return (text[0] === '-' ? -1n : 1n) * (2n ** (bits - 1n) - 1n);
+}
+
+function distantDays(text: string): number | undefined {
+  if (text.endsWith('infinity')) return Number(infinity(text, 32n));
+  const moved = inUsualEra(text);
+  const days = parseDate(moved.text);
+  return days !== null && Math.abs(days + moved.days) < 2 ** 31 ? days + moved.days : undefined;
+}
+
+function distantTime(text: string): Timestamp | null {
+  const moved = inUsualEra(text);
+  const time = parseTimestamp(moved.text.replace(/\+00$/, 'Z'));
+  return time && { ...time, nanos: time.nanos + BigInt(moved.days) * NANOS_PER_DAY };
 }
 
 /** Parquet has no such type. Arrow stores a count, and names the unit in its own schema (`arrow-schema.ts`). */
