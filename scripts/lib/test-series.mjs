@@ -15,7 +15,7 @@ const NAMES = {
     jobs-cut jobs-killed loss mismatch nexmark points queries start time transfers`,
   'connectors/http': 'proxy sources webhook',
   'connectors/kafka': 'kafka time-recipes',
-  'connectors/parquet': 'jobs stored-groups',
+  'connectors/parquet': 'jobs query-values stored-groups',
   'connectors/postgres': `postgres-commits postgres-jobs postgres-locks postgres-lookups postgres-migrations
     postgres-mirror postgres-rebuild postgres-result-tables postgres-switch postgres-time postgres-versions`,
   'connectors/s3': 's3-jobs',

@@ -29,7 +29,8 @@ export async function resultExcerpt(
       if (block.operationAt(i) === 'put') pieces.push(block.lines(i, i + 1));
     }
   }
-  return Buffer.concat(pieces);
+  // A query marks some JSON values with tabs (`sql/read/marked_values.py`).
+  return Buffer.from(Buffer.concat(pieces).toString().replaceAll('\t', ''));
 }
 
 /** The first bytes of a local file; none if it does not exist yet. */

@@ -5,6 +5,7 @@ from __future__ import annotations
 from json import JSONDecodeError, JSONDecoder
 
 from .numerals import FloatNumeral
+from .values import Digits
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,8 +22,14 @@ def _int(text: str) -> float:
 
 
 _decoder = JSONDecoder(parse_float=_float, parse_int=_int)
-# Keeps the spelling of every fraction, for a query that may read it as text.
-with_digits = JSONDecoder(parse_float=FloatNumeral).decode
+_with_digits = JSONDecoder(parse_float=FloatNumeral).decode
+# JSON's null, where that differs from NULL (`sql/read/marked_values.py`).
+JSON_NULL = '\tnull\t'
+
+
+def for_query(text: str) -> Any:
+    """Keeps a marked null, and the spelling of every fraction, which a query may read as text."""
+    return Digits(text) if text == JSON_NULL else _with_digits(text)
 
 
 def record(line: Any) -> Any:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from array import array
+from contextlib import suppress
 from functools import lru_cache
 from itertools import chain, compress, islice, repeat
 from operator import getitem, length_hint
@@ -65,10 +66,10 @@ class StoredColumn:
 
     def _parsed(self, failed: Callable[[int, Exception], None], loads: Callable[[str], Any]) -> list[Any]:
         text = str(self.data[:-1], 'utf-8', 'surrogateescape')
-        try:
-            return list(loads('[' + text.replace('\n', ',') + ']'))
-        except (ValueError, RecursionError):  # a number of thousands of digits, or very deep nesting
-            return _each(loads, self.items(), (ValueError, RecursionError), failed)
+        if '\t' not in text:  # `exact_json.for_query` recognizes a marked null only by itself
+            with suppress(ValueError, RecursionError):  # a number of thousands of digits, or very deep nesting
+                return list(loads('[' + text.replace('\n', ',') + ']'))
+        return _each(loads, self.items(), (ValueError, RecursionError), failed)
 
 
 class ColumnPiece(Piece):

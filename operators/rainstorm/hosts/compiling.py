@@ -6,7 +6,7 @@ import io
 import json
 import re
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import asdict, replace
 
 from .._encoding import Unreadable
 from .._files import Format, line_end_problem, pieces_of
@@ -19,6 +19,7 @@ from ..runtime.query.binding import Binding, Schema, compile_known, declared_typ
 from ..runtime.query.rows import as_columns, sample_of, values_of
 from ..sql.api import (
     FILENAME,
+    PLAIN_JSON,
     Plan,
     SqlError,
     awaited_tables,
@@ -348,6 +349,8 @@ def _schema(
             schema.guessed = [name for name, kind in declared.items() if _EXCEEDS_DUCKDB.search(kind)]
         if facts.get('isFolder') and schema.form == ROWS:
             unite_schemas(schema, facts)
+        if facts.get('connector') not in ('postgres', 'kafka') and schema.form == ROWS:  # Parquet
+            schema.meanings = {name: asdict(PLAIN_JSON) for name, kind in schema.columns.items() if kind == 'json'}
     elif 'sample' in facts:
         data, types = _sample(table, schema, facts, samples, fields)
         schema.detect_maps(node, table, data)

@@ -49,10 +49,11 @@ class SourceReaders:
         return reader.form(is_columnar), lambda: reader.read(data, head['records'], is_columnar)
 
     def _is_only_queried(self, node: Node) -> bool:
-        consumer = self._graph.sole_consumer(node)
-        if consumer is not None and (consumer.is_hidden or consumer.kind == 'timed'):
-            return self._is_only_queried(consumer)
-        return consumer is not None and consumer.kind == 'sql'
+        consumers = self._graph.consumers[node]
+        return bool(consumers) and all(
+            self._is_only_queried(one) if one.is_hidden or one.kind == 'timed' else one.kind == 'sql'
+            for one, _ in consumers
+        )
 
 
 class LayoutReader:
@@ -87,9 +88,9 @@ class LayoutReader:
 
             columns = ColumnPiece(data, count, self._has_rows, self._converters)
             if self._is_only_queried and not self._converters:
-                from ..formats.exact_json import with_digits
+                from ..formats.exact_json import for_query
 
-                columns.loads = with_digits
+                columns.loads = for_query
             piece: Piece = columns
         elif self._read_csv is not None:
             piece = self._csv_piece(self._read_csv(str(data, 'utf-8', 'surrogateescape')))

@@ -6,6 +6,7 @@ import { type ColumnBuilder, flatBuilder, JsonBuilder } from './column-builder.t
 import type { ColumnCursor } from './column-cursor.ts';
 import { type Conversion, conversionsOf, type FolderTypes } from './folder-types.ts';
 import { hyparquet } from './hyparquet.ts';
+import { withMarkedNulls } from './json-nulls.ts';
 import { appendAscii } from './json-values.ts';
 import { type FileField, fileFields } from './row-writer.ts';
 import { NO_METADATA, type RangeIndex, writerMetadata } from './writer-metadata.ts';
@@ -15,6 +16,8 @@ export interface FieldChoice extends FolderTypes {
   readonly columns?: readonly string[] | undefined;
   /** As in SQL: a column that the file lacks may be there in another case. */
   readonly ignoresCase?: boolean | undefined;
+  /** For queries, which tell JSON's null from NULL. */
+  readonly marksJsonNulls?: boolean | undefined;
   /** From the names of its folders. */
   readonly fields?: readonly PartitionField[] | undefined;
   /** As in data format 3, whose positions count the bytes of the rows as JSON. */
@@ -59,7 +62,7 @@ export function sourceFields(
   const stored = wanted.map((field): SourceField => {
     const { name, cursors, flat, reader } = field;
     const own = new Set(cursors.flatMap(({ number }) => leaves[number]?.zone ?? []));
-    const { type, write } = reader();
+    const { type, write } = choice.marksJsonNulls ? withMarkedNulls(field) : reader();
     const builder = () => (flat && flatBuilder(flat, cursors[0])) ?? new JsonBuilder(write);
     const zone = own.size === 1 ? [...own][0] : zones.get(name);
     return { name, type, zone, cursors, flat, write, builder };

@@ -40,7 +40,14 @@ export function withFieldChoice(
   queried: readonly string[] | undefined,
 ): SourceSpec & FieldChoice {
   const [columns, ignoresCase] = [source.columns ?? queried, queried !== undefined];
-  return { ...source, columns, ignoresCase, passesStep: reachesSinkThroughStep(job) };
+  const marksJsonNulls = Boolean(job.queries?.length);
+  return {
+    ...source,
+    columns,
+    ignoresCase,
+    marksJsonNulls,
+    passesStep: reachesSinkThroughStep(job),
+  };
 }
 
 /** Whether a sink applies the types of a source to values that a step other than a query may have replaced. */

@@ -7,6 +7,7 @@ from collections import Counter
 
 from ..._changes import BEGIN, END, TRUNCATE
 from ...formats.data_types import format_type, parse_type
+from ...formats.exact_json import JSON_NULL
 from ...formats.typed_results import TypedResults, UnrepresentableError
 from ...formats.values import Digits, JsonWriter
 from ...graph.graph import reachable
@@ -30,13 +31,11 @@ if TYPE_CHECKING:
     from .state import ViewState
     from .step import QueryOperator
 
-# JSON's null in a column from PostgreSQL. It stands between tabs (`sql/read/marked_values.py`).
-_JSON_NULL = '\tnull\t'
-_DECODER = json.JSONDecoder(parse_float=Digits, parse_int=Digits, parse_constant=lambda _: Digits(_JSON_NULL))
+_DECODER = json.JSONDecoder(parse_float=Digits, parse_int=Digits, parse_constant=lambda _: Digits(JSON_NULL))
 
 
 def _decode_digits(line: str) -> Any:
-    return _DECODER.decode(line.replace(_JSON_NULL, 'NaN'))  # results have no NaN outside strings
+    return _DECODER.decode(line.replace(JSON_NULL, 'NaN'))  # results have no NaN outside strings
 
 
 def output_operators(query: Operator) -> dict[int, Operator]:

@@ -2,6 +2,7 @@
 
 Such a value stands between two tabs, which any other reader skips (`postgres/source/json-encoder.ts`). It is JSON's
 null, JSON with a number that a double spells in another way, or an array that a list cannot express.
+A Parquet source marks JSON's null too (`parquet/json-nulls.ts`).
 """
 
 from __future__ import annotations

@@ -1,0 +1,94 @@
+/** Values that JSON spells like others, through queries that read and write Parquet. DuckDB is the other party. */
+import { Place } from '../../e2e/helpers/place.ts';
+import { testUnless } from '../../helpers/skip.ts';
+import { runTool, toolsMissing } from './tools.ts';
+
+function duckdb(place: Place, sql: string): Promise<unknown[][]> {
+  place.write(
+    'duck.py',
+    `import duckdb, json, os, sys
+os.chdir(os.path.dirname(__file__))
+print(json.dumps(duckdb.execute(sys.argv[1]).fetchall()))`,
+  );
+  return runTool(place.path('duck.py'), sql);
+}
+
+const DOCUMENTS = `COPY (
+  SELECT id, j::JSON AS j, TIMESTAMP '2026-01-01' AS t
+  FROM (VALUES (1, 'null'), (2, NULL), (3, '"null"'), (4, '{\n\t"j":\tnull\n\t}'), (5, ' null ')) v(id, j)
+) TO 'in.parquet'`;
+const SELECT = 'SELECT id, j, j IS NULL AS absent';
+const EXPECTED = [
+  [1, 'null', false],
+  [2, null, true],
+  [3, '"null"', false],
+  [4, '{"j":null}', false],
+  [5, 'null', false],
+];
+
+testUnless(toolsMissing, "a query tells JSON's null in Parquet from NULL", async (t) => {
+  const place = new Place(t);
+  await duckdb(place, DOCUMENTS);
+  for (const [n, table] of ["'in.parquet'", "timed('in.*', 't')"].entries()) {
+    place.write(`copy${n}.sql`, `${SELECT} FROM ${table}`);
+    const { stdout, stderr } = await place.run(['run', `copy${n}.sql`, '--to', `${n}.parquet`]);
+    t.regex(stdout + stderr, /\{"id":1,"j":null,"absent":false\}/);
+    t.deepEqual(await duckdb(place, `FROM '${n}.parquet' ORDER BY id`), EXPECTED);
+  }
+});
+
+testUnless(toolsMissing, "JSON's null is None to a step that shares the source", async (t) => {
+  const place = new Place(t);
+  await duckdb(place, DOCUMENTS);
+  place.write(
+    'shared.py',
+    `import rainstorm
+rows = rainstorm.jsonl('in.parquet')
+rainstorm.sql('${SELECT} FROM t', t=rows).to('out.parquet')
+rows.to('copy.jsonl')
+rows.transform(lambda row: {'none': row['j'] is None})
+rows.to('none.csv')
+rainstorm.run()`,
+  );
+  await place.done(t, ['run', 'shared.py']);
+  t.is(place.bytes('none.csv').toString(), 'none\ntrue\ntrue\nfalse\nfalse\ntrue\n');
+  t.false(place.bytes('copy.jsonl').includes('\t'));
+});
+
+testUnless(toolsMissing, "JSON's null reaches two queries of one source", async (t) => {
+  const place = new Place(t);
+  await duckdb(place, DOCUMENTS);
+  place.write(
+    'both.py',
+    `import rainstorm
+rows = rainstorm.jsonl('in.parquet')
+rainstorm.sql('${SELECT} FROM t', t=rows).to('out.parquet')
+rainstorm.sql('SELECT j FROM t WHERE id < 3 AND j IS NOT NULL', t=rows).to('out.jsonl')
+rainstorm.run()`,
+  );
+  await place.done(t, ['run', 'both.py']);
+  t.is(place.bytes('out.jsonl').toString(), '{"j":null}\n');
+  t.deepEqual(await duckdb(place, "FROM 'out.parquet' ORDER BY id"), EXPECTED);
+});
+
+testUnless(toolsMissing, 'infinite, early and late times keep their type', async (t) => {
+  const place = new Place(t);
+  const days =
+    'infinity,2026-01-01,-infinity,0044-03-15 (BC),0001-02-29 (BC),12345-01-01,290000-01-01';
+  place.write(
+    'in.csv',
+    `id,v\n${days
+      .split(',')
+      .map((day, n) => `${n},x${day}\n`)
+      .join('')}`,
+  );
+  const query = `SELECT id, v[2:]::DATE AS d, [d] AS l, d::TIMESTAMP AS t, t::TIMESTAMPTZ AS z,
+    if(id < 3, v[2:], NULL)::TIMESTAMP_NS AS n, 'infinity' AS word FROM 'in.csv'`;
+  await place.done(t, ['sql', query, '--to', 'out.parquet']);
+  await place.done(t, ['sql', "FROM 'out.parquet'", '--to', 'again.parquet']);
+  const texts = (rows: string) =>
+    duckdb(place, `SET TimeZone = 'UTC'; SELECT typeof(r), r::VARCHAR FROM ${rows} r ORDER BY id`);
+  const expected = await texts(`(${query})`);
+  t.deepEqual(await texts("'out.parquet'"), expected);
+  t.deepEqual(await texts("'again.parquet'"), expected);
+});
