@@ -382,10 +382,8 @@ export class SqliteTable implements SqlTable {
   /** A JSON key of a query stays bare, so that it finds the rows that earlier releases wrote. @throws RowRejected */
   #valueOf(field: Field, column: Column): SqliteValue {
     const { isOfQuery, spec } = this.#context;
-    const isDocument =
-      field.type?.kind === 'json' &&
-      (isOfQuery || spec.resultColumns !== undefined) &&
-      !this.#keys.map(folded).includes(folded(column.name));
+    const isJson = field.type?.kind === 'json' && (isOfQuery || spec.resultColumns !== undefined);
+    const isDocument = isJson && !this.#keys.map(folded).includes(folded(column.name));
     return sqliteValue(isDocument ? asDocument(field, column) : field, column);
   }
 
