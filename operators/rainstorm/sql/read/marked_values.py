@@ -36,7 +36,7 @@ def read_marks(spec: Input, blocks: Blocks) -> Blocks:
         _check_array(spec, name, text)
         return found[0]
 
-    pattern = re.compile(rb'(%b):\t([^\t\n]*)\t' % b'|'.join(map(re.escape, labels)))
+    pattern = re.compile(rb'(%b): ?\t([^\t\n]*)\t' % b'|'.join(map(re.escape, labels)))
     return [pattern.sub(read, one) if b'\t' in one else one for one in blocks]
 
 
