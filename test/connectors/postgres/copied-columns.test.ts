@@ -26,7 +26,7 @@ async function load(t: ExecutionContext, name: string, text: string, query: stri
 
 testUnless(
   postgresMissing,
-  'the cells of a CSV file arrive as written, also after the sample @long',
+  'the cells of a CSV file arrive as written, also after the sample',
   async (t) => {
     const text = `id,doc,n,zip\n1,"{""k"":1}",99999999999999.9999,1.10\n2,,NA,2\n${'0,{},1.5,\n'.repeat(40_000)}3,[],"1,200.50",SW1\n`;
     const query = "SELECT * EXCLUDE (zip), zip AS code FROM csv('a.csv', thousands := ',')";
