@@ -121,6 +121,22 @@ test.serial(
   },
 );
 
+test('a savepoint does not wait for a slow step to process a whole file @long', async (t) => {
+  t.timeout(600_000);
+  const total = 4000;
+  const place = project(t, total);
+  place.write('j.py', `import time\n${COUNT.replace('return', 'time.sleep(0.05)\n    return')}`);
+  const words = FOLLOW.filter((word) => word !== '--follow');
+  const running = start(t, place, words);
+  await place.untilLines(1);
+  await place.done(t, ['savepoint', 'j', 'j.sp', '--stop']);
+  t.regex((await running.ended).stderr, /was stopped at a savepoint/);
+  t.true(place.lines().length < total);
+  place.write('j.py', COUNT);
+  await place.done(t, [...words, '--from', 'j.sp']);
+  t.deepEqual(place.lines().sort(), counts(0, total));
+});
+
 test('a savepoint that does not fit is refused, and changes nothing @long', async (t) => {
   const place = project(t, 20);
   const running = start(t, place, FOLLOW);

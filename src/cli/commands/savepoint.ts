@@ -14,6 +14,10 @@ import { readFileChunks } from '../savepoint-upload.ts';
 import { printResult } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 
+const NOTICE_MS = 15_000;
+const NOTICE =
+  'still waiting: the job must process the records that it has already read, and then copy its state; see `rainstorm tasks`\n';
+
 async function savepoint(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, job, path] = line.words;
   const target = resolve(io.cwd, path);
@@ -27,7 +31,8 @@ async function savepoint(line: CommandLine, io: Io): Promise<ExitCode> {
   // Before the job is stopped, the file is known to be writable.
   const handle = await open(temporary, 'w').catch(unwritable);
   const copy = async (service: Service): Promise<TakenSavepoint> => {
-    const taken = await service.savepoint(job, line.flags.stop);
+    const notice = io.clock.timer(NOTICE_MS, () => void write(io.stderr, NOTICE));
+    const taken = await service.savepoint(job, line.flags.stop).finally(() => notice.cancel());
     await handle.truncate(0);
     let at = 0;
     for await (const bytes of service.read(taken.file)) {
@@ -43,7 +48,7 @@ async function savepoint(line: CommandLine, io: Io): Promise<ExitCode> {
   const taken = await closingAfter(
     () => handle.close().then(() => rm(temporary, { force: true })),
     async () => {
-      const taken = await ask(line, io, copy, { runs: true });
+      const taken = await ask(line, io, copy, { runs: true, waits: true });
       await handle.sync();
       const header = await checkSavepoint(readFileChunks(temporary, path), path);
       await rename(temporary, target);
@@ -97,6 +102,7 @@ export const savepointCommand: Command = {
   summary: "write a job's source positions and state to a file",
   help: `Works on a running or suspended job, whose sources pause while the state is copied.
 \`rainstorm run --from PATH\` continues from the file, anywhere and with any number of tasks.
+A slow job first processes what it has read ahead from tables, topics and followed files.
 
 Without --stop the job continues, and a job that starts from the file repeats the results written
 since. With --stop the job ends exactly at the savepoint, so nothing is lost or repeated.`,

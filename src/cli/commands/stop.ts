@@ -18,6 +18,7 @@ async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
   const mode = line.flags.now ? 'now' : 'drain';
   const view = await ask(line, io, (service) => stopped(service, line.words[1], mode, io), {
     runs: true,
+    waits: true,
   });
   const { name, state, reason, stages } = view;
   const [read, written] = [stages.at(0)?.counts.in, resultCount(stages)];

@@ -82,6 +82,18 @@ export function inconsistency(plan: JobPlan, cut: Cut): string | null {
   return behind === undefined ? null : `${behind.sink.file} has not taken all results`;
 }
 
+/** Whether a task has committed records past a source's position. Such a source logs no records, so a restart drops its queue. */
+export function isPastSource(plan: JobPlan, cut: Cut): boolean {
+  return tasksOf(plan, 0).some((from) =>
+    consumerTasks(plan, 0).some((to, port) => {
+      const { committedSeqs, ended } = cut.stages[to.stage][to.index];
+      const producer = indexOf(producerTasks(plan, to.stage), from);
+      const logged = cut.sources[from.index].placed[port] ?? 0;
+      return !ended[producer] && (committedSeqs[producer] ?? 0) > logged;
+    }),
+  );
+}
+
 /** Whether some task has consumed the end of source `index`. In a consistent cut, all of its readers have. */
 export function isExhausted(plan: JobPlan, cut: Cut, index: number): boolean {
   const sender = readerOfSource(plan.spec, index);

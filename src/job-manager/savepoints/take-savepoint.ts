@@ -8,6 +8,8 @@
  * 4. The job is paused before it is cancelled, and the cut is checked once more. No log shows the records that a
  *    replayable source has sent beyond its position, and their results would be repeated by the restored job.
  * 5. No retry begins meanwhile, because the job manager takes both in turn. One that began earlier is part of the cut.
+ * 6. A source reads megabytes ahead, which may be hours of work for a slow step, or all of a bounded job. If that queue
+ *    lasts, the tasks are restarted once. The held source then sends only what they have committed.
  */
 
 import { stat } from 'node:fs/promises';
@@ -38,12 +40,14 @@ import type { LetterRetry } from '../retry/letter-retry.ts';
 import { isRereading } from '../runs/consumed-input.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { hasEnded, removeFile } from '../stored/job-disk.ts';
-import { type Cut, inconsistency, isExhausted, readCut } from './cut.ts';
+import { type Cut, inconsistency, isExhausted, isPastSource, readCut } from './cut.ts';
 import { savedCode } from './saved-code.ts';
 import { obstacle, savedFrames, savedSinks } from './saved-frames.ts';
 import { encodeSavepoint, type SavepointHeader } from './savepoint-file.ts';
 
 const POLL_MS = 100;
+/** How long the tasks get to process their queues before a restart, which has to load their state again (6). */
+const QUEUE_MS = 10_000;
 /** How long a running job may commit nothing before the savepoint is given up, and how long one may take to start. */
 const STALLED_MS = 60_000;
 const STARTING_MS = 600_000;
@@ -79,6 +83,7 @@ class Taking {
   readonly #file: string;
   /** The job was not running, and this has resumed it. */
   #hasResumed = false;
+  #hasRestarted = false;
 
   constructor(options: SavepointOptions, plan: JobPlan, isFinal: boolean) {
     this.#options = options;
@@ -164,6 +169,7 @@ class Taking {
   async #consistentCut(wasResting: boolean, checkHeld: () => void): Promise<Cut> {
     const { leader, clock } = this.#options;
     let [before, since] = [await this.#cut(), clock.now()];
+    const restartAt = since + QUEUE_MS;
     for (;;) {
       checkHeld(); // without the hold, a busy job never has a consistent cut
       const { state, reason } = this.#record;
@@ -182,6 +188,7 @@ class Taking {
         this.#hasResumed = true;
         await leader.resume(this.#plan.id);
       }
+      if (!isStill && !wasResting && clock.now() > restartAt) await this.#dropQueues(cut);
       if (!isStill) since = clock.now();
       const patienceMs = state === 'running' ? STALLED_MS : STARTING_MS;
       if (clock.now() - since > patienceMs) {
@@ -193,6 +200,14 @@ class Taking {
       // Reading long logs must not take the processor from the tasks that are to catch up.
       if (problem !== null) await sleep(clock, POLL_MS + 2 * (clock.now() - began));
     }
+  }
+
+  /** 6. */
+  async #dropQueues(cut: Cut | null): Promise<void> {
+    if (this.#hasRestarted || this.#record.state !== 'running') return;
+    if (cut === null || !isPastSource(this.#plan, cut)) return;
+    this.#hasRestarted = true;
+    await this.#options.leader.whileResting(this.#plan.id, () => Promise.resolve());
   }
 
   async #write(cut: Cut, wasResting: boolean): Promise<void> {

@@ -56,6 +56,8 @@ const SOURCE_QUEUE_BYTES = 8 * 1024 * 1024;
 const LOOK_MS = 1000;
 /** How long a pause waits for the consumers: what they have not taken by then is sent again later. */
 const PAUSE_MS = 1000;
+/** The least that a held source reads at once, because the next records may go to other consumers. */
+const HELD_RECORDS_MIN = 16;
 
 interface ReadSoFar {
   readonly records: number;
@@ -293,7 +295,7 @@ export class SourceTask implements Task {
     if (room === 0) return; // enough work is queued downstream (F7)
     this.#isReading = true;
     this.#resumeAfter(
-      this.#step(live, room).finally(() => {
+      this.#step(live, Math.min(room, this.#heldRoom(live))).finally(() => {
         this.#isReading = false;
       }),
     );
@@ -345,6 +347,12 @@ export class SourceTask implements Task {
   #hasCaughtUp({ ports, log }: SourceSide): boolean {
     if (!this.#context.plan.spec.exactlyOnce) return this.#sawEnd || log.hasRepeatedAll;
     return ports.every((port) => port.placedSeq >= port.takenSeq);
+  }
+
+  /** A savepoint waits for each record that a held source sends, so it reads little more than it must repeat. */
+  #heldRoom({ ports, marks }: SourceSide): number {
+    if (!this.#life.isHeld || marks.isInTransaction) return Number.MAX_SAFE_INTEGER;
+    return Math.max(HELD_RECORDS_MIN, ...ports.map((port) => port.takenSeq - port.placedSeq));
   }
 
   /** One step: wait until a record is due, or send some, or learn that there is none. */
