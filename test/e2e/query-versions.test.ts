@@ -256,3 +256,17 @@ for (const failpoint of placesOfVersions) {
     t.is((await running.ended).code, 0);
   });
 }
+
+test.serial('a refused edit names each table that does not fit', async (t) => {
+  const both = (name: string): string =>
+    totals(`country, count(*) AS ${name}`) + totals(`channel, count(*) AS ${name}`, 'u');
+  const job = new EditedQuery(t, both('n'));
+  job.start();
+  await job.shows('1|2 2|1', 'u');
+  await job.suspend();
+  job.database.exec('CREATE VIEW of_t AS SELECT n FROM t; CREATE VIEW of_u AS SELECT n FROM u');
+  appendFileSync(job.place.path('in.csv'), 'IT,2,1\n');
+  job.start();
+  await job.shows('1|2 2|2', 'u');
+  t.regex(await job.update(both('m')), /^2 .*shop.db\/t .*view of_t.*shop.db\/u, .*view of_u/);
+});

@@ -103,18 +103,17 @@ export async function refuseMixedRows(
  * @throws TABLE_MISFIT
  */
 export function refuseRetypedKeys(spec: JobSpec, old: JobSpec): void {
-  for (const sink of sinkSpecs(spec)) {
-    if (!isUpsert(sink) || ownsRows(sink) || !findingsOf(sink).hasRows) continue;
+  refuseMisfits(spec, (sink) => {
+    if (!isUpsert(sink) || ownsRows(sink) || !findingsOf(sink).hasRows) return [];
     const before = sinkSpecs(old).find(({ file }) => file === sink.file);
-    for (const key of sink.keyBy) {
+    return sink.keyBy.flatMap((key) => {
       const [was, is] = [before, sink].map(
         (one) => one && new Map(findingsOf(one).declared).get(String(key)),
       );
-      if (was === undefined || was === is || /^u?int\d/.test(was)) continue;
-      const problem = `the key ${key} would change from ${was} to ${is}, so the earlier rows could stay beside the new ones; empty the table, and run the same command again`;
-      throw fault('TABLE_MISFIT', { url: sink.file, problem });
-    }
-  }
+      if (was === undefined || was === is || /^u?int\d/.test(was)) return [];
+      return `the key ${key} would change from ${was} to ${is}, so the earlier rows could stay beside the new ones; empty the table, and run the same command again`;
+    });
+  });
 }
 
 /** Says which tables keep their rows (1). */
@@ -137,18 +136,31 @@ export function warningsOfViews(spec: JobSpec): string[] {
  * @throws TABLE_MISFIT
  */
 export function withFittedTables(spec: JobSpec): JobSpec {
+  refuseMisfits(spec, (sink) => shapeProblems(spec, sink));
   const sinks = sinkSpecs(spec).map((sink) => {
-    const [ofView] = spec.replaces === undefined ? [] : viewProblems(spec, sink);
-    if (ofView !== undefined) throw fault('TABLE_MISFIT', { url: sink.file, problem: ofView });
-    const { misfit } = findingsOf(sink);
-    if (misfit === undefined) return sink;
-    const isReplaced = replacesTable(spec, sink);
-    if (isReplaced && misfit.reshapedTo) return { ...sink, reshapedTo: misfit.reshapedTo };
-    const problem = misfit.ofKey ?? (isReplaced ? misfit.ofColumns : undefined);
-    if (problem !== undefined) throw fault('TABLE_MISFIT', { url: sink.file, problem });
-    return sink;
+    const reshapedTo = replacesTable(spec, sink) && findingsOf(sink).misfit?.reshapedTo;
+    return reshapedTo ? { ...sink, reshapedTo } : sink;
   });
   return withSinks(spec, sinks);
+}
+
+function shapeProblems(spec: JobSpec, sink: SinkSpec): readonly string[] {
+  const ofViews = spec.replaces === undefined ? [] : viewProblems(spec, sink);
+  const { misfit } = findingsOf(sink);
+  const isReplaced = replacesTable(spec, sink);
+  if (isReplaced && misfit?.reshapedTo) return ofViews;
+  const problem = misfit?.ofKey ?? (isReplaced ? misfit?.ofColumns : undefined);
+  return problem === undefined ? ofViews : [...ofViews, problem];
+}
+
+/** Reports the problems of all tables in one error. */
+function refuseMisfits(spec: JobSpec, problemsOf: (sink: SinkSpec) => readonly string[]): void {
+  const [first, ...others] = sinkSpecs(spec).flatMap((sink) =>
+    problemsOf(sink).map((problem) => ({ url: sink.file, problem })),
+  );
+  if (first === undefined) return;
+  const more = others.map(({ url, problem }) => `; also, in ${url}, ${problem}`);
+  throw fault('TABLE_MISFIT', { url: first.url, problem: first.problem + more.join('') });
 }
 
 /** `spec`, whose queries hold their first results if those replace any rows (3), and for the tables of `lookup()`. */
