@@ -5,6 +5,8 @@ import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
 
 const COLUMNS = 'country, sum(price) AS revenue';
 const RESTORE = [...RUN, '--from', 'saved'];
+/** An output that keeps the job from being rebuilt. */
+const PRICES = "COPY (SELECT price FROM 'in.csv') TO 'prices.jsonl'";
 
 function add({ place }: EditedQuery, lines: string): void {
   appendFileSync(place.path('in.csv'), `${lines}\n`);
@@ -52,7 +54,7 @@ test.serial('only the second restore of a final savepoint rebuilds its table', a
 });
 
 test.serial('such a table is refused if the job cannot be rebuilt', async (t) => {
-  const job = await saved(t, [], "COPY (SELECT price FROM 'in.csv') TO 'prices.jsonl'");
+  const job = await saved(t, [], PRICES);
   await moveOn(job);
   const said = await refusal(job, [...RESTORE, '--restart', '--overwrite']);
   t.regex(said, /^2 .*has changed since the savepoint.*--keep-state/);
@@ -78,4 +80,45 @@ test.serial('a restore fills a new table, but empties no other without --overwri
   t.regex(await refusal(job, RESTORE), /^2 .*mine is not empty/);
   job.start([...RESTORE, '--overwrite']);
   await job.shows('DE|25 FR|35', 'fresh');
+});
+
+test.serial('a restore fills its own table again if that has been emptied', async (t) => {
+  const job = await saved(t, ['--stop']);
+  await job.suspend();
+  job.database.exec('DELETE FROM t');
+  add(job, 'IT,1,1');
+  job.start(RESTORE);
+  await job.shows('DE|25 FR|35 IT|1');
+});
+
+test.serial('a restore with --overwrite replaces the rows of another table', async (t) => {
+  const job = await saved(t, ['--stop']);
+  await job.suspend();
+  job.database.exec('CREATE TABLE mine (country UNIQUE, revenue); INSERT INTO mine VALUES (9, 9)');
+  job.place.write('q.sql', totals(COLUMNS, 'mine'));
+  job.start([...RESTORE, '--overwrite']);
+  await job.shows('DE|25 FR|35', 'mine');
+});
+
+test.serial('a new table that cannot be rebuilt needs --keep-state', async (t) => {
+  const job = await saved(t, ['--stop'], PRICES);
+  await job.suspend();
+  for (const table of ['fresh?again=append', 'fresh']) {
+    job.place.write('q.sql', totals(COLUMNS, table) + PRICES);
+    t.regex(await refusal(job, RESTORE), /^2 .*fresh lacks the rows.*--keep-state/);
+  }
+  add(job, 'IT,1,1');
+  job.start([...RESTORE, '--keep-state']);
+  await job.shows('IT|1', 'fresh');
+});
+
+test.serial('a result that has had no rows moves to a new table without a rebuild', async (t) => {
+  const large = (table: string): string =>
+    totals('channel, max(price) AS top', table).replace('ALL', 'ALL HAVING top > 50') + PRICES;
+  const job = await saved(t, ['--stop'], large('u'));
+  await job.suspend();
+  job.place.write('q.sql', totals(COLUMNS) + large('fresh'));
+  add(job, 'IT,1,60');
+  job.start(RESTORE);
+  await job.shows('1|60', 'fresh');
 });

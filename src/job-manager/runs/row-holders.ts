@@ -27,6 +27,13 @@ export function sinksWithoutPlan(spec: JobSpec): SinkSpec[] {
   });
 }
 
+/** The query that feeds the sink, if it may update or retract those results. */
+export function changingQueryOf(output: JobSink): StoredQuery | undefined {
+  const { query } = queryBefore(output) ?? {};
+  const own = query?.plan?.outputs?.find(({ name }) => name === output.name);
+  return query && isChanging(query) && !own?.appendOnly ? query : undefined;
+}
+
 /** Whether steps lie between a changing query and the sink. */
 function appliesChangedResults(output: JobSink): boolean {
   const found = queryBefore(output);

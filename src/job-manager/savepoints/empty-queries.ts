@@ -3,17 +3,21 @@ import { type JobSpec, sinkSpecs } from '../../job/index.ts';
 
 const REMEDY = 'to include the earlier input, start over with --restart and without --from';
 
-/** For the queries that `saved` does not have, and for the tables that it does not maintain. */
-export function warningsOfEmptyQueries(saved: JobSpec, spec: JobSpec): string[] {
+/** For the queries that `saved` does not have, and for the tables that it does not maintain, unless a `given` warning has them. */
+export function warningsOfEmptyQueries(
+  saved: JobSpec,
+  spec: JobSpec,
+  given: readonly string[],
+): string[] {
   const [before, now] = [saved.queries ?? [], spec.queries ?? []];
   const renamed = before.filter((one) => now.every(({ step }) => step !== one.step));
   const added = now.filter(
     ({ step, digest }) =>
       before.every((one) => one.step !== step) && renamed.every((one) => one.digest !== digest),
   );
-  const tables = sinkSpecs(spec).filter(
-    ({ file, isMaintained }) => isMaintained && sinkSpecs(saved).every((one) => one.file !== file),
-  );
+  const tables = sinkSpecs(spec)
+    .filter((sink) => sink.isMaintained && sinkSpecs(saved).every(({ file }) => file !== sink.file))
+    .filter(({ file }) => !given.some((warning) => warning.startsWith(`warning: ${file} `)));
   return [
     ...added.map(
       ({ step }) =>

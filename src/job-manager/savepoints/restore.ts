@@ -210,10 +210,8 @@ export class Restore {
   }
 
   /** Writes positions, state and results to the files of the new job. Returns notes for the user. */
-  async seed(
-    spec: JobSpec,
-    { dropState = [], keepState, overwrite }: SubmitRequest,
-  ): Promise<string[]> {
+  async seed(spec: JobSpec, request: SubmitRequest): Promise<string[]> {
+    const { dropState = [], overwrite } = request;
     const { fs } = this.#options;
     const plan = planJob(this.#job.id, spec);
     checkDropped(dropState, this.saved.spec, spec);
@@ -237,11 +235,11 @@ export class Restore {
       },
     );
     await this.#seedResults(plan);
-    const oldRows = await this.#judgeOldRows(plan, keepState);
+    const oldRows = await this.#judgeOldRows(plan, request);
     if (oldRows.kind === 'keep')
       return [
         ...this.#notes(),
-        ...warningsOfEmptyQueries(this.saved.spec, spec),
+        ...warningsOfEmptyQueries(this.saved.spec, spec, oldRows.warnings),
         ...oldRows.warnings,
       ];
     const own = sinkSpecs(this.saved.spec).map(({ file }) => file);
@@ -250,9 +248,10 @@ export class Restore {
     return [rebuildNote(oldRows.need)];
   }
 
-  async #judgeOldRows(plan: JobPlan, keepState: boolean | undefined): Promise<OldRows> {
-    const options = { ...this.#options, header: this.#header, saved: this.saved, keepState };
-    const later = await judgeLaterRows(options, plan);
+  async #judgeOldRows(plan: JobPlan, request: SubmitRequest): Promise<OldRows> {
+    const { keepState, overwrite, dropState } = request;
+    const options = { ...this.#options, header: this.#header, saved: this.saved };
+    const later = await judgeLaterRows({ ...options, keepState, overwrite, dropState }, plan);
     if (later.kind === 'rebuild') return later;
     const edit = await this.#judgeEdit(plan, keepState);
     if (edit.kind === 'rebuild') return edit;
