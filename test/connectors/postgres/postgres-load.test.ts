@@ -257,3 +257,17 @@ testUnless(
     t.deepEqual(await server.sql('SELECT id FROM visits ORDER BY id'), ['2', '3']);
   },
 );
+
+testUnless(postgresMissing, "short and long runs obey the table's rules @long", async (t) => {
+  for (const sink of ['inserts', 'upserts']) {
+    const table = `ruled_${sink}`;
+    await server.sql(`CREATE TABLE ${table} (id integer PRIMARY KEY);
+      CREATE RULE small AS ON INSERT TO ${table} WHERE new.id > 0 DO INSTEAD NOTHING`);
+    const writer = await openSink(t, table, SINKS[sink]);
+    for (const length of [2, LOADED_ROWS_MIN]) {
+      const lines = Array.from({ length }, (_, id) => `{"id":${id}}`);
+      t.deepEqual(await writer.appendTyped({ id: 'int32' }, ...lines), []);
+      t.deepEqual(await server.sql(`DELETE FROM ${table} RETURNING id`), ['0']);
+    }
+  }
+});

@@ -26,6 +26,7 @@ export interface TableDefinition extends TableName {
   readonly kind: string;
   readonly comment: string | null;
   readonly hasRowSecurity: boolean;
+  readonly hasInsertRules?: boolean;
   /** It has or once had inheritance children, other than partitions. */
   readonly hasChildren?: boolean;
   readonly columns: readonly TableColumn[];
@@ -40,6 +41,7 @@ export async function describeTable(
     `SELECT json_build_object(
        'oid', c.oid::bigint, 'schema', n.nspname, 'table', c.relname, 'kind', c.relkind,
        'comment', obj_description(c.oid, 'pg_class'), 'hasRowSecurity', row_security_active(c.oid),
+       'hasInsertRules', EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = '3'),
        'hasChildren', c.relkind = 'r' AND c.relhassubclass,
        'columns', ARRAY(
          SELECT json_build_object(

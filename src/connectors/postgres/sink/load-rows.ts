@@ -1,7 +1,7 @@
 /** Writes a run of puts with one statement, without an object for each field. */
 import { conflictClause, nameList } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
-import type { TableColumn } from '../client/catalog.ts';
+import type { TableColumn, TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { columnArrays } from './column-arrays.ts';
 import { type Statement, typedNulls, updatable } from './upsert.ts';
@@ -14,6 +14,11 @@ export function fitsArrays(columns: readonly TableColumn[]): boolean {
   return columns.every(
     ({ type, isArray, typeName }) => type < FIRST_OTHER_TYPE && !isArray && typeName !== 'box',
   );
+}
+
+/** Whether COPY does what INSERT does. It refuses views and row-level security, and ignores rules. */
+export function takesCopy({ kind, hasRowSecurity, hasInsertRules }: TableDefinition): boolean {
+  return (kind === 'r' || kind === 'p') && !hasRowSecurity && !hasInsertRules;
 }
 
 /** With `keys`, it fails if one of them exists. */

@@ -33,7 +33,7 @@ import {
 } from './delete-rows.ts';
 import type { DroppedOffsets } from './dropped-offsets.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
-import { copyRows, fitsArrays, upsertRows } from './load-rows.ts';
+import { copyRows, fitsArrays, takesCopy, upsertRows } from './load-rows.ts';
 import { createMirror } from './mirror-table.ts';
 import {
   type Altering,
@@ -171,7 +171,7 @@ export class PostgresTable implements SqlTable {
 
   async load(puts: Puts): Promise<number> {
     const [{ table, keys }, target] = [this.#keyed, this.#target];
-    if (!['r', 'p'].includes(table.kind) || table.hasRowSecurity) return 0;
+    if (!takesCopy(table)) return 0;
     const writable = table.columns.filter(({ isGenerated }) => !isGenerated);
     const fields = [...puts.typings.keys()];
     const columns = loadedColumns(fields, writable, keys, this.#isAlwaysSet(table));
@@ -399,7 +399,6 @@ export class PostgresTable implements SqlTable {
   async #writeRows(table: TableDefinition, rows: readonly Row[]): Promise<void> {
     const { keys } = this.#target;
     const isOwn = this.#isReplaced(table);
-    const isTable = table.kind === 'r' || table.kind === 'p';
     const isAlwaysSet = this.#isAlwaysSet(table);
     const writable = table.columns.filter(({ isGenerated }) => !isGenerated);
     const latest =
@@ -408,7 +407,7 @@ export class PostgresTable implements SqlTable {
       const columns = writable.filter(({ name }) => group.columns.includes(name));
       const values = rowInputs(group.rows, columns, isOwn);
       if (columns.length === 0) throw new RowRejected('no field of the record has a column');
-      if (keys.length > 0 || !isTable || table.hasRowSecurity) {
+      if (keys.length > 0 || !takesCopy(table)) {
         await upsert(this.#connection, { table, columns, keys }, values);
       } else {
         const sql = `COPY ${quoteTable(table)} (${nameList(group.columns)}) FROM STDIN`;
