@@ -115,7 +115,7 @@ export class ParquetFile {
   }
 
   /** The library writes them as a row group of one column, of which only the chunks are kept. */
-  async #writeValues(column: number, statistics: boolean): Promise<void> {
+  async #writeValues(column: number, hasStatistics: boolean): Promise<void> {
     const [{ name, type }, data] = [this.#columns[column], this.#values[column]];
     // The library would serialize JSON values again, so it gets them as strings.
     const asText = mapLeaves(this.#types[column].type, (leaf) =>
@@ -123,6 +123,8 @@ export class ParquetFile {
     );
     // The library's dictionary would merge 0.0 and -0.0.
     const isPlain = /double|float/.test(type) && hasNegativeZero(data);
+    // Bounds leave out NaN, so pyarrow and DuckDB would skip its row group. DuckDB writes none either.
+    const statistics = hasStatistics && !data.includes(Number.NaN);
     const source = { name, data, statistics, ...(isPlain && { encoding: 'PLAIN' as const }) };
     this.#file.schema = schemaOf([columnType(asText).elements(name)]);
     await this.#file.write({ columnData: [source], rowGroupSize: data.length });
