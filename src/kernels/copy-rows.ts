@@ -234,6 +234,7 @@ function appendEscaped(b: Buffer, at: number, end: number): number {
   let length = out.length;
   for (let i = at; i < end; i++) {
     const isSpecial = b[i] === BACKSLASH || b[i] <= CR;
+    if (isSpecial && b[i] === TAB) return -1; // it may mark JSON's null
     if (isSpecial) to[length++] = BACKSLASH;
     to[length++] = isSpecial ? COPY_ESCAPES[b[i]] : b[i];
   }

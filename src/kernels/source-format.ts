@@ -14,7 +14,7 @@ import {
 import type { CsvLayout } from '../tuples/index.ts';
 import { type RecordFormat, recordFormatOf } from './split-records.ts';
 
-type Sources = Pick<JobSpec, 'sources' | 'stages'>;
+type Sources = Pick<JobSpec, 'sources' | 'stages' | 'queries'>;
 type TableFormat = Extract<RecordFormat, { readonly kind: 'table' }>;
 
 /**
@@ -56,7 +56,12 @@ function cutFormat(spec: Sources, index: number, source: SourceSpec): RecordForm
 export function takesColumns(spec: Sources, index: number, queried?: readonly string[]): boolean {
   const { readAs, types = {} } = spec.sources[index];
   const isFlat = (name: string): boolean => !/^(list|map|struct|json)/.test(types[name] ?? '');
-  return (queried?.every(isFlat) ?? readAs !== undefined) && isCutByStage(spec, index);
+  // A query that shares the source needs lines, because a record cannot tell JSON's null from NULL.
+  const hasJson = Object.values(types).some((type) => /\bjson\b/.test(type));
+  const needsLines = hasJson && readAs !== 'rows' && Boolean(spec.queries?.length);
+  return (
+    (queried?.every(isFlat) ?? (readAs !== undefined && !needsLines)) && isCutByStage(spec, index)
+  );
 }
 
 /**

@@ -28,8 +28,8 @@ JSON_NULL = '\tnull\t'
 
 
 def for_query(text: str) -> Any:
-    """Keeps a marked null, and the spelling of every fraction, which a query may read as text."""
-    return Digits(text) if text == JSON_NULL else _with_digits(text)
+    """Keeps a marked value, and the spelling of every fraction, which a query may read as text."""
+    return Digits(text) if text.startswith('\t') else _with_digits(text)
 
 
 def record(line: Any) -> Any:

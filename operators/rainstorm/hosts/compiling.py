@@ -19,7 +19,6 @@ from ..runtime.query.binding import Binding, Schema, compile_known, declared_typ
 from ..runtime.query.rows import as_columns, sample_of, values_of
 from ..sql.api import (
     FILENAME,
-    PLAIN_JSON,
     Plan,
     SqlError,
     awaited_tables,
@@ -28,6 +27,7 @@ from ..sql.api import (
     find_tables,
     is_number,
     is_row_by_row,
+    json_meanings,
 )
 from .folders import add_filename, add_logged_columns, add_partitions, unite_schemas, unknown_name, warnings_of_missing
 from .lookup_tables import add_lookup_facts, lookups_of
@@ -350,7 +350,7 @@ def _schema(
         if facts.get('isFolder') and schema.form == ROWS:
             unite_schemas(schema, facts)
         if facts.get('connector') not in ('postgres', 'kafka') and schema.form == ROWS:  # Parquet
-            schema.meanings = {name: asdict(PLAIN_JSON) for name, kind in schema.columns.items() if kind == 'json'}
+            schema.meanings = {name: asdict(one) for name, one in json_meanings(schema.columns).items()}
     elif 'sample' in facts:
         data, types = _sample(table, schema, facts, samples, fields)
         schema.detect_maps(node, table, data)

@@ -31,7 +31,7 @@ from .duckdb.locate import LIBRARY_VARIABLE
 from .duckdb.python_calls import Declared, PythonFunction
 from .duckdb.text import default_alias
 from .duckdb.types import DECIMAL_DIGITS_MAX
-from .meaning import LABELS_REQUEST, PLAIN_JSON, REQUEST, Meaning
+from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
 from .parts.part_plans import KEYED, MERGE, READ
 from .parts.part_view import PartView
 from .plan import RESULT, SKIP, Input, Operator, Plan, Spelling, Table
@@ -80,7 +80,7 @@ __all__ = [
     'NOT_GIVEN',
     'PARQUET',
     'PATH_SEPARATOR',
-    'PLAIN_JSON',
+    'json_meanings',
     'READ',
     'RELAYED_CHANGES',
     'REQUEST',

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ..formats.data_types import parse_type
-from .duckdb.types import DECIMAL_DIGITS_MAX, decimal_shape
+from .duckdb.types import DECIMAL_DIGITS_MAX, DataType, decimal_shape
 
 # The decimal places with which a query computes. PostgreSQL gives 1 / 3.0 as many.
 SCALE_MAX = 20
@@ -86,5 +86,12 @@ class Meaning:
         return replace(self, kind='numeric', arithmetic=request.removeprefix(REQUEST), is_widened=True)
 
 
-# JSON that compares as text, but whose null still differs from NULL.
-PLAIN_JSON = Meaning('plain', 'json')
+def json_meanings(columns: Mapping[str, str]) -> dict[str, Meaning]:
+    """For the columns with JSON at any depth. It compares as text, but its null still differs from NULL."""
+    return {name: Meaning('plain', 'json') for name, kind in columns.items() if _has_json(parse_type(kind))}
+
+
+def _has_json(data_type: DataType) -> bool:
+    if data_type[0] == 'struct':
+        return any(map(_has_json, data_type[1].values()))
+    return _has_json(data_type[-1]) if data_type[0] in ('list', 'map') else bool(data_type[0] == 'json')

@@ -1,24 +1,32 @@
-/** Puts JSON's null between tabs, by which a query tells it from NULL (`sql/read/marked_values.py`). */
-import { formatType } from '../../job/index.ts';
+/** Marks JSON's null with tabs, by which a query tells it from NULL (`sql/read/marked_values.py`). */
 import type { ByteSink } from '../../kernels/index.ts';
 import { appendAscii } from './json-values.ts';
-import type { FieldReader, FileField } from './row-writer.ts';
+
+type Write = (out: ByteSink) => void;
 
 const [TAB, SPACE, LETTER_N] = Buffer.from('\t n');
 
-/** The tabs of a document, which could pass for marks, become spaces. */
-export function withMarkedNulls({ reader, flat, cursors }: FileField): FieldReader {
-  const plain = reader();
-  if (!formatType(plain.type).includes('json')) return plain;
-  const write = (out: ByteSink): void => {
+/** For a JSON value that is present. Its own tabs, which could pass for marks, become spaces. */
+export function markingNull(write: Write): Write {
+  return (out) => {
     const start = out.length;
-    const isPresent = flat?.repetition_type === 'REQUIRED' || cursors[0].definition > 0;
-    plain.write(out);
+    write(out);
     const text = out.bytes.subarray(start, out.length);
     for (let at = text.indexOf(TAB); at >= 0; at = text.indexOf(TAB, at)) text[at] = SPACE;
-    if (!isPresent || text.find((byte) => byte !== SPACE) !== LETTER_N) return;
+    if (text.find((byte) => byte !== SPACE) !== LETTER_N) return;
     out.length = start;
-    appendAscii(out, '\tnull\t');
+    appendAscii(out, 'null\t');
   };
-  return { type: plain.type, write };
+}
+
+/** Puts a field between tabs if it holds a marked null. */
+export function markingField(write: Write): Write {
+  return (out) => {
+    const start = out.length;
+    write(out);
+    if (!out.bytes.subarray(start, out.length).includes(TAB)) return;
+    appendAscii(out, out.bytes[start] === LETTER_N ? '\t' : '\t\t');
+    out.bytes.copyWithin(start + 1, start, out.length - 1);
+    out.bytes[start] = TAB;
+  };
 }

@@ -9,6 +9,7 @@ import { appendJsonString, ByteSink, bytesOf } from '../../kernels/index.ts';
 import type { ArrowLeaf } from './arrow-schema.ts';
 import { ColumnCursor } from './column-cursor.ts';
 import type { Conversion } from './folder-types.ts';
+import { markingField, markingNull } from './json-nulls.ts';
 import { appendAscii, logicalTypeOf, valueType, valueWriter } from './json-values.ts';
 
 /** Appends the next value of a field, and moves the cursors of its columns past it. */
@@ -31,6 +32,8 @@ interface Field {
   readonly columns: readonly ColumnCursor[];
   readonly arrow: ArrowLeaf | undefined;
   readonly conversion: Conversion | undefined;
+  /** It is or holds JSON whose null is marked. */
+  readonly isMarked: boolean;
 }
 
 export interface FieldReader {
@@ -53,6 +56,7 @@ export function fileFields(
   root: SchemaTree,
   leaves: readonly ArrowLeaf[],
   conversions: ReadonlyMap<number, Conversion> = new Map(),
+  marksJsonNulls = false,
 ): FileField[] {
   let number = 0;
   const fieldAt = (path: SchemaTree[], definition: number, repetition: number): Field => {
@@ -72,7 +76,9 @@ export function fileFields(
     const columns = isColumn
       ? [new ColumnCursor(path, definition, number++)]
       : children.flatMap((child) => child.columns);
-    return { node, definition, repetition, children, columns, arrow, conversion };
+    const isJson = marksJsonNulls && logicalTypeOf(node.element)?.type === 'JSON';
+    const isMarked = isJson || children.some((child) => child.isMarked);
+    return { node, definition, repetition, children, columns, arrow, conversion, isMarked };
   };
   return fieldAt([root], 0, 0).children.map((field) => ({
     name: field.node.element.name,
@@ -81,7 +87,10 @@ export function fileFields(
       field.children.length === 0 && field.repetition === 0 && !field.conversion
         ? field.node.element
         : null,
-    reader: () => fieldReader(field),
+    reader() {
+      const { type, write } = fieldReader(field);
+      return { type, write: field.isMarked ? markingField(write) : write };
+    },
   }));
 }
 
@@ -117,7 +126,8 @@ function contentReader(field: Field): FieldReader {
     const [write, [column], own] = [valueWriter(node.element), columns, valueType(node.element)];
     const unit = own.kind === 'int64' ? arrow?.durationUnit : undefined;
     const type: DataType = unit === undefined ? own : { kind: 'duration', unit };
-    return { type, write: (out) => write(out, column.take()) };
+    const next: Write = (out) => write(out, column.take());
+    return { type, write: field.isMarked ? markingNull(next) : next };
   }
   const type = logicalTypeOf(node.element)?.type;
   if (type === 'VARIANT') throw new VariantColumn(node.path.join('.'));

@@ -6,7 +6,6 @@ import { type ColumnBuilder, flatBuilder, JsonBuilder } from './column-builder.t
 import type { ColumnCursor } from './column-cursor.ts';
 import { type Conversion, conversionsOf, type FolderTypes } from './folder-types.ts';
 import { hyparquet } from './hyparquet.ts';
-import { withMarkedNulls } from './json-nulls.ts';
 import { appendAscii } from './json-values.ts';
 import { type FileField, fileFields } from './row-writer.ts';
 import { NO_METADATA, type RangeIndex, writerMetadata } from './writer-metadata.ts';
@@ -49,7 +48,9 @@ export function sourceFields(
 ): SourceField[] {
   const { leaves, indexes, zones } = choice.ignoresMetadata ? NO_METADATA : writerMetadata(file);
   const schema = hyparquet().parquetSchema(file);
-  const own = chosen(fileFields(schema, leaves), choice);
+  const fieldsWith = (conversions?: ReadonlyMap<number, Conversion>) =>
+    chosen(fileFields(schema, leaves, conversions, choice.marksJsonNulls), choice);
+  const own = fieldsWith();
   const conversions = new Map<number, Conversion>();
   for (const { name, cursors, reader } of own) {
     const found = conversionsOf(choice, { file: fileName, name, type: reader().type });
@@ -57,12 +58,11 @@ export function sourceFields(
       if (conversion !== null) conversions.set(cursors[i].number, conversion);
     }
   }
-  const wanted =
-    conversions.size === 0 ? own : chosen(fileFields(schema, leaves, conversions), choice);
+  const wanted = conversions.size === 0 ? own : fieldsWith(conversions);
   const stored = wanted.map((field): SourceField => {
     const { name, cursors, flat, reader } = field;
     const own = new Set(cursors.flatMap(({ number }) => leaves[number]?.zone ?? []));
-    const { type, write } = choice.marksJsonNulls ? withMarkedNulls(field) : reader();
+    const { type, write } = reader();
     const builder = () => (flat && flatBuilder(flat, cursors[0])) ?? new JsonBuilder(write);
     const zone = own.size === 1 ? [...own][0] : zones.get(name);
     return { name, type, zone, cursors, flat, write, builder };

@@ -379,12 +379,13 @@ export class SqliteTable implements SqlTable {
     return this.#keys.map((key, i) => `${quoteName(key)} ${operator} ?${first + i}`);
   }
 
-  /** A JSON key of a query stays bare, so that it finds the rows that earlier releases wrote. @throws RowRejected */
+  /** @throws RowRejected */
   #valueOf(field: Field, column: Column): SqliteValue {
     const { isOfQuery, spec } = this.#context;
     const isJson = field.type?.kind === 'json' && (isOfQuery || spec.resultColumns !== undefined);
-    const isDocument = isJson && !this.#keys.map(folded).includes(folded(column.name));
-    return sqliteValue(isDocument ? asDocument(field, column) : field, column);
+    if (!isJson) return sqliteValue(field, column);
+    const isKey = this.#keys.map(folded).includes(folded(column.name));
+    return sqliteValue(asDocument(field, column, isKey), column);
   }
 
   /** @throws RowRejected */
@@ -392,7 +393,7 @@ export class SqliteTable implements SqlTable {
     return this.#keys.map((key) => {
       const column = this.#columns.get(folded(key));
       if (column === undefined) throw new RowRejected(`the table has no column '${key}'`);
-      return sqliteValue(row.get(key) ?? NULL, column);
+      return this.#valueOf(row.get(key) ?? NULL, column);
     });
   }
 

@@ -3,8 +3,9 @@
  * neither can hold is stored as text, and rejected where the column would round it.
  */
 import type { DataType } from '../../job/index.ts';
+import { skipValue } from '../../kernels/index.ts';
 import { asStoredJson } from '../types/nested-bytes.ts';
-import { type Field, JSON_NUMBER, jsonOf, RowRejected } from '../types/row.ts';
+import { type Field, JSON_NULL, JSON_NUMBER, jsonOf, NULL, RowRejected } from '../types/row.ts';
 import { bytesIn, doubleOf, isEmptyCell, signed, unicodeOf } from '../types/values.ts';
 
 export type SqliteValue = null | bigint | number | string | Uint8Array;
@@ -79,10 +80,22 @@ export function sqliteValue(field: Field, column: ValueColumn): SqliteValue {
   );
 }
 
-/** A JSON string or boolean as JSON text, unless the column declares another type. A number is JSON as it is. */
-export function asDocument(field: Field, column: ValueColumn): Field {
+/**
+ * A JSON value as JSON text. A column that declares another type gets what `->>` gives.
+ * A key stays bare, so that it finds the rows that earlier releases wrote, unless that is the text of another key.
+ */
+export function asDocument(field: Field, column: ValueColumn, isKey: boolean): Field {
+  if (!/^$|JSON/i.test(column.type)) return field === JSON_NULL ? NULL : field;
   const isBare = field.kind === 'string' || field.kind === 'boolean';
-  return isBare && /^$|JSON/i.test(column.type) ? { kind: 'nested', text: jsonOf(field) } : field;
+  return isBare && (!isKey || isDocument(field.text))
+    ? { kind: 'nested', text: jsonOf(field) }
+    : field;
+}
+
+function isDocument(text: string): boolean {
+  if (!/^[[{"]/.test(text)) return text === 'null';
+  const bytes = Buffer.from(text);
+  return skipValue(bytes, 0, bytes.length, 1) === bytes.length;
 }
 
 /** SQLite gives numeric affinity to every type that it does not know. */

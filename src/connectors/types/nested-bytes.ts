@@ -19,9 +19,11 @@ function withSourceBytes(field: Field): string {
   return `{${members.join(', ')}}`;
 }
 
-/** The field as a column of JSON or text stores it. */
+/** The field as a column of JSON or text stores it, without the marks of JSON's null. */
 export function asStoredJson(field: Field): Field {
-  const { type, encoded } = field;
+  const { kind, text, type, encoded } = field;
+  if (kind === 'nested' && type && type.kind !== 'json' && text.includes('\t'))
+    return { ...field, text: text.replaceAll('\t', '') };
   const applies = encoded && type && formatType(type).includes('binary(utf8)');
   return applies ? { ...field, text: withSourceBytes({ ...field, hint: encoded }) } : field;
 }

@@ -54,7 +54,8 @@ interface Name {
   readonly spelling: Buffer;
 }
 
-const JSON_NULL: Field = { kind: 'nested', text: 'null' };
+/** Of a query. Only a column that holds JSON tells it from NULL. */
+export const JSON_NULL: Field = { kind: 'nested', text: 'null', type: { kind: 'json' } };
 const TAB = 0x09;
 const QUOTE = 0x22;
 const OPEN_OBJECT = 0x7b;
@@ -91,7 +92,7 @@ export class RowReader {
    */
   read(json: Buffer, reported = ''): Row {
     const typing = this.#typing(reported);
-    const row = readObject(json, typing, this.#names);
+    const row = readObject(json, typing.size > 0 ? typing : null, this.#names);
     if (this.#paths.size === 0) return row;
     const selected = new Map<string, Field>();
     for (const [name, path] of this.#paths) {
@@ -102,7 +103,7 @@ export class RowReader {
         path.find(json, skipSpace(json, 0, json.length), json.length)
       ) {
         if (member.at < 0) continue;
-        selected.set(name, typed(fieldAt(json, null, member.at, member.end), typing.get(name)));
+        selected.set(name, memberAt(json, null, member.at, member.end, typing.get(name)));
       }
     }
     return selected;
@@ -191,14 +192,13 @@ function typeAt(types: Types, path: string): DataType | undefined {
 /** @param names those of the first record, which later ones usually repeat; it is filled here */
 function readObject(
   bytes: Buffer,
-  typing: ReadonlyMap<string, Typing> | null,
+  typing: Pick<ReadonlyMap<string, Typing>, 'get'> | null,
   names?: Name[],
 ): Map<string, Field> {
   const start = skipSpace(bytes, 0, bytes.length);
   // Decoding a record once and slicing it is several times faster than decoding each field.
   const ascii = isAscii(bytes) ? bytes.toString('latin1') : null;
   const row = new Map<string, Field>();
-  const isTyped = typing !== null && typing.size > 0;
   cursor.open(bytes, start, bytes.length);
   for (let i = 0; bytes[start] === OPEN_OBJECT && cursor.next(names?.[i]?.spelling); i++) {
     const { nameAt, nameEnd, isExpected } = cursor;
@@ -208,14 +208,13 @@ function readObject(
         : unescaped(textAt(bytes, ascii, nameAt + 1, nameEnd - 1));
     if (names && names.length === i)
       names[i] = { name, spelling: Buffer.from(bytes.subarray(nameAt, nameEnd)) };
-    const own = isTyped ? typing.get(name) : undefined;
-    row.set(name, memberAt(bytes, ascii, cursor.at, cursor.end, own));
+    row.set(name, memberAt(bytes, ascii, cursor.at, cursor.end, typing?.get(name)));
   }
   if (bytes[start] === OPEN_OBJECT && cursor.isClosed) return row;
   throw new RowRejected('a table row must be a JSON object; return a dictionary');
 }
 
-/** A query writes JSON's null between tabs (`sql/read/marked_values.py`). */
+/** A query writes a tab after JSON's null (`sql/read/marked_values.py`). */
 function memberAt(
   bytes: Buffer,
   ascii: string | null,
@@ -225,8 +224,7 @@ function memberAt(
 ): Field {
   const field = fieldAt(bytes, ascii, at, end);
   const mayBeMarked = field.kind === 'null' && typing?.type?.kind === 'json';
-  const isJsonNull = mayBeMarked && bytes[at - 1] === TAB && bytes[end] === TAB;
-  return typed(isJsonNull ? JSON_NULL : field, typing);
+  return mayBeMarked && bytes[end] === TAB ? JSON_NULL : typed(field, typing);
 }
 
 /** The elements of a field that holds a JSON array. */
@@ -236,17 +234,15 @@ export function elementsOf(array: Field): Field[] {
   const typing = innerTyping(array, '');
   const elements: Field[] = [];
   for (cursor.open(bytes, 0, bytes.length); cursor.next(); ) {
-    elements.push(typed(fieldAt(bytes, ascii, cursor.at, cursor.end), typing));
+    elements.push(memberAt(bytes, ascii, cursor.at, cursor.end, typing));
   }
   return elements;
 }
 
 /** The members of a field that holds a JSON object. */
 export function membersOf(object: Field): Row {
-  const members = readObject(bufferOf(object.text), null);
-  if (object.type === undefined) return members;
-  for (const [name, field] of members) members.set(name, typed(field, innerTyping(object, name)));
-  return members;
+  const get = (name: string) => innerTyping(object, name);
+  return readObject(bufferOf(object.text), object.type === undefined ? null : { get });
 }
 
 /** The typing of a member, or of an element. */

@@ -53,6 +53,7 @@ rainstorm.run()`,
   await place.done(t, ['run', 'shared.py']);
   t.is(place.bytes('none.csv').toString(), 'none\ntrue\ntrue\nfalse\nfalse\ntrue\n');
   t.false(place.bytes('copy.jsonl').includes('\t'));
+  t.deepEqual(await duckdb(place, "FROM 'out.parquet' ORDER BY id"), EXPECTED);
 });
 
 testUnless(toolsMissing, "JSON's null reaches two queries of one source", async (t) => {
@@ -91,4 +92,32 @@ testUnless(toolsMissing, 'infinite, early and late times keep their type', async
   const expected = await texts(`(${query})`);
   t.deepEqual(await texts("'out.parquet'"), expected);
   t.deepEqual(await texts("'again.parquet'"), expected);
+});
+
+testUnless(toolsMissing, "JSON's null is kept when it is computed or nested", async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', 'id,doc\n1,[null]\n2,[]\n3,[[null]]\n4,"[""null""]"\n');
+  const query = `SELECT id, doc->0 AS j, [j, NULL, j] AS l, {j: j, n: id, l: [l]} AS s,
+    MAP {'j': j} AS m FROM 'in.csv'`;
+  await place.done(t, ['sql', query, '--to', 'out.parquet']);
+  await place.done(t, ['sql', "FROM 'out.parquet'", '--to', 'again.parquet']);
+  const expected = await duckdb(place, query);
+  t.deepEqual(await duckdb(place, "FROM 'out.parquet'"), expected);
+  t.deepEqual(await duckdb(place, "FROM 'again.parquet'"), expected);
+  const declared = ['sql', "SELECT l, s FROM 'out.parquet'", '--types', 'l=JSON,s=VARCHAR'];
+  t.deepEqual(JSON.parse((await place.run(declared)).stdout.split('\n')[0]), {
+    l: [null, null, null],
+    s: '{"j":null,"n":1,"l":[[null,null,null]]}',
+  });
+});
+
+testUnless(toolsMissing, "a reader's filter finds NaN", async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', 'v\nx1\nxNaN\n');
+  const query = "SELECT v[2:]::DOUBLE AS d, d::FLOAT AS f FROM 'in.csv'";
+  await place.done(t, ['sql', query, '--to', 'out.parquet']);
+  const script = `import sys, pyarrow.parquet as pq
+print([len(pq.read_table(sys.argv[1], filters=[(name, '!=', 1)])) for name in 'df'])`;
+  t.deepEqual(await runTool(place.write('find.py', script), place.path('out.parquet')), [1, 1]);
+  t.deepEqual(await duckdb(place, "SELECT count(*) FROM 'out.parquet' WHERE d > 2"), [[1]]);
 });

@@ -219,3 +219,19 @@ test('a JSON column of a query holds JSON, unless the table declares another typ
   }
   t.deepEqual(await sqlite(path, 'SELECT name FROM declared WHERE rowid = 3'), ['str']);
 });
+
+test('a JSON string is a bare key, unless it spells a document @long', async (t) => {
+  const place = new Place(t);
+  const values = ['"tea"', '"[a]"', '"{}"', '{}', '"null"', 'null'];
+  place.write('in.jsonl', values.map((doc, n) => `{"n":${n},"doc":[${doc}]}\n`).join(''));
+  place.write(
+    'keys.sql',
+    `COPY (SELECT n, doc->0 AS k, [k] AS list FROM 'in.jsonl')
+      TO 'sqlite:out.db/t' (key (k), keep 'last')`,
+  );
+  await place.done(t, ['run', 'keys.sql', '--types', 'doc=JSON']);
+  t.deepEqual(
+    await sqlite(place.path('out.db'), 'SELECT k, list FROM t ORDER BY n'),
+    ['tea', '[a]', ...values.slice(2)].map((key, n) => `${key}|[${values[n]}]`),
+  );
+});

@@ -24,7 +24,6 @@ from ...sql.api import (
     JSON_LINES,
     NOT_GIVEN,
     PATH_SEPARATOR,
-    PLAIN_JSON,
     REQUEST,
     SKIP,
     Meaning,
@@ -41,6 +40,7 @@ from ...sql.api import (
     default_alias,
     infer_columns,
     is_number,
+    json_meanings,
     named_objects,
     null_paths,
     sql_type,
@@ -427,8 +427,8 @@ def _meanings(schema: Schema, columns: Mapping[str, str], inferred: Sequence[str
         meaning = Meaning.from_json(fields)
         if name in inferred:
             meanings[name] = meaning.of_column(columns[name]).widened(schema.wider.get(name))
-        elif meaning.is_json and columns.get(name) == 'json':
-            meanings[name] = PLAIN_JSON
+        elif meaning.is_marked and name in columns:
+            meanings.update(json_meanings({name: columns[name]}))
     return meanings
 
 

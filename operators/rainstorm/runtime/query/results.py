@@ -35,7 +35,7 @@ _DECODER = json.JSONDecoder(parse_float=Digits, parse_int=Digits, parse_constant
 
 
 def _decode_digits(line: str) -> Any:
-    return _DECODER.decode(line.replace(JSON_NULL, 'NaN'))  # results have no NaN outside strings
+    return _DECODER.decode(line.replace('null\t', 'NaN'))  # results have no NaN outside strings
 
 
 def output_operators(query: Operator) -> dict[int, Operator]:
@@ -107,7 +107,7 @@ class _Output:
         self._types = json.dumps(plan.columns)
         row = format_type(('struct', {name: parse_type(kind) for name, kind in plan.columns.items()}))
         self._change_types = json.dumps({'op': 'string', 'before': row, 'after': row})
-        self._has_marks = any(one.is_json for one in plan.meanings.values())
+        self._has_marks = any(one.is_marked for one in plan.meanings.values())
         self._typed = TypedResults(plan.columns)
         for sink in self._appending if not plan.append_only else ():
             if self._terms(sink).get('isTable'):

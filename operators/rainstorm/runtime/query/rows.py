@@ -192,7 +192,7 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, 
         rows.picks = [index for index, one in pairs if one not in errors]
         objects = [one for one in objects if id(one) not in errors]
     if not is_csv:
-        rows.given = given_type(objects, form != ROWS)
+        rows.given = given_type([one for one in objects if type(one) is not str], form != ROWS)
     return rows
 
 
@@ -234,15 +234,20 @@ def _is_object_line(record: Any) -> bool:
 
 
 def _change_of(record: Any, envelopes: Envelopes) -> Any:
-    """None for a blank line, and for the tombstone that Debezium sends after a deletion."""
+    """None for a blank line, and for the tombstone that Debezium sends after a deletion.
+
+    A line that may have marks (`sql/read/marked_values.py`) stays as it is, unless it needs a conversion.
+    """
+    line = record.strip() if isinstance(record, str) else ''
     if isinstance(record, str):
-        record = decode_exactly(record) if record.strip() else None
+        record = decode_exactly(record) if line else None
     change = envelopes.open(record)
     if change is None:
         return None
     if not isinstance(change, dict) or 'op' not in change:
         raise ValueError("a change must be a dictionary with 'op', 'before' and 'after'")
-    return _without_placeholders(change) if change['op'] in ('u', 'c') else change
+    change = _without_placeholders(change) if change['op'] in ('u', 'c') else change
+    return line if change is record and '\t' in line and '\n' not in line else change
 
 
 def _without_placeholders(change: dict[str, Any]) -> dict[str, Any]:

@@ -18,6 +18,7 @@ from ..duckdb.stubs import register_condition
 from ..duckdb.syntax import Syntax, Tree, member_name, walk
 from ..duckdb.text import columns, commas, distinct_names, identifier, parameter
 from ..duckdb.types import DataType, from_duck, parse_duck, to_duck
+from ..meaning import json_meanings
 from ..plan import ARRIVAL, RESULT, Input, Output, Plan, Table
 from ..read.new_fields import known_fields, reads_as_json, widened
 from ..script.copies import check_key
@@ -85,7 +86,7 @@ def _compile_query(
         watched = compiler.tables_with_visible_fields()
         compiler.use_clock()
         plan = compiler.compile()
-    plan.functions = digests
+    plan.functions, plan.meanings = digests, json_meanings(plan.columns)
     plan.warnings += list_warnings(compiler.tables, plan)
     plan.warnings += text_order_warnings(compiler.query.node, compiler.tables, plan)
     plan.warnings += cast_warnings(compiler.query.node, compiler.tables)

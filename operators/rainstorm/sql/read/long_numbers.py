@@ -17,7 +17,9 @@ from ..duckdb.types import INTEGERS, DataType, to_duck
 _MARK = '\ufdd0' + ''.join(chr(ord('a') + byte % 26) for byte in os.urandom(14))
 # Begins a string that holds the text of a whole JSON value.
 VERBATIM = _MARK + '='
-_MARKED = rf'{_MARK}([-+\d.eE]+)'
+# JSON's null in a list, map or struct travels like a number.
+INNER_NULL = f'"{_MARK}null"'
+_MARKED = rf'{_MARK}([-+\d.eE]+|null)'
 # A double keeps any 15 digits.
 _LONG = r'-?(?:\d[\d.]{16,}(?:[eE][+-]?\d+)?|\d{16}[eE][+-]?\d+)'
 _PRINTED_DOUBLE = r'-?\d+(\.\d+|(\.\d+)?e[+-]?\d+)'

@@ -2,7 +2,8 @@
 
 Such a value stands between two tabs, which any other reader skips (`postgres/source/json-encoder.ts`). It is JSON's
 null, JSON with a number that a double spells in another way, or an array that a list cannot express.
-A Parquet source marks JSON's null too (`parquet/json-nulls.ts`).
+So does a list, map or struct that holds JSON's null, and a tab follows each such null in it.
+Queries and Parquet sources mark JSON's null too (`results.py`, `parquet/json-nulls.ts`).
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from ..duckdb.errors import SqlError
 from ..plan import Input
 from .inference import sql_type
 from .input_formats import Blocks
-from .long_numbers import VERBATIM
+from .long_numbers import INNER_NULL, VERBATIM
 
 
 def read_marks(spec: Input, blocks: Blocks) -> Blocks:
@@ -31,12 +32,15 @@ def read_marks(spec: Input, blocks: Blocks) -> Blocks:
 
     def read(found: re.Match[bytes]) -> bytes:
         name, text = labels[found[1]], found[2].decode()
-        if not spec.meanings[name].depth:
-            return b'%b:%b' % (found[1], json.dumps(VERBATIM + text, ensure_ascii=False).encode())
-        _check_array(spec, name, text)
-        return found[0]
+        if spec.columns[name] == 'json':
+            text = json.dumps(VERBATIM + text.replace('\t', ''), ensure_ascii=False)
+        elif '\t' in text:
+            text = text.replace('null\t', INNER_NULL)
+        elif spec.meanings[name].depth:
+            _check_array(spec, name, text)
+        return b'%b:%b' % (found[1], text.encode())
 
-    pattern = re.compile(rb'(%b): ?\t([^\t\n]*)\t' % b'|'.join(map(re.escape, labels)))
+    pattern = re.compile(rb'(%b): ?\t( *null *|[^\t\n]*(?:(?<=null)\t[^\t\n]*)*)\t' % b'|'.join(map(re.escape, labels)))
     return [pattern.sub(read, one) if b'\t' in one else one for one in blocks]
 
 

@@ -62,7 +62,7 @@ def typed_value(raw: str, data_type: DataType, meaning: Meaning) -> str | None:
         cents = f"TRY_CAST(regexp_replace({raw}, '\\D', '', 'g') AS DECIMAL({DECIMAL_DIGITS_MAX},0))"
         sign = f"CASE WHEN regexp_matches({raw}, '[-(\u2212]') THEN -1 ELSE 1 END"
         return f'({cents} * {sign} * {10**-meaning.size:.{meaning.size}f})::{to_duck(data_type)}'
-    if meaning.is_json:
+    if meaning.is_json and data_type[0] == 'json':
         return verbatim_json(raw, converted(raw, data_type))
     if meaning.kind != 'numeric':
         return None

@@ -24,8 +24,8 @@ ROWS_AT_ONCE = 100_000
 _NARROW_DIGITS = 18
 # In place of a type of DuckDB, with the least number of decimal places.
 _NUMERIC = 'numeric'
-# The same for JSON from PostgreSQL, which is marked as in `marked_values.py`.
-_MARKED_JSON = 'marked json'
+# The same for what is marked as in `marked_values.py`: a JSON column, a nested column, and the JSON in that.
+_MARKED_JSON, _MARKED_NESTED, _INNER_JSON = 'marked json', 'marked nested', 'inner json'
 _YEAR_10000_MICROSECONDS = 253_402_300_800_000_000
 
 
@@ -58,8 +58,12 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
     if kind == _NUMERIC:
         return number_json(value, duck[1])
     if kind == _MARKED_JSON:
-        is_marked = f"trim({value}::VARCHAR) = 'null' OR {has_fragile_number(value)}"
+        is_marked = f'{_is_json_null(value)} OR {has_fragile_number(value)}'
         return f'CASE WHEN {is_marked} THEN chr(9) || {minified(value)} || chr(9) ELSE json({value})::VARCHAR END'
+    if kind == _MARKED_NESTED:
+        return rf"regexp_replace({json_text(value, duck[1])}, '^.*\t.*', chr(9) || '\0' || chr(9))"
+    if kind == _INNER_JSON:
+        return f"CASE WHEN {_is_json_null(value)} THEN 'null' || chr(9) ELSE {json_text(value, ('JSON',))} END"
     if kind in INTEGERS or kind in ('BOOLEAN', 'BIGNUM'):
         return f'{value}::VARCHAR'
     if kind.startswith('DECIMAL'):
@@ -81,6 +85,10 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
     if kind in ('VARIANT', 'TUPLE', 'UNION'):
         return f'json(to_json({value}))::VARCHAR'
     return f'to_json({value}::VARCHAR)::VARCHAR'
+
+
+def _is_json_null(value: str) -> str:
+    return rf"regexp_matches({value}, '^\s*null')"
 
 
 def _decimal_text(value: str, digits: int, scale: int) -> str:
@@ -144,12 +152,20 @@ def json_object(fields: Sequence[tuple[str, str, DuckType]], depth: int = 0) -> 
     return f'concat({commas([literal("{"), *parts, literal("}")])})'
 
 
+def _with_inner_marks(duck: DuckType) -> DuckType:
+    if duck[0] == 'STRUCT':
+        return 'STRUCT', {name: _with_inner_marks(one) for name, one in duck[1].items()}
+    if duck[0] in ('LIST', 'MAP'):
+        return *duck[:-1], _with_inner_marks(duck[-1])
+    return (_INNER_JSON,) if duck[0] == 'JSON' else duck
+
+
 def _written_type(plan: Plan, name: str, position: int) -> DuckType:
-    meaning = plan.meanings.get(name)
-    if meaning is not None and meaning.is_json and plan.stores[-1].types[position] == 'JSON':
-        return (_MARKED_JSON,)
+    meaning, stored = plan.meanings.get(name), parse_duck(plan.stores[-1].types[position])
+    if meaning is not None and meaning.is_marked and (marked := _with_inner_marks(stored)) != stored:
+        return (_MARKED_JSON,) if stored[0] == 'JSON' else (_MARKED_NESTED, marked)
     if meaning is None or meaning.kind != 'numeric':
-        return parse_duck(plan.stores[-1].types[position])
+        return stored
     duck: DuckType = (_NUMERIC, meaning.size)
     for _ in range(meaning.depth):
         duck = ('LIST', duck)

@@ -11,7 +11,7 @@ from ..duckdb.errors import DuckError, UnreadablePlan
 from ..duckdb.syntax import Syntax, Tree, replaced, walk
 from ..duckdb.text import commas, distinct_names, identifier
 from ..duckdb.types import DECIMAL_DIGITS_MAX, DEFAULT_SCALE, to_duck
-from ..meaning import PLAIN_JSON, SCALE_MAX, Meaning
+from ..meaning import SCALE_MAX, Meaning
 from ..plan import Plan, Table
 from ..read.inference import sql_type
 from .comparisons import Comparisons
@@ -62,10 +62,7 @@ class Translation:
                 if name in one.columns:
                     plan.warnings += self._warnings(one.name, name)
         results = self.results or [Meaning('decimal', 'numeric')] * len(plan.columns)
-        has_json = any(meaning.is_json for one in plan.inputs for meaning in one.meanings.values())
         for n, (name, result) in enumerate(zip(list(plan.columns), results)):
-            if has_json and plan.stores[-1].types[n] == 'JSON':
-                plan.meanings[name] = PLAIN_JSON
             if written := result and self._written(result, plan.stores[-1].types[n], n):
                 plan.meanings[name] = written
                 if written.kind == 'numeric':  # a sink widens its column for a value with more digits

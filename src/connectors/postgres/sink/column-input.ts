@@ -5,6 +5,7 @@ import { asStoredJson } from '../../types/nested-bytes.ts';
 import {
   elementsOf,
   type Field,
+  JSON_NULL,
   JSON_NUMBER,
   NULL,
   type Row,
@@ -66,7 +67,7 @@ function wouldConvert(field: Field, typeName: string, created: DataType | null):
 function scalarInput(field: Field, typeName: string, column: TableColumn): string | null {
   const { kind, type } = field;
   const { name, sqlType } = column;
-  if (kind === 'null') return null;
+  if (kind === 'null' || (field === JSON_NULL && !isJson(typeName))) return null;
   const bytes = typeName === 'bytea' ? bytesIn(field) : undefined;
   if (bytes !== undefined) return `\\x${Buffer.from(bytes).toString('hex')}`;
   const text = unicodeOf(asStoredJson(field), name);

@@ -149,7 +149,6 @@ export function rowJson(columns: readonly EncodedColumn[], values: readonly unkn
 
 /** One with bounds, or with several dimensions. */
 const UNUSUAL_ARRAY = /^\[|^\{\{/;
-const HOLDS_JSON_NULL = /[{,]"\s*null\s*"[,}]/;
 /** JSON's null, or JSON with a number that a double may spell in another way. */
 const FRAGILE_JSON = /^\s*null\s*$|(?:^|[:,[])\s*(?:-0|-?\d+[.eE])/;
 
@@ -161,11 +160,17 @@ function marked(encode: ValueEncoder, text: string): string {
   if (encode === asNumber && text === '-0') return '-0.0'; // as an integer, it would lose its sign
   const isJson = encode === asJson;
   if (!isJson && !JSON_ARRAYS.has(encode) && !OTHER_ARRAYS.has(encode)) return encode(text);
+  if (JSON_ARRAYS.has(encode) && !UNUSUAL_ARRAY.test(text)) {
+    const list = arrayJson(text, ',', markedElement);
+    return list.includes('\t') ? `\t${list}\t` : list;
+  }
   const json = encode(text).replaceAll('\t', ' ');
   const isFragile = isJson ? FRAGILE_JSON.test(text) : UNUSUAL_ARRAY.test(text);
-  return isFragile || (JSON_ARRAYS.has(encode) && HOLDS_JSON_NULL.test(text))
-    ? `\t${json}\t`
-    : json;
+  return isFragile ? `\t${json}\t` : json;
+}
+
+function markedElement(text: string): string {
+  return text.trim() === 'null' ? 'null\t' : asJson(text).replaceAll('\t', ' ');
 }
 
 /** A record of a source with `envelope: true`; `before` and `after` are JSON. */
