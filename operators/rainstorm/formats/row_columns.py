@@ -137,15 +137,15 @@ class ColumnPiece(Piece):
     def _is_converted(self, name: str) -> bool:
         return name in self._converters and _KINDS.get(self.stored[name].kind) not in (bool, float)
 
-    def original(self, at: int) -> Row:
+    def original(self, at: int, loads: Callable[[str], Any] | None = None) -> Row:
         """With plain values, which no step has seen."""
-        values = []
+        values, loads = [], loads or self.loads
         for name, stored in self.stored.items():
             if name not in self._items:
                 self._items[name] = stored.items()
             item = self._items[name][at]
             is_parsed = stored.kind == 'json' and at not in self.errors
-            values.append(None if stored.nulls and stored.nulls[at] else self.loads(item) if is_parsed else item)
+            values.append(None if stored.nulls and stored.nulls[at] else loads(item) if is_parsed else item)
         return row_of(tuple(self.stored), values)
 
     def _typed(self, name: str, values: list[Any]) -> list[Any]:

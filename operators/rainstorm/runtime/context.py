@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from typing import Any, Optional
 
     from .._inlined import Inliner
+    from .._pieces import Piece
     from ..graph.graph import Graph
     from ..graph.nodes import Node, Source
     from ..variables.watch import Watch
@@ -125,6 +126,7 @@ class Context:
         self.may_hold = False  # more chunks of the same piece follow, and `Clock.park` is called after them
         self.holders: dict[object, Callable[[], None]] = {}  # likewise, what to call for the joins that hold records
         self.parse_json: Callable[[str], Any] | None = None  # a faster parser that suits the current lines
+        self.taken: Piece | None = None  # the source's records that are passing through the steps
         self.detach: Callable[[int], Any] = lambda index: None
         self.active = Chunk(())
         self.beats = 0  # rises during work that belongs to no record

@@ -86,7 +86,7 @@ class Runner:
     def _prepare(self, index: int, records: int = 0) -> None:
         context = self.context
         context.input, context.beats, context.parse_json, self._piece = index, 0, None, None
-        context.is_retried = False
+        context.is_retried, context.taken = False, None
         self.refresh()
         if self._pending is not None and self._pending.data:
             self._take_pending(self._pending.clear().values())
@@ -128,7 +128,7 @@ class Runner:
         size = left if limit is None else min(left, limit)
         self._prepare(-1 if is_retried else index, size)
         self._watch_decimals([source], piece)
-        self._taken_piece = piece
+        self._taken_piece = self.context.taken = piece
         if source.form.kind == 'jsonl' and (piece.is_parsed or self.context.inliner is not None):
             self.context.parse_json = _parsed if piece.is_parsed else self._json_parser(piece, source)
         self.context.may_hold, rest = True, left - size

@@ -32,7 +32,8 @@ export async function parquetByRow(
   for (const group of groupsOf(columns, rows)) {
     const columnData = columns.map(({ name, type }, i) => {
       const data = group.map((row) => cellOf(types[i], row.get(name)));
-      const statistics = !/^(?:null|json|interval|list|map|struct)/.test(type);
+      const statistics =
+        !/^(?:null|json|interval|list|map|struct)/.test(type) && !data.includes(Number.NaN);
       const isPlain = /double|float/.test(type) && hasNegativeZero(data);
       return { name, data, statistics, ...(isPlain && { encoding: 'PLAIN' as const }) };
     });

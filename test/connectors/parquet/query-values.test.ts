@@ -121,3 +121,22 @@ print([len(pq.read_table(sys.argv[1], filters=[(name, '!=', 1)])) for name in 'd
   t.deepEqual(await runTool(place.write('find.py', script), place.path('out.parquet')), [1, 1]);
   t.deepEqual(await duckdb(place, "SELECT count(*) FROM 'out.parquet' WHERE d > 2"), [[1]]);
 });
+
+testUnless(toolsMissing, "JSON's null reaches a query beside typed records or rows", async (t) => {
+  const place = new Place(t);
+  const rows = `SELECT range AS id, ['null', NULL, '1'][id % 3 + 1]::JSON AS j, [j] AS l,
+    'ab'::BLOB AS b FROM range(3000)`;
+  await duckdb(place, `COPY (${rows}) TO 'in.parquet'`);
+  place.write(
+    'shared.py',
+    `import rainstorm
+for n, rows in enumerate([rainstorm.jsonl('in.parquet', typed=True), rainstorm.csv('in.parquet')]):
+    rainstorm.sql('FROM t', t=rows).to(f'{n}.parquet')
+    rows.filter(lambda row: row['j'] is None)
+    rows.to(f'{n}.jsonl')
+rainstorm.run()`,
+  );
+  await place.done(t, ['run', 'shared.py']);
+  for (const file of ['0.parquet', '1.parquet'])
+    t.deepEqual(await duckdb(place, `SELECT count(*) FROM (${rows} EXCEPT FROM '${file}')`), [[0]]);
+});

@@ -37,7 +37,7 @@ testUnless(postgresMissing, "only a JSON column takes a computed JSON's null", a
 
 // A batch of changes with the word "payload" may have envelopes, so it is read line by line.
 for (const [name, source, other] of [
-  ['shared', 'jsonl(URL)', "rows.transform(lambda row: len(row)); rows.to('n.txt')"],
+  ['shared', 'jsonl(URL, typed=True)', "rows.transform(lambda row: len(row)); rows.to('n.txt')"],
   ['followed', 'changes(URL, follow=True)', ''],
 ]) {
   testUnless(postgresMissing, `a query keeps the JSON of a ${name} table`, async (t) => {

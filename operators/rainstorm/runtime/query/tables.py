@@ -44,6 +44,7 @@ from .binding import SAMPLE_BYTES, Binding, Schema, compile_final, compile_known
 from .column_history import check_columns, extended
 from .csv_checks import may_have_stray_quote, retried_row
 from .held_batches import given_of, joined
+from .marked_records import marked_records
 from .python_values import PLACES_MAX, spelled_lines
 from .queue import Queue, QueuedBatch
 from .rows import csv_format, is_plain_json, plain_csv, rows_of, values_of
@@ -256,6 +257,8 @@ class QueryTables(StatefulOperator):
             schema.is_csv = isinstance(records[0], Row) and not getattr(getattr(table.origin, 'form', 0), 'typed', 0)
         if self.context.is_retried and schema.is_csv:
             records = [retried_row(one, self.columns(side)) for one in records]
+        if schema.meanings and isinstance(table.node, Source) and not self.context.is_retried:
+            records = marked_records(chunk, self.context.taken)
         if schema.has_values:
             rows = values_of(records)
         else:
