@@ -58,8 +58,9 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
     if kind == _NUMERIC:
         return number_json(value, duck[1])
     if kind == _MARKED_JSON:
-        is_marked = f'{_is_json_null(value)} OR {has_fragile_number(value)}'
-        return f'CASE WHEN {is_marked} THEN chr(9) || {minified(value)} || chr(9) ELSE json({value})::VARCHAR END'
+        is_marked = _is_json_null(value) + f' OR {has_fragile_number(value)}' * duck[1]
+        plain = f'json({value})::VARCHAR' if duck[1] else json_text(value, ('JSON',))
+        return f'CASE WHEN {is_marked} THEN chr(9) || {minified(value)} || chr(9) ELSE {plain} END'
     if kind == _MARKED_NESTED:
         return rf"regexp_replace({json_text(value, duck[1])}, '^.*\t.*', chr(9) || '\0' || chr(9))"
     if kind == _INNER_JSON:
@@ -163,7 +164,9 @@ def _with_inner_marks(duck: DuckType) -> DuckType:
 def _written_type(plan: Plan, name: str, position: int) -> DuckType:
     meaning, stored = plan.meanings.get(name), parse_duck(plan.stores[-1].types[position])
     if meaning is not None and meaning.is_marked and (marked := _with_inner_marks(stored)) != stored:
-        return (_MARKED_JSON,) if stored[0] == 'JSON' else (_MARKED_NESTED, marked)
+        # Marks slow down a load, so numbers get them only if those of an input may have had them.
+        marks_numbers = any(one.is_json for table in plan.inputs for one in table.meanings.values())
+        return (_MARKED_JSON, marks_numbers) if stored[0] == 'JSON' else (_MARKED_NESTED, marked)
     if meaning is None or meaning.kind != 'numeric':
         return stored
     duck: DuckType = (_NUMERIC, meaning.size)
