@@ -4,7 +4,6 @@ import type { Duplex } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import type { Client } from 'pg';
 import type { Fault } from '../../../core/index.ts';
-import { ByteSink } from '../../../kernels/index.ts';
 import { timedOut, unavailable } from '../../external/errors.ts';
 import { loadLibrary } from '../../external/library.ts';
 import { Authentication } from './authentication.ts';
@@ -12,13 +11,12 @@ import { applicationName, applicationPattern, type Login } from './client-config
 import { connectToAny } from './connect.ts';
 import { faultOf } from './connection-errors.ts';
 import type { PostgresContext } from './connection-options.ts';
+import { joinCopyData } from './copy-joiner.ts';
 import { Inbox } from './inbox.ts';
 
 export { serverError } from './connection-errors.ts';
 
 const QUERY_TIMEOUT_MS = 60_000;
-/** More than one read from a socket. */
-const COPY_BYTES = 256 * 1024;
 /** The events with which pg reports a server's first answer. */
 const FIRST_ANSWERS = [
   'sslconnect',
@@ -120,33 +118,22 @@ export class Connection {
     return this.#request(run, QUERY_TIMEOUT_MS);
   }
 
-  /** Runs `COPY ... TO STDOUT`. Each item has the whole rows of one read from the socket. */
-  copyOut(sql: string): Inbox<Uint8Array> {
-    const inbox = new Inbox<Uint8Array>(this.#wire.stream);
-    const rows = new ByteSink(COPY_BYTES);
-    const flush = (): void => {
-      if (rows.length > 0) inbox.push(rows.take(), rows.length);
-      rows.reset(COPY_BYTES);
-    };
-    const handleCopyData = ({ chunk }: { chunk: Buffer }): void => {
-      if (rows.length === 0) queueMicrotask(flush);
-      rows.reserve(chunk.length);
-      rows.bytes.set(chunk, rows.length);
-      rows.length += chunk.length;
-    };
-    const query = Object.assign(new (library().Query)(sql), { handleCopyData });
-    query.on('end', flush);
-    this.#submit(query, inbox);
-    return inbox;
+  /** Runs `COPY ... TO STDOUT` while no other statement is running. Each item has whole rows. */
+  copyOut(sql: string): Inbox<Buffer> {
+    this.#wire.once('readyForQuery', joinCopyData(this.#wire.stream));
+    return this.frames(sql);
   }
 
-  /** The messages that the server sends after `START_REPLICATION`. */
+  /** The CopyData messages that answer a statement, such as `START_REPLICATION`. */
   frames(sql: string): Inbox<Buffer> {
     const inbox = new Inbox<Buffer>(this.#wire.stream);
     // The library reuses the memory of a chunk.
     const handleCopyData = ({ chunk }: { chunk: Buffer }) =>
       inbox.push(Buffer.from(chunk), chunk.length);
-    this.#submit(Object.assign(new (library().Query)(sql), { handleCopyData }), inbox);
+    const query = Object.assign(new (library().Query)(sql), { handleCopyData });
+    query.on('error', (error) => inbox.end(this.#loss ?? this.#faultOf(error)));
+    query.on('end', () => inbox.end(null));
+    this.#client.query(query);
     return inbox;
   }
 
@@ -197,12 +184,6 @@ export class Connection {
       this.close();
       throw error;
     }
-  }
-
-  #submit(query: InstanceType<typeof import('pg').Query>, inbox: Pick<Inbox<never>, 'end'>): void {
-    query.on('error', (error) => inbox.end(this.#loss ?? this.#faultOf(error)));
-    query.on('end', () => inbox.end(null));
-    this.#client.query(query);
   }
 
   async #request<T>(run: () => Promise<T>, timeoutMs: number | null): Promise<T> {

@@ -5,6 +5,7 @@
  * which a repeated snapshot truncates each copied table. A copy of only some tables ends later, in the stream of changes.
  * A bounded table ends with its own last row.
  */
+import { skipLines } from '../../../tuples/index.ts';
 import type { JoinedLines } from '../../external/route-lines.ts';
 import { type Chunks, wholeLines } from '../../results/whole-lines.ts';
 import { changeJson } from './json-encoder.ts';
@@ -109,10 +110,8 @@ export class SnapshotSteps {
       if (!next.done) this.#buffer = Buffer.from(next.value);
     }
     const buffer = this.#buffer;
-    let [lines, at] = [0, 0];
-    for (; lines < most && at < Math.min(buffer.length, bytes); lines++)
-      at = buffer.indexOf(0x0a, at) + 1;
-    this.#buffer = buffer.subarray(at);
-    return { text: buffer.subarray(0, at), lines };
+    const { count, end } = skipLines(buffer, 0, Math.min(buffer.length, bytes), most);
+    this.#buffer = buffer.subarray(end);
+    return { text: buffer.subarray(0, end), lines: count };
   }
 }
