@@ -23,6 +23,7 @@ from .batch import Batch
 from .event_times import event_times
 from .failures import reported
 from .few_rows import FewRows
+from .first_rows import first_row_queries
 from .growth import GrowthLimit
 from .history import rises_query, truncations_query
 from .inspection import Inspector
@@ -307,7 +308,10 @@ class View:
                 for store in state.stores.values():  # the setting is global, and DuckDB can fail to plan a compaction
                     store.await_compaction()
                 allow_optimizers(self._database, None)
-            for statement in self._plan.statements:
+            first_rows = dict(first_row_queries(self._plan)) if is_large else {}
+            for n, statement in enumerate(self._plan.statements):
+                if n in first_rows and not state.stores[statement.store].count:
+                    statement = replace(statement, query=first_rows[n])
                 if any(cause in progress.causes for cause in statement.causes):
                     self._run(statement, values, sum(counts.values()))
             if is_large:
