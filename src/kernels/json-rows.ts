@@ -6,9 +6,10 @@
  * It writes what `connectors/postgres/source/json-encoder.ts` does, and leaves out a row with any value that is not
  * usual for its column. `test/connectors/postgres/snapshot-lines.test.ts` compares the two.
  */
+import { newlineFrom } from '../tuples/index.ts';
 import { ByteSink, type Bytes, bytesOf, copyBytes } from './growable.ts';
 import { skipNumber } from './json-member.ts';
-import { writeEscape } from './json-string.ts';
+import { copyPlainText, writeEscape } from './json-string.ts';
 
 export const VALUE = {
   /** Only null is usual. */
@@ -20,6 +21,11 @@ export const VALUE = {
   json: 5,
   /** JSON without a number that a double may spell in another way. */
   plainJson: 6,
+  /** A string without its trailing spaces. */
+  unpadded: 7,
+  /** Arrays of one dimension, whose elements need no escapes. */
+  strings: 8,
+  numbers: 9,
 } as const;
 
 export type ValueForm = (typeof VALUE)[keyof typeof VALUE];
@@ -37,8 +43,14 @@ export interface JsonRows {
   readonly text: Uint8Array<ArrayBuffer>;
   /** Of all rows. */
   readonly count: number;
-  /** The rows that are left out, without their line feeds, each with the place of its line in `text`. */
-  readonly unusual: readonly { readonly from: number; readonly to: number; readonly at: number }[];
+  readonly unusual: readonly UnusualRow[];
+}
+
+/** A row that is left out, without its line feed. Its line belongs `at` this place of the result's text. */
+interface UnusualRow {
+  readonly from: number;
+  readonly to: number;
+  readonly at: number;
 }
 
 const SCRATCH_BYTES_KEPT = 4 * 1024 * 1024;
@@ -46,6 +58,8 @@ const SCRATCH_BYTES_KEPT = 4 * 1024 * 1024;
 const [GROWTH, VALUE_BYTES] = [6, 16];
 const [TAB, LF, SPACE, QUOTE, PLUS, MINUS, DOT, ZERO, COLON, BACKSLASH] =
   Buffer.from('\t\n "+-.0:\\');
+const [OPEN, CLOSE, OPEN_LIST, CLOSE_LIST, COMMA] = Buffer.from('{}[],');
+const NULL_ELEMENT = Buffer.from('NULL').readInt32LE();
 const [NULL_MARK, LETTER_T, LETTER_E, CAPITAL_E] = Buffer.from('NTeE');
 const [NULL, TRUE, FALSE, UTC] = ['null', 'true', 'false', '+00:00'].map((it) => Buffer.from(it));
 /** The length of `2026-01-31 10:00:00`, and with six decimal places. */
@@ -57,32 +71,56 @@ for (const [letter, byte] of Object.entries({ b: 8, t: 9, n: 10, v: 11, f: 12, r
 
 const out = new ByteSink(64 * 1024);
 
+/** What surrounds the values of each line. */
+interface Layout {
+  readonly labels: readonly Bytes[];
+  readonly forms: Uint8Array;
+  readonly lineEnd: Bytes;
+}
+
 export function jsonRows({ text, columns, after }: JsonRowsArgs): JsonRows {
-  const b = Buffer.from(text.buffer, text.byteOffset, text.length);
+  const from = bytesOf(text);
   const fixed = columns.reduce(
     (sum, { before }) => sum + before.length + VALUE_BYTES,
     after.length,
   );
-  const [labels, lineEnd] = [columns.map(({ before }) => bytesOf(before)), bytesOf(after)];
-  const unusual = [];
-  let count = 0;
+  const layout = {
+    labels: Array.from(columns, ({ before }) => bytesOf(before)),
+    forms: Uint8Array.from(columns, ({ form }) => form),
+    lineEnd: bytesOf(after),
+  };
+  const unusual: UnusualRow[] = [];
   out.reset(SCRATCH_BYTES_KEPT);
-  for (let from = 0; from < b.length; count++) {
-    const [at, to] = [out.length, b.indexOf(LF, from)];
+  const count = appendRows(from, layout, fixed, unusual);
+  return { text: out.take(), count, unusual };
+}
+
+/** Each loop has a function of its own. V8 otherwise optimizes the inner loop alone, and leaves that code after each row. */
+function appendRows(text: Bytes, layout: Layout, fixed: number, unusual: UnusualRow[]): number {
+  const { bytes, view } = text;
+  let count = 0;
+  for (let from = 0; from < bytes.length; count++) {
+    const at = out.length;
+    const to = newlineFrom(bytes, view, from, bytes.length);
     out.reserve(GROWTH * (to - from) + fixed);
-    let end = from - 1;
-    for (let n = 0; n < columns.length && (n === 0 || end >= 0); n++) {
-      appendWhole(labels[n]);
-      end = appendValue(b, end + 1, columns[n].form);
-    }
-    if (end === to) appendWhole(lineEnd);
+    if (appendValues(text, from, layout) === to) appendWhole(layout.lineEnd);
     else {
       out.length = at;
       unusual.push({ from, to, at });
     }
     from = to + 1;
   }
-  return { text: out.take(), count, unusual };
+  return count;
+}
+
+/** Returns the end of the last cell, or -1 if one is unusual. */
+function appendValues(text: Bytes, from: number, { labels, forms }: Layout): number {
+  let end = from - 1;
+  for (let n = 0; n < forms.length && (n === 0 || end >= 0); n++) {
+    appendWhole(labels[n]);
+    end = appendValue(text, end + 1, forms[n]);
+  }
+  return end;
 }
 
 /** The values of a row that `jsonRows` has left out. */
@@ -93,12 +131,13 @@ export function copiedValues(row: string): (string | null)[] {
 }
 
 /** Returns the end of the cell, or -1 if it is unusual. */
-function appendValue(b: Buffer, at: number, form: ValueForm): number {
+function appendValue(text: Bytes, at: number, form: number): number {
+  const b = text.bytes;
   if (b[at] === BACKSLASH && b[at + 1] === NULL_MARK) {
     append(NULL, 0, NULL.length);
     return at + 2;
   }
-  if (form === VALUE.string) return appendString(b, at);
+  if (form === VALUE.string) return appendString(text, at);
   let end = at;
   while (b[end] !== TAB && b[end] !== LF) end++;
   switch (form) {
@@ -113,6 +152,14 @@ function appendValue(b: Buffer, at: number, form: ValueForm): number {
     }
     case VALUE.timestamp:
       return appendTimestamp(b, at, end);
+    case VALUE.unpadded:
+      appendString(text, at);
+      while (out.bytes[out.length - 2] === SPACE) out.length -= 1;
+      out.bytes[out.length - 1] = QUOTE;
+      return end;
+    case VALUE.strings:
+    case VALUE.numbers:
+      return appendArray(b, at, end, form);
     case VALUE.plainJson:
       return mayBeRespelled(b, at, end) ? -1 : appendJson(b, at, end);
     case VALUE.json:
@@ -122,12 +169,16 @@ function appendValue(b: Buffer, at: number, form: ValueForm): number {
   }
 }
 
-function appendString(b: Buffer, at: number): number {
+function appendString({ bytes: b, view }: Bytes, at: number): number {
   const to = out.bytes;
   let length = out.length;
   let i = at;
   to[length++] = QUOTE;
-  for (; b[i] !== TAB && b[i] !== LF; i++) {
+  for (; ; i++) {
+    const plain = copyPlainText(view, i, out.view, length);
+    i += plain;
+    length += plain;
+    if (b[i] === TAB || b[i] === LF) break;
     const byte = b[i] === BACKSLASH ? UNESCAPED[b[++i]] : b[i];
     if (byte < SPACE || byte === QUOTE || byte === BACKSLASH)
       length = writeEscape(to, length, byte);
@@ -136,6 +187,35 @@ function appendString(b: Buffer, at: number): number {
   to[length++] = QUOTE;
   out.length = length;
   return i;
+}
+
+function appendArray(b: Buffer, at: number, end: number, form: number): number {
+  if (b[at] !== OPEN || b[at + 1] === OPEN) return -1;
+  out.bytes[out.length++] = OPEN_LIST;
+  let i = b[at + 1] === CLOSE ? at + 1 : appendElement(b, at + 1, form);
+  while (i >= 0 && b[i] === COMMA) {
+    out.bytes[out.length++] = COMMA;
+    i = appendElement(b, i + 1, form);
+  }
+  out.bytes[out.length++] = CLOSE_LIST;
+  return i === end - 1 ? end : -1;
+}
+
+function appendElement(b: Buffer, at: number, form: number): number {
+  const isQuoted = b[at] === QUOTE;
+  let end = isQuoted ? at + 1 : at;
+  for (; isQuoted ? b[end] !== QUOTE : b[end] !== COMMA && b[end] !== CLOSE; end++)
+    if (b[end] < SPACE || b[end] === BACKSLASH) return -1;
+  if (end === at + NULL.length && b.readInt32LE(at) === NULL_ELEMENT) {
+    append(NULL, 0, NULL.length);
+    return end;
+  }
+  if (form === VALUE.numbers) return skipNumber(b, at, end) === end ? append(b, at, end) : -1;
+  if (isQuoted) return append(b, at, end + 1);
+  out.bytes[out.length++] = QUOTE;
+  append(b, at, end);
+  out.bytes[out.length++] = QUOTE;
+  return end;
 }
 
 /** In the years 1 to 9999, and in UTC if it has an offset. */

@@ -108,3 +108,21 @@ function sequence(b: Uint8Array, at: number, end: number): number {
   }
   return size;
 }
+
+/**
+ * Copies four bytes at a time, up to a quote, a backslash or a control character, and returns how many. It may stop
+ * within the last four bytes of `from`, and write as many beyond the count (Warren, "Hacker's Delight", 6-1).
+ */
+export function copyPlainText(from: DataView, at: number, to: DataView, toAt: number): number {
+  const last = from.byteLength - at - 4;
+  let count = 0;
+  for (; count <= last; count += 4) {
+    const word = from.getInt32(at + count, true);
+    to.setInt32(toAt + count, word, true);
+    // Flipping one bit puts the quote directly after the control characters.
+    const borrows = ((word ^ 0x02020202) - 0x21212121) | ((word ^ 0x5c5c5c5c) - 0x01010101);
+    const marks = borrows & ~word & 0x80808080;
+    if (marks !== 0) return count + ((31 - Math.clz32(marks & -marks)) >> 3);
+  }
+  return count;
+}

@@ -21,7 +21,18 @@ const VALUES: Record<number, string[]> = {
   20: ['0', '-9223372036854775808'],
   701: ['1.5', '-0', '-0.5', '1e+100', '5e-324', 'NaN', '-Infinity'],
   1700: ['19.90', 'NaN', '0.000'],
-  1042: ['a  ', ''],
+  1042: ['a  ', '', '  ', ' a\t '],
+  1009: [
+    '{a,"b c",NULL,"NULL",NULLS,"","{,}",é}',
+    '{}',
+    '{{a},{b}}',
+    '[0:0]={a}',
+    '{"\\"","\\\\"}',
+    '{"\t"}',
+    '{\x01}',
+  ],
+  1022: ['{1.5,NULL,-0,1e+100}', '{}', '{NaN}', '{1,-Infinity}', '{{1}}'],
+  1020: ['{(1,1),(0,0);(2,2),(0,0)}'],
   1114: [...TIMES, ...ODD_TIMES],
   1184: [
     ...TIMES.map((time) => `${time}+00`),
@@ -51,8 +62,15 @@ function copyCell(value: string | null): string {
 }
 
 const kernels = new KernelPool({ threads: 0, log: silentLog });
-/** It knows no domain or array, so any other type is text. */
-const connection = { query: async (_: string): Promise<unknown[]> => [] } as Connection;
+const ARRAYS: Record<number, unknown[]> = {
+  1009: [{ base: '0', element: '25', delimiter: ',' }],
+  1020: [{ base: '0', element: '603', delimiter: ';' }],
+  1022: [{ base: '0', element: '701', delimiter: ',' }],
+};
+/** Any type that is neither built in nor one of these arrays is text. */
+const connection = {
+  query: async (_: string, values?: readonly unknown[]) => ARRAYS[Number(values?.[0])] ?? [],
+} as Connection;
 
 test('both routes write the same lines for extreme values', async (t) => {
   for (const [oid, values] of Object.entries({ ...VALUES, 25: TEXTS })) {
@@ -70,7 +88,7 @@ test('both routes write the same lines for extreme values', async (t) => {
       t.is(count, rows.length);
       const forms = columns.map((one) => ({ before: Buffer.alloc(0), form: valueForm(one) }));
       const { unusual } = jsonRows({ text, columns: forms, after: Buffer.alloc(0) });
-      t.is(unusual[0]?.from === 0, oid === '1042' && reader === 'query');
+      t.is(unusual[0]?.from === 0, oid === '1020');
     }
   }
 });

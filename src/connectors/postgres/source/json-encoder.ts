@@ -72,6 +72,8 @@ export class ValueEncoders {
     const element = await this.of(Number(found.element), connection);
     const encode: ValueEncoder = (text) => arrayJson(text, found.delimiter, element);
     (element === asJson ? JSON_ARRAYS : OTHER_ARRAYS).add(encode);
+    const form = ARRAY_FORMS.get(element);
+    if (form !== undefined && found.delimiter === ',') FORMS.set(encode, form);
     return encode;
   }
 }
@@ -121,7 +123,13 @@ export async function encodedColumns<Column extends { name: string; type: number
   return encoded;
 }
 
-const FORMS: ReadonlyMap<ValueEncoder, ValueForm> = new Map([
+/** By the encoder of the elements. */
+const ARRAY_FORMS: ReadonlyMap<ValueEncoder, ValueForm> = new Map([
+  [asString, VALUE.strings],
+  [asNumber, VALUE.numbers],
+]);
+const FORMS = new WeakMap<ValueEncoder, ValueForm>([
+  [asUnpadded, VALUE.unpadded],
   [asString, VALUE.string],
   [asNumber, VALUE.number],
   [asBoolean, VALUE.boolean],
