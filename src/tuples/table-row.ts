@@ -53,8 +53,8 @@ export function isRunaway(bytes: Buffer, start: number, close: number, separator
 
 /** Behind the quote that closes the field whose text begins at `from`; a doubled one closes nothing. */
 function behindQuotes(bytes: Buffer, from: number): number {
-  const near = Math.min(bytes.length, from + NEAR_BYTES);
   for (let at = from; ; at += 2) {
+    const near = Math.min(bytes.length, at + NEAR_BYTES);
     while (at < near && bytes[at] !== QUOTE) at += 1;
     if (at >= near) at = bytes.indexOf(QUOTE, at);
     if (at < 0) return OPEN_QUOTE;
