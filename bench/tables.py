@@ -1,7 +1,7 @@
 """Loading and mirroring tables, against the tools of the database itself.
 
     test/servers/lake-tools.sh run bench/tables.py bin/rainstorm [--rows 1000000] [--rounds 3]
-        [--cases copy,backlog,csv,sqlite,join] [--shapes plain,wide,text,json,nulls] [--port 21600]
+        [--cases copy,backlog,csv,sqlite,join] [--shapes plain,wide,text,json,types,nulls] [--port 21600]
 
 | Case | RainStorm | Peer |
 |---|---|---|
@@ -57,11 +57,20 @@ OTHERS = {
 }
 DOCUMENT = """jsonb_build_object(
     'sku', 'p' || n % 997, 'tags', jsonb_build_array('a', n % 5), 'box', jsonb_build_object('w', n))"""
+RARE = {
+    'tags': ('text[]', "ARRAY['a', 'tag ' || n % 40]"),
+    'sizes': ('integer[]', 'ARRAY[n % 7, n % 1000]'),
+    'digest': ('bytea', "decode(md5(n::text), 'hex')"),
+    'address': ('inet', "inet '10.0.0.0' + n"),
+    'opens': ('time', "time '00:00' + n * interval '1 s'"),
+    'took': ('interval', "n % 5000 * interval '1.5 s'"),
+}
 SHAPES = {
     'plain': KEYS | PLAIN,
     'wide': KEYS | {f'{name}{i}': column for i in range(6) for name, column in (PLAIN | OTHERS).items()},
     'text': KEYS | {'body': ('text', """repeat(md5(n::text) || ' said "größer", ', 20) || E'\\n' || n""")},
     'json': KEYS | {'document': ('jsonb', DOCUMENT)},
+    'types': KEYS | RARE,
     'nulls': KEYS
     | {
         name: (kind, f'CASE WHEN (n + {i}) % 4 = 0 THEN {value} END')

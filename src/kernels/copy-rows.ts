@@ -3,12 +3,28 @@
  *
  *   {"id":7,"note":"a\"b","paid":null}   ->   7 TAB a"b TAB \N
  *
- * 1. Each member has a form, which admits null and the usual spellings of one type. No value is rounded or respelled.
+ * 1. Each member has a form, which admits null and the usual spellings of one type. No value is rounded.
  * 2. A record with any other member or value is left out and listed, so that the caller can judge it.
  * 3. The bytes of strings are not checked for UTF-8.
  */
-import { ByteSink } from './growable.ts';
+import {
+  isPlainTime,
+  skipDate,
+  skipDouble,
+  skipFloat,
+  skipFraction,
+  skipHex,
+  skipInteger,
+  skipInterval,
+  skipOffset,
+  skipTime,
+  skipTimestamp,
+  skipUuid,
+  skipWord,
+} from './cell-spellings.ts';
+import { ByteSink, bytesOf } from './growable.ts';
 import { opensJson, skipValue } from './json-member.ts';
+import { copyPlainText } from './json-string.ts';
 
 export const CELL = {
   null: 0,
@@ -27,6 +43,13 @@ export const CELL = {
   uuid: 10,
   /** An object or an array. */
   json: 11,
+  /** A number that a 32-bit float prints as. */
+  float: 12,
+  time: 13,
+  interval: 14,
+  /** Bytes, as PostgreSQL writes them. */
+  hex: 15,
+  base64: 16,
 } as const;
 
 export interface CellRule {
@@ -39,6 +62,10 @@ export interface CellRule {
   readonly places: number;
   readonly mayBeNull: boolean;
   readonly mayBeEmpty: boolean;
+  /** The member is a list of such values, which becomes an array. */
+  readonly isArray?: boolean;
+  /** Other strings pass too, for the server to parse: all, or `times` without nanoseconds or a year before 1. */
+  readonly strings?: 'all' | 'times' | undefined;
 }
 
 export interface CopyRowsArgs {
@@ -59,23 +86,10 @@ export interface CopiedRows {
 }
 
 const SCRATCH_BYTES_KEPT = 1024 * 1024;
-/** Every decimal number of at most 15 digits survives the trip through a double. */
-const SHORT_NUMBER_BYTES = 15;
-const [TAB, LF, CR, SPACE, QUOTE, PLUS, COMMA, MINUS, DOT, ZERO, BACKSLASH, OPEN, CLOSE] =
-  Buffer.from('\t\n\r "+,-.0\\{}');
-const [LETTER_N, LETTER_T, LETTER_U, LETTER_Z, COLON] = Buffer.from('NTuZ:');
+const [TAB, LF, CR, SPACE, QUOTE, COMMA, DOT, ZERO, BACKSLASH] = Buffer.from('\t\n\r ",.0\\');
+const [OPEN, CLOSE, OPEN_LIST, CLOSE_LIST, LETTER_N, LETTER_U] = Buffer.from('{}[]Nu');
+const NULL_ELEMENT = Buffer.from('NULL');
 const [NULL, TRUE, FALSE] = ['null', 'true', 'false'].map((word) => Buffer.from(word));
-/** In a pattern, 0 stands for a digit, and x for a hexadecimal one. */
-const [DATE, TIME, HOURS, MINUTES, UUID] = [
-  '0000-00-00',
-  '00:00:00',
-  '00',
-  ':00',
-  'xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx',
-].map((pattern) => Buffer.from(pattern));
-const YEAR_ZERO = Buffer.from('0000');
-const ANY_HEX = 'x'.charCodeAt(0);
-const HEX_DIGITS = byteTable('0123456789abcdefABCDEF', '1'.repeat(22));
 /** By the character after a backslash, the one that it stands for. */
 const JSON_ESCAPES = byteTable('"\\/bfnrt', '"\\/\b\f\n\r\t');
 /** The other way around, for COPY. */
@@ -84,15 +98,23 @@ const UNICODE_ESCAPES =
   /^(?:\\ud[89ab][\da-f]{2}\\ud[c-f][\da-f]{2}|\\u(?!0000|d[89a-f])[\da-f]{4})/i;
 
 const out = new ByteSink(64 * 1024);
+/** The text of the current call. */
+let input = out.view;
 
 export function copyRows({ text, starts, ends, offset, rules, nulls }: CopyRowsArgs): CopiedRows {
-  const bytes = Buffer.from(text.buffer, text.byteOffset, text.length);
+  const { bytes, view } = bytesOf(text);
+  input = view;
   const unusual = [];
   const padding = rules.reduce((sum, { places }) => sum + places + 1, 3 * nulls);
+  // An element of two bytes, with its comma, gets quotes and may be padded.
+  const growth = rules.reduce(
+    (most, rule) => Math.max(most, rule.isArray ? 3 + rule.places : 0),
+    2,
+  );
   out.reset(SCRATCH_BYTES_KEPT);
   for (let index = 0; index < starts.length; index++) {
     const at = out.length;
-    out.reserve(2 * (ends[index] - starts[index]) + padding);
+    out.reserve(growth * (ends[index] - starts[index]) + padding);
     if (appendMembers(bytes, starts[index] - offset, ends[index] - offset, rules)) {
       for (let i = 0; i < nulls; i++) {
         appendNull();
@@ -104,6 +126,7 @@ export function copyRows({ text, starts, ends, offset, rules, nulls }: CopyRowsA
       unusual.push({ index, at });
     }
   }
+  input = out.view;
   return { text: out.take(), unusual };
 }
 
@@ -117,7 +140,9 @@ function appendMembers(b: Buffer, at: number, end: number, rules: readonly CellR
     i = skipWord(b, i, rule.label);
     if (i < 0) return false;
     if (b[i] === SPACE) i++;
-    i = appendCell(b, i, end, rule);
+    if (rule.strings !== undefined && b[i] === QUOTE) i = appendAnyString(b, i, end, rule);
+    else if (rule.isArray === true && b[i] !== NULL[0]) i = appendArray(b, i, end, rule);
+    else i = appendCell(b, i, end, rule);
     if (i < 0) return false;
     out.bytes[out.length++] = TAB;
   }
@@ -147,6 +172,8 @@ function appendCell(b: Buffer, at: number, end: number, rule: CellRule): number 
       return skipInteger(b, at) < 0 ? -1 : append(b, at, skipValue(b, at, end, 1));
     case CELL.double:
       return append(b, at, skipDouble(b, at));
+    case CELL.float:
+      return append(b, at, skipFloat(b, at));
     case CELL.json:
       return opensJson(b[at]) ? appendEscaped(b, at, skipValue(b, at, end, 1)) : -1;
     default:
@@ -154,12 +181,52 @@ function appendCell(b: Buffer, at: number, end: number, rule: CellRule): number 
   }
 }
 
+function appendAnyString(b: Buffer, at: number, end: number, rule: CellRule): number {
+  const start = out.length;
+  const close = appendText(b, at + 1, end);
+  if (close < 0 || close >= end) return -1;
+  if (close > at + 1)
+    return rule.strings === 'all' || isPlainTime(out.bytes, start, out.length) ? close + 1 : -1;
+  if (rule.mayBeEmpty) return close + 1;
+  appendNull();
+  return rule.mayBeNull ? close + 1 : -1;
+}
+
+function appendArray(b: Buffer, at: number, end: number, rule: CellRule): number {
+  if (b[at] !== OPEN_LIST || rule.form === CELL.null) return -1;
+  out.bytes[out.length++] = OPEN;
+  let i = b[at + 1] === CLOSE_LIST ? at + 1 : appendElement(b, at + 1, end, rule);
+  while (i >= 0 && b[i] === COMMA) {
+    out.bytes[out.length++] = COMMA;
+    i = appendElement(b, b[i + 1] === SPACE ? i + 2 : i + 1, end, rule);
+  }
+  out.bytes[out.length++] = CLOSE;
+  return i >= 0 && b[i] === CLOSE_LIST ? i + 1 : -1;
+}
+
+/** One that would need an escape is unusual. */
+function appendElement(b: Buffer, at: number, end: number, rule: CellRule): number {
+  if (b[at] === NULL[0]) {
+    append(NULL_ELEMENT, 0, NULL_ELEMENT.length);
+    return skipWord(b, at, NULL);
+  }
+  out.bytes[out.length++] = QUOTE;
+  const start = out.length;
+  const last = appendCell(b, at, end, rule);
+  for (let i = start; i < out.length; i++)
+    if (out.bytes[i] === QUOTE || out.bytes[i] === BACKSLASH) return -1;
+  out.bytes[out.length++] = QUOTE;
+  return last;
+}
+
 /** @param at after the opening quote */
 function appendString(b: Buffer, at: number, end: number, rule: CellRule): number {
   switch (rule.form) {
     case CELL.text: {
       const close = appendText(b, at, end);
-      return close - at > rule.limit || (close === at && !rule.mayBeEmpty) ? -1 : close;
+      return close - at > rule.limit || (close === at && !rule.mayBeEmpty && !rule.isArray)
+        ? -1
+        : close;
     }
     case CELL.decimal:
       return appendDecimal(b, at, rule);
@@ -170,7 +237,15 @@ function appendString(b: Buffer, at: number, end: number, rule: CellRule): numbe
     case CELL.instant:
       return append(b, at, skipOffset(b, skipTimestamp(b, at, rule.limit)));
     case CELL.uuid:
-      return append(b, at, skipPattern(b, at, UUID));
+      return append(b, at, skipUuid(b, at));
+    case CELL.time:
+      return append(b, at, skipTime(b, at, rule.limit));
+    case CELL.interval:
+      return append(b, at, skipInterval(b, at, rule.limit));
+    case CELL.hex:
+      return append(b, at, skipHex(b, at));
+    case CELL.base64:
+      return appendBase64(b, at, end);
     default:
       return -1;
   }
@@ -180,7 +255,11 @@ function appendText(b: Buffer, at: number, end: number): number {
   const to = out.bytes;
   let length = out.length;
   let i = at;
-  while (i < end && b[i] !== QUOTE) {
+  for (;;) {
+    const plain = copyPlainText(input, i, out.view, length);
+    i += plain;
+    length += plain;
+    if (i >= end || b[i] === QUOTE) break;
     let byte = b[i++];
     if (byte < SPACE) return -1;
     if (byte === BACKSLASH) {
@@ -205,6 +284,16 @@ function appendText(b: Buffer, at: number, end: number): number {
   }
   out.length = length;
   return i;
+}
+
+function appendBase64(b: Buffer, at: number, end: number): number {
+  const close = b.indexOf(QUOTE, at);
+  if (close < 0 || close > end) return -1;
+  const text = b.toString('latin1', at, close);
+  const bytes = Buffer.from(text, 'base64');
+  if (bytes.toString('base64') !== text) return -1;
+  out.length += out.bytes.write(`\\\\x${bytes.toString('hex')}`, out.length, 'latin1');
+  return close;
 }
 
 function appendDecimal(b: Buffer, at: number, { limit, places }: CellRule): number {
@@ -240,69 +329,6 @@ function appendEscaped(b: Buffer, at: number, end: number): number {
   }
   out.length = length;
   return end;
-}
-
-function skipInteger(b: Buffer, at: number): number {
-  const first = b[at] === MINUS ? at + 1 : at;
-  const end = skipDigits(b, first);
-  return end === first || (b[first] === ZERO && end > first + 1) ? -1 : end;
-}
-
-function skipFraction(b: Buffer, at: number, placesMax: number): number {
-  if (at < 0 || b[at] !== DOT) return at;
-  const end = skipDigits(b, at + 1);
-  return end === at + 1 || end - at - 1 > placesMax ? -1 : end;
-}
-
-function skipDouble(b: Buffer, at: number): number {
-  const point = skipInteger(b, at);
-  const end = skipFraction(b, point, Number.POSITIVE_INFINITY);
-  if (end - at <= SHORT_NUMBER_BYTES) return end;
-  const text = b.toString('latin1', at, end);
-  return end > point && String(Number(text)) === text ? end : -1;
-}
-
-function skipDigits(b: Buffer, at: number): number {
-  let i = at;
-  while (isDigit(b[i])) i++;
-  return i;
-}
-
-/** PostgreSQL has no year 0. */
-function skipDate(b: Buffer, at: number): number {
-  return skipWord(b, at, YEAR_ZERO) < 0 ? skipPattern(b, at, DATE) : -1;
-}
-
-function skipTimestamp(b: Buffer, at: number, placesMax: number): number {
-  const day = skipDate(b, at);
-  if (day < 0 || (b[day] !== LETTER_T && b[day] !== SPACE)) return -1;
-  return skipFraction(b, skipPattern(b, day + 1, TIME), placesMax);
-}
-
-function skipOffset(b: Buffer, at: number): number {
-  if (at < 0) return -1;
-  if (b[at] === LETTER_Z) return at + 1;
-  const end = b[at] === PLUS || b[at] === MINUS ? skipPattern(b, at + 1, HOURS) : -1;
-  return end >= 0 && b[end] === COLON ? skipPattern(b, end, MINUTES) : end;
-}
-
-function skipPattern(b: Buffer, at: number, pattern: Buffer): number {
-  for (let i = 0; i < pattern.length; i++) {
-    const byte = b[at + i];
-    const wanted = pattern[i];
-    if (wanted === ANY_HEX ? !HEX_DIGITS[byte] : wanted === ZERO ? !isDigit(byte) : byte !== wanted)
-      return -1;
-  }
-  return at + pattern.length;
-}
-
-function skipWord(b: Buffer, at: number, word: Uint8Array): number {
-  for (let i = 0; i < word.length; i++) if (b[at + i] !== word[i]) return -1;
-  return at + word.length;
-}
-
-function isDigit(byte: number): boolean {
-  return byte >= ZERO && byte <= ZERO + 9;
 }
 
 function byteTable(keys: string, values: string): Uint8Array {

@@ -24,6 +24,8 @@ const BY_TYPE: readonly (readonly [RegExp, Form])[] = [
   [/^date$/, CELL.date],
   [/^timestamptz/, CELL.instant],
   [/^timestamp/, CELL.timestamp],
+  [/^time/, CELL.time],
+  [/^interval$/, CELL.interval],
   [/^uuid$/, CELL.uuid],
   [/^(?:json|list|map|struct)$/, CELL.json],
 ];

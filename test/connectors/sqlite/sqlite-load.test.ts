@@ -11,9 +11,9 @@ const VALUES =
   String.raw`null true false 0 -0 -0.0 1 2.0 1.50 1e2 0.10000000000000001 0.30000000000000004 9007199254740993
   -99999999999999999 9223372036854775808 "NaN" "Infinity" "1" "1.50" "007" "" "größe" "\\N" "\t\n\r\b\"\\" "\ud83d\ude00" "\udc80"
   "\u0000" "\ufeffa" "NaT" "2026-01-31" "2026-01-31T10:00:00.123456789" "2026-01-31T10:00:00+05:30" "AAE="
-  "123e4567-e89b-12d3-a456-426614174000" {"a":"\\\n"} []`.split(/\s+/);
+  "123e4567-e89b-12d3-a456-426614174000" "10:00:00.5" "P1DT2.5S" {"a":"\\\n"} []`.split(/\s+/);
 const TYPES =
-  'boolean int64 double decimal(9,2) string date timestamp timestamptz uuid json binary';
+  'boolean int64 double decimal(9,2) string date time interval timestamp timestamptz uuid json binary';
 const DECLARED = ['', 'TEXT', 'INTEGER', 'REAL', 'BLOB'];
 
 test('each value that is loaded is bound as a single row would bind it', async (t) => {

@@ -3,8 +3,9 @@
  * text and `own-table.ts` would change nothing, unless PostgreSQL refuses it, as it does a number that is out of range.
  * `test/connectors/postgres/postgres-load.test.ts` compares the two routes.
  */
+import type { DataType } from '../../../job/index.ts';
 import { CELL, type CellRule } from '../../../kernels/index.ts';
-import { type Field, type Typing, typed } from '../../types/row.ts';
+import { type Field, innerTyping, jsonOf, type Typing, typed } from '../../types/row.ts';
 import type { TableColumn } from '../client/catalog.ts';
 
 interface Form {
@@ -41,12 +42,21 @@ const FORMS: ReadonlyMap<string, Form> = new Map(
     numeric: { form: CELL.decimal, kinds: NUMBERS, samples: [ONE, string('1')] },
     float4: NUMBER,
     float8: NUMBER,
-    text: TEXT,
-    varchar: TEXT,
-    bpchar: TEXT,
     date: { form: CELL.date, kinds: /^(?:string|date)$/, samples: [string('2000-01-01')] },
     timestamp: { form: CELL.timestamp, kinds: TIMES, samples: [string(TIME)], limit: 6 },
     timestamptz: { form: CELL.instant, kinds: TIMES, samples: [string(`${TIME}Z`)], limit: 6 },
+    time: {
+      form: CELL.time,
+      kinds: /^(?:string|time|time_ns)$/,
+      samples: [string('00:00:00')],
+      limit: 6,
+    },
+    interval: {
+      form: CELL.interval,
+      kinds: /^(?:string|interval)$/,
+      samples: [string('P1D')],
+      limit: 6,
+    },
     uuid: {
       form: CELL.uuid,
       kinds: /^(?:string|uuid)$/,
@@ -57,10 +67,20 @@ const FORMS: ReadonlyMap<string, Form> = new Map(
   } satisfies Record<string, Form>),
 );
 
+/** By the encoding of a field's bytes. */
+const BYTES: Readonly<Record<string, Form>> = {
+  hex: { form: CELL.hex, kinds: /^binary$/, samples: [string('\\x00')] },
+  base64: { form: CELL.base64, kinds: /^binary$/, samples: [string('AA==')] },
+};
+/** Any other type, such as `text`, an enum or `inet`, gets a string as it is. These get it only after a check or a change. */
+const CHECKED = /^(?:date|time|interval|ts(?:multi)?range|money|name|char$|box$)/;
+
 export interface Cells {
   readonly column: TableColumn;
   readonly typing: Typing | undefined;
   readonly isKey: boolean;
+  /** The sink has created the table, and alters it for the values. */
+  readonly isAdapted: boolean;
   /** The sink makes sure that a floating-point column does not round. */
   readonly checksFloats: boolean;
   /** Whether the table takes this value of the column as it is. */
@@ -68,7 +88,8 @@ export interface Cells {
 }
 
 export function cellRule(cells: Cells): CellRule {
-  const { column, typing, isKey } = cells;
+  const { column, isKey } = cells;
+  const type = valueType(cells);
   const found = formOf(cells);
   // A length, a precision of seconds, or a scale, which may be negative.
   const modifier = /(-?\d+)\)/.exec(column.sqlType)?.[1];
@@ -77,17 +98,46 @@ export function cellRule(cells: Cells): CellRule {
     label: Buffer.from(`${JSON.stringify(column.name)}:`),
     form: found === undefined || limit < 0 ? CELL.null : found.form,
     limit,
-    places: typing?.type?.kind === 'decimal' ? (typing.type.scale ?? 0) : 0,
+    places: type?.kind === 'decimal' ? (type.scale ?? 0) : 0,
     mayBeNull: !isKey,
     mayBeEmpty: column.holdsEmpty,
+    isArray: column.isArray,
+    strings: otherStrings(cells),
   };
 }
 
-function formOf({ column, typing, checksFloats, takes }: Cells): Form | undefined {
-  const found = FORMS.get(column.typeName);
+/** The user's own table gets a string as it is, whatever the column's type, as it would from a CSV file. */
+function otherStrings({ column, typing, isAdapted }: Cells): CellRule['strings'] {
+  const isString = [typing?.type, typing?.hint].every(
+    (one) => (one?.kind ?? 'string') === 'string',
+  );
+  const isRespelled = /^jsonb?$/.test(column.typeName) || column.sqlType.startsWith('interval ');
+  const mayDropOffset = column.typeName === 'timestamp'; // `dropped-offsets.ts` must see such a value
+  if (isAdapted || !isString || isRespelled || mayDropOffset) return undefined;
+  return /^(?:date|time|interval)/.test(column.typeName) ? 'times' : 'all';
+}
+
+/** In an array, that of an element. */
+function valueType({ column, typing }: Cells): DataType | undefined {
+  return (column.isArray && typing ? innerTyping(typing, '') : typing)?.type;
+}
+
+function formOf(cells: Cells): Form | undefined {
+  const { column, typing, checksFloats, takes } = cells;
+  const [name, type] = [column.typeName.slice(Number(column.isArray)), valueType(cells)];
+  const found = formByName(name, type);
   if (found === undefined || typing?.encoded !== undefined) return undefined;
-  if (typing?.type !== undefined && !found.kinds.test(typing.type.kind)) return undefined;
-  if (!found.samples.every((sample) => takes(typed(sample, typing)))) return undefined;
+  if (type !== undefined && !found.kinds.test(type.kind)) return undefined;
+  if (column.isArray && (found === NESTED || (typing?.type?.kind ?? 'list') !== 'list'))
+    return undefined;
+  const lists = ['', ...found.samples.map(jsonOf)].map((element) => nested(`[${element}]`));
+  const samples = column.isArray ? lists : found.samples;
+  if (!samples.every((sample) => takes(typed(sample, typing)))) return undefined;
   if (found !== NUMBER || !checksFloats) return found;
-  return column.typeName === 'float8' ? { ...found, form: CELL.double } : undefined;
+  return { ...found, form: name === 'float8' ? CELL.double : CELL.float };
+}
+
+function formByName(name: string, type: DataType | undefined): Form | undefined {
+  if (name === 'bytea') return type?.kind === 'binary' ? BYTES[type.encoding] : undefined;
+  return FORMS.get(name) ?? (CHECKED.test(name) ? undefined : TEXT);
 }

@@ -15,6 +15,7 @@ export interface CopyTarget {
   readonly keys: readonly string[];
   /** As for `rowInputs`. */
   readonly isOwn: boolean;
+  readonly isAdapted: boolean;
   readonly checksFloats: boolean;
   readonly kernels: KernelPool | undefined;
   /** Whether the table must be altered for this row. */
@@ -37,7 +38,7 @@ export class CopiedRows {
   }
 
   private constructor(puts: Puts, target: CopyTarget) {
-    const { columns, keys, checksFloats } = target;
+    const { columns, keys, isAdapted, checksFloats } = target;
     this.#puts = puts;
     this.#target = target;
     this.#rules = columns.slice(0, puts.typings.size).map((column) =>
@@ -45,6 +46,7 @@ export class CopiedRows {
         column,
         typing: puts.typings.get(column.name),
         isKey: keys.includes(column.name),
+        isAdapted,
         checksFloats,
         takes: (field) => this.#inputs(new Map([[column.name, field]]), [column]) !== null,
       }),

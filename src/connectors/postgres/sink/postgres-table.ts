@@ -182,6 +182,7 @@ export class PostgresTable implements SqlTable {
       columns,
       keys,
       isOwn: this.#isReplaced(table),
+      isAdapted,
       checksFloats: isAdapted && (this.#isReplaced(table) || !target.hasSourceColumns),
       kernels: target.kernels,
       needsChange: (row) => isAdapted && changesFor(table, [row], target).length > 0,
