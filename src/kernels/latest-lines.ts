@@ -6,6 +6,7 @@
  *   T2  Lines are given sorted by their keys, byte by byte, as `LC_ALL=C sort` does; a TAB, a CR and a
  *       backslash in a key count as they stand in the log. So one log always gives the same bytes.
  *   T3  Nothing may be added while `pieces` is being read.
+ *   T4  The log gives null and "null" one key. In the `nullable` fields they stay apart, and null comes last: its hash is higher.
  *
  * Everything is in a few large buffers that the garbage collector does not look into: a hash table of
  * entry numbers (linear probing), columns of numbers for the entries, and their bytes. A line takes the
@@ -13,11 +14,15 @@
  * deleted key keeps its entry until the deleted ones are the majority; the table is then rebuilt.
  */
 import { assert } from '../core/index.ts';
+import type { FieldRef } from '../job/index.ts';
 import { CONTROL, controlAt, KEYED_MARK, PUT } from './control-lines.ts';
+import { FieldPath } from './fields.ts';
 import { ByteSink, type Bytes, bytesOf, copyBytes } from './growable.ts';
+import { member } from './json-member.ts';
 
 const NEWLINE = 10;
 const TAB = 9;
+const NULL_WORD = Buffer.from('null').readInt32BE();
 const PIECE_BYTES = 256 * 1024;
 const FIRST_ENTRIES = 1024;
 /** Entries that are sorted at once, and that are merged: both take a few milliseconds. */
@@ -59,6 +64,13 @@ export class LatestLines {
   /** The beginning of a line whose end has not come. */
   #rest: Uint8Array = new Uint8Array(0);
 
+  readonly #nullable: readonly FieldPath[];
+
+  /** @param nullable the key's fields, if the lines are the results of a query (T4) */
+  constructor(nullable: readonly FieldRef[] = []) {
+    this.#nullable = nullable.map((field) => new FieldPath(field));
+  }
+
   /** How many keys there are. */
   get size(): number {
     return this.#count - this.#deleted;
@@ -81,13 +93,16 @@ export class LatestLines {
       }
       let hash = HASH_BASIS;
       let tab = at;
-      while (tab < whole && bytes[tab] !== TAB) {
+      let mayHaveNull = false;
+      for (let word = 0; tab < whole && bytes[tab] !== TAB; tab++) {
         hash = Math.imul(hash ^ bytes[tab], HASH_PRIME);
-        tab += 1;
+        word = (word << 8) | bytes[tab];
+        if (word === NULL_WORD) mayHaveNull = true;
       }
       assert(tab < whole, 'each line of a log of changes begins with its key');
       let end = tab;
       while (bytes[end] !== NEWLINE) end++;
+      if (mayHaveNull) hash += this.#nulls(bytes, tab + 1, end);
       const slot = this.#slotOf(from, at, tab - at, hash >>> 0);
       if (code === PUT) this.#put(slot, from, at, tab - at, end + 1 - at, hash >>> 0);
       else this.#delete(slot);
@@ -123,6 +138,17 @@ export class LatestLines {
     }
     declare(0);
     if (out.length > 0) yield out.take();
+  }
+
+  /** A bit for each key field that is null rather than "null" (T4). */
+  #nulls(bytes: Buffer, at: number, end: number): number {
+    let bits = 0;
+    for (const field of this.#nullable) {
+      if (!field.find(bytes, at, end) || member.at < 0) continue;
+      const text = bytes.toString('latin1', member.at, member.end);
+      if (text === 'null' || text === '"null"') bits = (bits << 1) | Number(text === 'null');
+    }
+    return bits;
   }
 
   #useTypes(text: string): void {
@@ -277,11 +303,12 @@ export class LatestLines {
 
   /** Compares keys byte by byte, as `LC_ALL=C sort` does (T2). */
   #order(a: number, b: number): number {
-    const { head, place, keyLength } = this.#columns;
+    const { hash, head, place, keyLength } = this.#columns;
     if (head[a] !== head[b]) return head[a] - head[b];
     const { bytes } = this.#kept;
     const [atA, atB] = [place[a], place[b]];
-    return bytes.compare(bytes, atB, atB + keyLength[b], atA, atA + keyLength[a]);
+    const byKey = bytes.compare(bytes, atB, atB + keyLength[b], atA, atA + keyLength[a]);
+    return byKey || (hash[a] - hash[b]) | 0;
   }
 }
 

@@ -93,3 +93,14 @@ test('many keys are found again after the table has grown', (t) => {
       .join(''),
   );
 });
+
+test('null and "null" are different keys of a query, also in a deletion and in a stored table', (t) => {
+  const [lines, stored] = [new LatestLines(['k']), new LatestLines(['k'])];
+  lines.add(
+    Buffer.from('null\t{"k":null,"n":1}\nnull\t{"k":"null","n":2}\nnull\t{"k":null,"n":3}\n'),
+  );
+  t.is(textOf(lines), '{"k":"null","n":2}\n{"k":null,"n":3}\n');
+  for (const piece of lines.pieces({ keyed: true })) stored.add(piece);
+  stored.add(Buffer.from('\\Dnull\t{"k":null}\n'));
+  t.is(textOf(stored), '{"k":"null","n":2}\n');
+});

@@ -68,6 +68,17 @@ rainstorm.run()
   t.deepEqual((await compare(t, place))['none.csv'], ['note,id', '']);
 });
 
+test.serial('both keep the groups NULL and "null" of a query apart @long', async (t) => {
+  const place = new Place(t);
+  const rows = ['"null"', 'null'].flatMap((a) =>
+    ['"null"', 'null'].map((b) => `{"a":${a},"b":${b}}\n`),
+  );
+  place.write('in.jsonl', [...rows].reverse().join(''));
+  const job = `rainstorm.sql("SELECT a, b FROM 'in.jsonl' GROUP BY ALL").to('out/groups.jsonl', keep='last')`;
+  place.write('job.py', `import rainstorm\n${job}\nrainstorm.run()\n`);
+  t.is((await compare(t, place))['groups.jsonl'].join('\n'), rows.join(''));
+});
+
 test.serial('plain Python keeps the earlier files if a result is no CSV row', async (t) => {
   const place = new Place(t);
   const earlier = ['out.jsonl', 'out.csv'];

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import Any
 
-    from ..graph.nodes import Sink
+    from ..graph.nodes import Node, Sink
 
 _ESCAPES = str.maketrans({'\t': '\\t', '\r': '\\r', '\\': '\\\\'})
 _NUMBER = re.compile(r'(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,3}))?')
@@ -33,7 +33,8 @@ class LatestLines:
     def __init__(self, sink: Sink) -> None:
         self.path = sink.path
         self.key: Sequence[str] = sink.options.get('keyBy') or _key_of_aggregate(sink)
-        self._lines: dict[bytes, bytes] = {}
+        self._is_of_query = _is_of_query(sink)
+        self._lines: dict[tuple[bytes, tuple[bool, ...]], bytes] = {}
         self._types: dict[str, str] = {}  # of the fields of the next results
 
     def add(self, data: bytes) -> None:
@@ -53,11 +54,13 @@ class LatestLines:
     def sorted(self) -> list[bytes]:
         return [self._lines[key] for key in sorted(self._lines)]
 
-    def _key_of(self, line: bytes) -> bytes:
+    def _key_of(self, line: bytes) -> tuple[bytes, tuple[bool, ...]]:
+        """Its text, and what tells a query's null from 'null'."""
         fields = fields_of(line) or {}
-        texts = [self._text_of(find(fields, name), name) for name in self.key]
+        values = [find(fields, name) for name in self.key]
+        texts = list(map(self._text_of, values, self.key))
         text = texts[0] if len(texts) == 1 else ','.join(map(quoted, texts))
-        return bytes_of(text.translate(_ESCAPES))
+        return bytes_of(text.translate(_ESCAPES)), tuple(one is None for one in values) if self._is_of_query else ()
 
     def _text_of(self, value: Any, name: str) -> str:
         if value is ABSENT:
@@ -71,11 +74,20 @@ class LatestLines:
         return compact(value) if looks_escaped or '\n' in value else value
 
 
-def _key_of_aggregate(sink: Sink) -> Sequence[str]:
+def _last_step(sink: Sink) -> Node:
     node = sink.inputs[0]
     while node.is_hidden and node.inputs:
         node = node.inputs[0]
-    if node.kind == 'sql' or sink.options.get('ofQuery'):
+    return node
+
+
+def _is_of_query(sink: Sink) -> bool:
+    return _last_step(sink).kind == 'sql' or bool(sink.options.get('ofQuery'))
+
+
+def _key_of_aggregate(sink: Sink) -> Sequence[str]:
+    node = _last_step(sink)
+    if _is_of_query(sink):
         return []  # the query adds the key of its plan
     if not isinstance(node, Aggregate):
         raise Unreadable(f"cannot write {sink.path}: keep='last' needs a key, but these results have none; pass key=")

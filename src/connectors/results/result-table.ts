@@ -8,9 +8,12 @@ import { destinationFileName } from '../locations.ts';
 type Files = Pick<WritableFiles, 'read'>;
 
 /** The table that a job goes on with; an empty one when there is none. */
-export async function earlierTable(fs: Files, sink: SinkRef): Promise<LatestLines> {
-  const lines = new LatestLines();
-  await addAll(lines, fs, earlierTableFileName(sink));
+export async function earlierTable(
+  fs: Files,
+  output: SinkRef & Pick<JobSink, 'sink'>,
+): Promise<LatestLines> {
+  const lines = new LatestLines(output.sink.ofQuery ? output.sink.keyBy : []);
+  await addAll(lines, fs, earlierTableFileName(output));
   return lines;
 }
 
