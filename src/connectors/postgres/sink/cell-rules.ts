@@ -108,8 +108,8 @@ export function cellRule(cells: Cells): CellRule {
 
 /** The user's own table gets a string as it is, whatever the column's type, as it would from a CSV file. */
 function otherStrings({ column, typing, isAdapted }: Cells): CellRule['strings'] {
-  const isString = [typing?.type, typing?.hint].every(
-    (one) => (one?.kind ?? 'string') === 'string',
+  const isString = [typing?.type, typing?.hint].every((one) =>
+    /^(?:string|date|time|uuid)$/.test(one?.kind ?? 'string'),
   );
   const isRespelled = /^jsonb?$/.test(column.typeName) || column.sqlType.startsWith('interval ');
   const mayDropOffset = column.typeName === 'timestamp'; // `dropped-offsets.ts` must see such a value
