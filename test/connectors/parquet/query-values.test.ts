@@ -140,3 +140,30 @@ rainstorm.run()`,
   for (const file of ['0.parquet', '1.parquet'])
     t.deepEqual(await duckdb(place, `SELECT count(*) FROM (${rows} EXCEPT FROM '${file}')`), [[0]]);
 });
+
+testUnless(toolsMissing, "JSON's null passes timed() over a shared folder @long", async (t) => {
+  const place = new Place(t);
+  // Only one of the files has JSON's null, and the clock merges their rows.
+  const rows = `SELECT range AS id, ['null', NULL, '1', '2'][id % 4 + 1]::JSON AS j, [j] AS l,
+    'ab'::BLOB AS b, TIMESTAMP '2026-01-01' + to_seconds(id) AS ts FROM range(3000)`;
+  for (const n of [0, 1])
+    await duckdb(place, `COPY (${rows} WHERE id % 2 = ${n}) TO 'in${n}.parquet'`);
+  place.write(
+    'shared.py',
+    `import rainstorm
+path = 'in*.parquet'
+for n, rows in enumerate([rainstorm.jsonl(path, typed=True), rainstorm.csv(path), rainstorm.jsonl(path)]):
+    rainstorm.sql("FROM timed(t, 'ts')", t=rows).to(f'{n}.parquet')
+    rainstorm.sql("SELECT count(j) AS n FROM timed(t, 'ts')", t=rows).to(f'{n}.csv')
+    rows.filter(lambda row: row['j'] is None)
+    rows.to(f'{n}.jsonl')
+rainstorm.run()`,
+  );
+  for (const tasks of ['1', '2']) {
+    await place.done(t, ['run', 'shared.py', '--restart', '--tasks', tasks]);
+    for (const n of [0, 1, 2]) {
+      const missing = `SELECT count(*) FROM (${rows} EXCEPT FROM '${n}.parquet')`;
+      t.deepEqual(await duckdb(place, `SELECT (${missing}), n FROM '${n}.csv'`), [[0, 2250]]);
+    }
+  }
+});

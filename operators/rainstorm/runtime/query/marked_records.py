@@ -4,22 +4,28 @@ from __future__ import annotations
 
 from ...formats.exact_json import for_query
 from ...formats.row_columns import ColumnPiece
+from ...sql.api import Meaning
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import Any
 
-    from ..._pieces import Piece
     from ..chunk import Chunk
+    from ..context import Context
+    from .binding import Schema
 
 
-def marked_records(chunk: Chunk, piece: Piece | None) -> Sequence[Any]:
-    """The records of a chunk that comes straight from `piece`. If one has marks, all are as the source sent them."""
-    if piece is None or not chunk.values or isinstance(chunk.values[0], str) or chunk.origins is None:
-        return chunk.values
+def marked_records(chunk: Chunk, schema: Schema, context: Context) -> Sequence[Any]:
+    """The records of a chunk that comes straight from a source. If a column may have marks, they are as it sent them.
+
+    All chunks of a table get the same form, because a clock merges them, and a batch must not mix two spellings.
+    """
+    piece, records = context.taken, chunk.values
+    if piece is None or context.is_retried or not records or isinstance(records[0], str):
+        return records
+    if not any(Meaning.from_json(one).is_marked for one in schema.meanings.values()) or chunk.origins is None:
+        return records
     if isinstance(piece, ColumnPiece):
-        has_marks = any(b'\t' in bytes(one.data) for one in piece.stored.values() if one.kind == 'json')
-        return [piece.original(at, for_query) for at in chunk.origins] if has_marks else chunk.values
-    lines = [piece.origins[at] for at in chunk.origins]
-    return lines if any('\t' in line for line in lines) else chunk.values
+        return [piece.original(at, for_query) for at in chunk.origins]
+    return [piece.origins[at] for at in chunk.origins]

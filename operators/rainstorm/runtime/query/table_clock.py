@@ -22,6 +22,7 @@ from ..chunk import FOREVER, NEVER, Chunk
 from ..clock import ACTIVE_AT, NEWEST, NEWEST_UNORDERED, Clock, newest_in
 from ..context import UnsupportedError
 from ..stamps import warn_of_late
+from .marked_records import marked_records
 from .rows import rows_of
 from .step import QueryOperator
 from .tables import RowError, refusing
@@ -110,6 +111,8 @@ class QueryClock(Clock):
         query, count = self._query, len(chunk.values)
         if query is None and (self.node.view is not None or self.node.keeps_key_order):
             raise UnsupportedError('on Spark, timed() over a view or changes needs a single file, and no idle time')
+        if query is not None and query.node.tables[self._reader[1]].is_direct:
+            chunk.values = marked_records(chunk, query.state.binding.schemas[self._reader[1]], self.context)
         if query is None or not (self._awaits_plan or self.can_bypass(count)):
             self._sort_in(side, chunk)
         elif self.context.is_retried or (self.tracked and self._current_input() is None):  # it belongs to no split

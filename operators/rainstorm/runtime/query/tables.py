@@ -257,8 +257,8 @@ class QueryTables(StatefulOperator):
             schema.is_csv = isinstance(records[0], Row) and not getattr(getattr(table.origin, 'form', 0), 'typed', 0)
         if self.context.is_retried and schema.is_csv:
             records = [retried_row(one, self.columns(side)) for one in records]
-        if schema.meanings and isinstance(table.node, Source) and not self.context.is_retried:
-            records = marked_records(chunk, self.context.taken)
+        if schema.meanings and isinstance(table.node, Source):
+            records = marked_records(chunk, schema, self.context)
         if schema.has_values:
             rows = values_of(records)
         else:
