@@ -54,7 +54,8 @@ from .read.wider_types import common_type, is_number, with_text_for_null
 from .run.absorbing import Split
 from .run.event_times import undeclared_times
 from .run.misfits import FirstValues, Guesses, NarrowTypes
-from .run.view import Absorbed, View
+from .run.view import View
+from .run.view_input import Absorbed
 
 __all__ = [
     'ALL_PLACES',

@@ -7,7 +7,7 @@ from unittest import mock
 from halves import long, scaled
 from rainstorm.runtime.query import table_clock
 from rainstorm.sql.compile import timed_tables
-from rainstorm.sql.run import absorbing, view
+from rainstorm.sql.run import absorbing, view, view_input
 from sql_model.topic_trial import TopicTrial
 
 FRAMES = 30
@@ -30,7 +30,7 @@ ALWAYS = property(lambda _: True, lambda *_: None)
 BUGS = {
     'a filtered row moves the watermark': (timed_tables, '_times', without_filters, {}),
     'a filtered row keeps its partition active': (absorbing.Split, 'has_times', ALWAYS, {}),
-    'an update is judged by the time of its row': (view, 'drop_late', dropping_changes, {'is_changing': True}),
+    'an update is judged by the time of its row': (view_input, 'drop_late', dropping_changes, {'is_changing': True}),
     'an ignored change is not counted': (view.View, 'take_late_changes', lambda _: 0, {'is_changing': True}),
     'the first rows belong to no split': (table_clock.QueryClock, 'absorb_held', without_split, {'is_declared': False}),
 }

@@ -1,6 +1,6 @@
 """Gives a column, or a member of one, the type of its first values if it had none in the sample.
 
-1. Until then it is text, or another type if the query needs one (`compile/compiler.py`).
+1. Until then it is text, or another type if the query needs one (`compile/bound_query.py`).
 2. It keeps that type if the query does not accept the one of its values, as in `coalesce(code, 'none')`.
 3. State that has seen only nulls is converted. Markers such as NA have been read as text, so they need a rebuild.
 4. Where neither is possible, it keeps its type unless the results could show that. Otherwise the job fails.

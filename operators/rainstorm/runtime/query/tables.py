@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from contextlib import contextmanager
-from functools import partial, reduce
+from functools import partial
 from typing import cast
 
 from ..._rows import Row
@@ -32,7 +32,6 @@ from ...sql.api import (
     Split,
     SqlError,
     as_column,
-    merged_given,
     rounds_given,
     with_nulls,
 )
@@ -43,7 +42,8 @@ from ..operator import StatefulOperator
 from .binding import SAMPLE_BYTES, Binding, Schema, compile_final, compile_known, detects_decimals, guessed_columns
 from .column_history import check_columns, extended
 from .csv_checks import may_have_stray_quote, retried_row
-from .held_batches import given_of, joined
+from .held_batches import joined
+from .held_sample import sample_held
 from .marked_records import marked_records
 from .python_values import PLACES_MAX, spelled_lines
 from .queue import Queue, QueuedBatch
@@ -453,22 +453,8 @@ class QueryTables(StatefulOperator):
                     return
         with refusing():
             for side, held in samples.items():
-                data = b''.join(one[1] for one in held)
-                declared = {name: kind for one in held for name, kind in one[3].items()}
-                binding.schemas[side].is_csv = any(one[2] for one in held)
-                table = self.node.tables[side]
-                origin = table.origin
-                if isinstance(origin, Source) and origin.form.dialect and origin.form.dialect.layout:
-                    binding.schemas[side].take_layout(table, origin.form.dialect.layout)
-                sample = data[: data.find(b'\n', SAMPLE_BYTES) + 1 or None]
-                given = reduce(merged_given, map(given_of, held), NOT_GIVEN)
-                sample = spelled_lines(sample, given, NOT_GIVEN, binding.schemas[side].form != ROWS)
-                binding.schemas[side].detect_maps(self.node, table, sample)
-                binding.schemas[side].sample(sample, declared, table.spelling, self.node.text, given)
-                if binding.schemas[side].columns is None and side not in ended:
+                if not sample_held(self.node, side, binding.schemas[side], held, side in ended):
                     return
-                if not held and isinstance(origin, Source) and origin.form.dialect and origin.form.dialect.found:
-                    binding.schemas[side].take_header(origin.form.dialect.found)
             binding.plan = compile_final(self.node, binding.schemas)
         for side in range(len(self.node.tables)):
             self._check_schemas(side, [])

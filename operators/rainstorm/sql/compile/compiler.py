@@ -2,55 +2,48 @@
 
 from __future__ import annotations
 
-import json
-import re
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 
-from ...formats.data_types import format_type, parse_type
+from ...formats.data_types import format_type
 from ..duckdb.database import UTC, Database
-from ..duckdb.errors import DuckError, SqlError, UnreadablePlan, at_place
+from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
 from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.optimizers import FOR_PLANNING, allow_optimizers
 from ..duckdb.python_calls import PythonCalls, PythonFunction, check_names
 from ..duckdb.stubs import register_condition
-from ..duckdb.syntax import Syntax, Tree, member_name, walk
+from ..duckdb.syntax import Tree, walk
 from ..duckdb.text import columns, commas, distinct_names, identifier, parameter
-from ..duckdb.types import DataType, from_duck, parse_duck, to_duck
+from ..duckdb.types import from_duck, parse_duck
 from ..meaning import json_meanings
 from ..plan import ARRIVAL, RESULT, Input, Output, Plan, Table
-from ..read.new_fields import known_fields, reads_as_json, widened
+from ..read.new_fields import known_fields
 from ..script.copies import check_key
 from ..script.script import output_name, with_materialized_views
-from ..script.window_calls import explained
-from ..translate.translation import Translation, stored_table, translate
-from .aliases import place_of_duplicate
+from .bound_query import BoundQuery
 from .builder import Builder, Recomputation
 from .clock import check_no_marker
 from .clock_calls import MARKER, at_clock, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
-from .doubts import TYPES_TO_TRY, cast_warnings, doubts_in, explain_doubt, remedy_for, text_order_warnings
+from .doubts import cast_warnings, text_order_warnings
 from .event_time import NOW
-from .filenames import with_filenames
-from .limits import check_width, deep_recursion
-from .lists import as_text, list_warnings, numbers_of, with_numbers
+from .limits import deep_recursion
+from .lists import list_warnings
 from .lookups import ChangingStream, Lookups, refuse_recomputing
 from .maintained import ALL_RULES, LaterRules, with_kept_sinks
 from .money import trying_money_as_text
-from .nanoseconds import with_microseconds
 from .notes import Notes
 from .number_casts import cast_texts
-from .outputs import combined, cte_columns, output_columns, tagged_query, untagged
+from .outputs import combined, cte_columns, tagged_query, untagged
 from .partitioning import with_event_time
 from .reader import PlanReader, Sorted, used_columns
-from .references import Query, Reference, input_name
+from .references import Query, input_name
 from .relation import Relation
 from .rules import with_types
 from .sessions import with_session_markers
 from .sources import source
-from .suspects import is_about_text, with_owners, with_type
-from .timed_tables import ViewTime, check_time_type, spell_view_times, with_time
+from .timed_tables import ViewTime
 from .unread_columns import readable_columns, with_unread_columns
 
 
@@ -135,161 +128,11 @@ def compile_with_notes(
     return NotedPlan(plan, notes, query, compiler.builder.scratch, whole)
 
 
-class _Compiler:
+class _Compiler(BoundQuery):
     builder: Builder  # of the last plan
     has_clock = False
     like: Plan | None = None
-
-    def __init__(self, database: Database, sql: str, tables: Mapping[str, Table]) -> None:
-        self.database, self.syntax = database, Syntax(database)
-        self.query = Query(self.syntax, sql)
-        self.tables = {name: self._table(reference, tables) for name, reference in self.query.references.items()}
-        self.is_followed = any(table.followed for table in self.tables.values())
-        for name, table in self.tables.items():
-            self._declare(name, with_numbers(self.query.node, table, self.tables))
-        self.query.node = with_filenames(self.syntax, self.query.node, self.tables)
-        spell_view_times(database, self.syntax, self.query)
-        self.translation = self._translate() if any(table.meanings for table in self.tables.values()) else None
-        if any('_ns' in kind for table in self.tables.values() for kind in table.columns.values()):
-            self.query.node = with_microseconds(self.syntax, self.query.node, self._binding_failure)
-        self.text = self.syntax.query(self.query.node)
-        self.described = self._describe()
-        check_width(len(self.described))
-        # Of the columns of each output.
-        self.names = [distinct_names(name for name, _ in self.described)]
-        if (count := len(self.query.script.destinations)) > 1:
-            self.names = output_columns(database, self.syntax, self.query.node, count)
-        self._table_stores = 0  # how many of the first stores belong to changing tables
-
-    def _create(self, name: str, types: Mapping[str, DataType] | None = None) -> None:
-        types = types or {column: parse_type(kind) for column, kind in self.tables[name].columns.items()}
-        fields = (f'{identifier(one)} {to_duck(kind)}' for one, kind in zip(distinct_names(types), types.values()))
-        self.database.run(f'CREATE OR REPLACE TABLE {input_name(list(self.tables).index(name))} ({commas(fields)})')
-
-    def _translate(self) -> Translation:
-        """Gives the tables the types in which their columns are stored, and rewrites the query for those."""
-        try:
-            declared = self.database.describe(self.syntax.query(self.query.node))
-        except DuckError:
-            declared = []  # such as a product with too many decimal places
-        for name, table in self.tables.items():
-            self._declare(name, stored_table(table))
-        inputs = {input_name(n): named for n, named in enumerate(self.tables.items())}
-        translation = translate(self.database, self.syntax, self.query.node, inputs, declared)
-        self.query.node = translation.query
-        return translation
-
-    def _describe(self) -> list[tuple[str, ...]]:
-        while True:
-            try:
-                return self.database.describe(self.text)
-            except DuckError as error:
-                message, position = self._binding_failure() or (error.summary, None)
-            failed = [one for one in walk(self.query.node) if position and one.get('query_location') == position]
-            doubts = doubts_in(failed, self.tables)
-            # An error in a macro, or about a field of a text, has no place that names its column.
-            named = doubts_in(with_owners(self.query.node), self.tables) if is_about_text(message) else []
-            suspects = doubts or [(name, path) for name, path in named if not self.tables[name].doubts[path]]
-            is_retyped = any(self._retype(name, path, message, position if doubts else None) for name, path in suspects)
-            if not (is_retyped or self._read_list_as_text(message, position, failed)):
-                raise self._binding_error(explained(self.query.sql, message, position), position, suspects)
-
-    def _read_list_as_text(self, message: str, position: int | None, failed: list[Tree]) -> bool:
-        """Finds a column in `Table.lists` that causes a binding failure. The failed expression may have an alias."""
-        named = set(map(member_name, walk(failed)))
-        suspects = [(name, column) for name, table in self.tables.items() for column in numbers_of(table)]
-        for name, column in sorted(suspects, key=lambda one: one[1].lower() not in named):
-            table = self.tables[name]
-            self._declare(name, as_text(table, column))
-            if self._binding_failure() != (message, position):
-                return True
-            self._declare(name, table)
-        return False
-
-    def _retype(self, name: str, path: str, message: str, position: int | None) -> bool:
-        """Gives a column or member without values the first type with which a binding failure goes away."""
-        table = self.tables[name]
-        if table.doubts[path]:
-            return False
-        for kind in TYPES_TO_TRY:
-            self._declare(name, with_type(table, path, kind))
-            other, place = self._binding_failure() or ('', None)
-            if not other or (place != position if position else other != message and is_about_text(other)):
-                return True
-        self._declare(name, table)
-        return False
-
-    def _declare(self, name: str, table: Table) -> None:
-        self.tables[name] = table
-        self._create(name)
-
-    def tables_with_visible_fields(self) -> set[str]:
-        """The open tables of which a further field would change the columns of the result, or could be read as JSON."""
-        found = set()
-        for name, table in self.tables.items():
-            if table.is_open:
-                self._create(name, widened(table))
-                try:
-                    is_same = self.database.describe(self.text) == self.described
-                except DuckError:
-                    is_same = False  # such as a UNION of two stars
-                self._create(name)
-                if not is_same or reads_as_json(self.query.node, table):
-                    found.add(name)
-        return found
-
-    def _table(self, reference: Reference, tables: Mapping[str, Table]) -> Table:
-        """The table of a reference, with the event time that the query gives it."""
-        name, place = reference.name, self.query.places[reference.name]
-        table = tables.get(name) or next((one for known, one in tables.items() if known.lower() == name.lower()), None)
-        if table is None:
-            known = f'The tables are: {commas(tables)}.' if tables else "Name a source in quotes: FROM 'orders.csv'."
-            raise self.query.error(f'there is no table {name}. {known}', place)
-        if not table.columns:
-            problem = f'{name} has no known columns: it is empty, or no record is an object'
-            raise self.query.error(f'{problem}. Declare their names and types.', place)
-        if reference.time is not None:
-            table = with_time(self.query, reference, table)
-        for column in (*table.key, *filter(None, [table.time])):
-            if column not in table.columns:
-                raise self.query.error(
-                    f'{name} has no column {column}. Its columns are: {commas(table.columns)}.', place
-                )
-        if table.time is not None and table.doubts.get(table.time) == '':
-            table = with_type(table, table.time, 'timestamptz')
-        check_time_type(self.query, reference, table)
-        return table
-
-    def _binding_failure(self, query: Tree | None = None) -> tuple[str, int | None] | None:
-        """Binds the tree instead of the generated text, because its nodes know their place in the user's query."""
-        self.database.run('SET errors_as_json = true')
-        tree = self.syntax.serialized(query or self.query.node)
-        padding = ' ' * len(self.query.sql.encode())  # an error without a place gets that of the call
-        try:
-            self.database.describe(f'FROM {padding}json_execute_serialized_sql({tree})')
-        except DuckError as error:
-            details = json.loads(str(error))
-            return details['exception_message'], int(details['position']) if details.get('position') else None
-        finally:
-            self.database.run('SET errors_as_json = false')
-        return None
-
-    def _binding_error(self, message: str, position: int | None, doubts: list[tuple[str, str]]) -> SqlError:
-        message = re.sub(r'\s*Candidate bindings:.*', '', message).strip().replace('\t', '  ')
-        if doubts:
-            message = re.sub(r'\s*Candidate functions:.*', '', message, flags=re.DOTALL)
-        if 'extension' in message and 'INSTALL' in message:
-            message = f"{message.partition(chr(10))[0]} RainStorm does not load DuckDB's extensions."
-        position = place_of_duplicate(self.query.node, message) or position
-        text = str(at_place(f'invalid query: {message}', self.query.sql, position))
-        for name, column in doubts:
-            text += f'\n{explain_doubt(name, column, self.tables[name].doubts[column])}. '
-            text += remedy_for(self.tables[name], column)
-        if 'TIMESTAMPTZ_NS' in message.partition('\n')[0]:
-            text += '\nFew functions accept nanoseconds with a time zone. Cast the value, as in ts::TIMESTAMPTZ.'
-        if 'column' in message.lower():
-            text += ''.join(f'\nColumns of {name}: {commas(table.columns)}' for name, table in self.tables.items())
-        return SqlError(text)
+    _table_stores = 0  # how many of the first stores belong to changing tables
 
     @property
     def _column_names(self) -> set[str]:

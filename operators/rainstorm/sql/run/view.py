@@ -3,37 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
-from ..compile.sources import truncation
 from ..duckdb.database import UTC, Database
 from ..duckdb.errors import SqlError
-from ..duckdb.libc import contains
 from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.optimizers import FOR_CHANGES, allow_optimizers
 from ..duckdb.python_calls import Probes, PythonCalls, PythonFunction
 from ..duckdb.text import bind, variable
-from ..plan import CLOCK, RESULT, START, TIME, Plan, Statement
+from ..plan import RESULT, START, Plan, Statement
 from ..read.few_results import are_few, read_few
-from ..read.input_formats import Blocks, Changes, Format, threads_for
-from ..read.marked_values import read_marks
 from ..read.results import ROWS_AT_ONCE, Lines, NumberedLines, lines_query, null_keys_query, read_lines
-from .absorbing import Insertion, Split, drop_late
-from .batch import Batch
-from .event_times import event_times
 from .failures import reported
-from .few_rows import FewRows
 from .first_rows import first_row_queries
 from .growth import GrowthLimit
-from .history import rises_query, truncations_query
 from .inspection import Inspector
-from .intake import Intake
 from .large_flushes import added_rows, divided
-from .misfits import NO_GUESSES, Guesses
 from .recasting import copy_state, is_lossless
 from .recomputing import can_recompute, computes_alike, needs_recomputing, recompute
 from .state import LargeFlush, Progress, State
-from .unchanged import fill_unchanged
+from .view_input import ViewInput
 
 # A store is compacted when it has this many rows more than twice what the last compaction kept.
 SLACK_ROWS = 20_000
@@ -43,26 +32,7 @@ PART_BYTES = 16 << 20
 MEASURED_ROWS_MIN = 64
 
 
-@dataclass(frozen=True)
-class Absorbed:
-    """What became of a batch.
-
-    Attributes:
-        late: The number of rows that were dropped for being below the watermark.
-        rejected: The position in the batch and the problem of each row that was left out. Blank lines count.
-        max_time: The highest event time, in microseconds since 1970.
-        is_truncating: It has emptied the table.
-        respelled: The columns that it takes out of `Guesses.as_written`.
-    """
-
-    late: int
-    rejected: list[tuple[int, str]]
-    max_time: int | None
-    is_truncating: bool = False
-    respelled: Sequence[str] = ()
-
-
-class View:
+class View(ViewInput):
     """Keeps the result of a plan current. After it has raised an error, restore a new one.
 
     Args:
@@ -88,181 +58,26 @@ class View:
                 f'the query was compiled by DuckDB {plan.version}, and this is {LIBRARY_VERSION}. '
                 'Resume it with the release that started it, or start it again as a new job.'
             )
-        self._plan, self._indexes = plan, {one.name: n for n, one in enumerate(plan.inputs)}
         self._outputs = plan.each_output()
         self._lines: NumberedLines | None = None
         self._small_flush = 0  # the last one whose results were measured, and need no parts
-        self._threads = 1  # for the largest batch since the last flush
         self._has_unlogged_flush = False
         self._late_changes = 0
         with reported():
-            self._database = Database(threads, memory_limit, spill_directory, plan.time_zone or UTC)
-            self._calls = PythonCalls(self._database, [one for one in functions if one.name in plan.functions])
-            self._state = State(self._database, plan, SLACK_ROWS if slack is None else slack)
-            allow_optimizers(self._database, FOR_CHANGES)
+            database = Database(threads, memory_limit, spill_directory, plan.time_zone or UTC)
+            self._calls = PythonCalls(database, [one for one in functions if one.name in plan.functions])
+            state = State(database, plan, SLACK_ROWS if slack is None else slack)
+            allow_optimizers(database, FOR_CHANGES)
             # A statement that compiled within DuckDB's 1,000 levels gets deeper once it reads a batch.
-            self._database.run('SET max_expression_depth = 2000')
-        self._growth = GrowthLimit(self._database, plan)
-        self._intakes = [Intake(self._database, self._state, spec, index) for index, spec in enumerate(plan.inputs)]
-        self._few_rows = [FewRows(self._database, self._state, plan, index) for index in range(len(plan.inputs))]
+            database.run('SET max_expression_depth = 2000')
+        self._growth = GrowthLimit(database, plan)
+        super().__init__(database, state, plan)
 
     def close(self) -> None:
         try:
             self._state.cancel_compactions()
         finally:
             self._database.close()
-
-    def absorb(
-        self,
-        table: str,
-        data: bytes | Blocks,
-        format: Format,
-        split: Split | None = None,
-        is_ordered: bool = True,
-        repairs: bool = True,
-        may_reorder: bool = False,
-        guesses: Guesses = NO_GUESSES,
-    ) -> Absorbed:
-        """Takes a batch of rows or changes. They reach the result in the next flush.
-
-        Args:
-            table: The table's name in the query.
-            data: Whole rows, or several blocks of them.
-            format: A `Csv`, `JSON_LINES`, `CSV_OBJECTS`, `PARQUET`, `CHANGES` or `RELAYED_CHANGES`.
-            split: The clock of the file or partition, for a table that has none of its own. The caller then advances
-                the table's watermark, since only it knows which splits are to come.
-            is_ordered: False for rows without an order, such as a table's snapshot. They do not make each other late.
-            repairs: Whether to reject malformed rows. Otherwise they raise `MalformedError`, and nothing is absorbed.
-            may_reorder: Whether groups and joined rows may come in another order in each run. A large batch, and the
-                statements up to the next batch, then use several cores.
-            guesses: What has only been guessed about the table.
-
-        Raises:
-            NarrowTypes: A guess was wrong. Unless the table has a new field, nothing has been absorbed.
-            FirstValues: A column that was empty has values. Nothing has been absorbed.
-        """
-        index = self._indexes[table]
-        spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
-        if progress.has_ended or (isinstance(format, Changes) and not (spec.changing or spec.other_changes)):
-            raise ValueError(f'{table} {"has ended" if progress.has_ended else "is not a changing table"}')
-        blocks = [data] if isinstance(data, bytes) else data
-        if not any(blocks):
-            return Absorbed(0, [], None)
-        blocks = read_marks(spec, blocks)
-        with reported():
-            intake, may_reorder = self._intakes[index], may_reorder and not self._plan.needs_order
-            # A small batch must not take the threads from the flush of the large ones before it.
-            self._threads = max(threads_for(blocks, format), self._threads * may_reorder)
-            is_direct = intake.prepare(blocks, self._threads, may_reorder)
-            if counts := self._few_rows[index].insert(intake, blocks, format, guesses):
-                for store, count in counts:
-                    self._added(store, count)
-                self._state.compact()
-                return Absorbed(0, [], None)
-            if is_direct and not intake.had_problems and (added := intake.insert_directly(blocks, format, guesses)):
-                self._added(*added)
-                self._state.compact()
-                return Absorbed(0, [], None)
-            batch = Batch(self._database, spec, blocks, format, repairs, is_direct or intake.had_problems, guesses)
-            if batch.is_truncating and not spec.history:
-                self.truncate(table)
-            may_omit = isinstance(format, Changes) and bool(spec.key)
-            if may_omit and any(b'\\' in one or contains(one, b'unchanged') for one in blocks):
-                batch.store_changes()
-                batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
-            late, highest, insertion = 0, None, Insertion(self._database, self._state, spec, index, batch)
-            if spec.is_timed:
-                if spec.late is not None and is_ordered:
-                    split = Split(spec.late, progress.highest)
-                if spec.rises:
-                    self._insert(spec.rises, rises_query(insertion.times, progress, split, batch.has_snapshot))
-                rule = replace(spec, keeps_late=True) if spec.other_changes and not is_ordered else spec
-                late, highest = drop_late(self._database, batch, rule, insertion.times, progress.watermark, split)
-            for store, count in insertion.run().items():
-                self._added(store, count)
-            if spec.history and batch.last_truncation is not None:
-                self._truncate_within(index, batch.last_truncation)
-            progress.position += 2 * batch.count if spec.changing else batch.count * spec.is_numbered
-            if spec.late is not None and highest is not None:
-                progress.highest = highest if progress.highest is None else max(highest, progress.highest)
-                # Unordered rows are one transaction, which no flush interrupts.
-                counted = split.counted if split else progress.highest if spec.other_changes else None
-                if counted is not None:
-                    self.advance(table, counted - spec.late)
-            self._state.compact()
-        rejected = batch.rejected()
-        intake.had_problems = bool(rejected)
-        return Absorbed(late, rejected, highest, batch.is_truncating, batch.respelled)
-
-    def is_satisfied(self, table: str) -> bool:
-        """Whether no further row of a table can change the result, because each LIMIT that reads it is full."""
-        filled = [self._state.stores[name] for name, _ in self._plan.inputs[self._indexes[table]].inserts]
-        return all(store.is_full for store in filled)
-
-    def event_times(self, table: str, data: bytes, guesses: Guesses = NO_GUESSES) -> list[tuple[int, int]]:
-        """The number and event time of each of these JSON Lines that fits the table. Nothing is absorbed."""
-        with reported():
-            return event_times(self._database, self._plan.inputs[self._indexes[table]], data, guesses)
-
-    def _insert(self, store: str, rows: str) -> None:
-        self._added(store, self._state.stores[store].insert(rows, self._state.progress.step))
-
-    def _added(self, store: str, count: int) -> None:
-        self._state.added(store, count)
-        if store == RESULT:
-            self._state.progress.unreleased += count
-
-    def truncate(self, table: str) -> None:
-        """Deletes all rows of a changing table."""
-        index = self._indexes[table]
-        if not self._plan.inputs[index].changing:
-            raise ValueError(f'{table} is not a changing table')
-        progress = self._state.progress.tables[index]
-        progress.cut = progress.position
-        self._state.cause(truncation(index))
-
-    def _truncate_within(self, index: int, last: int) -> None:
-        """For a table with a history, whose staged batch has its `last` truncation in that row."""
-        spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
-        self._insert(spec.history, truncations_query(spec, progress.position))
-        progress.cut = progress.position + 2 * last
-        self._state.cause(truncation(index))
-
-    def begin_version(self, table: str) -> None:
-        """The next rows of a versioned table belong to a new version. One that has not ended is dropped."""
-        self._state.progress.tables[self._indexes[table]].position += 1
-
-    def end_version(self, table: str) -> None:
-        """The rows since `begin_version` replace those of the table in the next flush."""
-        progress = self._state.progress.tables[self._indexes[table]]
-        progress.cut, progress.position = progress.position, progress.position + 1
-        self._state.cause(truncation(self._indexes[table]))
-
-    def advance(self, table: str, watermark: int) -> None:
-        """Raises the watermark of a timed table, in microseconds since 1970. Earlier rows are late from now on."""
-        progress = self._state.progress.tables[self._indexes[table]]
-        if progress.watermark is None or watermark > progress.watermark:
-            progress.watermark = watermark
-            self._state.cause(TIME)
-
-    def watermarks(self) -> dict[str, int | None]:
-        """Those of the timed tables that have not ended."""
-        tables = zip(self._plan.inputs, self._state.progress.tables)
-        return {spec.name: one.watermark for spec, one in tables if spec.is_timed and not one.has_ended}
-
-    def tick(self, time: int) -> None:
-        """Moves `now()` forward, in microseconds since 1970. A plan that `has_clock` needs that before it can flush."""
-        progress = self._state.progress
-        if progress.clock is None or time > progress.clock:
-            progress.clock = time
-            self._state.cause(CLOCK)
-
-    def end(self, table: str) -> None:
-        """Declares that a table gets no more input, which closes its windows."""
-        progress = self._state.progress.tables[self._indexes[table]]
-        if not progress.has_ended:
-            progress.has_ended = True
-            self._state.cause(TIME)
 
     @property
     def has_changed(self) -> bool:

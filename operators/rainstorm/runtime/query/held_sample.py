@@ -1,0 +1,37 @@
+"""Infers the columns of a table from the batches that its query has held for lack of a plan."""
+
+from __future__ import annotations
+
+from functools import reduce
+
+from ...graph.nodes import Source
+from ...graph.query import ROWS, Query
+from ...sql.api import NOT_GIVEN, merged_given
+from .binding import SAMPLE_BYTES, Schema
+from .held_batches import given_of
+from .python_values import spelled_lines
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+
+def sample_held(node: Query, side: int, schema: Schema, held: list[tuple[Any, ...]], has_ended: bool) -> bool:
+    """Completes `schema`. False if that needs more records."""
+    data = b''.join(one[1] for one in held)
+    declared = {name: kind for one in held for name, kind in one[3].items()}
+    schema.is_csv = any(one[2] for one in held)
+    table = node.tables[side]
+    origin = table.origin
+    if isinstance(origin, Source) and origin.form.dialect and origin.form.dialect.layout:
+        schema.take_layout(table, origin.form.dialect.layout)
+    sample = data[: data.find(b'\n', SAMPLE_BYTES) + 1 or None]
+    given = reduce(merged_given, map(given_of, held), NOT_GIVEN)
+    sample = spelled_lines(sample, given, NOT_GIVEN, schema.form != ROWS)
+    schema.detect_maps(node, table, sample)
+    schema.sample(sample, declared, table.spelling, node.text, given)
+    if schema.columns is None and not has_ended:
+        return False
+    if not held and isinstance(origin, Source) and origin.form.dialect and origin.form.dialect.found:
+        schema.take_header(origin.form.dialect.found)
+    return True
