@@ -8,7 +8,7 @@ from unittest import mock
 from rainstorm.sql.api import JSON_LINES, Csv, Table, View, compile_query
 from rainstorm.sql.duckdb.background import BackgroundStatement
 from rainstorm.sql.duckdb.database import Database
-from rainstorm.sql.run import stores
+from rainstorm.sql.run import state, stores
 from rainstorm.sql.run import view as view_module
 from sql_model.trial import Trial
 
@@ -18,6 +18,18 @@ SUMS = 'SELECT k, count(*) AS n, sum(v) AS total FROM a GROUP BY 1'
 def rows_of(view, form='upserts'):
     view.flush()
     return [json.loads(line) for lines in view.results(form) for line in lines.data.splitlines()]
+
+
+class HotKeys(unittest.TestCase):
+    @mock.patch.object(state, 'MERGE_STEPS', 8)
+    def test_their_old_versions_are_merged_long_before_the_slack_is_used_up(self):
+        plan = compile_query(SUMS, {'a': Table({'k': 'int64', 'v': 'int64'}, True, ('k',), True)})
+        with closing(View(plan)) as view:
+            for value in range(20):
+                view.absorb('a', b''.join(b'%d,%d\n' % (key, value) for key in range(100)), Csv(['k', 'v']))
+                self.assertEqual([row['total'] for row in rows_of(view)], [value] * 100)
+                view.checkpoint()
+            self.assertLess(view._state.stores['store1'].count, 1000)
 
 
 @mock.patch.object(stores, 'BACKGROUND_ROWS_MIN', 0)

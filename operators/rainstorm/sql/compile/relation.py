@@ -31,7 +31,8 @@ class Step:
 
     @property
     def can_fail(self) -> bool:
-        return bool(self.condition or self.joined) or any(plain_column(one) is None for one in self.expressions)
+        computed = [one for one in self.expressions if plain_column(one) is None and one != '1']  # 1 is for count(*)
+        return bool(self.condition or self.joined or computed)
 
 
 @dataclass(frozen=True)

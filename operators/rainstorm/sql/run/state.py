@@ -35,6 +35,9 @@ _PIECE_ROWS_BETWEEN_SMALL_CHANGES = 1 << 16
 _SLACK_BETWEEN_FLUSHES = 25
 # And by this one where the next flush will drop most rows anyway, once flushes have begun.
 _SLACK_OF_DYING_ROWS = 4
+# A join pairs each change with all unmerged versions of its key, so a small store with hot keys must not use up its
+# slack. Each merge makes DuckDB plan all statements again, so these stores are merged together, after so many steps.
+MERGE_STEPS, _MERGE_SLACK_ROWS = 128, 500
 # Counting the rows that the clock has passed reads all of them.
 _EXPIRY_CHECK_MICROSECONDS = 60_000_000
 # Restoring an entry of the changelog takes as long as restoring so many rows.
@@ -141,6 +144,7 @@ class State:
         self._unlogged: set[str] = set()
         self._snapshots: weakref.WeakSet[Generator[bytes, None, None]] = weakref.WeakSet()
         self._restored_pieces = self._next_expiry_check = 0
+        self._next_merge = MERGE_STEPS
         self._added_rows = 0  # including those that were restored, and those that have since been dropped
         self.large_flush: LargeFlush | None = None  # until it is logged (5)
         self._staged_step: int | None = None  # of the large flush whose rows `restore` has kept aside
@@ -170,6 +174,9 @@ class State:
                 self._note_expired()
             is_pinned = any(getattr(one, 'gi_frame', None) for one in self._snapshots)  # (4)
             values, boundaries = progress.parameters(), {progress.flushed, progress.logged, progress.step}
+            merges = follows_flush and not is_pinned and progress.logged >= max(progress.flushed, self._next_merge)
+            if merges:
+                self._next_merge = progress.logged + MERGE_STEPS
             for name, store in self.stores.items():
                 # Retractions cannot be merged with logged rows until they are logged too.
                 may_shrink = store.has_dying_rows or not 0 < progress.logged < progress.flushed
@@ -177,6 +184,8 @@ class State:
                 if not (follows_flush and may_shrink and name != RESULT):
                     slack *= _SLACK_BETWEEN_FLUSHES
                     slack *= _SLACK_OF_DYING_ROWS if store.has_dying_rows and progress.flushed else 1
+                elif merges and store.can_merge:
+                    slack = min(slack, _MERGE_SLACK_ROWS)
                 if not self.is_spent(name, progress):
                     store.compact_if_due(slack, boundaries, values, is_pinned)
                 elif store.count > self._slack and not is_pinned:

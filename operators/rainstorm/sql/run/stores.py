@@ -42,6 +42,7 @@ class StoredRows:
         self.row_bytes_min = 8 * (len(layout.types) + 3)  # with h, w and step
         self.has_fixed_size = all(map(_FIXED_SIZE.fullmatch, layout.types))
         self.is_transient = layout.dead == 'true'  # each row dies in its flush
+        self.can_merge = bool(layout.merge)
         self.has_dying_rows = layout.dead is not None
         self.expires_by_clock = parameter('before.clock') in (layout.dead or '')
         self._count_after_compaction = 0
