@@ -10,7 +10,7 @@
  *                  / "C" [ number *( "," number ) ] ) ; commit mark (`job/commit-groups.ts`)
  *
  * 1. The log of an upsert sink has keys, which are escaped as for tsv. Its mark is a backslash, because no escaped key
- *    starts with one of these pairs. A stored table has the same form.
+ *    starts with one of these pairs. A stored table has the same form. For a database table, all keys may be empty.
  * 2. In other logs, and in the answers of a Python process, the mark is 0xFF, which UTF-8 never uses. A put that
  *    starts with this byte gets a second one.
  * 3. "M" deletes a row whose key has changed: the next put is the same row.

@@ -47,6 +47,8 @@ export interface FormatSinkArgs extends GivenAnswers, TupleSelection {
   readonly keyBy?: readonly FieldRef[];
   /** Equal numbers and equal instants in these fields are one key. */
   readonly keysByValue?: boolean;
+  /** Every key of a keyed log is empty, because its reader takes the key from the row. */
+  readonly omitsKeys?: boolean;
 }
 
 export interface SinkLines {
@@ -152,7 +154,8 @@ function formatEach(
     if (code !== PUT && isResult(code)) lines += 1;
     if (code !== PUT && code !== CONTROL.delete && code !== CONTROL.move) continue;
     const [at, end] = [c.valueAt[i], c.valueEnd[i]];
-    if (args.log === 'keyed') {
+    if (args.log === 'keyed' && args.omitsKeys) appendByte(TAB);
+    else if (args.log === 'keyed') {
       if (fields !== null && args.keysByValue) fields.byValue = writer.instantsIn(args.keyBy);
       fields?.take(answers, at, end);
       if (fields === null) appendTsv(out, answers, c.keyAt[i], c.keyEnd[i]);

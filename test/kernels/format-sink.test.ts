@@ -176,6 +176,20 @@ test('control lines get the form of the log, and types are declared once for eac
   t.deepEqual(logged('\xffX\n', 'controlled', false), [1, '\xff\xffX\n']);
 });
 
+test('a log without the text of its keys keeps its deletions and moves', (t) => {
+  const answers = Buffer.from('\xffD{"id":1}\n\xffM{"id":2}\n{"id":3}\n', 'latin1');
+  const args = { answers, count: 1, skip: 0, form: 'records', format: 'value' } as const;
+  const result = formatSink({
+    ...args,
+    log: 'keyed',
+    controls: true,
+    keyBy: ['id'],
+    omitsKeys: true,
+  });
+  if (result.kind !== 'ok') throw new Error(result.line);
+  t.is(latin1(Buffer.from(result.bytes)), '\\D\t{"id":1}\n\\M\t{"id":2}\n\t{"id":3}\n');
+});
+
 test('the copy of many results in the task log is smaller, and reads back the same', (t) => {
   const answers = Buffer.from(Array.from({ length: 5000 }, (_, id) => `{"id": ${id}}\n`).join(''));
   const args = { answers, count: 1, skip: 0, form: 'records', format: 'value' } as const;

@@ -14,4 +14,5 @@ export type OutputShape =
       readonly compressesCopy: boolean;
       readonly keyBy: readonly FieldRef[];
       readonly keysByValue: boolean;
+      readonly omitsKeys: boolean;
     };
