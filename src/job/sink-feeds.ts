@@ -19,6 +19,8 @@ export interface SinkFeed {
   readonly infinite?: true;
   /** Every sink stores JSON columns that no step can have changed, so their numbers must keep their digits. */
   readonly copiesJson?: true;
+  /** The kinds of its sinks, such as `kafka` or `file`. */
+  readonly connectors: readonly string[];
   /** Its lines cross a pass-through stage, which may cut and interleave them anywhere. */
   readonly forwarded: boolean;
   /** The fields that identify the record to delete, or the reason why it cannot delete. */
@@ -36,7 +38,8 @@ export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed
       const infinite = typed && sinks?.every(hasColumns) ? { infinite: true as const } : {};
       const copies = typed && sinks?.every(copiesJson) ? { copiesJson: true as const } : {};
       const key = keyOf(spec, sinks, controls);
-      return [name, { controls, typed, ...infinite, ...copies, forwarded, key }];
+      const connectors = [...new Set(sinks?.map(({ sink }) => sink.connector?.kind ?? 'file'))];
+      return [name, { controls, typed, ...infinite, ...copies, connectors, forwarded, key }];
     });
   return Object.fromEntries(feeds);
 }

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 ABSENT: Any = object()
+_NUMBER = re.compile(r'(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,3}))?')
 # Surrogates that do not stand for a byte that was not UTF-8.
 _UNPAIRED = re.compile('([\ud800-\udc7f\udd00-\udfff])')
 
@@ -56,6 +57,20 @@ def compact(value: Any) -> str:
     if type(value) is list:
         return f'[{",".join(map(compact, value))}]'
     return value if type(value) is Number else json.dumps(value)
+
+
+def plain_number(text: str) -> str:
+    """A JSON number without an exponent or trailing zeros."""
+    match = None if text.isdigit() else _NUMBER.fullmatch(text)
+    if match is None:
+        return text
+    sign, whole, fraction, exponent = match.groups('')
+    point = len(whole) + int(exponent or 0)
+    digits = '0' * (1 - point) + (whole + fraction).ljust(point, '0')
+    before, after = digits[: max(1, point)].lstrip('0') or '0', digits[max(1, point) :].rstrip('0')
+    if after:
+        return f'{sign}{before}.{after}'
+    return before if before == '0' else sign + before
 
 
 def bytes_of(text: str) -> bytes:

@@ -13,7 +13,7 @@ from datetime import datetime, timezone
 from .._encoding import Unreadable
 from .._warnings import warn
 from ..formats.csv_rows import quoted
-from ..formats.result_fields import ABSENT, Number, bytes_of, compact, fields_of, find
+from ..formats.result_fields import ABSENT, Number, bytes_of, compact, fields_of, find, plain_number
 from ..graph.aggregate import Aggregate
 
 TYPE_CHECKING = False
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from ..graph.nodes import Node, Sink
 
 _ESCAPES = str.maketrans({'\t': '\\t', '\r': '\\r', '\\': '\\\\'})
-_NUMBER = re.compile(r'(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,3}))?')
 _INSTANT = re.compile(r'(\d{4})(-\d\d-\d\dT\d\d:\d\d:\d\d)(\.\d+)?([+-]\d\d:\d\d(?::\d\d)?)', re.ASCII)
 CALENDAR_YEARS = 400  # after which the Gregorian calendar repeats
 
@@ -67,7 +66,7 @@ class LatestLines:
             warn('missing key', f'results for {self.path} lack the key field {name!r}, so they replace each other')
             return ''
         if type(value) is not str:
-            return _plain_number(value) if type(value) is Number else compact(value)
+            return plain_number(value) if type(value) is Number else compact(value)
         if 'timestamptz' in self._types.get(name, self._types.get(name.partition('.')[0], '')):
             value = _in_utc(value)
         looks_escaped = len(value) > 1 and value[0] == value[-1] == '"' and '\\n' in value
@@ -95,20 +94,6 @@ def _key_of_aggregate(sink: Sink) -> Sequence[str]:
     names: Sequence[str] = described['names']
     # The end of a running session moves with each record; it is the last of the names.
     return names[:-1] if described.get('session') and described.get('running') else names
-
-
-def _plain_number(text: str) -> str:
-    """A JSON number without an exponent or trailing zeros."""
-    match = None if text.isdigit() else _NUMBER.fullmatch(text)
-    if match is None:
-        return text
-    sign, whole, fraction, exponent = match.groups('')
-    point = len(whole) + int(exponent or 0)
-    digits = '0' * (1 - point) + (whole + fraction).ljust(point, '0')
-    before, after = digits[: max(1, point)].lstrip('0') or '0', digits[max(1, point) :].rstrip('0')
-    if after:
-        return f'{sign}{before}.{after}'
-    return before if before == '0' else sign + before
 
 
 def _in_utc(text: str) -> str:

@@ -50,6 +50,7 @@ class LineSink(Operator):
     def __init__(self, context: Context, node: Sink, write: Callable[[int, bytes], None]) -> None:
         super().__init__(context, node)
         self.key: Sequence[str | int] | str = APPENDS_ONLY
+        self.connectors: Sequence[str] = ('file',)
         self.has_controls = False
         self.is_typed = False
         self.keeps_infinity = False

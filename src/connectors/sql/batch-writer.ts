@@ -7,7 +7,7 @@ import type { MirroredColumns } from '../../job/index.ts';
 import type { DeliveryBatch, Rejection } from '../destination.ts';
 import type { ResultBlock, ResultOperation } from '../result-block.ts';
 import { type Field, jsonOf, type Row, type RowReader, RowRejected } from '../types/row.ts';
-import type { Deletions } from './deletions.ts';
+import { type Deletions, hasKey } from './deletions.ts';
 import { parentsFirst } from './parents-first.ts';
 import type { SelfReference, SqlTable } from './sql-table.ts';
 
@@ -250,10 +250,8 @@ export class BatchWriter {
   /** An upsert finds no row by a null key, or without a key, so those are deleted first. */
   async #replace(rows: readonly Row[]): Promise<void> {
     const [table, { keys }] = [this.#table, this.#rules];
-    const hasKey = (row: Row): boolean =>
-      keys.length > 0 && keys.every((key) => (row.get(key)?.kind ?? 'null') !== 'null');
     const { keyed = [], other = [] } = Object.groupBy(rows, (row) =>
-      hasKey(row) ? 'keyed' : 'other',
+      hasKey(row, keys) ? 'keyed' : 'other',
     );
     if (keyed.length > 0) await table.write(keyed);
     for (const row of keys.length === 0 ? other.slice(-1) : other) {

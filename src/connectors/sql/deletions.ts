@@ -4,7 +4,7 @@
  *
  * A truncation postpones the deletion of every row, unless no row of a child table refers to one.
  */
-import { type Row, RowRejected } from '../types/row.ts';
+import { JSON_NULL, NULL, type Row, RowRejected } from '../types/row.ts';
 import type { SqlTable } from './sql-table.ts';
 
 export const USE_NO_ACTION = 'declare the foreign key DEFERRABLE, without ON DELETE or ON UPDATE';
@@ -51,7 +51,7 @@ export class Deletions {
     if (!this.postpones && !this.#hasPending) return this.#table.delete(rows);
     if (this.#keys.length === 0 && (await this.#wouldCascade())) throw keyless();
     const { later = [], now = [] } = Object.groupBy(rows, (row) =>
-      this.#hasKey(row) ? 'later' : 'now',
+      hasKey(row, this.#keys) ? 'later' : 'now',
     );
     if (now.length > 0) await this.#table.delete(now);
     if (later.length === 0) return;
@@ -71,17 +71,12 @@ export class Deletions {
 
   /** Call it after each put. */
   async keep(rows: readonly Row[]): Promise<void> {
-    if (this.#hasPending) await this.#table.pending.cancel(rows.filter((row) => this.#hasKey(row)));
+    if (this.#hasPending) await this.#table.pending.cancel(rows.filter((row) => hasKey(row, this.#keys)));
   }
 
   /** Call it before the commit, for children before their parents. @throws RowRejected */
   async finish(): Promise<void> {
     if (this.#hasPending) await this.#table.pending.apply();
-  }
-
-  #hasKey(row: Row): boolean {
-    const keys = this.#keys;
-    return keys.length > 0 && keys.every((key) => (row.get(key)?.kind ?? 'null') !== 'null');
   }
 
   async #wouldCascade(): Promise<boolean> {
@@ -91,6 +86,12 @@ export class Deletions {
   async #cascades(): Promise<boolean> {
     return (await this.#table.children()).some(({ actsOnDelete }) => actsOnDelete);
   }
+}
+
+/** Whether `=` is sure to find the row by its key. A table may store JSON's null as NULL. */
+export function hasKey(row: Row, keys: readonly string[]): boolean {
+  const isValue = (field = NULL): boolean => field.kind !== 'null' && field !== JSON_NULL;
+  return keys.length > 0 && keys.every((key) => isValue(row.get(key)));
 }
 
 function keyless(): RowRejected {

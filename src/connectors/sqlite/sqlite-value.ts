@@ -3,7 +3,6 @@
  * neither can hold is stored as text, and rejected where the column would round it.
  */
 import type { DataType } from '../../job/index.ts';
-import { skipValue } from '../../kernels/index.ts';
 import { asStoredJson } from '../types/nested-bytes.ts';
 import { type Field, JSON_NULL, JSON_NUMBER, jsonOf, NULL, RowRejected } from '../types/row.ts';
 import { bytesIn, doubleOf, isEmptyCell, signed, unicodeOf } from '../types/values.ts';
@@ -81,21 +80,13 @@ export function sqliteValue(field: Field, column: ValueColumn): SqliteValue {
 }
 
 /**
- * A JSON value as JSON text. A column that declares another type gets what `->>` gives.
- * A key stays bare, so that it finds the rows that earlier releases wrote, unless that is the text of another key.
+ * A JSON value as JSON text. A column that declares another type gets what `->>` gives. So does a key, which must find the
+ * rows that earlier releases wrote; the query fails if two of its keys become one (`runtime/query/merged_keys.py`).
  */
 export function asDocument(field: Field, column: ValueColumn, isKey: boolean): Field {
-  if (!/^$|JSON/i.test(column.type)) return field === JSON_NULL ? NULL : field;
+  if (isKey || !/^$|JSON/i.test(column.type)) return field === JSON_NULL ? NULL : field;
   const isBare = field.kind === 'string' || field.kind === 'boolean';
-  return isBare && (!isKey || isDocument(field.text))
-    ? { kind: 'nested', text: jsonOf(field) }
-    : field;
-}
-
-function isDocument(text: string): boolean {
-  if (!/^[[{"]/.test(text)) return text === 'null';
-  const bytes = Buffer.from(text);
-  return skipValue(bytes, 0, bytes.length, 1) === bytes.length;
+  return isBare ? { kind: 'nested', text: jsonOf(field) } : field;
 }
 
 /** SQLite gives numeric affinity to every type that it does not know. */

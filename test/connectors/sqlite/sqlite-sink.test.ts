@@ -220,18 +220,25 @@ test('a JSON column of a query holds JSON, unless the table declares another typ
   t.deepEqual(await sqlite(path, 'SELECT name FROM declared WHERE rowid = 3'), ['str']);
 });
 
-test('a JSON string is a bare key, unless it spells a document @long', async (t) => {
+test('a JSON key is what ->> gives, and two that become one fail the job @long', async (t) => {
   const place = new Place(t);
-  const values = ['"tea"', '"[a]"', '"{}"', '{}', '"null"', 'null'];
-  place.write('in.jsonl', values.map((doc, n) => `{"n":${n},"doc":[${doc}]}\n`).join(''));
-  place.write(
-    'keys.sql',
-    `COPY (SELECT n, doc->0 AS k, [k] AS list FROM 'in.jsonl')
-      TO 'sqlite:out.db/t' (key (k), keep 'last')`,
-  );
-  await place.done(t, ['run', 'keys.sql', '--types', 'doc=JSON']);
+  const run = (table: string, values: string[]) => {
+    place.write('in.jsonl', values.map((doc, n) => `{"n":${n},"doc":[${doc}]}\n`).join(''));
+    place.write(
+      `${table}.sql`,
+      `COPY (SELECT n, doc->0 AS k, [k] AS list FROM 'in.jsonl')
+        TO 'sqlite:out.db/${table}' (key (k), keep 'last')`,
+    );
+    return place.run(['run', `${table}.sql`, '--types', 'doc=JSON']);
+  };
+  const values = ['null', '"tea"', '"{}"', '"null"', 'true', '"1"'];
+  const kept = await run('kept', [...values, ...values]);
+  t.is(kept.code, 0, kept.stderr);
   t.deepEqual(
-    await sqlite(place.path('out.db'), 'SELECT k, list FROM t ORDER BY n'),
-    ['tea', '[a]', ...values.slice(2)].map((key, n) => `${key}|[${values[n]}]`),
+    await sqlite(place.path('out.db'), 'SELECT quote(k), list FROM kept ORDER BY n'),
+    ['NULL', "'tea'", "'{}'", "'null'", '1', "'1'"].map((key, n) => `${key}|[${values[n]}]`),
   );
+  const merged = await run('merged', ['true', '1']);
+  t.is(merged.code, 1);
+  t.regex(merged.stderr, /two results have the key .* cast k to VARCHAR/);
 });

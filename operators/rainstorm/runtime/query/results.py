@@ -19,6 +19,7 @@ from ..context import UnsupportedError
 from ..operator import Operator, StatefulOperator
 from ..sinks import LineSink
 from .binding import TIME_TYPES
+from .merged_keys import MergedKeys
 from .sink_keys import SinkKeys, is_proven
 
 TYPE_CHECKING = False
@@ -48,11 +49,17 @@ class Results:
         self._task, operators = query.state.task, output_operators(query)
         plans = plan.each_output()
         self._outputs = [_Output(operators[n], one, is_followed, query.state) for n, one in enumerate(plans)]
+        sinks = [(n, sink) for n, one in operators.items() for sink, _ in one.outputs if isinstance(sink, LineSink)]
         for applied in query.applied:  # without a key of its own, it takes the plan's
             own = plans[applied.output]
             self._outputs[applied.output].applied.append(applied)
             if own.may_repeat_nulls and set(applied.sink.key) <= set(own.key or ()):
                 self._outputs[applied.output].needs_unique_nulls = True
+            applied.sink.key = applied.sink.key or list(own.key or ())
+            if is_proven(applied.sink.key, own):
+                sinks.append((applied.output, applied.sink))
+        checks = (MergedKeys(query.state, plans[n], n, sink, one) for n, sink in sinks for one in sink.connectors)
+        self._merged_keys = [one for one in checks if one.is_needed]
 
     def drain(self, view: View, is_first: bool) -> int:
         """Return the number of results. They form one transaction in each sink, even if they take several calls."""
@@ -62,7 +69,13 @@ class Results:
                 self._count_null_keys(number, view.null_keys(number))
         for output in self._outputs:
             output.begin(view, is_first)
+        unchecked = [] if view.has_begun_results else list(self._merged_keys)
+        while unchecked and view.has_parts:
+            unchecked.pop().check()
         for lines in view.results_in(forms, previews=any(one.rekeyed for one in self._outputs)):
+            for keys in [one for one in unchecked if one.output == lines.output and one.may_be_in(lines.data)]:
+                unchecked.remove(keys)
+                keys.check()
             self._outputs[lines.output].take(lines)
             total += 0 if lines.kind == 'preview' else lines.count
         for output in self._outputs:

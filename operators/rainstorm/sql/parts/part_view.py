@@ -13,6 +13,7 @@ from ..compile.partitioning import SLOTS
 from ..duckdb.text import bind, commas, literal, parameter
 from ..duckdb.types import parquet_safe, parse_duck
 from ..plan import RESULT, TIME, Plan, StoreLayout
+from ..read.results import changed_keys_query
 from ..run.failures import reported
 from ..run.state import TableProgress
 from ..run.view import PART_BYTES, View
@@ -48,6 +49,16 @@ class PartView(View):
     @property
     def has_statements(self) -> bool:
         return bool(self._plan.statements)
+
+    def changed_keys(
+        self, output: int, key: Sequence[str], jsons: Sequence[str], texts: Sequence[str]
+    ) -> list[tuple[Any, ...]]:
+        """The rows of `changed_keys_query` for the next results. It may be called while those are being read."""
+        if not self._has_results:
+            return []
+        rows = f'FROM {self._plan.rows_of_output(output)} WHERE {self._next_results}'
+        with reported():
+            return self._database.rows(changed_keys_query(self._outputs[output], rows, key, jsons, texts))
 
     # Rounds.
 

@@ -230,6 +230,18 @@ def null_keys_query(plan: Plan, condition: str, table: str) -> str:
     return f'SELECT {json_object(key)}, sum(w)::BIGINT {rows} GROUP BY 1 HAVING sum(w) <> 0'
 
 
+def changed_keys_query(plan: Plan, rows: str, key: Sequence[str], jsons: Sequence[str], texts: Sequence[str]) -> str:
+    """A query for each key as JSON, the exact text of its doubtful columns, and the number of rows that it has gained.
+
+    Losses come first. Without `jsons`, it has only the keys in which one of `texts` is NULL or 'null'.
+    """
+    fields = [field for field in written_fields(plan) if field[0] in key]
+    doubtful = [f'{value}::VARCHAR' for name, value, _ in fields if name in (*jsons, *texts)]
+    wanted = 'true' if jsons else ' OR '.join(f"coalesce({one}, 'null') = 'null'" for one in doubtful)
+    selected = f'{json_object(fields)}, to_json([{commas(doubtful)}])::VARCHAR, sum(w)::BIGINT'
+    return f'SELECT {selected} {rows} AND ({wanted}) GROUP BY 1, 2 HAVING sum(w) <> 0 ORDER BY 3'
+
+
 def _has_null(values: Sequence[str]) -> str:
     return f'({" OR ".join(f"{one} IS NULL" for one in values)})'
 

@@ -1,0 +1,128 @@
+"""Fails a flush that leaves two results whose keys differ in the query, but are one key in a sink.
+
+    file        1, 1.0 and "1"; true and "true"; [] and "[]"; JSON's null and NULL
+    Kafka       the same except for 1.0; also NULL and the text 'null'
+    SQLite      1, 1.0 and true; [] and "[]"; JSON's null and NULL
+    PostgreSQL  1 and 1.0; objects with their members in another order
+
+Each of these is a valid key while it is alone, and existing topics and tables hold it, so none can be respelled.
+The task therefore stores the keys that have JSON, and for Kafka those that have a null.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+
+from ...formats.result_fields import Members, Number, compact, fields_of, plain_number
+from ...sql.api import json_meanings
+from ..context import UnsupportedError
+from .sink_keys import TABLE_PREFIX, is_proven
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
+    from ...sql.api import Plan
+    from ..sinks import LineSink
+    from .state import ViewState
+
+
+def _in_kafka(value: Any) -> str:
+    return str(value) if isinstance(value, str) else compact(value)
+
+
+def _in_file(value: Any) -> str | None:
+    if value is None:
+        return None
+    return plain_number(value) if type(value) is Number else _in_kafka(value)
+
+
+def _in_sqlite(value: Any) -> Any:
+    if type(value) is bool:
+        value = Number(int(value))
+    return _by_value(value) if type(value) is Number else _in_file(value)
+
+
+def _by_value(value: Any) -> Any:
+    if type(value) is Members:
+        return {name: _by_value(item) for name, item in sorted(dict(value).items())}
+    if type(value) is list:
+        return list(map(_by_value, value))
+    return ('number', plain_number(value)) if type(value) is Number else value
+
+
+# By connector, a function whose results are equal for values that are one key.
+_FORMS: dict[str, Callable[[Any], Any]] = {
+    'file': _in_file,
+    'kafka': _in_kafka,
+    'sqlite': _in_sqlite,
+    'postgres': _by_value,
+}
+
+
+class MergedKeys:
+    """`output` is the number of the output that has this `plan`."""
+
+    def __init__(self, state: ViewState, plan: Plan, output: int, sink: LineSink, connector: str) -> None:
+        self.output, self._state, self._plan, self._connector = output, state, plan, connector
+        self._sink = sink.context.graph.names[sink.node]
+        is_known = connector in _FORMS and not isinstance(sink.key, str) and set(sink.key) <= set(plan.columns)
+        self._key = [name for name in plan.columns if is_known and name in sink.key]
+        self._json = list(json_meanings({name: plan.columns[name] for name in self._key}))
+        self._texts = [name for name in self._key if connector == 'kafka' and plan.columns[name] == 'string']
+        labels = [json.dumps(name, ensure_ascii=False) for name in self._texts]
+        self._nulls = [f'{label}:{null}'.encode() for label in labels for null in ('null', '"null"')]
+        # Otherwise, a result is meant to replace an earlier one whose key has the same value.
+        self._is_unique = not plan.append_only or is_proven(self._key, plan)
+        self.is_needed = bool(self._json or self._texts) and (self._is_unique or connector != 'postgres')
+
+    def may_be_in(self, lines: bytes) -> bool:
+        return bool(self._json) or any(null in lines for null in self._nulls)
+
+    def check(self) -> None:
+        """Call this at most once for a flush, before the end of its first part."""
+        held = self._state.table(f'{TABLE_PREFIX}{self._sink} as {self._connector} spells {self._key}')
+        changed: dict[str, Any] = {}  # by key in the sink, what tells its row from others; None once that is deleted
+        for key, spelling, added in self._state.view.changed_keys(self.output, self._key, self._json, self._texts):
+            stored, identity = self._forms(key, spelling)
+            other = changed[stored] if stored in changed else held.get(stored)
+            if added > 0 and other not in (None, identity):
+                raise self._error(key)
+            changed[stored] = identity if added > 0 else None
+        for stored, identity in changed.items() if self._may_recur else ():
+            if identity is None:
+                held.delete(stored)
+            else:
+                held.put(stored, identity)
+
+    @property
+    def _may_recur(self) -> bool:
+        """Whether a later flush can have these keys. A window is emitted in one, and must leave no state behind."""
+        plan = self._plan
+        has_time = any(n == plan.time and name in self._key for n, name in enumerate(plan.columns))
+        is_followed = any(one.followed for one in self._state.binding.schemas)
+        return not (plan.append_only and (has_time or (plan.is_whole and not is_followed)))
+
+    def _forms(self, key: bytes, spelling: bytes) -> tuple[str, str]:
+        """The key as the sink compares it, and as the query does."""
+        fields = fields_of(key) or {'': key.decode()}  # if it is nested too deeply
+        stored = list(map(_FORMS[self._connector], fields.values()))
+        if self._connector == 'postgres':  # which tells JSON's null from NULL
+            stored.append(re.findall(rb'null\t?', key))
+        if self._is_unique:
+            return repr(stored), spelling.decode()
+        values = [_by_value(one) if name in self._json else one is None for name, one in fields.items()]
+        return repr(stored), repr(values)
+
+    def _error(self, key: bytes) -> UnsupportedError:
+        if self._json:
+            cause, remedy = 'some JSON values', f'cast {", ".join(self._json)} to VARCHAR'
+        else:
+            cause, remedy = "NULL and the text 'null'", 'replace one of them with coalesce() or nullif()'
+        shown = key.decode().replace('\t', '')
+        return UnsupportedError(
+            f'two results have the key {shown} in the sink {self._sink}, which would lose one, because it cannot tell '
+            f'{cause} apart; {remedy} in the query'
+        )
