@@ -83,6 +83,11 @@ function ruleOf(column: LoadedColumn, typing: Typing | undefined, first?: Field)
 }
 
 function formOf(column: LoadedColumn, typing: Typing | undefined, first?: Field): Form {
+  if (typing?.type?.kind === 'binary') {
+    const { encoding } = typing.type;
+    const holdsBytes = holdsText(column) && column.affinity !== 'text';
+    return holdsBytes && encoding !== 'utf8' ? CELL[encoding] : CELL.null;
+  }
   const kind = typing?.type?.kind;
   const form =
     kind === undefined
@@ -96,5 +101,6 @@ function formOf(column: LoadedColumn, typing: Typing | undefined, first?: Field)
 
 function bindingOf({ affinity }: ValueColumn, form: Form | undefined): Binding {
   if (form === CELL.boolean) return 'boolean';
+  if (form === CELL.hex || form === CELL.base64) return 'bytes';
   return affinity !== 'text' && (form === CELL.integer || form === CELL.double) ? 'number' : 'text';
 }

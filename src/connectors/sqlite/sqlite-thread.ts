@@ -21,6 +21,7 @@ const { parentPort, workerData } = require('node:worker_threads');
 const ESCAPES = { t: '\t', n: '\n', r: '\r', '\\': '\\' };
 const BINDINGS = {
   boolean: (cell) => (cell === 'true' ? 1n : 0n),
+  bytes: (cell) => Buffer.from(cell.slice(3), 'hex'),
   number: (cell) => (cell.includes('.') ? Number(cell) : BigInt(cell)),
   text: (cell) => (cell.includes('\\') ? cell.replace(/\\(.)/g, (_, one) => ESCAPES[one]) : cell),
 };
@@ -67,7 +68,7 @@ parentPort.on('message', (request) => {
 
 export type SqliteRow = Readonly<Record<string, string | number | null>>;
 
-export type Binding = 'boolean' | 'number' | 'text';
+export type Binding = 'boolean' | 'bytes' | 'number' | 'text';
 
 /** The first `count` rows of a text from the copy kernel. */
 export interface TextRows {

@@ -187,6 +187,8 @@ const FIELDS = {
   r: ['float', 'real', '142.85715', '1.5'],
   b: ['binary(hex)', 'bytea', String.raw`"\\x00ff"`, String.raw`"\\x"`],
   span: ['interval', 'interval', '"P1Y-2DT3.5S"', '"PT0S"'],
+  list: ['list<int32>', 'integer[]', '[1,null]', '[]', 'null'],
+  tags: ['list<string>', 'character varying(4)[]', '["NULL",""]', String.raw`["\"\\{,"]`, '[null]'],
   j: ['json', 'jsonb', String.raw`{"a": "\"\\\n", "b": [1.10]}`, '"text"', '[]', '\tnull\t'],
 };
 const ENTRIES = Object.entries(FIELDS);
@@ -208,6 +210,18 @@ function records(first: number, odd: Record<string, string> = {}): string[] {
     const row = { ...Object.fromEntries(usual), id: first + i, ...(i === 40 && odd) };
     return `{${Object.entries(row).map(([name, value]) => `"${name}":${value}`)}}`;
   });
+}
+
+async function noteInserts(table: string): Promise<void> {
+  await server.sql(`CREATE TABLE ${table}_sql (text text);
+    CREATE FUNCTION ${table}() RETURNS trigger LANGUAGE plpgsql
+      AS 'BEGIN INSERT INTO ${table}_sql VALUES (current_query()); RETURN NULL; END';
+    CREATE TRIGGER noted AFTER INSERT ON ${table} EXECUTE FUNCTION ${table}()`);
+}
+
+async function countLoads(table: string): Promise<number> {
+  const [loads] = await server.sql(`SELECT count(*) FROM ${table}_sql WHERE text ~ 'unnest'`);
+  return Number(loads);
 }
 
 /** The table and the rejections after some batches, and how many statements were those of a load. */
@@ -239,19 +253,15 @@ async function outcome(t: ExecutionContext, sink: string, isLoaded: boolean) {
     else await append(lines.filter((_, i) => !found.some(({ index }) => index === i)));
   };
   await append(records(0, { id: '3' }));
-  await server.sql(`CREATE TABLE ${table}_sql (text text);
-    CREATE FUNCTION ${table}() RETURNS trigger LANGUAGE plpgsql
-      AS 'BEGIN INSERT INTO ${table}_sql VALUES (current_query()); RETURN NULL; END';
-    CREATE TRIGGER noted AFTER INSERT ON ${table} EXECUTE FUNCTION ${table}()`);
+  await noteInserts(table);
   await append(records(60 + Number(SINKS[sink].keep !== 'last') * 10, { id: '99', s: '"later"' }));
   if (sink !== 'own_mirror') await append(records(200, { n: '32768' })); // it would fail the job
   await append(records(300, { d: '1.005', c: '"abc "' }));
   await append(records(400, { more: sink === 'own_mirror' ? '1' : '"\\u0000"' }));
-  const [loads] = await server.sql(`SELECT count(*) FROM ${table}_sql WHERE text ~ 'unnest'`);
   const types = await server.sql(`SELECT format_type(atttypid, atttypmod) FROM pg_attribute
     WHERE attrelid = '${table}'::regclass AND attnum > 0 ORDER BY attnum`);
   const rows = await server.sql(`SELECT t::text FROM ${table} t ORDER BY 1`);
-  return { loads: Number(loads), result: { types, rows, rejected } };
+  return { loads: await countLoads(table), result: { types, rows, rejected } };
 }
 
 for (const sink of Object.keys(SINKS)) {
@@ -298,6 +308,55 @@ testUnless(
       t.deepEqual(await writer.appendTyped({ id: 'int32' }, ...lines), []);
       t.deepEqual(await rowsOf(`spans_${sink}`), await rowsOf('spans'));
     }
+  },
+);
+
+testUnless(
+  postgresMissing,
+  'both routes upsert enums, domains and arrays alike @long',
+  async (t) => {
+    await server.sql(`CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('a "b"', 'NULL');
+    CREATE DOMAIN code AS varchar(2) NOT NULL; CREATE DOMAIN codes AS varchar(2)[]; CREATE TYPE pair AS (a int, b text)`);
+    const columns = `id citext PRIMARY KEY, mood mood, moods mood[], code code, codes codes, list code[],
+    chars char(2)[], bits bit(2)[], pair pair`;
+    const lists = {
+      moods: ['a "b"', null],
+      codes: ['ab'],
+      list: ['ab'],
+      chars: ['ab'],
+      bits: ['10'],
+    };
+    const usual = { mood: 'NULL', code: 'ab', pair: '(1,"a b")', ...lists };
+    const tooLong = Object.keys(lists).map((name) => ({ [name]: ['101'] }));
+    const odd = [{}, { id: 'K0' }, { mood: 'c' }, { code: 'abc' }, { code: null }, ...tooLong];
+    const outcomes = [];
+    for (const length of [LOADED_ROWS_MIN, 2]) {
+      const table = `custom_${length}`;
+      await server.sql(`CREATE TABLE ${table} (${columns})`);
+      const writer = await openSink(t, table, KEYED);
+      await writer.appendTyped({}, JSON.stringify({ id: 'k0', ...usual }));
+      await noteInserts(table);
+      const rejected = [];
+      for (const values of odd) {
+        const rows = Array.from({ length }, (_, i) => ({
+          id: `k${i}`,
+          ...usual,
+          ...(i === 1 && values),
+        }));
+        const found = await writer.appendTyped(
+          { id: 'string' },
+          ...rows.map((row) => JSON.stringify(row)),
+        );
+        rejected.push(found.length);
+      }
+      t.deepEqual(
+        rejected,
+        odd.map((_, i) => Number(i > 1)),
+      );
+      t.is((await countLoads(table)) > 0, length === LOADED_ROWS_MIN);
+      outcomes.push(await server.sql(`SELECT * FROM ${table} ORDER BY id LIMIT 2`));
+    }
+    t.deepEqual(outcomes[0], outcomes[1]);
   },
 );
 

@@ -11,9 +11,10 @@ const VALUES =
   String.raw`null true false 0 -0 -0.0 1 2.0 1.50 1e2 0.10000000000000001 0.30000000000000004 9007199254740993
   -99999999999999999 9223372036854775808 "NaN" "Infinity" "1" "1.50" "007" "" "größe" "\\N" "\t\n\r\b\"\\" "\ud83d\ude00" "\udc80"
   "\u0000" "\ufeffa" "NaT" "2026-01-31" "2026-01-31T10:00:00.123456789" "2026-01-31T10:00:00+05:30" "AAE="
+  "AAF=" "AAE" "\\x" "\\x0aff" "\\x0AFF" "\\x0"
   "123e4567-e89b-12d3-a456-426614174000" "10:00:00.5" "P1DT2.5S" {"a":"\\\n"} []`.split(/\s+/);
 const TYPES =
-  'boolean int64 double decimal(9,2) string date time interval timestamp timestamptz uuid json binary';
+  'boolean int64 double decimal(9,2) string date time interval timestamp timestamptz uuid json binary binary(hex)';
 const DECLARED = ['', 'TEXT', 'INTEGER', 'REAL', 'BLOB'];
 
 test('each value that is loaded is bound as a single row would bind it', async (t) => {
@@ -45,4 +46,5 @@ test('each value that is loaded is bound as a single row would bind it', async (
   const loaded = await stored('load');
   t.deepEqual(loaded, await stored('row'));
   t.true(loaded.filter(({ v }) => v !== 'NULL').length > 200);
+  for (const hex of ['', '0001', '0AFF']) t.true(loaded.some(({ v }) => v === `X'${hex}'`));
 });

@@ -11,6 +11,10 @@ export interface TableColumn {
   /** As `format_type` spells it, such as `numeric(9,2)`. */
   readonly sqlType: string;
   readonly isArray: boolean;
+  /** Its values can be the elements of an array, with commas between them. */
+  readonly isElement?: boolean;
+  /** For an array: its type without a modifier or a domain, to which a cast truncates nothing. Null if it cannot be named. */
+  readonly arrayType?: string | null;
   /** False if the empty string is no value of its type. */
   readonly holdsEmpty: boolean;
   readonly hasDefault: boolean;
@@ -51,6 +55,9 @@ export async function describeTable(
            'holdsEmpty', t.typcategory IN ('S', 'U', 'V', 'Z') AND coalesce(base.typname, t.typname) !~ '^(uuid|macaddr)'
              OR EXISTS (SELECT FROM pg_enum WHERE enumtypid IN (t.oid, t.typbasetype) AND enumlabel = ''),
            'isArray', t.typcategory = 'A', 'isGenerated', attgenerated <> '',
+           'isElement', t.typcategory <> 'A' AND t.typarray <> 0 AND t.typdelim = ',',
+           'arrayType', (SELECT format_type(a.oid, -1) FROM pg_type a WHERE a.oid = coalesce(base.oid, t.oid)
+             AND a.typcategory = 'A' AND a.typtype = 'b' AND has_schema_privilege(a.typnamespace, 'USAGE')),
            'isAlwaysIdentity', attidentity = 'a',
            'hasDefault', atthasdef OR attidentity <> '' OR t.typdefault IS NOT NULL)
          FROM pg_attribute JOIN pg_type t ON t.oid = atttypid

@@ -6,14 +6,9 @@ import type { Connection } from '../client/connection.ts';
 import { columnArrays } from './column-arrays.ts';
 import { type Statement, typedNulls, updatable } from './upsert.ts';
 
-/** The OIDs of built-in types are lower. */
-const FIRST_OTHER_TYPE = 10_000;
-
-/** Whether the values of each column can be the elements of an array. A box, or a type of an extension, has another delimiter. */
+/** Whether the values of each column can be sent as one array. A box, for example, has another delimiter. */
 export function fitsArrays(columns: readonly TableColumn[]): boolean {
-  return columns.every(
-    ({ type, isArray, typeName }) => type < FIRST_OTHER_TYPE && !isArray && typeName !== 'box',
-  );
+  return columns.every(({ isElement, arrayType }) => isElement || arrayType);
 }
 
 /** Whether COPY does what INSERT does. It refuses views and row-level security, and ignores rules. */
@@ -45,10 +40,14 @@ export async function upsertRows(
   const slices: Uint8Array[] = [];
   for await (const slice of rows) slices.push(slice);
   const places = keys.map((key) => names.indexOf(key));
-  // Each array gets the type of its column without a cast, as in `upsert.ts`.
-  const arrays = names.map((name, i) => `coalesce($${i + 1}, ARRAY[${typedNulls(table, [name])}])`);
+  // Each array gets the type of its column without a cast, as in `upsert.ts`. Arrays cannot nest, so those travel as text.
+  const values = columns.map(({ name, arrayType }, i) =>
+    arrayType
+      ? `unnest($${i + 1}::text[])::${arrayType}`
+      : `unnest(coalesce($${i + 1}, ARRAY[${typedNulls(table, [name])}]))`,
+  );
   await connection.query(
-    upsertOf(statement, `SELECT ${arrays.map((array) => `unnest(${array})`)}`),
+    upsertOf(statement, `SELECT ${values}`),
     columnArrays(Buffer.concat(slices), names.length, places),
   );
 }
