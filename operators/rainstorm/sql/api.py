@@ -43,6 +43,7 @@ from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, mer
 from .read.inference import NESTING_MAX, infer_columns, parse_sql_type, sql_type
 from .read.input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, RELAYED_CHANGES, Csv, Format
 from .read.json_lines import parse_line
+from .read.marked_values import read_marks
 from .read.members import PATH_SEPARATOR, column_of_path, with_members
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
 from .read.results import Lines
@@ -82,6 +83,7 @@ __all__ = [
     'PARQUET',
     'PATH_SEPARATOR',
     'json_meanings',
+    'read_marks',
     'READ',
     'RELAYED_CHANGES',
     'REQUEST',

@@ -35,6 +35,9 @@ class Meaning:
         arithmetic: The type in which a query computes with a 'numeric', or has computed a 'decimal' from one.
         is_widened: Whether that type was chosen for a value that did not fit the first one. It then rounds no value
             to fewer than `SCALE_MAX` places.
+        is_copied: For an array of an input, whether the query may pass it on whole.
+        is_iterated: Likewise, whether the query reads its elements.
+        needs_bounds: Likewise, whether the query may subscript or compare it.
     """
 
     kind: str
@@ -47,6 +50,9 @@ class Meaning:
     arithmetic: str = ''
     is_widened: bool = False
     text_collation: str = ''
+    is_copied: bool = False
+    is_iterated: bool = False
+    needs_bounds: bool = False
 
     @staticmethod
     def from_json(data: Mapping[str, Any]) -> Meaning:

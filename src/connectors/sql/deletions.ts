@@ -71,7 +71,8 @@ export class Deletions {
 
   /** Call it after each put. */
   async keep(rows: readonly Row[]): Promise<void> {
-    if (this.#hasPending) await this.#table.pending.cancel(rows.filter((row) => hasKey(row, this.#keys)));
+    if (this.#hasPending)
+      await this.#table.pending.cancel(rows.filter((row) => hasKey(row, this.#keys)));
   }
 
   /** Call it before the commit, for children before their parents. @throws RowRejected */

@@ -255,8 +255,8 @@ testUnless(
   'an array that is no list is never read as one unnoticed @long',
   async (t) => {
     const { place, url } = placeOf(t);
-    await server.sql(`CREATE TABLE grids (id int PRIMARY KEY, grid int[], shifted int[]);
-    INSERT INTO grids VALUES (1, '{{1,2},{3,4}}', '[0:1]={5,6}')`);
+    await server.sql(`CREATE TABLE grids (id int PRIMARY KEY, grid int[], shifted int[], docs jsonb[], pages jsonb[]);
+    INSERT INTO grids VALUES (1, '{{1,2},{3,4}}', '[0:1]={5,6}', '[0:2]={[1],"null",NULL}', '{{"null",NULL}}')`);
     const run = (items: string, ...more: string[]) =>
       place.run(['sql', `SELECT ${items} FROM '${url('grids')}'`, ...more]);
     const refused = await run('grid');
@@ -267,7 +267,14 @@ testUnless(
     );
     const declared = await run('grid, shifted', '--types', 'grid=JSON');
     t.is(declared.stdout, '{"grid":[[1,2],[3,4]],"shifted":[5,6]}\n', declared.stderr);
-    t.regex(declared.stderr, /shifted of \S+ has an array with bounds of its own/);
+    t.regex((await run('shifted[1]')).stderr, /bounds of its own; .* as INTEGER\[\]/);
+    t.regex((await run('shifted', '--to', url('grids_copy'))).stderr, /bounds of its own/);
+    t.regex((await run('unnest(pages)')).stderr, /several dimensions/);
+    const kept = await run('list_count(docs) AS n, pages');
+    t.is(kept.stdout, '{"n":2,"pages":[[null,null]]}\n', kept.stderr);
+    const types = ['--types', 'shifted=INTEGER[],pages=JSON[][]'];
+    const accepted = await run('shifted[1] AS first, list_count(pages[1]) AS n', ...types);
+    t.is(accepted.stdout, '{"first":5,"n":1}\n', accepted.stderr);
   },
 );
 

@@ -6,6 +6,7 @@ from collections import Counter
 from contextlib import closing
 from decimal import Decimal
 
+from halves import long
 from rainstorm.sql.api import (
     CHANGES,
     FEWER_PLACES,
@@ -139,6 +140,31 @@ class Meanings(unittest.TestCase):
         with self.assertRaisesRegex(SqlError, 'several dimensions'):
             results('SELECT a FROM t', a=grid)
         self.assertEqual(results('SELECT e FROM t WHERE random() < 2', a=grid, e=['"x"']), ['{"e":"x"}'])
+
+    @long
+    def test_an_array_with_bounds_fails_the_queries_that_may_depend_on_them(self):
+        shifted = ['\t["x"]\t']
+        for sql in (
+            'FROM t',
+            'SELECT e, a FROM t WHERE a IS NOT NULL ORDER BY 1',
+            "SELECT len(a), count(*) FROM t WHERE 'x' = ANY(a) GROUP BY ALL",
+            'WITH v AS (SELECT a AS b FROM t) SELECT x FROM v, unnest(b) AS u(x)',
+        ):
+            with self.subTest(sql):
+                self.assertEqual(len(results(sql, a=shifted)), 1)
+        for sql in (
+            'SELECT a[1] FROM t',
+            'SELECT b[1:1] FROM (SELECT a AS b FROM t)',
+            'SELECT b[1] FROM (SELECT a FROM t) AS v(b)',
+            'SELECT (SELECT a FROM t)[1]',
+            "SELECT a = ['x'] FROM t",
+            'SELECT DISTINCT a FROM t',
+            'SELECT a FROM t GROUP BY 1',
+            "SELECT a FROM t EXCEPT SELECT ['x']",
+            'SELECT 1 FROM t JOIN t AS u USING (a)',
+        ):
+            with self.subTest(sql), self.assertRaisesRegex(SqlError, 'bounds of its own'):
+                results(sql, a=shifted)
 
     def test_the_null_of_json_is_a_value(self):
         found = results("SELECT j IS NULL AS a, j ->> 'x' AS x FROM t", j=['\tnull\t', 'null'])

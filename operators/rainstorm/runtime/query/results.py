@@ -44,6 +44,14 @@ def output_operators(query: Operator) -> dict[int, Operator]:
     return {one.node.position: one for one, _ in query.outputs if isinstance(one.node, QueryOutput)} or {0: query}
 
 
+def keeps_arrays(query: Operator) -> bool:
+    """Whether the results reach PostgreSQL or another query, where an array is more than a list."""
+    consumers = query.context.graph.consumers
+    later = reachable([query.node], lambda node: [one for one, _ in consumers[node]])
+    has_query = any(isinstance(one, Query) and one is not query.node for one in later)
+    return has_query or any('postgres' in sink.connectors for sink in _sinks_after(query))
+
+
 class Results:
     def __init__(self, query: QueryOperator, plan: Plan, is_followed: bool) -> None:
         self._task, operators = query.state.task, output_operators(query)

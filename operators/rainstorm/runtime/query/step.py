@@ -18,10 +18,11 @@ from time import monotonic
 
 from ..._warnings import warn
 from ...graph.query import Query
+from ...sql.api import read_marks
 from ..chunk import FOREVER
 from ..sinks import LineSink
 from .job_clock import JobClock
-from .results import Results, output_operators
+from .results import Results, keeps_arrays, output_operators
 from .table_backlogs import TableBacklogs
 from .tables import QueryTables, refusing
 from .versions import Versions
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from typing import Any
 
+    from ...sql.api import Guesses
     from ..context import Context, Input
     from .applied import AppliedResults
     from .empty_columns import EmptyColumns
@@ -70,6 +72,14 @@ class QueryOperator(QueryTables):
         consumers = (one for output in output_operators(self).values() for one, _ in output.outputs)
         has_upserts = any(isinstance(one, LineSink) and not isinstance(one.key, str) for one in consumers)
         return EmptyColumns(self.context, self.node, self.state, has_upserts or bool(self.applied))
+
+    def spelled(self, side: int, data: bytes, guesses: Guesses) -> bytes:
+        """It also checks the arrays that the query only copies, because the view does not know where those go."""
+        spec = self._spec(side)
+        if any(one.is_copied for one in spec.meanings.values()) and keeps_arrays(self):
+            with refusing():
+                read_marks(spec, [data], keeps_arrays=True)
+        return super().spelled(side, data, guesses)
 
     def advance(self, side: int, watermark: int) -> None:
         self.absorb_queues()

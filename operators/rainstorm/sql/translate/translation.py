@@ -14,6 +14,7 @@ from ..duckdb.types import DECIMAL_DIGITS_MAX, DEFAULT_SCALE, to_duck
 from ..meaning import SCALE_MAX, Meaning
 from ..plan import Plan, Table
 from ..read.inference import sql_type
+from .array_uses import with_array_uses
 from .comparisons import Comparisons
 from .expressions import selecting
 from .numbers import decimal_of
@@ -48,6 +49,7 @@ class Translation:
     """`results` has the meaning of each result column, if known, and `declared` its type without any meanings."""
 
     query: Tree
+    original: Tree
     tables: Mapping[str, Table]
     findings: Findings
     results: Sequence[Meaning | None] | None
@@ -56,6 +58,8 @@ class Translation:
     def complete(self, plan: Plan) -> None:
         for one in plan.inputs:
             for name, meaning in self.tables[one.name].meanings.items():
+                if meaning.depth and name in one.columns:
+                    meaning = with_array_uses(meaning, self.original, name)
                 is_limited = (one.name, name) in self.findings.limited
                 if name in one.columns and (is_limited or meaning.is_number or meaning.is_marked):
                     one.meanings[name] = meaning if is_limited else replace(meaning, arithmetic='', labels=())
@@ -113,10 +117,10 @@ def translate(
         tree = unmarked(tree) if findings.is_rewritten else query
         if declared and not len(database.describe(syntax.query(tree))) == len(results) == len(declared):
             raise Untranslatable('a struct that is unnested')
-        return Translation(tree, tables, findings, [one.value.meaning for one in results], types)
+        return Translation(tree, query, tables, findings, [one.value.meaning for one in results], types)
     except (Untranslatable, DuckError, UnreadablePlan):
         findings = Findings()
-        return Translation(_converted_at_once(trees, query, inputs, findings), tables, findings, None, types)
+        return Translation(_converted_at_once(trees, query, inputs, findings), query, tables, findings, None, types)
 
 
 def _columns(trees: Trees, name: str, table: Table) -> list[Column]:

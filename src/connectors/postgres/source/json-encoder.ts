@@ -168,8 +168,10 @@ function marked(encode: ValueEncoder, text: string): string {
   if (encode === asNumber && text === '-0') return '-0.0'; // as an integer, it would lose its sign
   const isJson = encode === asJson;
   if (!isJson && !JSON_ARRAYS.has(encode) && !OTHER_ARRAYS.has(encode)) return encode(text);
-  if (JSON_ARRAYS.has(encode) && !UNUSUAL_ARRAY.test(text)) {
+  if (JSON_ARRAYS.has(encode)) {
     const list = arrayJson(text, ',', markedElement);
+    // A further dimension looks like an element that is a JSON array, so spaces tell the two apart.
+    if (UNUSUAL_ARRAY.test(text)) return `\t${/^[^{]*\{\{/.test(text) ? ' ' : '  '}${list}\t`;
     return list.includes('\t') ? `\t${list}\t` : list;
   }
   const json = encode(text).replaceAll('\t', ' ');
