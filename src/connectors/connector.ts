@@ -64,6 +64,8 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
   readonly isOnCluster?: boolean;
   /** True for the sink of a SQL query, whose types may widen while it runs. */
   readonly isOfQuery?: boolean;
+  /** Like `isOfQuery`, but also for a sink that appends the unchanged results of a query in a Python file. */
+  readonly takesQueryResults?: boolean;
   /** What relative paths are relative to. */
   readonly baseDir: string;
   /** The environment of this node, for conventions such as `PGPASSWORD`. */

@@ -252,6 +252,7 @@ export {
   type SourceTable,
   type StoredQuery,
 } from './queries.ts';
+export { queryBefore } from './query-before.ts';
 export {
   isAwaitedTable,
   lookedUpFields,

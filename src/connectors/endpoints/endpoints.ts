@@ -9,6 +9,7 @@ import {
   type JobPlan,
   type JobSink,
   type JobWarning,
+  queryBefore,
   readerOfSource,
   type SinkSpec,
   type SourceSpec,
@@ -93,6 +94,7 @@ export function boundSink(output: JobSink): BoundSink | null {
     side,
     spec: output.sink,
     stage,
+    followsQuery: queryBefore(output)?.isDirect === true,
     id: `${output.id}_k${sinkNumber(output)}`,
   });
 }
@@ -182,15 +184,24 @@ function references(value: unknown, kind: 'env' | 'file'): string[] {
   return Object.values(value).flatMap((inner) => references(inner, kind));
 }
 
+interface Binding<Side, Spec> {
+  readonly side: Side;
+  readonly spec: Spec;
+  readonly stage: number;
+  readonly id: string;
+  readonly followsQuery?: boolean;
+}
+
 function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceSpec | SinkSpec>(
   { spec: job }: Job,
-  { side, spec, stage, id }: { side: Side; spec: Spec; stage: number; id: string },
+  { side, spec, stage, id, followsQuery }: Binding<Side, Spec>,
 ): Bound<Side, Spec> {
   const { options, checked, owner } = present(spec.connector, 'a URL is tagged with its connector');
   const { name, baseDir, names } = job;
   const jobName = owner?.jobName ?? name;
   const isOfQuery =
     job.queries !== undefined && (isQueryJob(job) || ('ofQuery' in spec && spec.ofQuery === true));
+  const ofQuery = { isOfQuery, takesQueryResults: isOfQuery || followsQuery === true };
   const endpoint = { url: spec.file, options: side.options.parse(options), spec };
   return {
     side,
@@ -209,7 +220,7 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
         kernels,
         startScript: startScript && (() => startScript(stage)),
       };
-      return { ...endpoint, ...host, id, jobName, isOnCluster, isOfQuery, baseDir, checked };
+      return { ...endpoint, ...host, id, jobName, isOnCluster, ...ofQuery, baseDir, checked };
     },
   };
 }

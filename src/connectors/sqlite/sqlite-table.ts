@@ -381,8 +381,7 @@ export class SqliteTable implements SqlTable {
 
   /** @throws RowRejected */
   #valueOf(field: Field, column: Column): SqliteValue {
-    const { isOfQuery, spec } = this.#context;
-    const isJson = field.type?.kind === 'json' && (isOfQuery || spec.resultColumns !== undefined);
+    const isJson = field.type?.kind === 'json' && this.#context.takesQueryResults;
     if (!isJson) return sqliteValue(field, column);
     const isKey = this.#keys.map(folded).includes(folded(column.name));
     return sqliteValue(asDocument(field, column, isKey), column);

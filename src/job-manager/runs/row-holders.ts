@@ -1,9 +1,9 @@
 /** Finds the queries and tables that hold rows which a job's Python steps have made. */
 import {
-  inputsOf,
   isUpsert,
   type JobSink,
   type JobSpec,
+  queryBefore,
   type SinkSpec,
   type StoredQuery,
   sinksOf,
@@ -38,24 +38,6 @@ export function changingQueryOf(output: JobSink): StoredQuery | undefined {
 function appliesChangedResults(output: JobSink): boolean {
   const found = queryBefore(output);
   return found !== undefined && !found.isDirect && isChanging(found.query);
-}
-
-function queryBefore({
-  spec,
-  stage: writer,
-}: JobSink): { query: StoredQuery; isDirect: boolean } | undefined {
-  const { protocol, name } = spec.stages[writer - 1];
-  const [maker] = protocol === 'none' ? inputsOf(spec.stages, writer) : [writer];
-  const part = spec.stages[maker - 1]?.part;
-  if (part === undefined) return undefined;
-  const steps = stepsOfFile(spec.stages, part.of);
-  const named = (wanted: string | undefined) => steps.find((step) => step.name === wanted);
-  const output = part.outputs.find(({ stages }) => protocol !== 'none' || stages.includes(name));
-  const last = named(output?.after);
-  let first = last;
-  while (first !== undefined && first.kind !== 'sql') first = named(first.inputs[0]);
-  const query = spec.queries?.find(({ of, step }) => of === part.of && step === first?.name);
-  return query && { query, isDirect: first === last };
 }
 
 export function queriesAfterSteps(spec: JobSpec): string[] {

@@ -220,6 +220,24 @@ test('a JSON column of a query holds JSON, unless the table declares another typ
   t.deepEqual(await sqlite(path, 'SELECT name FROM declared WHERE rowid = 3'), ['str']);
 });
 
+test('a query in a Python file appends JSON as the command does @long', async (t) => {
+  const place = new Place(t);
+  const values = new Array(50).fill(['"123"', '123', 'true', '"{}"', '{}']).flat();
+  place.write('in.jsonl', values.map((doc) => `{"doc":${doc}}\n`).join(''));
+  place.write(
+    'job.py',
+    `import rainstorm
+rows = rainstorm.jsonl('in.jsonl')
+rainstorm.sql('FROM t', t=rows, types={'doc': 'JSON'}).to('sqlite:out.db/direct')
+rows.transform(lambda row: row)
+rainstorm.sql('FROM t', t=rows, types={'doc': 'JSON'}).to('sqlite:out.db/after_step')
+rainstorm.run()`,
+  );
+  await place.done(t, ['run', 'job.py']);
+  for (const table of ['direct', 'after_step'])
+    t.deepEqual(await sqlite(place.path('out.db'), `SELECT doc FROM ${table}`), values, table);
+});
+
 test('a JSON key is what ->> gives, and two that become one fail the job @long', async (t) => {
   const place = new Place(t);
   const run = (table: string, values: string[]) => {
