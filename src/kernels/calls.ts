@@ -1,3 +1,4 @@
+import { avroRows } from './avro-rows.ts';
 import { commit } from './commit.ts';
 import { copyRows } from './copy-rows.ts';
 import { dedup, dedupBytes } from './dedup.ts';
@@ -24,6 +25,8 @@ interface Kernels {
   readonly copy: typeof copyRows;
   /** converts the rows of a PostgreSQL table */
   readonly snapshot: typeof jsonRows;
+  /** encodes results as the values of Kafka messages */
+  readonly avro: typeof avroRows;
 }
 
 export type KernelName = keyof Kernels;
@@ -61,6 +64,7 @@ const kernels: { readonly [N in KernelName]: Kernel<N> } = {
   parquet: { run: encodeRowGroup, work: ({ lines }) => lines.length * ENCODING_COST },
   copy: { run: copyRows, work: ({ text }) => text.length },
   snapshot: { run: jsonRows, work: ({ text }) => text.length },
+  avro: { run: avroRows, work: ({ text }) => text.length * ENCODING_COST },
 };
 
 export const KERNEL_NAMES = Object.keys(kernels) as readonly KernelName[];

@@ -16,6 +16,8 @@
  * 3. A kernel returns the same bytes inline and in the pool.
  */
 
+export { avroDecimal } from './avro-decimal.ts';
+export { type AvroShape, avroRow, avroRows } from './avro-rows.ts';
 export type { RoutedBlock } from './block-writer.ts';
 export { bytesOfText, textOfBytes, wellFormedJson } from './byte-text.ts';
 export type { KernelArgs, KernelName, KernelResult } from './calls.ts';
@@ -59,17 +61,8 @@ export { KeyFields } from './key-fields.ts';
 export { atOffset, offsetOf, UTC_OFFSET } from './key-values.ts';
 export { LatestLines } from './latest-lines.ts';
 export { type MergeArgs, type MergePart, mergeBlocks } from './merge-blocks.ts';
-export {
-  appendBoolean,
-  appendDate,
-  appendDouble,
-  appendInteger,
-  appendString,
-  appendTimestamp,
-  UNUSUAL,
-} from './parquet/plain-values.ts';
 export { encodeRowGroup, type LeafChunk, type RowGroup } from './parquet/row-group.ts';
-export { type ColumnShape, endOfObject, memberNames, valueAfter } from './parquet/shredder.ts';
+export type { ColumnShape } from './parquet/shredder.ts';
 export type { StageRoutes, TupleRoutes } from './partitioner.ts';
 export {
   type DeadLetter,

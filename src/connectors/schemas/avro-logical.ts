@@ -3,6 +3,7 @@
  * ISO 8601 (https://avro.apache.org/docs/current/specification/#logical-types).
  */
 
+import { avroDecimal } from '../../kernels/index.ts';
 import { parseTime } from '../types/iso-time.ts';
 import { BadData } from './bad-data.ts';
 
@@ -29,7 +30,6 @@ const CYCLE_DAYS = 146_097n;
 /** Far more than any database allows. Longer numbers take too long to convert. */
 const DECIMAL_DIGITS_MAX = 200_000;
 const DIGITS: Readonly<Record<string, number>> = { millis: 3, micros: 6, nanos: 9 };
-const DECIMAL = /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]?\d{1,4}))?$/i;
 
 /** Null for an unknown or unusable logical type, which the specification says to ignore. */
 export function logicalTypeOf(schema: LogicalSchema): LogicalType | null {
@@ -124,20 +124,9 @@ function decimal({ precision, scale, size }: LogicalSchema): LogicalType {
       return unscaled < 0n ? `-${number}` : number;
     },
     parse(text) {
-      const [, sign, whole, fraction = '', exponent = '0'] = DECIMAL.exec(text) ?? [];
-      if (whole === undefined) throw new BadData('expected a decimal number');
-      const shift = scale + Number(exponent) - fraction.length;
-      const [digits, factor] = [BigInt(whole + fraction), 10n ** BigInt(Math.abs(shift))];
-      const magnitude = shift < 0 ? digits / factor : digits * factor;
-      const unscaled = sign === '-' ? -magnitude : magnitude;
-      const length = size ?? Math.floor(magnitude.toString(2).length / 8) + 1;
-      const fits =
-        String(magnitude).length <= precision && BigInt.asIntN(8 * length, unscaled) === unscaled;
-      if (!fits || (shift < 0 && digits % factor !== 0n)) {
-        throw new BadData(`${text} does not fit decimal(${precision},${scale})`);
-      }
-      const bits = BigInt.asUintN(8 * length, unscaled);
-      return Buffer.from(bits.toString(16).padStart(2 * length, '0'), 'hex');
+      const bytes = avroDecimal(text, { precision, scale, size });
+      if (typeof bytes === 'string') throw new BadData(bytes);
+      return bytes;
     },
   };
 }

@@ -5,12 +5,13 @@
  * In the registry's wire format, the data of the schema `bytes` has no length before it.
  */
 import type { DataType } from '../../job/index.ts';
+import type { AvroShape } from '../../kernels/index.ts';
 import type { Typing } from '../types/row.ts';
 import { dataTypeOf } from './avro-field-types.ts';
 import { avroToJson, binaryJson } from './avro-reader.ts';
 import { resolveAvro } from './avro-resolution.ts';
+import { avroShape } from './avro-shape.ts';
 import { type AvroType, parseAvroType } from './avro-types.ts';
-import { avroFromUsualJson } from './avro-usual.ts';
 import { avroFromJson, binaryOf } from './avro-writer.ts';
 import type { DataSchema, Reference } from './data-schema.ts';
 import { parseExactly } from './exact-json.ts';
@@ -19,6 +20,7 @@ import type { ResolvedSchema, Resolving } from './resolution.ts';
 export class AvroSchema implements DataSchema {
   readonly #type: AvroType;
   #dataType: DataType | undefined;
+  #shape: AvroShape | undefined;
 
   /** @throws Error if the schema is not valid */
   constructor(text: string, references: readonly Reference[] = []) {
@@ -50,8 +52,9 @@ export class AvroSchema implements DataSchema {
     return type.kind === 'bytes' ? binaryJson(type, data) : avroToJson(type, data);
   }
 
-  fromUsualJson(json: Buffer): Buffer | null {
-    return avroFromUsualJson(this.#type, json);
+  get shape(): AvroShape {
+    this.#shape ??= avroShape(this.#type);
+    return this.#shape;
   }
 
   fromJson(json: string, typing?: Typing): Buffer {

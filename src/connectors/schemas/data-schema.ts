@@ -1,4 +1,5 @@
 /** What the schemas of Avro, Protobuf and JSON Schema have in common. */
+import type { AvroShape } from '../../kernels/index.ts';
 import { LINE_BYTES_MAX } from '../../tuples/index.ts';
 import type { Typing } from '../types/row.ts';
 import { BadData } from './bad-data.ts';
@@ -9,8 +10,8 @@ export interface DataSchema {
   toJson(data: Buffer): string;
   /** @param typing only Avro uses it @throws BadData */
   fromJson(json: string, typing?: Typing): Buffer;
-  /** The same, several times as fast; null if the message needs `fromJson`. */
-  fromUsualJson?(json: Buffer): Buffer | null;
+  /** For the kernel that encodes most messages several times as fast. */
+  readonly shape?: AvroShape;
 }
 
 /** A schema that another one uses, under the name by which it is imported. */

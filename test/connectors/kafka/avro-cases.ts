@@ -56,6 +56,8 @@ async function startRegistry(t: ExecutionContext) {
     '/subjects/shop%2Faddress/versions/1?deleted=true': { schema: JSON.stringify(address) },
     '/subjects/avro-out-value/versions/latest': { id: 1, schema: '' },
     '/subjects/avro-out-key/versions/latest': { id: 2, schema: '' },
+    '/schemas/ids/3': { schema: JSON.stringify(address) },
+    '/subjects/avro-rows-value/versions/latest': { id: 3, schema: '' },
   };
   const outage = { requests: 0 };
   const server = createServer(({ url = '', headers }, response) => {
@@ -170,6 +172,27 @@ kafkaTest(
         'value: the schema has no field present',
       ],
     );
+  },
+);
+
+kafkaTest(
+  'rows that become Avro together keep their values around a rejected one @long',
+  async (t, { client, url, place }) => {
+    const { registry } = await startRegistry(t);
+    await client.create('avro-rows', 1);
+    place.write('password', 'sesame');
+    place.write('in.txt', '{"city":"Oslo"}\n{"city":5}\n{"\\u0063ity":"Rome"}\n{"city":"Bern"}\n');
+    const sink = { url: url('avro-rows'), registry };
+    await place.run(copyJob(place, 'avro', { file: 'in.txt', format: 'lines' }, sink));
+    const messages = await untilRead(() => client.consume('avro-rows'), 3);
+    for (const [i, city] of ['Oslo', 'Rome', 'Bern'].entries()) {
+      const expected = `{'city': '${city}'}`;
+      t.deepEqual(await client.call('compare_avro', address, messages[i].value, expected), [
+        3,
+        null,
+      ]);
+    }
+    t.is((await lettersOf(place, 'avro')).length, 1);
   },
 );
 

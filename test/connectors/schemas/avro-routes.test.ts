@@ -1,8 +1,11 @@
 /** Avro from the bytes of usual JSON, against the writer that parses it. */
 import test from 'ava';
+import { MessageEncoder } from '../../../src/connectors/kafka/sink/message-encoder.ts';
+import { ResultBlock } from '../../../src/connectors/result-block.ts';
 import { AvroSchema } from '../../../src/connectors/schemas/avro-schema.ts';
 import { RowReader } from '../../../src/connectors/types/row.ts';
-import { bytesOfText } from '../../../src/kernels/index.ts';
+import { silentLog } from '../../../src/core/index.ts';
+import { avroRow, bytesOfText, KernelPool } from '../../../src/kernels/index.ts';
 
 const words = (text: string): string[] => text.trim().split(/\s+/);
 const logical = (type: string, logicalType: string, more = {}) => ({ type, logicalType, ...more });
@@ -53,13 +56,36 @@ test('usual JSON becomes the same Avro by either route, and other JSON takes onl
     const schema = new AvroSchema(JSON.stringify(record('R', { v: type })));
     for (const value of all) {
       const json = Buffer.from(bytesOfText(`{"v": ${value}}`));
-      const [data, what] = [schema.fromUsualJson(json), `${value} as ${JSON.stringify(type)}`];
+      const [data, what] = [avroRow(schema.shape, json), `${value} as ${JSON.stringify(type)}`];
       if (valuesOf(usual).includes(value)) t.not(data, null, what);
       for (const typing of data === null ? [] : [undefined, ...typings]) {
         t.is(data?.toString('hex'), schema.fromJson(json.toString(), typing).toString('hex'), what);
       }
     }
   }
+});
+
+test('the pool encodes a block as each of its messages is encoded alone', async (t) => {
+  const kernels = new KernelPool({ threads: 1, offloadBytes: 0, log: silentLog });
+  t.teardown(() => kernels.close());
+  await kernels.warm();
+  const lines = [...ODD, ...USUAL.flatMap(([, text]) => valuesOf(text))].map(
+    (v) => `{"v": ${v}}\n`,
+  );
+  const bytes = Buffer.from(bytesOfText(lines.join('')));
+  const lineFeeds = Int32Array.from(bytes.keys()).filter((at) => bytes[at] === 10);
+  const block = ResultBlock.of(bytes, lineFeeds, 'plain');
+  const context = { options: { valueFormat: 'avro' }, spec: { keyBy: [], columns: [] } } as never;
+  for (const [type] of USUAL) {
+    const schema = new AvroSchema(JSON.stringify(record('R', { v: type })));
+    const encoder = new MessageEncoder(context, { value: { id: 7, schema } });
+    const valueAt = await encoder.valuesOf(block, kernels);
+    for (const [i, json] of block.records().entries()) {
+      const alone = avroRow(schema.shape, json) && encoder.encode(json, 0).value;
+      t.deepEqual(valueAt(i), alone, `${json} as ${JSON.stringify(type)}`);
+    }
+  }
+  t.is(kernels.stats.offloaded, USUAL.length);
 });
 
 test('the key of a map must be valid text, like any string', (t) => {

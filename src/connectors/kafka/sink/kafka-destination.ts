@@ -255,6 +255,7 @@ export class KafkaDestination implements Destination {
     const truncates =
       block?.hasOnlyPuts === false && records.some((_, i) => block.operationAt(i) === 'truncate');
     const live = truncates ? await LiveKeys.of(this.#opened.cluster, this.#topic) : null;
+    const valueAt = block && (await this.#encoder.valuesOf(block, this.#context.kernels));
     records.forEach((record, index) => {
       const operation = block?.operationAt(index) ?? 'put';
       if (operation === 'truncate') {
@@ -265,7 +266,7 @@ export class KafkaDestination implements Destination {
       try {
         const { key, value, headers, time } =
           operation === 'put'
-            ? this.#encoder.encode(record, now, block?.typesAt(index))
+            ? this.#encoder.encode(record, now, block?.typesAt(index), valueAt?.(index))
             : this.#encoder.tombstone(record, now);
         messages.push({ key, value, headers, time, index });
         if (key !== null) live?.apply(partitionOf(key, partitions), { key, value });

@@ -5,7 +5,14 @@
  */
 import { present } from '../../../core/index.ts';
 import { NO_FIELD, type SinkSpec } from '../../../job/index.ts';
-import { bytesOf, bytesOfText, KeyFields } from '../../../kernels/index.ts';
+import {
+  avroRow,
+  avroRows,
+  bytesOf,
+  bytesOfText,
+  type KernelPool,
+  KeyFields,
+} from '../../../kernels/index.ts';
 import type { ConnectorContext } from '../../connector.ts';
 import type { ResultBlock } from '../../result-block.ts';
 import { BadData, fromBase64, within } from '../../schemas/bad-data.ts';
@@ -56,12 +63,27 @@ export class MessageEncoder {
     return true;
   }
 
+  /** Encodes the Avro values of a block at once. The result gives each by its index, or null if `encode` must make it. */
+  async valuesOf(
+    { text, starts, ends }: ResultBlock,
+    kernels?: KernelPool,
+  ): Promise<(index: number) => Buffer | null> {
+    const { value } = this.#schemas;
+    if (this.#isEnvelope || value?.schema.shape === undefined) return () => null;
+    const prefix = frame(value.id, Buffer.alloc(0));
+    const args = { shape: value.schema.shape, prefix, text: text.bytes, starts, ends };
+    const { bytes, offsets } = await (kernels?.run('avro', args) ?? avroRows(args));
+    const all = bytesOf(bytes).bytes;
+    return (i) => (offsets[i] === offsets[i + 1] ? null : all.subarray(offsets[i], offsets[i + 1]));
+  }
+
   /**
    * @param now the time of a message that has none
    * @param types as the output log has them
+   * @param encoded from `valuesOf`
    * @throws BadData
    */
-  encode(result: Buffer, now: number, types = ''): Message {
+  encode(result: Buffer, now: number, types = '', encoded: Buffer | null = null): Message {
     const isWrapped =
       result[2] === DOLLAR && result.toString('latin1', 0, WRAPPED.length) === WRAPPED;
     if (isWrapped)
@@ -71,7 +93,9 @@ export class MessageEncoder {
       });
     if (this.#isEnvelope) return this.#fromEnvelope(result, now, { types, path: [] });
     const isText = this.#formats.value === 'text';
-    const value = isText ? result : within('value', () => this.#plainValue(result, types));
+    const value = isText
+      ? result
+      : (encoded ?? within('value', () => this.#plainValue(result, types)));
     return { key: this.#keyOf(result), value, headers: NO_HEADERS, time: now };
   }
 
@@ -113,7 +137,7 @@ export class MessageEncoder {
 
   #framed(part: Part, json: Buffer, { types, path }: Place): Buffer {
     const { id, schema } = present(this.#schemas[part], 'the schema was loaded');
-    const usual = schema.fromUsualJson?.(json);
+    const usual = schema.shape && avroRow(schema.shape, json);
     return frame(id, usual ?? schema.fromJson(json.toString(), this.#reader.typingAt(types, path)));
   }
 

@@ -14,7 +14,7 @@ import type { Part } from '../client/wire-format.ts';
 const PARTS = ['key', 'value'] as const;
 
 type Context = CommonContext & { readonly options: KafkaSinkOptions };
-type Encoding = Pick<DataSchema, 'fromJson' | 'fromUsualJson'>;
+type Encoding = Pick<DataSchema, 'fromJson' | 'shape'>;
 
 export type SchemaIds = Partial<Record<Part, number>>;
 export type Schemas = Partial<Record<Part, { readonly id: number; readonly schema: Encoding }>>;

@@ -4,6 +4,9 @@
  * wrong with it. `test/connectors/schemas/avro-routes.test.ts` compares the two.
  */
 import { isUtf8 } from 'node:buffer';
+import { avroDecimal, type DecimalShape } from './avro-decimal.ts';
+import { ByteSink, type Bytes, bytesOf } from './growable.ts';
+import { skipSpace, skipValue } from './json-member.ts';
 import {
   appendBoolean,
   appendDate,
@@ -11,38 +14,77 @@ import {
   appendInteger,
   appendString,
   appendTimestamp,
-  ByteSink,
-  type Bytes,
-  bytesOf,
-  endOfObject,
-  memberNames,
-  skipSpace,
-  skipValue,
   UNUSUAL,
-  valueAfter,
-} from '../../kernels/index.ts';
-import type { AvroField, AvroType } from './avro-types.ts';
-import { BadData } from './bad-data.ts';
+} from './parquet/plain-values.ts';
+import { endOfObject, memberNames, valueAfter } from './parquet/shredder.ts';
 
-const SCRATCH_BYTES_KEPT = 64 * 1024;
+/** A map, because the pool sends it whole, so a record may contain itself. */
+type Fields = ReadonlyMap<string, AvroShape>;
+
+/** A schema without functions, which another thread can receive. */
+export type AvroShape =
+  | { readonly kind: 'null' | 'boolean' | 'double' | 'string' | 'other' }
+  | { readonly kind: 'int' | 'long'; readonly logicalType: string }
+  | ({ readonly kind: 'decimal'; readonly isFixed: boolean } & DecimalShape)
+  | { readonly kind: 'enum'; readonly symbols: readonly string[] }
+  | { readonly kind: 'array'; readonly items: AvroShape }
+  | { readonly kind: 'union'; readonly branches: readonly AvroShape[] }
+  | { readonly kind: 'record'; readonly fields: Fields };
+
+export interface AvroRowsArgs {
+  readonly shape: AvroShape;
+  /** Precedes each message. */
+  readonly prefix: Uint8Array;
+  readonly text: Uint8Array;
+  readonly starts: ArrayLike<number>;
+  readonly ends: ArrayLike<number>;
+}
+
+export interface AvroRows {
+  readonly bytes: Uint8Array<ArrayBuffer>;
+  /** Where each message begins, and where the last one ends. An unusual row has no bytes. */
+  readonly offsets: Int32Array;
+}
+
+const SCRATCH_BYTES_KEPT = 1024 * 1024;
 const [QUOTE, COMMA, LETTER_N, OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT] = Buffer.from('",n[]{');
 
 const out = new ByteSink(1024);
 /** One value, as Parquet stores it. */
 const plain = new ByteSink(1024);
-const names = new WeakMap<readonly AvroField[], readonly Buffer[]>();
+const names = new WeakMap<Fields, readonly Buffer[]>();
 
-/** Null if the message is unusual. */
-export function avroFromUsualJson(type: AvroType, json: Buffer): Buffer | null {
-  if (type.kind !== 'record' || skipValue(json, 0, json.length, 0) !== json.length) return null;
+export function avroRows({ shape, prefix, text, starts, ends }: AvroRowsArgs): AvroRows {
+  const [from, before, offsets] = [
+    bytesOf(text),
+    bytesOf(prefix),
+    new Int32Array(starts.length + 1),
+  ];
   out.reset(SCRATCH_BYTES_KEPT);
   plain.reset(SCRATCH_BYTES_KEPT);
-  if (!isUtf8(json) || write(type, bytesOf(json), 0) === UNUSUAL) return null;
+  for (let i = 0; i < starts.length; i++) {
+    out.append(before, 0, prefix.length);
+    if (!appendRow(shape, from, starts[i], ends[i])) out.length = offsets[i];
+    offsets[i + 1] = out.length;
+  }
+  return { bytes: out.take(), offsets };
+}
+
+/** A single message, as in an envelope. Null if it is unusual. */
+export function avroRow(shape: AvroShape, json: Buffer): Buffer | null {
+  out.reset(SCRATCH_BYTES_KEPT);
+  plain.reset(SCRATCH_BYTES_KEPT);
+  if (!appendRow(shape, bytesOf(json), 0, json.length)) return null;
   return Buffer.from(out.bytes.subarray(0, out.length));
 }
 
+function appendRow(shape: AvroShape, from: Bytes, at: number, end: number): boolean {
+  if (shape.kind !== 'record' || skipValue(from.bytes, at, end, 0) !== end) return false;
+  return isUtf8(from.bytes.subarray(at, end)) && write(shape, from, at) !== UNUSUAL;
+}
+
 /** Appends the value at `at`, and returns its end. */
-function write(type: AvroType, from: Bytes, at: number): number {
+function write(type: AvroShape, from: Bytes, at: number): number {
   plain.length = 0;
   switch (type.kind) {
     case 'union':
@@ -61,15 +103,14 @@ function write(type: AvroType, from: Bytes, at: number): number {
     case 'string':
     case 'enum':
       return writeText(type, from, at);
-    case 'bytes':
-    case 'fixed':
+    case 'decimal':
       return writeDecimal(type, from, at);
     default:
       return UNUSUAL;
   }
 }
 
-function writeOptional(branches: readonly AvroType[], from: Bytes, at: number): number {
+function writeOptional(branches: readonly AvroShape[], from: Bytes, at: number): number {
   const nullAt = branches.findIndex(({ kind }) => kind === 'null');
   const isNull = from.bytes[at] === LETTER_N;
   if (nullAt < 0 || (!isNull && branches.length !== 2)) return UNUSUAL;
@@ -77,20 +118,20 @@ function writeOptional(branches: readonly AvroType[], from: Bytes, at: number): 
   return isNull ? at + 4 : write(branches[1 - nullAt], from, at);
 }
 
-function writeRecord(fields: readonly AvroField[], from: Bytes, at: number): number {
+function writeRecord(fields: Fields, from: Bytes, at: number): number {
   if (from.bytes[at] !== OPEN_OBJECT) return UNUSUAL;
-  const members = names.get(fields) ?? memberNames(fields.map(({ name }) => name));
+  const members = names.get(fields) ?? memberNames([...fields.keys()]);
   names.set(fields, members);
-  let end = at;
-  for (let i = 0; i < fields.length; i++) {
-    end = valueAfter(from.bytes, end, members[i]);
-    if (end !== UNUSUAL) end = write(fields[i].type, from, end);
+  let [end, i] = [at, 0];
+  for (const type of fields.values()) {
+    end = valueAfter(from.bytes, end, members[i++]);
+    if (end !== UNUSUAL) end = write(type, from, end);
     if (end === UNUSUAL) return UNUSUAL;
   }
   return endOfObject(from.bytes, end);
 }
 
-function writeArray(items: AvroType, from: Bytes, at: number): number {
+function writeArray(items: AvroShape, from: Bytes, at: number): number {
   const { bytes } = from;
   if (bytes[at] !== OPEN_ARRAY) return UNUSUAL;
   const skip = (i: number): number => skipSpace(bytes, i, bytes.length);
@@ -107,10 +148,10 @@ function writeArray(items: AvroType, from: Bytes, at: number): number {
   return i + 1;
 }
 
-function writeInteger(type: AvroType, from: Bytes, at: number): number {
+function writeInteger(type: AvroShape & { kind: 'int' | 'long' }, from: Bytes, at: number): number {
   const end =
     from.bytes[at] === QUOTE
-      ? readTime(type, from, at)
+      ? readTime(type.logicalType, from, at)
       : appendInteger(plain, from, at, type.kind === 'int' ? 32 : 64);
   if (end === UNUSUAL) return UNUSUAL;
   const low = plain.view.getInt32(0, true);
@@ -119,8 +160,7 @@ function writeInteger(type: AvroType, from: Bytes, at: number): number {
 }
 
 /** A time without an offset is in UTC. */
-function readTime({ logical, annotation }: AvroType, from: Bytes, at: number): number {
-  const name = (logical && annotation?.logicalType) || '';
+function readTime(name: string, from: Bytes, at: number): number {
   if (name === 'date') return appendDate(plain, from, at);
   const isMillis = name.endsWith('timestamp-millis');
   if (!isMillis && !name.endsWith('timestamp-micros')) return UNUSUAL;
@@ -132,7 +172,7 @@ function readTime({ logical, annotation }: AvroType, from: Bytes, at: number): n
   return micros % 1000n === 0n ? end : UNUSUAL;
 }
 
-function writeText(type: AvroType, from: Bytes, at: number): number {
+function writeText(type: AvroShape, from: Bytes, at: number): number {
   const end = appendString(plain, from, at);
   if (end === UNUSUAL) return UNUSUAL;
   if (type.kind === 'enum') {
@@ -146,18 +186,13 @@ function writeText(type: AvroType, from: Bytes, at: number): number {
 }
 
 /** Only a number, because the types of a result decide what a string means. */
-function writeDecimal(type: AvroType, { bytes }: Bytes, at: number): number {
-  if (!type.logical || type.annotation?.logicalType !== 'decimal') return UNUSUAL;
+function writeDecimal(type: AvroShape & { kind: 'decimal' }, { bytes }: Bytes, at: number): number {
   const end = skipValue(bytes, at, bytes.length, 1);
-  try {
-    const value = type.logical.parse(bytes.toString('latin1', at, end)) as Buffer;
-    if (type.kind === 'bytes') appendLong(value.length, 0);
-    out.append(bytesOf(value), 0, value.length);
-    return end;
-  } catch (error) {
-    if (error instanceof BadData) return UNUSUAL;
-    throw error;
-  }
+  const value = avroDecimal(bytes.toString('latin1', at, end), type);
+  if (typeof value === 'string') return UNUSUAL;
+  if (!type.isFixed) appendLong(value.length, 0);
+  out.append(bytesOf(value), 0, value.length);
+  return end;
 }
 
 /** A zigzag varint, of a number in two words. */
