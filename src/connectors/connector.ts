@@ -26,6 +26,7 @@ import type {
   DestinationOptions,
   GroupDestination,
 } from './destination.ts';
+import type { ContentsFound, SavedContents, SinkFingerprint } from './sink-contents.ts';
 import type { Source, SourceOptions, SourcePosition } from './source.ts';
 import type { SourceInput } from './source-input.ts';
 
@@ -66,6 +67,8 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
   readonly isOfQuery?: boolean;
   /** Like `isOfQuery`, but also for a sink that appends the unchanged results of a query in a Python file. */
   readonly takesQueryResults?: boolean;
+  /** For a job with queries, the id of the savepoint that it has started from. */
+  readonly restoredFrom?: string | undefined;
   /** What relative paths are relative to. */
   readonly baseDir: string;
   /** The environment of this node, for conventions such as `PGPASSWORD`. */
@@ -276,6 +279,16 @@ export interface SinkConnector<Options = unknown, Checked = unknown>
   readonly writesFiles?: boolean;
   /** Only for a sink that can be a mirror (`apply`): whether its check found rows that the snapshot would delete. */
   hasRows?(checked: Checked): boolean;
+  /** For a sink that can be read back. Both give null if there is nothing that they can read. */
+  readonly contents?: {
+    fingerprint(
+      context: CheckedContext<Options, SinkSpec, Checked>,
+    ): Promise<SinkFingerprint | null>;
+    compare(
+      context: CheckedContext<Options, SinkSpec, Checked>,
+      saved: SavedContents,
+    ): Promise<ContentsFound | null>;
+  };
   /** Default: `DEFAULT_BATCH`. */
   batch?(endpoint: Endpoint<Options, SinkSpec>): BatchLimits;
   /** Fences every lower epoch, then reads the progress. @throws FENCED if a higher epoch has opened */

@@ -23,6 +23,8 @@ export {
 export {
   checkConnectors,
   checkSource,
+  compareSink,
+  fingerprintSink,
   guaranteesOf,
   lostRecords,
   peekAt,
@@ -135,6 +137,7 @@ export { storedLogs, storeLogs } from './sets/log-list.ts';
 export { readSeen, type SeenFile, SeenFiles, storeSeen } from './sets/seen-files.ts';
 export { tableColumns, withPartitionColumns } from './sets/table-columns.ts';
 export type { HeldProgress, Sink, SinkAppend } from './sink.ts';
+export { type ContentsFound, type SinkFingerprint, sinkFingerprint } from './sink-contents.ts';
 export type {
   Source,
   SourceEnd,

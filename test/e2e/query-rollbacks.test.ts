@@ -1,6 +1,7 @@
 /** Restoring a changing query onto a table that does not have the rows of the savepoint. */
 import { appendFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
+import { dropFingerprints } from './helpers/earlier-savepoint.ts';
 import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
 
 const COLUMNS = 'country, sum(price) AS revenue';
@@ -12,9 +13,14 @@ function add({ place }: EditedQuery, lines: string): void {
   appendFileSync(place.path('in.csv'), `${lines}\n`);
 }
 
-async function saved(t: ExecutionContext, flags: string[] = [], more = ''): Promise<EditedQuery> {
+async function saved(
+  t: ExecutionContext,
+  flags: string[] = [],
+  more = '',
+  table = 't',
+): Promise<EditedQuery> {
   t.timeout(600_000);
-  const job = new EditedQuery(t, totals(COLUMNS) + more);
+  const job = new EditedQuery(t, totals(COLUMNS, table) + more);
   job.start();
   await job.shows('DE|25 FR|35');
   await job.place.done(t, ['savepoint', 'q', 'saved', ...flags]);
@@ -121,4 +127,58 @@ test.serial('a result that has had no rows moves to a new table without a rebuil
   add(job, 'IT,1,60');
   job.start(RESTORE);
   await job.shows('1|60', 'fresh');
+});
+
+const ELSEWHERE = [...RESTORE, '--data', 'elsewhere'];
+const COPY =
+  'CREATE TABLE copy (revenue, country UNIQUE); INSERT INTO copy SELECT revenue, country FROM t ORDER BY 1 DESC';
+
+for (const isEarlier of [false, true]) {
+  const savepoint = isEarlier ? 'a savepoint without fingerprints' : 'a savepoint';
+
+  test.serial(`${savepoint} tells a copy from another table, and from an empty one`, async (t) => {
+    const job = await saved(t, ['--stop'], PRICES);
+    await job.suspend();
+    if (isEarlier) await dropFingerprints(job.place.path('saved'));
+    job.database.exec(`${COPY}; DELETE FROM t`);
+    t.regex(await refusal(job, RESTORE), /^2 .*t lacks the rows.*--keep-state/);
+    job.database.exec('INSERT INTO t SELECT country, revenue FROM copy');
+    job.place.write('q.sql', totals(COLUMNS, 'copy') + PRICES);
+    job.database.exec('UPDATE copy SET revenue = revenue + 1');
+    t.regex(await refusal(job, RESTORE), /^2 .*copy is not known to have.*--keep-state/);
+    job.database.exec('UPDATE copy SET revenue = revenue - 1');
+    add(job, 'IT,1,1');
+    job.start(RESTORE);
+    await job.shows('1|IT 25|DE 35|FR', 'copy');
+  });
+
+  test.serial(`${savepoint} continues a shared table only once`, async (t) => {
+    const job = await saved(t, ['--stop'], '', 't?again=append');
+    await job.suspend();
+    if (isEarlier) await dropFingerprints(job.place.path('saved'));
+    job.database.exec("INSERT INTO t VALUES ('US', 7)");
+    add(job, 'DE,1,5');
+    job.start(ELSEWHERE);
+    await job.shows('DE|30 FR|35 US|7');
+    await job.suspend();
+    t.regex(await refusal(job, RESTORE), /^2 .*has changed since.*--keep-state/);
+  });
+}
+
+test.serial('elsewhere, a table that has moved on is refused, but its backup is not', async (t) => {
+  const job = await saved(t, [], PRICES);
+  await moveOn(job);
+  const words = [...ELSEWHERE, '--overwrite'];
+  t.regex(await refusal(job, words), /^2 .*has changed since the savepoint.*--keep-state/);
+  job.database.exec("UPDATE t SET revenue = 25 WHERE country = 'DE'");
+  job.start(words);
+  await job.shows('DE|25 FR|35 IT|1');
+});
+
+test.serial('a restore rebuilds a table that has lost one row', async (t) => {
+  const job = await saved(t, ['--stop']);
+  await job.suspend();
+  job.database.exec("DELETE FROM t WHERE country = 'FR'");
+  job.start(RESTORE);
+  await job.shows('DE|25 FR|35');
 });

@@ -23,6 +23,7 @@ import type {
 import { invalid } from '../external/errors.ts';
 import { retryLimitMs } from '../external/outage.ts';
 import { withPatience } from '../external/patience.ts';
+import type { ContentsFound, SavedContents, SinkFingerprint } from '../sink-contents.ts';
 import type { SourcePosition } from '../source.ts';
 import type { SourceInput } from '../source-input.ts';
 import {
@@ -222,6 +223,31 @@ export async function registeredFields(
   const bound = boundSource(job, index);
   if (bound === null) return null;
   return limited(bound, host, async (context) => bound.side.describe?.(context) ?? null);
+}
+
+/** Identifies what a table or topic holds now; null for any other sink, and for a missing table. */
+export async function fingerprintSink(
+  output: JobSink,
+  host: ConnectorHost,
+): Promise<SinkFingerprint | null> {
+  const bound = boundSink(output);
+  if (bound === null) return null;
+  return limited(bound, host, async (context) => bound.side.contents?.fingerprint(context) ?? null);
+}
+
+/** Null for a sink that cannot be read back. */
+export async function compareSink(
+  output: JobSink,
+  saved: SavedContents,
+  host: ConnectorHost,
+): Promise<ContentsFound | null> {
+  const bound = boundSink(output);
+  if (bound === null) return null;
+  return limited(
+    bound,
+    host,
+    async (context) => bound.side.contents?.compare(context, saved) ?? null,
+  );
 }
 
 /** What the sources of a job keep in external systems while it can still resume. */

@@ -220,7 +220,9 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
         kernels,
         startScript: startScript && (() => startScript(stage)),
       };
-      return { ...endpoint, ...host, id, jobName, isOnCluster, ...ofQuery, baseDir, checked };
+      const restoredFrom = job.queries && job.savepoint?.id;
+      const ofJob = { jobName, isOnCluster, ...ofQuery, restoredFrom, baseDir };
+      return { ...endpoint, ...host, ...ofJob, id, checked };
     },
   };
 }

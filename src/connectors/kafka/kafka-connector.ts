@@ -24,6 +24,7 @@ import { isPattern } from './client/topic-pattern.ts';
 import { type CheckedSink, KafkaDestination, transactionalId } from './sink/kafka-destination.ts';
 import { warningWithoutRead } from './sink/markers.ts';
 import { checkSchemas, preloadSchemaLibraries, warningOfPlainKeys } from './sink/sink-schemas.ts';
+import { compareTopic, topicFingerprint } from './sink/topic-contents.ts';
 import { firstMessages } from './source/first-messages.ts';
 import { KafkaSource } from './source/kafka-source.ts';
 import { lostMessages } from './source/lost-messages.ts';
@@ -85,6 +86,16 @@ export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
   target: topicTarget,
   batch: () => BATCH,
   hasRows: ({ hasKeys }) => hasKeys === true,
+  contents: {
+    fingerprint: (context) =>
+      translating(context, () => withCluster(context, context.checked.cluster, topicFingerprint)),
+    compare: (context, saved) =>
+      translating(context, () =>
+        withCluster(context, context.checked.cluster, (cluster) =>
+          compareTopic(context, cluster, saved),
+        ),
+      ),
+  },
   guarantee(endpoint) {
     checkOptions(endpoint);
     const { url, options, spec } = endpoint;

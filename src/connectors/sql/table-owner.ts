@@ -5,7 +5,6 @@
  *    Its `writer` is `owner of` and the name of the table, and its `job` is the owner's id and name.
  * 2. Each transaction locks and checks that row, so no earlier owner commits after a takeover.
  * 3. A job that starts from a savepoint continues the rows of the saved job, and so acts under that job's id.
- *    The row's `epoch` counts these restores, which shows the next one that the table may have moved on.
  * 4. A table has no owner if only earlier releases have written it.
  * 5. A job that rebuilds another, or is its new version, becomes the owner only in the transaction that replaces the rows,
  *    and only if one of its `previousOwners` still has the table.
@@ -24,12 +23,7 @@ const REPLACED = -1;
 /** Call it in the transaction that creates the sink's progress row. */
 export async function takeOver(context: Context, table: SqlTable): Promise<void> {
   const { ownedBy, previousOwners } = context.spec;
-  if (!ownsRows(context.spec)) return;
-  if (ownedBy !== undefined) {
-    const sql = `UPDATE ${table.progress} SET epoch = epoch + 1 WHERE writer = $1 AND job LIKE $2`;
-    await table.query(sql, [rowOf(table), `${ownedBy} %`]); // (3)
-    return;
-  }
+  if (!ownsRows(context.spec) || ownedBy !== undefined) return; // (3)
   // Without a row, the transactions of the previous owner would have nothing to lock (4, 5).
   const [owner, onConflict] = previousOwners
     ? [previousOwners[0], 'NOTHING']
@@ -92,11 +86,11 @@ export async function findOwner(
   table: Pick<SqlTable, 'id' | 'progress'>,
   database: { query(sql: string, values: string[]): Promise<readonly Record<string, unknown>[]> },
 ): Promise<Pick<TableFindings, 'owner'>> {
-  const sql = `SELECT job, epoch FROM ${table.progress} WHERE writer = $1`;
+  const sql = `SELECT job FROM ${table.progress} WHERE writer = $1`;
   const [row] = await database.query(sql, [rowOf(table)]);
   if (row === undefined) return {};
   const [id, name] = String(row.job).split(' ');
-  return { owner: { id, name, restores: Number(row.epoch) } };
+  return { owner: { id, name } };
 }
 
 function rowOf(table: Pick<SqlTable, 'id'>): string {

@@ -9,6 +9,7 @@ import { BatchWriter, type RowRules } from './batch-writer.ts';
 import { Deletions } from './deletions.ts';
 import type { SinkMemory } from './sink-memory.ts';
 import type { SqlTable } from './sql-table.ts';
+import { markContinued } from './table-contents.ts';
 import { declaredRow, referencedProblem } from './table-findings.ts';
 import { checkNotReplaced, checkOwner, inherit, takeOver } from './table-owner.ts';
 import { keyColumns, PROGRESS_TABLE } from './table-settings.ts';
@@ -96,6 +97,7 @@ export class TableWriter {
     await this.#advance(from, to);
     if (from === 0) await inherit(context, table);
     await checkOwner(context, table);
+    if (from === 0 && to > 0) await markContinued(context, table);
   }
 
   /** Call it before the transaction's first `write`. */

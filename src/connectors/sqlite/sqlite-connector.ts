@@ -9,11 +9,13 @@ import type { Connector, OpeningSink, SinkConnector } from '../connector.ts';
 import { failed } from '../external/errors.ts';
 import { checkNodeVersion } from '../external/library.ts';
 import { SinkMemory } from '../sql/sink-memory.ts';
+import { tableContents } from '../sql/table-contents.ts';
 import { openTableDestination, TABLE_BATCH } from '../sql/table-destination.ts';
 import { declaredColumns, type TableFindings } from '../sql/table-findings.ts';
 import { openTableGroup } from '../sql/table-group.ts';
 import { checkTableSink, keyColumns } from '../sql/table-settings.ts';
 import { checkTable } from './check-table.ts';
+import { readingTable } from './readable-table.ts';
 import { NODE_VERSIONS, parseAddress } from './sqlite-address.ts';
 import { sqliteSource } from './sqlite-source.ts';
 import { SqliteTable } from './sqlite-table.ts';
@@ -23,11 +25,14 @@ interface CheckedFile extends TableFindings {
   readonly host: string;
 }
 
+type Context = OpeningSink<object, CheckedFile>['context'];
+
 const sink: SinkConnector<object, CheckedFile> = {
   options: z.strictObject({}),
   batch: () => TABLE_BATCH,
   target: (sink) => `${sink.checked.path}/${parseAddress(sink).table.toLowerCase()}`,
   hasRows: ({ hasRows }) => hasRows === true,
+  contents: tableContents<Context>((context, use) => readingTable(context, pathOf(context), use)),
 
   guarantee(endpoint) {
     checkTableSink(endpoint, parseAddress(endpoint).table);
@@ -69,12 +74,17 @@ const sink: SinkConnector<object, CheckedFile> = {
   },
 };
 
+/** The folder of a local job may have been moved or copied since its check. */
+function pathOf(context: Context): string {
+  const { isOnCluster, checked, baseDir } = context;
+  return isOnCluster ? checked.path : resolve(baseDir, parseAddress(context).file);
+}
+
 function openTable({ context, writer }: OpeningSink<object, CheckedFile>): Promise<SqliteTable> {
   checkNodeVersion('sqlite', NODE_VERSIONS, process.versions.node);
-  const { file, table } = parseAddress(context);
+  const { table } = parseAddress(context);
   const { host } = context.checked;
-  // The folder of a local job may have been moved or copied since.
-  const path = context.isOnCluster ? context.checked.path : resolve(context.baseDir, file);
+  const path = pathOf(context);
   // Only the machine that submission named creates the database. Later, any that has the file will do.
   const isHere =
     writer.remembered === null ? !context.isOnCluster || host === hostname() : existsSync(path);

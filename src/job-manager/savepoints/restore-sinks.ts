@@ -28,8 +28,9 @@ import {
   isMadeBy,
   sinkWithFileOf,
 } from '../runs/accept-destination.ts';
-import { changingTables, hasSentSince } from './continued-tables.ts';
+import { changingTables } from './continued-tables.ts';
 import type { SavedSink, SavepointHeader } from './savepoint-file.ts';
+import { hasSentSince } from './sink-changes.ts';
 
 export interface SinkRestoreOptions {
   readonly fs: FileSystem;

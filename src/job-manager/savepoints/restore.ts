@@ -249,9 +249,9 @@ export class Restore {
   }
 
   async #judgeOldRows(plan: JobPlan, request: SubmitRequest): Promise<OldRows> {
-    const { keepState, overwrite, dropState } = request;
+    const { keepState, dropState } = request;
     const options = { ...this.#options, header: this.#header, saved: this.saved };
-    const later = await judgeLaterRows({ ...options, keepState, overwrite, dropState }, plan);
+    const later = await judgeLaterRows({ ...options, keepState, dropState }, plan);
     if (later.kind === 'rebuild') return later;
     const edit = await this.#judgeEdit(plan, keepState);
     if (edit.kind === 'rebuild') return edit;

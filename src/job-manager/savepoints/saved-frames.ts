@@ -1,5 +1,6 @@
 /** What a savepoint holds of a job at a consistent cut, and which jobs cannot have one. */
 import {
+  type ConnectorHost,
   creationOf,
   currentEarlier,
   destinationFileName,
@@ -7,6 +8,7 @@ import {
   locateSink,
   outputLog,
   resultsOf,
+  type SinkFingerprint,
   savepointTerms,
   tableOf,
 } from '../../connectors/index.ts';
@@ -25,8 +27,10 @@ import {
 import { encodeCbor } from '../../wire/index.ts';
 import { arrivedStates, storedState } from '../../worker/index.ts';
 import { publishedName } from '../results/hydfs-file.ts';
+import { changingSinks } from './continued-tables.ts';
 import type { Cut } from './cut.ts';
 import type { SavedSink, SavepointFrame, SavepointHeader } from './savepoint-file.ts';
+import { fingerprintIfReadable } from './sink-changes.ts';
 
 /** The files that a source keeps beside its position, by the kind of their frames. */
 export const SOURCE_FILES = {
@@ -62,10 +66,22 @@ export function obstacle(plan: JobPlan, cut: Cut | null, isFinal: boolean): stri
   return null;
 }
 
-export async function savedSinks(fs: FileSystem, plan: JobPlan, cut: Cut): Promise<SavedSink[]> {
+export async function savedSinks(
+  { fs, host }: { readonly fs: FileSystem; readonly host: ConnectorHost },
+  plan: JobPlan,
+  cut: Cut,
+): Promise<SavedSink[]> {
+  const fingerprints = new Map<number, SinkFingerprint | undefined>();
+  for (const output of changingSinks(plan))
+    fingerprints.set(output.stage, await fingerprintIfReadable(output, host));
   const saved = sinksOf(plan).map(async (output, i): Promise<SavedSink> => {
     const delivery = cut.deliveries[i];
-    if (delivery !== null) return { kind: 'url', results: delivery.results };
+    if (delivery !== null)
+      return {
+        kind: 'url',
+        results: delivery.results,
+        fingerprint: fingerprints.get(output.stage),
+      };
     const { file, format } = output.sink;
     if (isUpsert(output.sink)) return { kind: 'table' };
     if (isPipe(file) || format === 'parquet' || publishedName(output) !== null)

@@ -10,6 +10,7 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
+import { sinkFingerprint } from '../../connectors/index.ts';
 import { crc32, fault } from '../../core/index.ts';
 
 const MAGIC = Buffer.from('RainStorm savepoint\n');
@@ -24,7 +25,7 @@ const savedSink = z.discriminatedUnion('kind', [
   /** A file that had `bytes` bytes. `createdBy`: the creation token of a HyDFS file that tasks append to. */
   z.object({ kind: z.literal('file'), bytes: count, createdBy: z.string().optional() }),
   /** An external system, which had been given all `results` of the job. */
-  z.object({ kind: z.literal('url'), results: count }),
+  z.object({ kind: z.literal('url'), results: count, fingerprint: sinkFingerprint.optional() }),
   /** The savepoint holds the results, because they are written as a whole: all, or the last of each key. */
   z.object({ kind: z.enum(['log', 'table']) }),
 ]);

@@ -35,6 +35,8 @@ import {
   storedSpec,
 } from '../../job/index.ts';
 import { AT_SAVEPOINT, endedAtSavepoint, isResting, type Leader } from '../../leader/index.ts';
+import type { JobOperators } from '../package/operators.ts';
+import { connectorHost } from '../resolve/external-systems.ts';
 import { openResults } from '../results/open-results.ts';
 import type { LetterRetry } from '../retry/letter-retry.ts';
 import { isRereading } from '../runs/consumed-input.ts';
@@ -62,6 +64,7 @@ export interface SavepointOptions {
   readonly known: KnownJobs;
   readonly letters: LetterRetry;
   readonly fs: FileSystem;
+  readonly operators: JobOperators;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -227,7 +230,7 @@ class Taking {
         records: Math.max(records, this.#finalCount(i)),
         isExhausted: isExhausted(plan, cut, i),
       })),
-      sinks: await savedSinks(fs, plan, cut),
+      sinks: await savedSinks({ fs, host: connectorHost(this.#options, plan.id) }, plan, cut),
     };
     await removeFile(fs, this.#file);
     await storeBytes(fs, this.#file, encodeSavepoint(savedFrames(fs, plan, { cut, header })));

@@ -8,6 +8,7 @@ import './security-cases.ts';
 import './avro-cases.ts';
 import './registry-cases.ts';
 import './job-cases.ts';
+import './savepoint-cases.ts';
 import './clock-cases.ts';
 import './time-cases.ts';
 import '../contract/kafka-cases.ts';

@@ -1,4 +1,5 @@
 /** New versions of a query from PostgreSQL to PostgreSQL. `npm run soak:edits` adds kills. */
+import { appendFileSync } from 'node:fs';
 import test from 'ava';
 import type { JobView } from '../../../src/leader/index.ts';
 import { Cluster } from '../../cluster/cluster.ts';
@@ -276,4 +277,35 @@ rainstorm.run()`,
   await until(async () => (await slots()) === 1, { what: 'the saved slot to be dropped' });
   await done('stop', 'cargo');
   await until(async () => (await slots()) === 0, { what: 'the last slot to be dropped' });
+});
+
+serialTest('a savepoint continues only an exact copy of its table', async (t) => {
+  const place = new Place(t);
+  const secret = `password.file=${place.write('password', PASSWORD)}`;
+  const write = (table: string) =>
+    place.write(
+      'q.sql',
+      `COPY (SELECT k, sum(n) AS n FROM 'in.csv' GROUP BY 1) TO '${server.directUrl(table)}?${secret}';
+       COPY (FROM 'in.csv') TO 'all.jsonl'`,
+    );
+  const shows = (table: string, rows: string) => {
+    const read = () => server.sql(`SELECT k, n FROM ${table} ORDER BY 1`).catch(String);
+    return until(async () => String(await read()) === rows, { what: rows });
+  };
+  const run = ['run', 'q.sql', '--follow'];
+  place.write('in.csv', 'k,n\na,1\nb,2\n');
+  write('sums');
+  const first = followedRun(t, place, run);
+  await shows('sums', 'a|1,b|2');
+  await place.done(t, ['savepoint', 'q', 'saved', '--stop']);
+  await first.ended;
+  await server.sql(`CREATE TABLE copied (k text PRIMARY KEY, n bigint, at timestamptz DEFAULT now());
+    INSERT INTO copied VALUES ('b', 2), ('a', 9); DROP TABLE sums`);
+  write('copied');
+  const { stderr } = await place.run([...run, '--from', 'saved']);
+  t.regex(stderr.replace(/\s+/g, ' '), /is not known to have the rows.*--keep-state/);
+  await server.sql("UPDATE copied SET n = 1 WHERE k = 'a'");
+  appendFileSync(place.path('in.csv'), 'a,4\n');
+  followedRun(t, place, [...run, '--from', 'saved']);
+  await shows('copied', 'a|5,b|2');
 });

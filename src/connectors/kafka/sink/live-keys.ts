@@ -3,7 +3,7 @@ import { temporary } from '../../external/errors.ts';
 import type { Cluster, Topic } from '../client/cluster.ts';
 import { committedBatches, fetchPartition } from '../client/fetch.ts';
 import { EARLIEST, LATEST, listOffsets } from '../client/offsets.ts';
-import { decodeBatch, type Message } from '../client/record-batch.ts';
+import { type Batch, decodeBatch, type Message } from '../client/record-batch.ts';
 
 const FETCH_BYTES = 4 * 1024 * 1024;
 
@@ -16,27 +16,8 @@ export class LiveKeys {
   static async of(cluster: Cluster, topic: Topic): Promise<LiveKeys> {
     const live = new LiveKeys();
     const starts = await listOffsets(cluster, topic, EARLIEST);
-    const ends = await listOffsets(cluster, topic, LATEST, 'uncommitted');
-    for (const [index, end] of ends.entries()) {
-      for (let offset = starts[index]; offset < end; ) {
-        const { batches, endOffset } = committedBatches(
-          await fetchPartition(cluster, {
-            topic,
-            index,
-            offset,
-            partitionBytes: FETCH_BYTES,
-            waitMs: 1000,
-            isolation: 'committed',
-          }),
-        );
-        if (endOffset === null) {
-          const problem = `an open transaction hides the keys after offset ${offset} of partition ${index}`;
-          throw temporary(cluster.context, problem);
-        }
-        for (const batch of batches) for (const each of decodeBatch(batch)) live.apply(index, each);
-        offset = endOffset;
-      }
-    }
+    for await (const [index, batch] of committedFrom(cluster, topic, starts))
+      for (const each of decodeBatch(batch)) live.apply(index, each);
     return live;
   }
 
@@ -55,5 +36,34 @@ export class LiveKeys {
     );
     this.#keys.clear();
     return all;
+  }
+}
+
+/** The committed batches from the offsets `starts` to the end of the topic, each with its partition. */
+export async function* committedFrom(
+  cluster: Cluster,
+  topic: Topic,
+  starts: readonly number[],
+): AsyncGenerator<[number, Batch]> {
+  const ends = await listOffsets(cluster, topic, LATEST, 'uncommitted');
+  for (const [index, end] of ends.entries()) {
+    for (let offset = starts[index]; offset < end; ) {
+      const { batches, endOffset } = committedBatches(
+        await fetchPartition(cluster, {
+          topic,
+          index,
+          offset,
+          partitionBytes: FETCH_BYTES,
+          waitMs: 1000,
+          isolation: 'committed',
+        }),
+      );
+      if (endOffset === null) {
+        const problem = `an open transaction hides the keys after offset ${offset} of partition ${index}`;
+        throw temporary(cluster.context, problem);
+      }
+      for (const batch of batches) yield [index, batch];
+      offset = endOffset;
+    }
   }
 }

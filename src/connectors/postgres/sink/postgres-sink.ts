@@ -4,6 +4,7 @@ import type { CheckContext, OpeningSink, SinkConnector } from '../../connector.t
 import { failed } from '../../external/errors.ts';
 import { SinkMemory } from '../../sql/sink-memory.ts';
 import { nameList } from '../../sql/statements.ts';
+import { tableContents } from '../../sql/table-contents.ts';
 import {
   openTableDestination,
   PROGRESS_COLUMNS,
@@ -33,6 +34,7 @@ import { DroppedOffsets } from './dropped-offsets.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
 import { createSharedTable, isOwnTable, userOfColumn } from './own-table.ts';
 import { PostgresTable } from './postgres-table.ts';
+import { readingTable } from './readable-table.ts';
 import { ownKey } from './reshape-table.ts';
 import { TableLocks } from './table-locks.ts';
 
@@ -52,6 +54,7 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
   batch: () => TABLE_BATCH,
   target: tableTarget,
   hasRows: ({ hasRows }) => hasRows === true,
+  contents: tableContents(readingTable),
 
   guarantee(endpoint) {
     checkTableSink(endpoint, parseAddress(endpoint).table);

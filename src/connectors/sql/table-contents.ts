@@ -1,0 +1,96 @@
+/**
+ * Compares a table with what it was at a savepoint.
+ *
+ * 1. The digest covers the columns of the results, so a user's own columns may change.
+ * 2. The first transaction of a restored query adds a row to the progress table. It shows a later restore that the table
+ *    has moved on, even if the savepoint has no digest or the table has other writers.
+ */
+import { isUpsert, type SinkSpec } from '../../job/index.ts';
+import type { ConnectorContext } from '../connector.ts';
+import type { ContentsFound, SavedContents, SinkFingerprint } from '../sink-contents.ts';
+import type { SqlTable } from './sql-table.ts';
+
+type Context = ConnectorContext<unknown, SinkSpec>;
+
+export interface ReadableTable {
+  readonly id: string;
+  /** Quoted, like `progress`, which is null if there is no progress table. */
+  readonly name: string;
+  readonly progress: string | null;
+  readonly columns: readonly string[];
+  query(sql: string, values?: string[]): Promise<readonly Record<string, unknown>[]>;
+  digest(columns: readonly string[]): Promise<string>;
+}
+
+/** Calls `use` with the sink's table; resolves with null if that does not exist. */
+type Reading<C> = <T>(context: C, use: (table: ReadableTable) => Promise<T>) => Promise<T | null>;
+
+const MISSING: ContentsFound = {
+  matchesFingerprint: false,
+  isEmpty: true,
+  knowsWriter: false,
+  hasMoved: null,
+};
+
+/** The `contents` of a database's sink. */
+export function tableContents<C extends Context>(reading: Reading<C>) {
+  return {
+    fingerprint: (context: C) => reading(context, (table) => fingerprintOf(context, table)),
+    compare: async (context: C, saved: SavedContents) =>
+      (await reading(context, (table) => compare(table, saved))) ?? MISSING,
+  };
+}
+
+/** 2. */
+export async function markContinued(context: Context, table: SqlTable): Promise<void> {
+  const { restoredFrom, jobName, spec } = context;
+  if (restoredFrom === undefined || !isUpsert(spec)) return;
+  await table.query(
+    `INSERT INTO ${table.progress} (writer, job, epoch, delivered) VALUES ($1, $2, 0, 0)
+     ON CONFLICT (writer) DO NOTHING`,
+    [continuedRow(table, restoredFrom), jobName],
+  );
+}
+
+async function fingerprintOf(
+  { id, spec }: Context,
+  table: ReadableTable,
+): Promise<SinkFingerprint> {
+  const results = (spec.resultColumns ?? table.columns).map((name) => name.toLowerCase());
+  const columns = table.columns.filter((name) => results.includes(name.toLowerCase())); // (1)
+  return {
+    kind: 'table',
+    isEmpty: await isEmpty(table),
+    columns,
+    digest: await table.digest(columns),
+    delivered: await progressOf(table, id),
+  };
+}
+
+async function compare(table: ReadableTable, saved: SavedContents): Promise<ContentsFound> {
+  const before = saved.fingerprint?.kind === 'table' ? saved.fingerprint : undefined;
+  const delivered = await progressOf(table, saved.writer);
+  const isContinued = (await progressOf(table, continuedRow(table, saved.savepoint))) !== null;
+  const hasColumns = before?.columns.every((name) => table.columns.includes(name)) === true;
+  return {
+    matchesFingerprint: hasColumns && (await table.digest(before.columns)) === before.digest,
+    isEmpty: await isEmpty(table),
+    knowsWriter: delivered !== null,
+    hasMoved: isContinued || (before === undefined ? null : delivered !== before.delivered),
+  };
+}
+
+async function isEmpty(table: ReadableTable): Promise<boolean> {
+  return (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length === 0;
+}
+
+async function progressOf(table: ReadableTable, writer: string): Promise<number | null> {
+  if (table.progress === null) return null;
+  const sql = `SELECT delivered FROM ${table.progress} WHERE writer = $1`;
+  const [row] = await table.query(sql, [writer]);
+  return row === undefined ? null : Number(row.delivered);
+}
+
+function continuedRow({ id }: { readonly id: string }, savepoint: string): string {
+  return `${id} after savepoint ${savepoint}`;
+}

@@ -1,0 +1,150 @@
+/**
+ * Whether a sink holds the results that a saved sink had at a savepoint.
+ *
+ * 1. The savepoint's fingerprint decides, wherever the rows are now.
+ * 2. There is none if an earlier release took the savepoint, or if the sink could not be read. It may also differ because of
+ *    other writers, if the job does not own the rows. Then the sink must be the saved one, must not have been emptied, and
+ *    must be known to have taken no later results.
+ * 3. Without a fingerprint, another table is compared with the saved one, if that passes (2).
+ */
+import {
+  boundSink,
+  type ConnectorHost,
+  type ContentsFound,
+  compareSink,
+  fingerprintSink,
+  type SinkFingerprint,
+} from '../../connectors/index.ts';
+import { Fault } from '../../core/index.ts';
+import type { FileSystem } from '../../hydfs/index.ts';
+import { type JobPlan, type JobSink, ownsRows, sinksOf } from '../../job/index.ts';
+import { readDelivery } from '../../worker/index.ts';
+import { connectorHost } from '../resolve/external-systems.ts';
+import type { KnownJobs } from '../runs/known-jobs.ts';
+import type { RebuildOptions } from '../update/rebuild-obstacle.ts';
+import type { SavedSink, SavepointHeader } from './savepoint-file.ts';
+
+export const LACKS_ROWS = 'lacks the rows from before the savepoint';
+const HAS_OTHER_ROWS = 'is not known to have the rows from before the savepoint';
+const HAS_CHANGED = 'has changed since the savepoint';
+const MAY_HAVE_CHANGED = 'may have changed since the savepoint';
+
+export interface SavedJob extends RebuildOptions {
+  readonly known: KnownJobs;
+  readonly header: SavepointHeader;
+  readonly saved: JobPlan;
+}
+
+interface SinkPair {
+  readonly before: JobSink;
+  readonly output: JobSink;
+}
+
+/** A database that is down must not prevent a savepoint. */
+export async function fingerprintIfReadable(
+  output: JobSink,
+  host: ConnectorHost,
+): Promise<SinkFingerprint | undefined> {
+  try {
+    return (await fingerprintSink(output, host)) ?? undefined;
+  } catch (error) {
+    if (error instanceof Fault && error.domain !== 'internal') return undefined;
+    throw error;
+  }
+}
+
+/** How `output` differs, as the rest of a sentence about it; null if it does not. */
+export async function changeOf(job: SavedJob, pair: SinkPair): Promise<string | null> {
+  const { before, output } = pair;
+  const written = savedSinkOf(job, before);
+  const fingerprint = written.kind === 'url' ? written.fingerprint : undefined;
+  const found = await compare(job, pair, fingerprint);
+  if (found?.matchesFingerprint) return null; // (1)
+  const wasEmpty = fingerprint?.isEmpty === true || !mayHaveWritten(job, before);
+  if (found?.isEmpty || output.sink.connector === undefined) return wasEmpty ? null : LACKS_ROWS;
+  const isShared = !ownsRows(output.sink);
+  if (!isSameSink(pair, found)) {
+    // What a function or a web service does with the results is unknown, so it may have any address.
+    if (boundSink(output)?.side.contents === undefined || (isShared && wasEmpty)) return null;
+    return fingerprint === undefined && (await isCopy(job, pair)) ? null : HAS_OTHER_ROWS;
+  }
+  return fingerprint !== undefined && !isShared ? HAS_CHANGED : laterResults(job, before, found);
+}
+
+/** Whether the saved job has stopped at the savepoint, or its logs are here. */
+export function isAccountedFor({ header, known }: SavedJob): boolean {
+  return header.isFinal || known.plans().some(({ id }) => id === header.job);
+}
+
+function compare(
+  job: SavedJob,
+  { before, output }: SinkPair,
+  fingerprint: SinkFingerprint | undefined,
+  host = connectorHost(job, output.id),
+): Promise<ContentsFound | null> {
+  const { id, takenAt } = job.header;
+  const writer = boundSink(before)?.id ?? '';
+  const saved = { savepoint: id, takenAt: Date.parse(takenAt), writer, fingerprint };
+  return compareSink(output, saved, host);
+}
+
+function savedSinkOf({ header, saved }: SavedJob, before: JobSink): SavedSink {
+  return header.sinks[sinksOf(saved).findIndex(({ stage }) => stage === before.stage)];
+}
+
+function mayHaveWritten(job: SavedJob, before: JobSink): boolean {
+  const written = savedSinkOf(job, before);
+  if (written.kind === 'file') return written.bytes > 0;
+  if (written.kind !== 'url' || job.saved.spec.savepoint !== undefined) return true;
+  return written.results > (ownsRows(before.sink) ? 1 : 0); // emptying a table counts as a result
+}
+
+/** A database or a cluster may have a new address. */
+function isSameSink({ before, output }: SinkPair, found: ContentsFound | null): boolean {
+  const [was, is] = [before, output].map(({ sink }) => sink.file.split('?')[0]);
+  const hasSameName = was.split('/').at(-1) === is.split('/').at(-1);
+  return was === is || (hasSameName && found?.knowsWriter !== false);
+}
+
+/** 2. */
+async function laterResults(
+  job: SavedJob,
+  { sink }: JobSink,
+  found: ContentsFound | null,
+): Promise<string | null> {
+  const { fs, known, header, saved } = job;
+  if (found?.hasMoved) return HAS_CHANGED;
+  const generation = ({ spec }: JobPlan): number => spec.savepoint?.generation ?? 0;
+  const continues = (plan: JobPlan): boolean =>
+    plan.spec.savepoint?.id === header.id ||
+    (plan.spec.name === saved.spec.name && generation(plan) > generation(saved));
+  for (const plan of known.plans().filter((one) => one.id === saved.id || continues(one)))
+    if (await hasSentSince(fs, header, plan, sink.file)) return HAS_CHANGED;
+  return found?.hasMoved === false || isAccountedFor(job) ? null : MAY_HAVE_CHANGED;
+}
+
+/** 3. */
+async function isCopy(job: SavedJob, { before, output }: SinkPair): Promise<boolean> {
+  const host = connectorHost(job, output.id);
+  const original = await fingerprintIfReadable(before, host);
+  if (original?.kind !== 'table') return false;
+  const found = await compare(job, { before, output: before }, undefined, host);
+  if ((await laterResults(job, before, found)) !== null) return false;
+  return (await compare(job, { before, output }, original))?.matchesFingerprint === true;
+}
+
+/** Whether `job` has sent results to `url` that the savepoint does not cover. */
+export async function hasSentSince(
+  fs: FileSystem,
+  header: SavepointHeader,
+  job: JobPlan,
+  url: string,
+): Promise<boolean> {
+  for (const [i, output] of sinksOf(job).entries()) {
+    if (output.sink.file !== url) continue;
+    const saved = job.id === header.job ? header.sinks[i] : null;
+    const { results, pending } = await readDelivery(fs, output);
+    if (pending !== null || results > (saved?.kind === 'url' ? saved.results : 0)) return true;
+  }
+  return false;
+}
