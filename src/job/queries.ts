@@ -68,6 +68,10 @@ export const compiledQuery = z.strictObject({
   tableClocks: texts.optional(),
   /** The Python steps whose records it reads as changes, and not as rows. */
   changesOf: texts.optional(),
+  /** Some of the deletions that it reads have passed a Python step. */
+  hasChangesFromSteps: z.literal(true).optional(),
+  /** It has `functions=`. */
+  callsFunctions: z.literal(true).optional(),
   /** By the name of each source whose rows only this query reads, the columns that it needs. */
   projections: z.record(z.string(), texts),
   /** By the name of each source that is a SQLite table, or a topic with a schema. */

@@ -199,7 +199,7 @@ async function openParts(
     random,
     log,
     resolveOperator,
-    loadedCodeCheck: (plan) => loadedCodeCheck(fs, plan),
+    loadedCodeCheck: (plan, broken) => loadedCodeCheck(fs, plan, broken),
     environmentOf: (job) => operators.environmentOf(job),
     taskLogPath: (attempt) => dir.taskLog(attempt),
     groupsFile: dir.groupsFile,

@@ -219,12 +219,12 @@ export class ProcessSupervisor {
     this.#become({ kind: 'replaying', session });
     const isWanted = (): boolean => this.#phase.kind === 'replaying' && this.session === session;
     const prepare = async (): Promise<void> => {
-      const files = checkLoaded ? await checkLoaded() : [];
+      const code = checkLoaded && (await checkLoaded());
       if (!isWanted()) return;
       // It may have loaded an earlier text. It is replaced only once, because a script may write its own modules.
-      const isStale = files.some(({ savedAt }) => session.process.wasRunningAt(savedAt));
+      const isStale = code?.files.some(({ savedAt }) => session.process.wasRunningAt(savedAt));
       if (isStale && this.#rebuildFailures === 0) return session.process.kill();
-      session.protocol.pin?.(files);
+      if (code) session.protocol.pin?.(code);
       if (rebuild !== null) await session.replay(rebuild(), isWanted, () => this.#watch.progress());
       if (isWanted()) this.#run(session);
     };

@@ -8,7 +8,7 @@ import type { TextForm } from '../tuples/index.ts';
 import type { BatchTags, InputFeedback } from './batch-tags.ts';
 import type { Exit, OperatorProcess, ProcessOptions } from './operator-process.ts';
 import type {
-  CodeFile,
+  CheckedCode,
   DeadInput,
   DetachedFailure,
   InputBatch,
@@ -128,8 +128,8 @@ export interface ProtocolSession {
   /** The process has written answers, or parts of one, that were not taken. */
   readonly hasOutput: boolean;
   send(text: Buffer, inputs: number, tags?: BatchTags): void;
-  /** Has the process fail rather than import another version of these files. */
-  pin?(files: readonly CodeFile[]): void;
+  /** Has the process fail rather than import another version of these files, and report any others. */
+  pin?(code: CheckedCode): void;
   /** Gives the process what an earlier one has said of its state. */
   restore?(state: Buffer): void;
   /** Resolves when the process has loaded all state that it was given; after the `last`, when it is ready for input. */

@@ -301,8 +301,13 @@ export interface CodeFile {
   readonly sha256: string;
   /** Wall time. */
   readonly savedAt: number;
-  readonly isModule: boolean;
+}
+
+export interface CheckedCode {
+  readonly files: readonly CodeFile[];
+  /** Takes the SHA-256 of further modules that the process has loaded, by their absolute path. */
+  readonly report: (modules: Readonly<Record<string, string>>) => void;
 }
 
 /** Resolves with the files as they are now, or rejects if a process must not run them. */
-export type CodeCheck = () => Promise<readonly CodeFile[]>;
+export type CodeCheck = () => Promise<CheckedCode>;

@@ -384,3 +384,70 @@ test.serial('dlq retry says that it does not rerun a stopped job', async (t) => 
   t.is(code, 2);
   t.regex(stderr.replace(/\s+/g, ' '), /a retry does not rerun a job that followed \S*in\.csv/);
 });
+
+/** No `import` line and no file name shows the module. */
+const LOADERS = `import importlib, importlib.util, os, sys
+folder = os.path.join(os.path.dirname(__file__), 'LIB'.lower())
+sys.path.append(folder)
+def by_name():
+    return importlib.import_module('RULES'.lower())
+def by_path():
+    spec = importlib.util.spec_from_file_location('found', os.path.join(folder, 'RULES.PY'.lower()))
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+`;
+const scoredBy = (module: string): string =>
+  before(1).replace("'points': 1", `'points': ${module}.POINTS`);
+
+const DYNAMIC_IMPORTS = [
+  ['update', 'a step imports by name', scoredBy('by_name()')],
+  ['a run that resumes', 'a step loads by path', scoredBy('by_path()')],
+  ['run --from', 'the script loads by path', `rules = by_path()\n${scoredBy('rules')}`],
+  [
+    'update',
+    'a function of the query imports',
+    `import rainstorm
+def points(price: int) -> int: return by_name().POINTS
+query = "SELECT country, sum(points(price)) AS points FROM 'in.csv' GROUP BY 1"
+totals = rainstorm.sql(query, follow=True, functions=[points])
+${APPLY}`,
+  ],
+];
+
+for (const [route, how, text] of DYNAMIC_IMPORTS) {
+  test.serial(`${route} detects an edit of a module that ${how}`, async (t) => {
+    t.timeout(600_000);
+    const job = new EditedQuery(t, '');
+    mkdirSync(job.place.path('lib'));
+    job.place.write('lib/rules.py', 'POINTS = 1');
+    job.place.write('q.py', LOADERS + text);
+    job.start(RUN);
+    await job.shows('DE|2 FR|1');
+    job.place.write('lib/rules.py', 'POINTS = 10');
+    await ROUTES[route](t, job, []);
+    add(job, 'IT');
+    await until(() => job.rows().includes('IT'), { what: 'the new row' });
+    t.is(job.rows(), 'DE|20 FR|10 IT|10');
+  });
+}
+
+test.serial('steps that pass changes to a query are not edited in place', async (t) => {
+  t.timeout(600_000);
+  const text = (least: number): string => `import rainstorm
+c = rainstorm.jsonl('changes.log', follow=True)
+@c.filter
+def large(change):
+    return (change['after'] or change['before'])['n'] >= ${least}
+totals = rainstorm.sql('SELECT id, sum(n) AS n FROM c GROUP BY 1', c=c, changes=['c'], keys={'c': 'id'})
+totals.to('history.jsonl')
+${APPLY}`;
+  const job = new EditedQuery(t, '');
+  job.place.write('changes.log', '{"op": "c", "before": null, "after": {"id": 1, "n": 5}}\n');
+  job.place.write('q.py', text(1));
+  job.start(RUN);
+  await job.shows('1|5');
+  // The new filter would drop the deletion of that row.
+  t.regex(await update(job, text(10)), /^2 .*cannot be rebuilt.*--keep-state/);
+  t.regex(await update(job, text(10), '--keep-state'), /^0 warning/);
+});

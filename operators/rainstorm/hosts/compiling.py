@@ -111,6 +111,8 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 **({'declaredNumbers': numbers} if (numbers := _declared_numbers(graph, node, binding)) else {}),
                 **({'identities': found} if (found := _identities(graph, node, binding)) else {}),
                 **({'changesOf': steps} if (steps := _steps_with_changes(graph, node, binding)) else {}),
+                **({'hasChangesFromSteps': True} if _has_changes_from_steps(graph, node, binding, head) else {}),
+                **({'callsFunctions': True} if node.python_functions else {}),
                 **({'tableClocks': clocks} if (clocks := _table_clocks(graph, node, binding)) else {}),
                 'projections': _projections(graph, node, binding),
                 **source_tables(graph, node, binding, head['sources']),
@@ -287,6 +289,22 @@ def _steps_with_changes(graph: Graph, node: Query, binding: Binding) -> list[str
     with_rows = {step for step, form in tables if form != CHANGES}
     steps = {step for step, _ in tables if isinstance(step, Map) and not step.is_hidden}
     return sorted(graph.names[step] for step in steps if step not in with_rows)
+
+
+def _has_changes_from_steps(graph: Graph, node: Query, binding: Binding, head: Head) -> bool:
+    """An earlier stage of a job file counts as a step."""
+    tables = zip(node.tables, binding.schemas)
+    waiting = [table.node for table, schema in tables if schema.form != ROWS and not table.takes_inserts]
+    while waiting:
+        step = waiting.pop()
+        if isinstance(step, Source) and head['sources'].get(graph.names[step], {}).get('isStage'):
+            return True
+        if isinstance(step, (Source, Query)):
+            continue
+        if not step.is_hidden and step.kind not in ('timed', 'union', 'late'):
+            return True
+        waiting.extend(step.inputs)
+    return False
 
 
 def _table_clocks(graph: Graph, node: Query, binding: Binding) -> list[str]:

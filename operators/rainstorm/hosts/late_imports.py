@@ -1,35 +1,71 @@
-"""Keeps a step from importing a module that was edited after the engine checked the job's code."""
+"""Reports the user's modules that a process really loads, and refuses one that was edited after the engine's check."""
 
 from __future__ import annotations
 
+import gc
 import os
-from importlib.machinery import PathFinder
+from hashlib import sha256
+from importlib.machinery import SourceFileLoader
+from types import FunctionType, ModuleType
+
+from ..variables.user_code import is_user_file
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
+    from types import CodeType
 
     from .protocols import Connection
 
+# The modules beside the package, such as `rainstorm_shim.py`, change with each release.
+_OWN_MODULES = os.path.dirname(os.path.dirname(os.path.abspath(__file__))) + '_'
+
 
 class PinnedModules:
-    """An entry of `sys.meta_path` that only checks files, and leaves their import to the other entries."""
-
     def __init__(self, modules: Iterable[Sequence[str]], connection: Connection) -> None:
         self._modules = {os.path.realpath(path): (name, digest) for name, path, digest in modules}
         self._connection = connection
 
-    def find_spec(self, module: str, folders: Sequence[str] | None, _: object = None) -> None:
-        spec = PathFinder.find_spec(module, folders)
-        path = os.path.realpath(spec.origin) if spec and spec.origin else ''
-        if path not in self._modules:
-            return
-        from hashlib import sha256
+    def watch(self) -> None:
+        """This wraps the loader, because `sys.meta_path` does not see a module that is loaded by its path."""
+        get_code = SourceFileLoader.get_code
 
-        name, digest = self._modules[path]
-        with open(path, 'rb') as file:
-            if sha256(file.read()).hexdigest() == digest:
-                return
-        reason = f'an import found an edit of {name} that no command has applied (resuming applies it)'
-        self._connection.write('refused', step='', reason=reason, cause='graph')
-        os._exit(1)  # an exception would only make the record a dead letter
+        def checked_code(loader: SourceFileLoader, name: str) -> CodeType | None:
+            self._check(os.fspath(loader.path))
+            return get_code(loader, name)
+
+        self._report(set(_loaded_files()))
+        SourceFileLoader.get_code = checked_code  # type: ignore[method-assign, assignment]
+
+    def _check(self, path: str) -> None:
+        pinned = self._modules.get(os.path.realpath(path))
+        if pinned is None:
+            self._report([path])
+        elif _digest(path) != pinned[1]:
+            reason = f'an import found an edit of {pinned[0]} that no command has applied (resuming applies it)'
+            self._connection.write('refused', step='', reason=reason, cause='graph')
+            os._exit(1)  # an exception would only make the record a dead letter
+
+    def _report(self, paths: Iterable[str]) -> None:
+        new = {}
+        for path in map(os.path.abspath, filter(is_user_file, paths)):
+            real = os.path.realpath(path)
+            if real not in self._modules and not path.startswith(_OWN_MODULES) and os.path.isfile(path):
+                new[path] = _digest(path)
+                self._modules[real] = (path, new[path])
+        if new:
+            self._connection.write('loaded', modules=new)
+
+
+def _loaded_files() -> Iterator[str]:
+    """`sys.modules` lacks the files that were loaded by their path."""
+    for one in gc.get_objects():
+        if type(one) is FunctionType:
+            yield one.__code__.co_filename
+        elif type(one) is ModuleType:
+            yield str(vars(one).get('__file__'))
+
+
+def _digest(path: str) -> str:
+    with open(path, 'rb') as file:
+        return sha256(file.read()).hexdigest()

@@ -10,7 +10,6 @@
 
 from __future__ import annotations
 
-import sys
 from _thread import start_new_thread
 from _weakref import ref
 from time import monotonic
@@ -165,7 +164,7 @@ class Worker(Planning):
         with kept_bytecode():
             from .late_imports import PinnedModules
 
-        sys.meta_path.insert(0, PinnedModules(head['modules'], self.connection))
+        PinnedModules(head['modules'], self.connection).watch()
 
     def on_take(self, head: Head, _: bytes) -> None:
         from .functions import GeneratorServer

@@ -15,10 +15,10 @@ import type { KnownJobs } from '../runs/known-jobs.ts';
 import { namedSavepoint } from '../runs/rebuild.ts';
 import { resumePoints } from '../runs/resume-points.ts';
 import {
+  currentVersion,
   editedScripts,
   hasMadeNothing,
   noteOnScripts,
-  versionOf,
 } from '../runs/script-versions.ts';
 import { type CodeUpdateOptions, updateCode } from '../update/code-update.ts';
 import { reloadChangedTables } from '../update/reload-tables.ts';
@@ -167,7 +167,7 @@ async function takeCode(
 ): Promise<string[] | null> {
   const { fs, known } = options;
   const plan = known.planOf(view.job);
-  const judged = await versionOf({ spec: plan.spec, manifest });
+  const judged = await currentVersion(fs, view.job, { spec: plan.spec, manifest });
   const brought = { spec: plan.spec, manifest, judged };
   // Nodes of an earlier release may still run the jobs that they started, so those keep their spec.
   const edited = await editedScripts(fs, view.job, brought);

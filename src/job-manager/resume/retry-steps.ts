@@ -7,7 +7,12 @@ import { isResting } from '../../leader/index.ts';
 import { checkMended } from '../package/check-operators.ts';
 import { adoptPackage } from '../package/job-package.ts';
 import type { RetryWish } from '../retry/letter-retry.ts';
-import { editedScripts, recordScripts, type Version, versionOf } from '../runs/script-versions.ts';
+import {
+  currentVersion,
+  editedScripts,
+  recordScripts,
+  type Version,
+} from '../runs/script-versions.ts';
 import { checkQueries } from '../update/check-state.ts';
 import { planCode } from '../update/code-update.ts';
 import { admitCode } from '../update/loaded-code.ts';
@@ -27,7 +32,10 @@ export function retrySteps(
   let judged: Version | undefined;
   const check = async (): Promise<void> => {
     if (judged !== undefined) return;
-    const version = await versionOf({ spec: plan.spec, manifest: request.manifest });
+    const version = await currentVersion(options.fs, plan.id, {
+      spec: plan.spec,
+      manifest: request.manifest,
+    });
     warnings.push(...(await checkCode(options, plan, { ...request, judged: version })));
     judged = version;
   };

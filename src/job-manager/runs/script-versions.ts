@@ -3,11 +3,13 @@
  * ones can warn about it.
  *
  *   jobs/<id>/scripts = *( version LF )     ; JSON: the SHA-256 of each script by its `run:`, and of modules and files by their path
+ *   jobs/<id>/loaded  = *( version LF )     ; further modules that processes have loaded
  *
  * V1  A version is added when a job resumes with scripts that differ from the last version.
  * V2  Scripts without any output are not kept, because users often fix a script that did not even start.
  * V3  Jobs of older releases have no such file, and get no warning.
  * V4  A job that has taken an edit and awaits its rebuild has a last version that no scripts match.
+ * V5  A module that no `import` line shows belongs to each version that does not name it, as it was first loaded.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -66,7 +68,7 @@ export async function noteOnScripts(
 ): Promise<string | null> {
   const name = scriptsFileName(plan.id);
   const before = await readVersions(fs, plan.id);
-  const version = await versionOf(brought);
+  const version = await currentVersion(fs, plan.id, brought);
   const changed = changedScripts(before, version);
   if (changed.length === 0) return null;
   if (await hasMadeNothing(fs, plan)) {
@@ -95,13 +97,13 @@ export async function editedScripts(
   brought: Brought,
 ): Promise<string[]> {
   const last = (await readVersions(fs, job)).slice(-1);
-  return changedScripts(last, await versionOf(brought)).map(normalize);
+  return changedScripts(last, await currentVersion(fs, job, brought)).map(normalize);
 }
 
 /** Adds a version when the job resumes with scripts that differ from the last version's (V1). */
 export async function recordScripts(fs: FileSystem, job: string, brought: Brought): Promise<void> {
   const before = await readVersions(fs, job);
-  const version = await versionOf(brought);
+  const version = await currentVersion(fs, job, brought);
   if (before.length === 0 || canonicalJson(before.at(-1)) === canonicalJson(version)) return;
   await appendVersion(fs, scriptsFileName(job), { version, number: before.length + 1 });
 }
@@ -123,8 +125,49 @@ export async function lastScripts(fs: FileSystem, job: string): Promise<Version 
   return (await readVersions(fs, job)).at(-1);
 }
 
-function readVersions(fs: FileSystem, job: string): Promise<Version[]> {
-  return readVersionsIn(fs, scriptsFileName(job));
+async function readVersions(fs: FileSystem, job: string): Promise<Version[]> {
+  const loaded = await readLoaded(fs, job);
+  const versions = await readVersionsIn(fs, scriptsFileName(job));
+  return versions.map((version) => ({ ...loaded, ...version })); // (V5)
+}
+
+/** V5. */
+export async function recordLoaded(fs: FileSystem, job: string, modules: Version): Promise<void> {
+  await fs.create(loadedFileName(job), job);
+  await fs.append(loadedFileName(job), Buffer.from(`${JSON.stringify(modules)}\n`));
+}
+
+export async function readLoaded(fs: FileSystem, job: string): Promise<Version> {
+  const reports = await readVersionsIn(fs, loadedFileName(job));
+  return Object.fromEntries(reports.reverse().flatMap((modules) => Object.entries(modules)));
+}
+
+function loadedFileName(job: string): string {
+  return `jobs/${job}/loaded`;
+}
+
+/** `versionOf`, with the further modules that `job` has loaded, as they are now (V5). */
+export async function currentVersion(
+  fs: FileSystem,
+  job: string,
+  brought: Brought,
+): Promise<Version> {
+  const loaded = await digestsOf(brought, Object.keys(await readLoaded(fs, job)));
+  return { ...loaded, ...(await versionOf(brought)) };
+}
+
+/** Of those of the local files `names` that exist. */
+export async function digestsOf(
+  { spec, judged }: Brought,
+  names: readonly string[],
+): Promise<Version> {
+  const version: Record<string, string> = {};
+  for (const name of names) {
+    const sha =
+      judged?.[name] ?? (await digestOfFile(resolve(spec.baseDir, name)).catch(() => null));
+    if (sha !== null) version[name] = sha;
+  }
+  return version;
 }
 
 export async function readVersionsIn(fs: FileSystem, name: string): Promise<Version[]> {

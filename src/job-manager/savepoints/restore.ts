@@ -57,7 +57,7 @@ import {
   withSavedGroups,
 } from './restore-sources.ts';
 import { StateRestore } from './restore-state.ts';
-import { editedSince } from './saved-code.ts';
+import { editedSince, inheritLoaded } from './saved-code.ts';
 import { SOURCE_FILES } from './saved-frames.ts';
 import { decodeSavepoint, type SavepointFrame, type SavepointHeader } from './savepoint-file.ts';
 import type { StateProcessOptions } from './state-process.ts';
@@ -235,6 +235,7 @@ export class Restore {
       },
     );
     await this.#seedResults(plan);
+    await inheritLoaded(fs, this.#header, plan);
     const oldRows = await this.#judgeOldRows(plan, request);
     if (oldRows.kind === 'keep')
       return [

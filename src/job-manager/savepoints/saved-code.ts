@@ -4,7 +4,7 @@ import { normalize } from 'node:path';
 import { promisify } from 'node:util';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { canonicalJson, type JobPlan, type JobSpec } from '../../job/index.ts';
-import { lastScripts } from '../runs/script-versions.ts';
+import { digestsOf, lastScripts, readLoaded, recordLoaded } from '../runs/script-versions.ts';
 import type { SavepointHeader } from './savepoint-file.ts';
 
 const DIGEST_BYTES = 16;
@@ -13,9 +13,23 @@ export async function savedCode(
   fs: FileSystem,
   { id, spec }: JobPlan,
   savepoint: string,
-): Promise<Pick<SavepointHeader, 'scripts' | 'variables'>> {
+): Promise<Pick<SavepointHeader, 'scripts' | 'loaded' | 'variables'>> {
   if (spec.queries === undefined) return {};
-  return { scripts: await lastScripts(fs, id), variables: await variablesOf(spec, savepoint) };
+  return {
+    scripts: await lastScripts(fs, id),
+    loaded: Object.keys(await readLoaded(fs, id)),
+    variables: await variablesOf(spec, savepoint),
+  };
+}
+
+/** Adds the modules that the saved job has loaded to the code of the job that restores it, as they are now. */
+export async function inheritLoaded(
+  fs: FileSystem,
+  { loaded = [] }: SavepointHeader,
+  { id, spec }: JobPlan,
+): Promise<void> {
+  if (spec.names === 'local' && loaded.length > 0)
+    await recordLoaded(fs, id, await digestsOf({ spec }, loaded));
 }
 
 /**

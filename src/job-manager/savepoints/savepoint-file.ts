@@ -40,6 +40,8 @@ const header = z.object({
   spec: z.unknown(),
   /** Digests, for a job with queries (`saved-code.ts`). */
   scripts: z.record(z.string(), z.string()).optional(),
+  /** Those of `scripts` that only its processes have found. */
+  loaded: z.array(z.string()).optional(),
   variables: z.string().optional(),
   sources: z.array(z.object({ records: count, isExhausted: z.boolean() })),
   sinks: z.array(savedSink),

@@ -9,9 +9,11 @@
  * 2. A digest does not show what a process has loaded if the file was saved after that process started. A new job records
  *    such a file as edited, and an update or a task replaces its process.
  * 3. The process itself checks the modules that it imports later (`hosts/late_imports.py`).
+ * 4. It reports those that the job does not know yet, which then count as its code. Installed packages, Python and
+ *    RainStorm do not count, so that a job resumes after an upgrade.
  */
-import { stat } from 'node:fs/promises';
-import { normalize, resolve } from 'node:path';
+import { realpath, stat } from 'node:fs/promises';
+import { normalize, relative, resolve } from 'node:path';
 import { type Clock, fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { isQueryJob, type JobPlan, type JobSpec } from '../../job/index.ts';
@@ -21,9 +23,11 @@ import { keepsRows } from '../runs/row-holders.ts';
 import {
   appendVersion,
   changedScripts,
+  currentVersion,
   isOutdated,
   lastScripts,
   readVersionsIn,
+  recordLoaded,
   type Version,
   versionOf,
 } from '../runs/script-versions.ts';
@@ -41,7 +45,10 @@ export async function admitCode(
   if (!isGuarded(spec)) return;
   const name = admittedFileName(id);
   const number = (await readVersionsIn(fs, name)).length + 1;
-  await appendVersion(fs, name, { version: await versionOf({ spec, judged }), number });
+  await appendVersion(fs, name, {
+    version: await currentVersion(fs, id, { spec, judged }),
+    number,
+  });
 }
 
 /** The digests of what a new local job with queries has loaded (2); undefined for other jobs. */
@@ -64,12 +71,36 @@ export async function isStale(job: DescribedJob, clock: Clock): Promise<boolean>
 }
 
 /** What to await once a process has loaded its script, if the job needs that. It throws SCRIPT_EDITED. */
-export function loadedCodeCheck(fs: FileSystem, plan: JobPlan): CodeCheck | undefined {
-  return isGuarded(plan.spec) ? () => checkCode(fs, plan) : undefined;
+export function loadedCodeCheck(
+  fs: FileSystem,
+  plan: JobPlan,
+  broken: (error: unknown) => void,
+): CodeCheck | undefined {
+  if (!isGuarded(plan.spec)) return undefined;
+  return async () => ({
+    files: await checkCode(fs, plan),
+    report: (modules) => void addModules(fs, plan, modules).catch(broken),
+  });
+}
+
+/** 4. @throws SCRIPT_EDITED if another process has loaded another text */
+async function addModules(fs: FileSystem, { id, spec }: JobPlan, byPath: Version): Promise<void> {
+  const folder = await realpath(spec.baseDir);
+  const nameOf = (path: string): string =>
+    path.startsWith(`${folder}/`) ? relative(folder, path) : path;
+  const modules = Object.fromEntries(
+    Object.entries(byPath).map(([path, digest]) => [nameOf(path), digest]),
+  );
+  await recordLoaded(fs, id, modules);
+  const edited = changedScripts([(await lastScripts(fs, id)) ?? {}], modules);
+  if (edited.length > 0) throw fault('SCRIPT_EDITED', { scripts: edited.join(', ') });
 }
 
 async function checkCode(fs: FileSystem, { id, spec }: JobPlan): Promise<CodeFile[]> {
-  const [now, recorded = {}] = await Promise.all([versionOf({ spec }), lastScripts(fs, id)]);
+  const [now, recorded = {}] = await Promise.all([
+    currentVersion(fs, id, { spec }),
+    lastScripts(fs, id),
+  ]);
   const editedSince = (version: Version): string[] =>
     changedScripts([version], now).filter((name) => isCode(spec, name));
   const edited = editedSince(recorded);
@@ -88,7 +119,7 @@ async function codeFiles(spec: JobSpec, version: Version): Promise<CodeFile[]> {
     const path = script ?? resolve(spec.baseDir, name);
     const found = await stat(path).catch(() => null); // Python reports a file that has gone
     const savedAt = Math.floor(found?.ctimeMs ?? 0);
-    files.push({ name, path, sha256: version[name], savedAt, isModule: script === null });
+    files.push({ name, path, sha256: version[name], savedAt });
   }
   return files;
 }

@@ -5,13 +5,16 @@
  * 1. Any change of the job's scripts, arguments or variables counts, because a step may depend on all of them.
  * 2. A job that holds such rows is rebuilt. With `--keep-state`, the rows stay.
  * 3. If it cannot be rebuilt, a query keeps its rows as any stateful step does: each record is processed once, by the old
- *    code or by the new. Released programs rely on that. With steps after a changing query, the edit is refused instead,
- *    because they would have to retract rows that they have not made.
+ *    code or by the new. Released programs rely on that. With steps that pass changes, before or after a query, the edit is
+ *    refused instead, because they would have to retract rows that they have not made.
+ * 4. The digest of a query covers the text of its Python functions, but not what they import or read when they are called.
+ *    So a change of anything but a script counts for them, and is refused like an edit of the query.
  */
+import { normalize } from 'node:path';
 import { type Fault, fault, isFault } from '../../core/index.ts';
 import type { JobPlan, JobSpec } from '../../job/index.ts';
 import { isFollowed } from '../results/open-results.ts';
-import { queriesAfterSteps, sinksAfterSteps } from '../runs/row-holders.ts';
+import { keepsRows, queriesAfterSteps, sinksAfterSteps } from '../runs/row-holders.ts';
 import { type RebuildOptions, rebuildObstacle } from './rebuild-obstacle.ts';
 
 const RUNS_TO_ITS_END =
@@ -40,7 +43,8 @@ export async function judgeOldRows(
   plan: JobPlan,
   { specs, edited, keepState, isRunning }: Edit,
 ): Promise<OldRows> {
-  const holder = holderIn(specs);
+  const caller = callerIn(specs, edited);
+  const holder = holderIn(specs) ?? caller;
   if (edited.length === 0 || holder === undefined) return { kind: 'keep', warnings: [] };
   const changed = `${edited.join(', ')} ${edited.length === 1 ? 'has' : 'have'} changed`;
   const warning = `warning: ${changed}, but ${holder} keeps the rows that the old steps made`;
@@ -48,7 +52,7 @@ export async function judgeOldRows(
   const change = `${changed}, and ${holder} holds rows that the old steps made`;
   const need = fault('EDIT_NEEDS_REBUILD', { name: plan.spec.name, change });
   const obstacle = await rebuildObstacle(options, plan);
-  if (specs.flatMap(sinksAfterSteps).length > 0) {
+  if (caller !== undefined || specs.some(passesChanges)) {
     if (obstacle !== null) throw cannotRebuild(need, obstacle);
     return { kind: 'rebuild', need };
   }
@@ -74,6 +78,22 @@ export async function judgeUnknownCode(
 function holderIn(specs: Edit['specs']): string | undefined {
   const [query] = specs.flatMap(queriesAfterSteps);
   return specs.flatMap(sinksAfterSteps).at(0) ?? (query && `the query ${query}`);
+}
+
+/** 3. */
+function passesChanges(spec: JobSpec): boolean {
+  const { queries = [] } = spec;
+  return sinksAfterSteps(spec).length > 0 || queries.some((query) => query.hasChangesFromSteps);
+}
+
+/** 4. */
+function callerIn(
+  [, { stages, queries }]: Edit['specs'],
+  edited: Edit['edited'],
+): string | undefined {
+  if (edited.every((name) => stages.some(({ run }) => normalize(run) === name))) return undefined;
+  const query = queries?.find((one) => one.callsFunctions && keepsRows(one));
+  return query && `the query ${query.step}`;
 }
 
 export function rebuildNote(need: Fault): string {

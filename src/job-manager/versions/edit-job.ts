@@ -21,7 +21,7 @@ import { removePackage } from '../package/job-package.ts';
 import { isFollowed } from '../results/open-results.ts';
 import { type ResumeOptions, resumeJob } from '../resume/resume-job.ts';
 import { isSameJob } from '../runs/known-jobs.ts';
-import { editedScripts, recordScripts, versionOf } from '../runs/script-versions.ts';
+import { currentVersion, editedScripts, recordScripts } from '../runs/script-versions.ts';
 import { obstacle as savepointObstacle } from '../savepoints/saved-frames.ts';
 import { updateCode } from '../update/code-update.ts';
 import { refusalOf } from '../update/old-rows.ts';
@@ -64,7 +64,7 @@ export async function updateOrReplace(
   const wasAtWork = [view, ...known.pending(view.job)].some(({ state }) => !isResting(state));
   const inPlace = async (): Promise<Updated> => {
     const { spec: stored } = known.planOf(view.job);
-    const judged = await versionOf({ spec: stored, manifest });
+    const judged = await currentVersion(fs, view.job, { spec: stored, manifest });
     const edited = await editedScripts(fs, view.job, { spec: stored, manifest, judged });
     const change = { ...request, edited, judged, mayDefer: !wasAtWork };
     const { isDeferred, ...updated } = await updateCode(options, known.record(view.job), change);

@@ -108,7 +108,7 @@ async function openParts(
     random: systemRandom,
     log,
     resolveOperator: (plan, stage) => operators.of(plan, stage).then(commands.of),
-    loadedCodeCheck: (plan) => loadedCodeCheck(fs, plan),
+    loadedCodeCheck: (plan, broken) => loadedCodeCheck(fs, plan, broken),
     taskLogPath: (attempt) => dir.taskLog(attempt),
     groupsFile: dir.groupsFile,
     spillFolder: folder.path,

@@ -29,7 +29,7 @@ import type {
 } from '../protocol.ts';
 import { removeSpillFolders } from '../spill-folders.ts';
 import type {
-  CodeFile,
+  CheckedCode,
   DetachedFailure,
   LastOutputs,
   LastWords,
@@ -150,6 +150,7 @@ class BatchSession implements ProtocolSession {
   readonly #lastCounted: NamedCount[] = [];
   /** Their names; those that occur again have a number. */
   #steps: readonly string[] = [];
+  #reportLoaded: CheckedCode['report'] | null = null;
   #parsesJson = false;
   #alive = 0;
   #isEnding = false;
@@ -179,11 +180,10 @@ class BatchSession implements ProtocolSession {
     this.#process.write(frameHead(head, text.length), text);
   }
 
-  pin(files: readonly CodeFile[]): void {
-    const modules = files
-      .filter(({ isModule }) => isModule)
-      .map(({ name, path, sha256 }) => [name, path, sha256]);
-    if (modules.length > 0) this.#process.write(frameHead({ kind: 'pin', modules }));
+  pin({ files, report }: CheckedCode): void {
+    this.#reportLoaded = report;
+    const modules = files.map(({ name, path, sha256 }) => [name, path, sha256]);
+    this.#process.write(frameHead({ kind: 'pin', modules }));
   }
 
   restore(state: Buffer): void {
@@ -259,6 +259,9 @@ class BatchSession implements ProtocolSession {
         return;
       case 'results':
         this.#takeResults(message, data);
+        return;
+      case 'loaded':
+        this.#reportLoaded?.(message.modules);
         return;
       case 'inspected':
       case 'measured':

@@ -129,6 +129,7 @@ const message = z.discriminatedUnion('kind', [
   snapshot,
   released,
   confirmed,
+  z.object({ kind: z.literal('loaded'), modules: z.record(z.string(), z.string()) }),
   refused,
   rollback,
   z.object({ kind: z.literal('measured'), short: z.boolean() }),

@@ -105,7 +105,7 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
   const { outputs, inputLog, committed } = sources;
   const { rebuildsFrom, states } = outputs;
   const obstacle = obstacleToOwnState(context);
-  const check = context.services.loadedCodeCheck?.(context.plan);
+  const check = context.services.loadedCodeCheck?.(context.plan, (error) => sources.broken(error));
   const fail = (error: unknown): never => {
     sources.broken(error);
     throw error;

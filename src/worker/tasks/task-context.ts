@@ -39,7 +39,7 @@ export interface TaskServices {
   /** Makes the operator command of a stage. */
   resolveOperator(plan: JobPlan, stage: number): Promise<OperatorCommand>;
   /** For a job whose scripts can be edited under it: the operator's `checkLoaded`. */
-  loadedCodeCheck?(plan: JobPlan): CodeCheck | undefined;
+  loadedCodeCheck?(plan: JobPlan, broken: (error: unknown) => void): CodeCheck | undefined;
   /** The environment that holds a job's secrets, if it is not that of this process. */
   environmentOf?(job: string): Readonly<Record<string, string | undefined>> | undefined;
   /** Opens the operator of an attempt; default `openOperator`. A simulation has no processes. */
