@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import os
+from contextlib import suppress
 from hashlib import sha256
 from importlib.machinery import SourceFileLoader
 from types import FunctionType, ModuleType
@@ -12,7 +13,7 @@ from ..variables.user_code import is_user_file
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
     from types import CodeType
 
     from .protocols import Connection
@@ -26,12 +27,13 @@ class PinnedModules:
         self._modules = {os.path.realpath(path): (name, digest) for name, path, digest in modules}
         self._connection = connection
 
-    def watch(self) -> None:
+    def watch(self, is_at_work: Callable[[], bool]) -> None:
         """This wraps the loader, because `sys.meta_path` does not see a module that is loaded by its path."""
-        get_code = SourceFileLoader.get_code
+        get_code, pid = SourceFileLoader.get_code, os.getpid()
 
         def checked_code(loader: SourceFileLoader, name: str) -> CodeType | None:
-            self._check(os.fspath(loader.path))
+            if os.getpid() == pid and is_at_work():  # a fork, or the code after `run()`, must not send frames
+                self._check(os.fspath(loader.path))
             return get_code(loader, name)
 
         self._report(set(_loaded_files()))
@@ -54,7 +56,8 @@ class PinnedModules:
                 new[path] = _digest(path)
                 self._modules[real] = (path, new[path])
         if new:
-            self._connection.write('loaded', modules=new)
+            with suppress(ConnectionError):  # the engine has gone, which the next read shows
+                self._connection.write('loaded', modules=new)
 
 
 def _loaded_files() -> Iterator[str]:

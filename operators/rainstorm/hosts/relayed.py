@@ -156,6 +156,9 @@ class _Worker(Worker):
     def _sink(self, context: Context, node: Sink) -> Operator:
         return self._run.sink(context, node)
 
+    def on_pin(self, head: Head, _: bytes) -> None:
+        """The process is the user's own, and may reload edited modules after this job."""
+
     def on_inspect(self, _: Head, __: bytes) -> None:
         self.connection.write('inspected', changes=[])
 

@@ -164,7 +164,13 @@ class Worker(Planning):
         with kept_bytecode():
             from .late_imports import PinnedModules
 
-        PinnedModules(head['modules'], self.connection).watch()
+        this = ref(self)
+
+        def is_at_work() -> bool:
+            worker = this()
+            return worker is not None and not worker.may_continue
+
+        PinnedModules(head['modules'], self.connection).watch(is_at_work)
 
     def on_take(self, head: Head, _: bytes) -> None:
         from .functions import GeneratorServer
