@@ -175,6 +175,27 @@ test.serial('elsewhere, a table that has moved on is refused, but its backup is 
   await job.shows('DE|25 FR|35 IT|1');
 });
 
+test.serial(
+  'a restore takes its table from the saved job, and from an earlier restore',
+  async (t) => {
+    const job = await saved(t, [], PRICES);
+    await job.suspend();
+    const restoreIn = async (data: string, line: string, rows: string) => {
+      job.place.write('q.sql', totals(COLUMNS) + PRICES.replace('prices.', `${data}.`));
+      add(job, line);
+      job.start([...RESTORE, '--data', data, '--keep-state']);
+      await job.shows(rows);
+      await job.suspend();
+    };
+    await restoreIn('one', 'DE,1,5', 'DE|30 FR|35');
+    job.place.write('q.sql', totals(COLUMNS) + PRICES);
+    t.regex(await refusal(job, RUN), /^[1-9] .*has taken over this table/);
+    await restoreIn('two', 'DE,1,5', 'DE|35 FR|35');
+    job.place.write('q.sql', totals(COLUMNS) + PRICES.replace('prices.', 'one.'));
+    t.regex(await refusal(job, [...RUN, '--data', 'one']), /^[1-9] .*has taken over this table/);
+  },
+);
+
 test.serial('a restore rebuilds a table that has lost one row', async (t) => {
   const job = await saved(t, ['--stop']);
   await job.suspend();

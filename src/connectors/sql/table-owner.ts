@@ -4,7 +4,8 @@
  * 1. The owner is a row of the progress table, because a user may have created that table, with only its four columns.
  *    Its `writer` is `owner of` and the name of the table, and its `job` is the owner's id and name.
  * 2. Each transaction locks and checks that row, so no earlier owner commits after a takeover.
- * 3. A job that starts from a savepoint continues the rows of the saved job, and so acts under that job's id.
+ * 3. A job that starts from a savepoint continues the rows of the saved job, and so acts under that job's id. It appends
+ *    its own id to `job`, which fences the saved job and any earlier restore.
  * 4. A table has no owner if only earlier releases have written it.
  * 5. A job that rebuilds another, or is its new version, becomes the owner only in the transaction that replaces the rows,
  *    and only if one of its `previousOwners` still has the table.
@@ -23,7 +24,9 @@ const REPLACED = -1;
 /** Call it in the transaction that creates the sink's progress row. */
 export async function takeOver(context: Context, table: SqlTable): Promise<void> {
   const { ownedBy, previousOwners } = context.spec;
-  if (!ownsRows(context.spec) || ownedBy !== undefined) return; // (3)
+  if (!ownsRows(context.spec)) return;
+  if (ownedBy !== undefined)
+    return previousOwners ? undefined : continueAs(ownedBy, context, table);
   // Without a row, the transactions of the previous owner would have nothing to lock (4, 5).
   const [owner, onConflict] = previousOwners
     ? [previousOwners[0], 'NOTHING']
@@ -32,6 +35,15 @@ export async function takeOver(context: Context, table: SqlTable): Promise<void>
     `INSERT INTO ${table.progress} (writer, job, epoch, delivered) VALUES ($1, $2, 0, 0)
      ON CONFLICT (writer) DO ${onConflict}`,
     [rowOf(table), `${owner} ${context.jobName}`],
+  );
+}
+
+/** 3. */
+async function continueAs(owner: string, context: Context, table: SqlTable): Promise<void> {
+  await table.query(
+    `INSERT INTO ${table.progress} AS known (writer, job, epoch, delivered) VALUES ($1, $2, 0, 0)
+     ON CONFLICT (writer) DO UPDATE SET job = excluded.job WHERE known.job LIKE $3`,
+    [rowOf(table), `${owner} ${context.jobName} ${jobId(context)}`, `${owner} %`],
   );
 }
 
@@ -64,13 +76,14 @@ export async function checkOwner(
   const sql = `SELECT job FROM ${table.progress} WHERE writer = $1 ${table.forShare}`;
   const [row] = await table.query(sql, [rowOf(table)]);
   if (row === undefined) return; // (4)
-  const [id, name] = String(row.job).split(' ');
-  if (id === ownId(context) || (mayInherit && context.spec.previousOwners?.includes(id))) return;
+  const [id, name, restored] = String(row.job).split(' ');
+  const isOwner = restored === undefined ? id === ownId(context) : restored === jobId(context);
+  if (isOwner || (mayInherit && context.spec.previousOwners?.includes(id))) return;
   await table.query('ROLLBACK');
   const withoutFrom = context.spec.ownedBy === undefined ? '' : ' --overwrite, without --from';
   throw failed(
     context,
-    `the job ${name} (${id.slice(0, 8)}) has taken over this table; write to another table, or take it back with --restart${withoutFrom}`,
+    `the job ${name} (${(restored ?? id).slice(0, 8)}) has taken over this table; write to another table, or take it back with --restart${withoutFrom}`,
   );
 }
 
@@ -98,6 +111,10 @@ function rowOf(table: Pick<SqlTable, 'id'>): string {
 }
 
 /** The id of a sink begins with that of its job. */
-function ownId({ id, spec }: Context): string {
-  return spec.ownedBy ?? id.replace(/_k\d+$/, ''); // (3)
+function jobId({ id }: Context): string {
+  return id.replace(/_k\d+$/, '');
+}
+
+function ownId(context: Context): string {
+  return context.spec.ownedBy ?? jobId(context); // (3)
 }

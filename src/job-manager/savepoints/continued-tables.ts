@@ -6,7 +6,8 @@
  *    refused without `--keep-state`.
  * 3. A new sink that continues no changing results, such as that of a new query, is filled by a rebuild if possible.
  *    Otherwise it gets the later results, like that of any new step.
- * 4. If the saved job may still be running elsewhere, an unchanged table is rebuilt too if possible, which fences that job.
+ * 4. If the saved job may still be running elsewhere, an unchanged table is rebuilt too if possible, because that job
+ *    can write until the restored one starts.
  */
 import type { SubmitRequest } from '../../api/index.ts';
 import { fault } from '../../core/index.ts';
