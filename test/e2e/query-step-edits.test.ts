@@ -451,3 +451,44 @@ ${APPLY}`;
   t.regex(await update(job, text(10)), /^2 .*cannot be rebuilt.*--keep-state/);
   t.regex(await update(job, text(10), '--keep-state'), /^0 warning/);
 });
+
+for (const route of ['update', 'a run that resumes']) {
+  test.serial(`${route} detects an upgrade of a package that a function uses`, async (t) => {
+    t.timeout(600_000);
+    const job = new EditedQuery(t, '');
+    mkdirSync(job.place.path('lib/site-packages/rules.dist-info'), { recursive: true });
+    const install = (version: number): void => {
+      const write = (name: string, text: string) =>
+        job.place.write(`lib/site-packages/rules${name}`, text);
+      write('.py', `POINTS = ${version}`);
+      write('.dist-info/RECORD', 'rules.py,,\n');
+      write('.dist-info/METADATA', `Name: rules\nVersion: ${version}\n`);
+    };
+    install(1);
+    job.place.write(
+      'q.py',
+      `${LOADERS}sys.path.append(folder + '/site-packages')
+import rainstorm, rules
+def points(price: int) -> int: return rules.POINTS
+query = "SELECT country, sum(points(price)) AS points FROM 'in.csv' GROUP BY 1"
+totals = rainstorm.sql(query, follow=True, functions=[points])
+${APPLY}`,
+    );
+    job.start(RUN);
+    await job.shows('DE|2 FR|1');
+    await job.suspend();
+    const unchanged = job.start(RUN);
+    add(job, 'DE');
+    await job.shows('DE|3 FR|1');
+    await job.suspend();
+    t.regex((await unchanged.ended).stderr, /resumed at/);
+    job.start(RUN);
+    add(job, 'DE');
+    await job.shows('DE|4 FR|1');
+    install(10);
+    await ROUTES[route](t, job, []);
+    add(job, 'IT');
+    await until(() => job.rows().includes('IT'), { what: 'the new row' });
+    t.is(job.rows(), 'DE|40 FR|10 IT|10');
+  });
+}

@@ -21,6 +21,7 @@ import { removePackage } from '../package/job-package.ts';
 import { isFollowed } from '../results/open-results.ts';
 import { type ResumeOptions, resumeJob } from '../resume/resume-job.ts';
 import { isSameJob } from '../runs/known-jobs.ts';
+import { callsFunctions } from '../runs/row-holders.ts';
 import { currentVersion, editedScripts, recordScripts } from '../runs/script-versions.ts';
 import { obstacle as savepointObstacle } from '../savepoints/saved-frames.ts';
 import { updateCode } from '../update/code-update.ts';
@@ -120,9 +121,11 @@ export async function resumeOrReplace(
     const { job, notes } = await keeper.start(view, version);
     return { kind: 'new', job, notes };
   };
-  const edited = await editedScripts(fs, view.job, { spec: known.planOf(view.job).spec, manifest });
+  const { spec: stored } = known.planOf(view.job);
+  const edited = await editedScripts(fs, view.job, { spec: stored, manifest });
   return keeper.discardFor(view.job, SUPERSEDED, async () => {
-    const mayNeedVersion = edited.length > 0 || (await mayHaveLostTable(options, view));
+    const mayNeedVersion =
+      edited.length > 0 || callsFunctions(stored) || (await mayHaveLostTable(options, view));
     return mayNeedVersion
       ? edit(options, view, { inPlace: resume, replace }, request.keepState)
       : resume();
