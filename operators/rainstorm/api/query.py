@@ -36,6 +36,7 @@ def sql(
     keys: Mapping[str, str | Sequence[str]] | None = None,
     changes: Sequence[str] = (),
     functions: Sequence[Callable[..., Any]] = (),
+    unpinned: Sequence[str] = (),
     time_zone: str = 'UTC',
     name: str = 'sql',
     **tables: Stream,
@@ -52,6 +53,7 @@ def sql(
         keys: By table, the columns of its key. A record replaces the row with its key, and a tombstone deletes it.
         changes: The tables whose records are changes, such as those of Debezium. Each needs a key.
         functions: Deterministic Python functions that the query calls. Their annotations give the types.
+        unpinned: Packages whose upgrades do not affect the functions.
         time_zone: The zone of `current_date`, of calendar days, and of timestamps that have none: 'Europe/Berlin'.
         name: The name of the step.
         tables: The stream of each table name without quotes.
@@ -67,6 +69,8 @@ def sql(
     """
     if isinstance(functions, Stream):  # a table of that name
         tables, functions = {**tables, 'functions': functions}, ()
+    if isinstance(unpinned, Stream):
+        tables, unpinned = {**tables, 'unpinned': unpinned}, ()
     if isinstance(time_zone, Stream):
         tables, time_zone = {**tables, 'time_zone': time_zone}, 'UTC'
     try:
@@ -82,7 +86,7 @@ def sql(
     if functions:
         from .sql_functions import declared_functions
 
-        made.python_functions = declared_functions(functions)
+        made.python_functions = declared_functions(functions, _names(unpinned))
     return Stream(made)
 
 

@@ -27,11 +27,11 @@ _KINDS = {
 _UNIONS = (Union, getattr(types, 'UnionType', Union))
 
 
-def declared_functions(functions: Iterable[Callable[..., Any]]) -> list[PythonFunction]:
+def declared_functions(functions: Iterable[Callable[..., Any]], unpinned: Iterable[str] = ()) -> list[PythonFunction]:
     """Raises GraphError."""
     if callable(functions) or isinstance(functions, (str, dict)) or not isinstance(functions, Iterable):
         raise GraphError('functions= takes a list of functions, as in functions=[domain]')
-    found = list(map(_declared_function, functions))
+    found = [_declared_function(one, tuple(unpinned)) for one in functions]
     names = [one.name.lower() for one in found]
     for one in found:
         if names.count(one.name.lower()) > 1:
@@ -39,7 +39,7 @@ def declared_functions(functions: Iterable[Callable[..., Any]]) -> list[PythonFu
     return found
 
 
-def _declared_function(function: Callable[..., Any]) -> PythonFunction:
+def _declared_function(function: Callable[..., Any], unpinned: tuple[str, ...]) -> PythonFunction:
     name = getattr(function, '__name__', '')
     if not (name.isidentifier() and isinstance(inspect.unwrap(function), (types.FunctionType, types.MethodType))):
         raise GraphError(f'functions= has {function!r}; define a function with def, and annotate its types')
@@ -66,7 +66,7 @@ def _declared_function(function: Callable[..., Any]) -> PythonFunction:
             raise GraphError(f'a query passes a fixed list of arguments, so {name} cannot have the parameter {one}')
     result = declared('return', 'the result', '-> str, for example')
     # What the function names may be defined after the query.
-    return PythonFunction(name, function, tuple(parameters), result, cache(lambda: code_digest(function)))
+    return PythonFunction(name, function, tuple(parameters), result, cache(lambda: code_digest(function)), unpinned)
 
 
 def _declared(hint: Any) -> Declared | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ..runtime.query.pinned_packages import PREFIX as PACKAGE_PREFIX
 from ..runtime.query.sink_keys import TABLE_PREFIX
 from ..sql.api import KEYED, MERGE, READ, RESULT, SLOTS
 from ..state.codec import Codec
@@ -31,7 +32,8 @@ def convert_query(state: ViewState, targets: Sequence[Target]) -> Answers:
     if binding.generation:
         raise IncompatibleStateError(state.name, 'its types were widened while it ran; restore it with one task')
     parts = dict(zip((READ, KEYED, MERGE), targets if len(targets) > 1 else [targets[0]] * 3))
-    for role, names in ((READ, _OF_INPUT), (MERGE, _OF_RESULTS)):
+    packages = [name for name in state.task.data if name.startswith(PACKAGE_PREFIX)]
+    for role, names in ((READ, (*_OF_INPUT, *packages)), (MERGE, _OF_RESULTS)):
         if values := {name: state.task.data[name] for name in names if name in state.task.data}:
             yield parts[role].answer(0, state.name, 'task', values)
     for name, keys in filled.items():

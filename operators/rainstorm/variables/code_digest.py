@@ -1,7 +1,7 @@
 """Identifies a function by its code, and by the user's functions, classes and plain values that it names.
 
 The digest comes from syntax trees, so comments, layout, the file's place and the version of Python do not change it.
-Only a function without a source file is identified by its bytecode. An installed package is identified by its version.
+Only a function without a source file is identified by its bytecode.
 """
 
 from __future__ import annotations
@@ -9,15 +9,12 @@ from __future__ import annotations
 import ast
 import os
 import re
-import sys
 from datetime import date, time, timedelta
 from decimal import Decimal
-from dis import get_instructions
 from functools import cache, partial
 from hashlib import sha256
 from types import CodeType, FunctionType, MethodType, ModuleType
 
-from .package_versions import package_versions
 from .user_code import is_user_class, is_user_function, is_user_module
 
 TYPE_CHECKING = False
@@ -32,9 +29,7 @@ _DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
 def code_digest(function: Any) -> str:
     code = getattr(getattr(function, '__wrapped__', function), '__code__', None)
     folder = os.path.dirname(os.path.abspath(code.co_filename)) if code else ''
-    describer = _Describer(function, folder)
-    text = ascii(describer.value(function)) + ''.join(map(ascii, package_versions(describer.modules)))
-    return sha256(text.encode()).hexdigest()[:32]
+    return sha256(ascii(_Describer(function, folder).value(function)).encode()).hexdigest()[:32]
 
 
 class _Describer:
@@ -44,7 +39,6 @@ class _Describer:
         self._root, self._folder = root, folder.rstrip(os.sep)
         self._open: list[int] = []
         self._seen: set[Any] = set()  # functions, classes and members of modules, which are described once
-        self.modules: set[str] = set()  # those of the described values, and those that their code imports
 
     def value(self, value: Any, names: frozenset[str] = frozenset()) -> Any:
         """`names` are the attributes that the code may read."""
@@ -55,7 +49,6 @@ class _Describer:
         if id(value) in self._open:
             return 'itself'
         self._open.append(id(value))
-        self.modules.add(_module_of(value))
         described = self._parts(value, names)
         self._open.pop()
         return described
@@ -113,23 +106,8 @@ class _Describer:
         names = frozenset(name for one in _codes_in(code) for name in one.co_names) - {'__file__', '__name__'}
         cells = [_contents(cell) for cell in function.__closure__ or ()]
         held = self.value([cells, function.__defaults__, function.__kwdefaults__], names)
-        self.modules.update(_imports(code))
         text = [*map(_syntax, _definitions(code))] or _bytecode(code)
         return text, held, self._members(function.__globals__, names)
-
-
-def _module_of(value: Any) -> str:
-    """Empty for the user's own modules, whose names depend on how the script is loaded."""
-    if isinstance(value, ModuleType):
-        name = value.__name__
-    else:
-        name = (getattr(value, '__module__', None) if callable(value) else None) or type(value).__module__
-    return name if isinstance(name, str) and not is_user_module(sys.modules.get(name)) else ''
-
-
-def _imports(code: CodeType) -> Iterator[str]:
-    for one in _codes_in(code):
-        yield from (step.argval for step in get_instructions(one) if step.opname == 'IMPORT_NAME')
 
 
 def _contents(cell: Any) -> Any:

@@ -14,14 +14,13 @@ import type { LetterRetry } from '../retry/letter-retry.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { namedSavepoint } from '../runs/rebuild.ts';
 import { resumePoints } from '../runs/resume-points.ts';
-import { callsFunctions } from '../runs/row-holders.ts';
 import {
   currentVersion,
   editedScripts,
   hasMadeNothing,
   noteOnScripts,
 } from '../runs/script-versions.ts';
-import { type CodeUpdateOptions, planCode, updateCode } from '../update/code-update.ts';
+import { type CodeUpdateOptions, updateCode } from '../update/code-update.ts';
 import { reloadChangedTables } from '../update/reload-tables.ts';
 import { differingSetting, readWritten } from '../update/written-job.ts';
 import { refuseDeletedOutput } from './deleted-output.ts';
@@ -193,10 +192,6 @@ async function takeCode(
       if (isFault(error, 'UPDATE_UNSUPPORTED') && isReplaceable) return null;
       throw error;
     }
-  } else if (callsFunctions(plan.spec)) {
-    // An upgrade of a package that a function uses changes the query, but no script.
-    const written = await readWritten(fs, view);
-    await planCode(options, plan, { code: plan.spec.code, written, hasSameParsing: true });
   }
   const note = await noteOnScripts(fs, plan, brought);
   return note === null ? notes : [...notes, note];

@@ -65,10 +65,6 @@ function isChanging({ plan, mayChange }: StoredQuery): boolean {
   return (plan.outputs ?? [plan]).some(({ appendOnly }) => !appendOnly);
 }
 
-export function callsFunctions({ queries = [] }: JobSpec): boolean {
-  return queries.some((query) => query.callsFunctions);
-}
-
 export function keepsRows(query: StoredQuery): boolean {
   return isChanging(query) || (query.plan?.operators.some(({ state }) => state !== 'none') ?? true);
 }

@@ -21,7 +21,6 @@ import { removePackage } from '../package/job-package.ts';
 import { isFollowed } from '../results/open-results.ts';
 import { type ResumeOptions, resumeJob } from '../resume/resume-job.ts';
 import { isSameJob } from '../runs/known-jobs.ts';
-import { callsFunctions } from '../runs/row-holders.ts';
 import { currentVersion, editedScripts, recordScripts } from '../runs/script-versions.ts';
 import { obstacle as savepointObstacle } from '../savepoints/saved-frames.ts';
 import { updateCode } from '../update/code-update.ts';
@@ -91,7 +90,9 @@ function rebuilding<T>(plan: JobPlan, replace: (() => Promise<T>) | null): () =>
   if (queries === undefined || !isFollowed(plan))
     throw fault('VERSION_REFUSED', { obstacle: `${name} has no query that follows a source` });
   if (replace !== null) return replace;
-  throw fault('USAGE', { problem: `--rebuild needs a running job; resume ${name} first` });
+  throw fault('USAGE', {
+    problem: `--rebuild needs a running job; resume ${name} first, or run it with --restart`,
+  });
 }
 
 /** Resumes the version of a resting job that `request` is the command of, if there is one (2). */
@@ -121,11 +122,9 @@ export async function resumeOrReplace(
     const { job, notes } = await keeper.start(view, version);
     return { kind: 'new', job, notes };
   };
-  const { spec: stored } = known.planOf(view.job);
-  const edited = await editedScripts(fs, view.job, { spec: stored, manifest });
+  const edited = await editedScripts(fs, view.job, { spec: known.planOf(view.job).spec, manifest });
   return keeper.discardFor(view.job, SUPERSEDED, async () => {
-    const mayNeedVersion =
-      edited.length > 0 || callsFunctions(stored) || (await mayHaveLostTable(options, view));
+    const mayNeedVersion = edited.length > 0 || (await mayHaveLostTable(options, view));
     return mayNeedVersion
       ? edit(options, view, { inPlace: resume, replace }, request.keepState)
       : resume();

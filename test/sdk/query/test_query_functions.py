@@ -3,7 +3,6 @@
 import itertools
 import json
 import os
-import sys
 import tempfile
 import unittest
 from contextlib import redirect_stderr
@@ -270,35 +269,6 @@ def other():
             self.assertEqual(code_digest(self.function(old, new)), digest, new)
         for old, new in [('+ len', '- len'), ('n * RATE', 'n + RATE'), ('= 2', '= 3'), ('a+', 'b+'), ('= 0', '= 1')]:
             self.assertNotEqual(code_digest(self.function(old, new)), digest, new)
-
-    def digest_with_packages(self, old, new, **versions):
-        with tempfile.TemporaryDirectory() as folder:
-            site = Path(folder, 'site-packages')
-            for name in ('tax_rates', 'tax_tables', 'tax_plots'):
-                version = versions.get(name, 1)
-                info = site / f'py_{name}-{version}.dist-info'
-                info.mkdir(parents=True)
-                needs = 'Requires-Dist: Py.Tax-Tables>=1\nRequires-Dist: py-tax-plots; extra == "all"\n'
-                (info / 'METADATA').write_text(f'Name: py-{name}\nVersion: {version}\n{needs}')
-                (info / 'RECORD').write_text(f'{name}.py,,\n')
-                (site / f'{name}.py').write_text('def rate(): ...\nclass Rates: ...\nrates = Rates()')
-            with mock.patch.object(sys, 'path', [str(site), *sys.path]):
-                self.addCleanup(sys.modules.pop, 'tax_rates', None)
-                return code_digest(self.function(old, new))
-
-    def test_the_digest_covers_the_versions_of_the_packages_that_the_function_needs(self):
-        for edit in [
-            ('def other', 'import tax_rates as RATE\ndef other'),
-            ('def other', 'from tax_rates import rate as RATE\ndef other'),
-            ('def other', 'from tax_rates import rates as RATE\ndef other'),
-            ('    return n * RATE', '    import tax_rates'),
-        ]:
-            digest = self.digest_with_packages(*edit)
-            self.assertNotEqual(self.digest_with_packages(*edit, tax_rates=2), digest, edit)
-            self.assertNotEqual(self.digest_with_packages(*edit, tax_tables=2), digest, edit)
-            self.assertEqual(self.digest_with_packages(*edit, tax_plots=2), digest, edit)
-        unused = self.digest_with_packages('def other', 'import tax_rates\ndef other')
-        self.assertEqual(unused, code_digest(self.function()))
 
     @long
     def test_an_edit_changes_the_query_and_its_plan(self):

@@ -7,7 +7,7 @@ import weakref
 from time import monotonic
 
 from ...sql.api import PartView, column_of_path, watchable_columns
-from ...state.store import StepState
+from ...state.store import IncompatibleJobError, StepState
 from ..query_state import ViewChange
 from .binding import Binding
 
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
     from ...sql.api import PythonFunction
     from ...state.store import Changes, Store, TableChanges
+    from .pinned_packages import PinnedPackages
 
 # The table that stands for the view. Its `binding` begins an empty view, and each `piece` is restored into that.
 # Moved state has `rows` and `positions`, and `removed` lists slots whose rows are deleted.
@@ -37,6 +38,7 @@ class ViewState(StepState):
         self.role: str | None = None
         self.functions: Sequence[PythonFunction] = ()
         self._view: PartView | None = None
+        self._packages: PinnedPackages | None = None
         self._removed: list[int] = []  # since the last changes
         self._last_moved: tuple[bytes, int] | None = None
         self._is_binding_logged = binding.plan is not None  # the job has stored it
@@ -138,7 +140,20 @@ class ViewState(StepState):
         """What makes another task apply `values` to its view."""
         return {self.name: (self.signature, {VIEW: ({}, [ViewChange(dict(values))])})}
 
+    def _pinned_packages(self) -> PinnedPackages | None:
+        plan = self.binding.plan
+        if not self.functions or plan is None:
+            return None
+        if self._packages is None and (not plan.append_only or any(one.state != 'none' for one in plan.operators)):
+            from .pinned_packages import PinnedPackages
+
+            self._packages = PinnedPackages(self.functions)
+        return self._packages
+
     def changes(self) -> dict[Any, TableChanges]:
+        if self.has_view and (packages := self._pinned_packages()):
+            for key, version in packages.newly_loaded().items():
+                self.task.put(key, version)
         changes, values = super().changes(), self._view_changes()
         operations, self._conversions = [*self._conversions, *([ViewChange(values)] if values else [])], []
         if operations:
@@ -171,6 +186,8 @@ class ViewState(StepState):
         for one in [operation.values for operation in operations] or [values]:
             self._apply_to_view(one)
         super().apply({name: change for name, change in changes.items() if name != VIEW})
+        if (packages := self._pinned_packages()) and (reason := packages.mismatch(self.task.data)):
+            raise IncompatibleJobError(self.name, reason)
 
     def _apply_to_view(self, values: Mapping[str, Any]) -> None:
         if 'binding' in values:

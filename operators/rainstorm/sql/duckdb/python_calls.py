@@ -55,6 +55,8 @@ class PythonFunction:
     parameters: tuple[Declared, ...]
     result: Declared
     digest: Callable[[], str]
+    # The packages whose upgrades do not change its results.
+    unpinned: tuple[str, ...] = ()
 
 
 class _RowError(Exception):
@@ -222,7 +224,7 @@ class _Caller:
     def _drift(self, arguments: tuple[Any, ...]) -> SqlError:
         return SqlError(
             f'{self._shown(arguments)} has given two different results, but a function in a query must be '
-            'deterministic. Call it in a Python step before the query instead.'
+            'deterministic. Call it in a Python step before the query instead. After a one-time change, use --restart.'
         )
 
 
