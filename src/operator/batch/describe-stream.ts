@@ -9,6 +9,7 @@
  *   D4  Once the job is planned, its other processes may be started before their tasks (`startSpares`). They wait
  *       and are given away like the first.
  *   D5  If the job's tasks will run in another process, that one loads the file (`inspectElsewhere`).
+ *   D6  A task never takes a process whose answer a caller awaits, because the answer would go to the task.
  */
 import { assert, type Clock, fault, present, type Timer } from '../../core/index.ts';
 import type { PlanRequest, StoredQuery } from '../../job/index.ts';
@@ -87,6 +88,8 @@ const waiting = new WeakMap<OperatorCommand, Started>();
 const spares = new WeakMap<OperatorCommand, Started[]>();
 /** D3, by what they were started with. */
 const ahead = new Map<string, Started>();
+/** Those that were started ahead and still owe their description to a caller (D6). */
+const awaited = new WeakSet<Started>();
 const inspectors = new WeakMap<OperatorCommand, Inspector | null>();
 
 /** Sends all later questions about the file of `command` to `inspector`; null: to this process (D5). */
@@ -257,7 +260,9 @@ export function describeAhead(
   groupsFile?: string,
 ): Promise<StreamDescription> {
   startAhead(command, clock, groupsFile);
-  return present(ahead.get(commandKey(command)), 'a process that was started ahead').description;
+  const started = present(ahead.get(commandKey(command)), 'a process that was started ahead');
+  awaited.add(started);
+  return started.description.finally(() => awaited.delete(started));
 }
 
 /** Ends the process that was started ahead for `command`, unless a job has taken it. */
@@ -272,9 +277,10 @@ export function endAhead(command: OperatorCommand): void {
 function takeAhead(command: OperatorCommand): Started | null {
   const key = commandKey(command);
   const started = ahead.get(key);
+  if (started === undefined || awaited.has(started)) return null;
   ahead.delete(key);
-  started?.timer.cancel();
-  return started?.process.isAlive === true ? started : null;
+  started.timer.cancel();
+  return started.process.isAlive ? started : null;
 }
 
 /** Equal for commands that start the same process. */

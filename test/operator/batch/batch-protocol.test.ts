@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import {
   type BatchAnswer,
+  describeAhead,
   describeStream,
+  endAhead,
   endWaiting,
   type InputBatch,
   type KeptState,
@@ -328,6 +330,15 @@ test('a task takes the process that was started ahead, before it has said anythi
   startAhead(command, steadyClock);
   const { pool } = poolOf(t, command);
   await pool.start();
+  await submit(pool, recordsOf(numbers(0, 300)));
+  t.is(await lastOf(pool), sumsOf(300));
+});
+
+test('a task leaves a process that was started ahead to the caller that awaits its description', async (t) => {
+  const command = await commandOf(fileOf(t, sums));
+  t.teardown(() => endAhead(command));
+  const { pool } = poolOf(t, command);
+  await Promise.all([describeAhead(command, steadyClock), pool.start()]);
   await submit(pool, recordsOf(numbers(0, 300)));
   t.is(await lastOf(pool), sumsOf(300));
 });
