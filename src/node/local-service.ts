@@ -15,8 +15,7 @@ export interface LocalServiceOptions extends NodeServiceOptions {
   readonly readsStdin: RunService['readsStdin'];
   readonly continuations: Continuations;
   readonly kernels: KernelPool;
-  /** Whether another process runs the job of this name, and so writes its results. */
-  readonly hasOwnRun: (name: string) => boolean;
+  readonly completeExport: LocalService['completeExport'];
 }
 
 /** What a run needs beside what any command may ask. */
@@ -39,7 +38,7 @@ export interface LocalService extends RunService {
 }
 
 export function localService(options: LocalServiceOptions): LocalService {
-  const { jobs, here, fs, readsStdin, continuations, kernels } = options;
+  const { jobs, here, fs, readsStdin, continuations, kernels, completeExport } = options;
   return {
     ...nodeService(options),
     /** Every task is here, whatever address its channels had and whichever process it ran in. */
@@ -55,9 +54,7 @@ export function localService(options: LocalServiceOptions): LocalService {
     readsStdin,
     continuations,
     kernels,
-    async completeExport(job) {
-      if (!options.hasOwnRun((await jobs.job(job)).name)) await jobs.completeExport(job);
-    },
+    completeExport,
     unfinished: (spec) => jobs.unfinished(spec),
   };
 }

@@ -83,6 +83,7 @@ import { type LocalService, localService } from './local-service.ts';
 import { searchFolder } from './log-search.ts';
 import { OpenConnections } from './open-connections.ts';
 import { makeSocketFolder } from './socket-folder.ts';
+import { StoppedOutputs } from './stopped-outputs.ts';
 
 /** What a node that is alone is called. */
 const LOCAL = 'local';
@@ -264,17 +265,19 @@ async function openParts(
   const logs: LogSearch = {
     searchLogs: (pattern, signal) => searchFolder(dir.logs, { node: 'local', pattern }, signal),
   };
-  const copies = new LocalCopies(fs);
+  const hasRun = (name: string): boolean => name === options.expected?.name || guests.hasHome(name);
+  const outputs = new StoppedOutputs(jobs, hasRun);
+  closers.push(() => outputs.close());
   const service = localService({
     continuations,
     kernels,
     readsStdin: (spec) => operators.readsStdin(spec, clock),
-    hasOwnRun: (name) => guests.hasHome(name),
+    completeExport: (job) => outputs.complete(job),
     jobs,
     here,
     figures: here,
     fs,
-    copies,
+    copies: new LocalCopies(fs),
     logs,
     close,
   });
@@ -286,9 +289,9 @@ async function openParts(
     const { host, receivers } = guests.serve(connection, jobs);
     const files = serveFiles(fs);
     const methods = {
-      ...serviceMethods(forAnyRelease(service)),
+      ...serviceMethods(forAnyRelease(outputs.forCommand(service))),
       ...versionMethods(),
-      ...methodsOf(guestRequests, () => host),
+      ...methodsOf(guestRequests, () => outputs.forGuest(host)),
       ...methodsOf(guestFileRequests, () => files),
     };
     return [new RpcServer(connection, methods, log), ...receivers];

@@ -231,3 +231,28 @@ test.serial('dlq retry without dead letters leaves a running job alone', async (
   host.interrupt();
   t.is((await host.ended).code, 0);
 });
+
+const total = `import rainstorm
+lines = rainstorm.lines('in.txt', follow=True)
+lines.aggregate({'n': rainstorm.agg.count()}).to('total.jsonl')
+rainstorm.run()
+`;
+
+test.serial('stop completes the output of a suspended job while another job runs', async (t) => {
+  t.timeout(600_000);
+  const place = new Place(t);
+  place.write('host.in', '1\n');
+  const host = startRainstorm(t, place.job(following('host')), { cwd: place.dir });
+  await hasLines(place, 'host.out', 1);
+  place.write('in.txt', numbers(0, 10));
+  place.write('total.py', total);
+  const run = startRainstorm(t, ['run', 'total.py'], { cwd: place.dir });
+  const hasRead = async (): Promise<boolean> =>
+    /total +running .* - +10 /.test((await place.run(['jobs'])).stdout);
+  await until(hasRead, { what: 'ten records read' });
+  t.is((await run.kill('SIGINT')).code, 0);
+
+  await place.done(t, ['stop', 'total']);
+  t.deepEqual(place.lines('total.jsonl'), ['{"n": 10}']);
+  t.is((await host.kill('SIGINT')).code, 0);
+});
