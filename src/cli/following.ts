@@ -35,6 +35,7 @@ import {
 } from './format/index.ts';
 import { type Io, write } from './io.ts';
 import { progressOf, type SourceSizes } from './progress.ts';
+import { successorOf } from './rebuilding.ts';
 import { resultExcerpt } from './result-excerpt.ts';
 import { sourceSize } from './source-size.ts';
 import { tasksAdvice } from './tasks-advice.ts';
@@ -105,7 +106,12 @@ export class Following {
         }
         this.#reportOutages(seen);
         if (quiet) continue;
-        this.#view.update(progressOf(seen, sizes, this.#elapsed(first)));
+        const progress = progressOf(seen, sizes, this.#elapsed(first));
+        // The switch to a new version makes the next write of the old one fail.
+        const givesWay = seen.state === 'failed' && (await successorOf(service, seen));
+        this.#view.update(
+          givesWay ? { ...progress, phase: 'giving way to a new version' } : progress,
+        );
         if (isResting(seen.state)) continue;
         await this.#reportFailure(seen);
         await this.#suggestTasks(seen);

@@ -35,16 +35,21 @@ export function obstacleOf(submitted: Submitted): string | undefined {
 }
 
 /** The version of a job that a command follows once `ended` has been replaced, has failed or has been discarded. */
+export async function successorOf(service: Service, ended: JobView): Promise<JobView | undefined> {
+  if (ended.state !== 'cancelled' && ended.state !== 'failed') return undefined;
+  const old = ended.isPending && ended.state === 'cancelled' ? ended.replaces : ended.job;
+  return (await service.jobs()).findLast(({ job, replaces, state, isPending }) =>
+    replaces === old ? !isPending || !isResting(state) : job === old && !isResting(state),
+  );
+}
+
+/** Announces and returns the successor of a job. */
 export async function nextVersion(
   service: Service,
   ended: JobView,
   io: Io,
 ): Promise<JobView | undefined> {
-  if (ended.state !== 'cancelled' && ended.state !== 'failed') return undefined;
-  const old = ended.isPending && ended.state === 'cancelled' ? ended.replaces : ended.job;
-  const next = (await service.jobs()).findLast(({ job, replaces, state, isPending }) =>
-    replaces === old ? !isPending || !isResting(state) : job === old && !isResting(state),
-  );
+  const next = await successorOf(service, ended);
   if (next !== undefined)
     await write(io.stderr, `job ${next.name} continues as ${next.job.slice(0, 8)}\n`);
   return next;

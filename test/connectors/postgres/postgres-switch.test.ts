@@ -96,6 +96,7 @@ serialTest('an update succeeds if the query is rebuilt meanwhile', async (t) => 
     if (!t.passed) t.log(update.stderr());
   });
   await until(() => running.stderr().includes('continues as'), { what: 'the old job to fail' });
+  t.notRegex(running.stderr(), /: failed,/);
   await commit();
   const { code, stderr } = await update.ended;
   t.is(code, 0, stderr);
