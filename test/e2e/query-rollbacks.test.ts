@@ -196,6 +196,22 @@ test.serial(
   },
 );
 
+for (const name of ['q', 'moved']) {
+  test.serial(`a new run needs --overwrite for the table of its restore ${name}`, async (t) => {
+    const job = await saved(t, ['--stop']);
+    await job.suspend();
+    add(job, 'DE,1,5');
+    job.start([...RESTORE, '--name', name, '--data', 'other']);
+    await job.shows('DE|30 FR|35');
+    await job.suspend();
+    for (const words of [RUN, [...RUN, '--restart']])
+      t.regex(await refusal(job, words), new RegExp(`^2 .*--overwrite.*job ${name} .*taken over`));
+    add(job, 'DE,1,5');
+    job.start([...RUN, '--overwrite']);
+    await job.shows('DE|35 FR|35');
+  });
+}
+
 test.serial('a restore rebuilds a table that has lost one row', async (t) => {
   const job = await saved(t, ['--stop']);
   await job.suspend();

@@ -7,7 +7,7 @@ import type { ForeignKey } from './sql-table.ts';
 export interface TableFindings {
   readonly hasRows?: boolean;
   /** See `table-owner.ts`. */
-  readonly owner?: { readonly id: string; readonly name: string };
+  readonly owner?: { readonly id: string; readonly name: string; readonly restoredAs?: string };
   /** Of a query: the table does not exist yet. */
   readonly isNew?: boolean;
   readonly misfit?: Misfit;

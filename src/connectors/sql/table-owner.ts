@@ -20,6 +20,7 @@ import type { TableFindings } from './table-findings.ts';
 type Context = ConnectorContext<unknown, SinkSpec>;
 
 const REPLACED = -1;
+const TAKE_BACK = '--restart --overwrite, without --from';
 
 /** Call it in the transaction that creates the sink's progress row. */
 export async function takeOver(context: Context, table: SqlTable): Promise<void> {
@@ -80,10 +81,9 @@ export async function checkOwner(
   const isOwner = restored === undefined ? id === ownId(context) : restored === jobId(context);
   if (isOwner || (mayInherit && context.spec.previousOwners?.includes(id))) return;
   await table.query('ROLLBACK');
-  const withoutFrom = context.spec.ownedBy === undefined ? '' : ' --overwrite, without --from';
   throw failed(
     context,
-    `the job ${name} (${(restored ?? id).slice(0, 8)}) has taken over this table; write to another table, or take it back with --restart${withoutFrom}`,
+    `the job ${name} (${(restored ?? id).slice(0, 8)}) has taken over this table; write to another table, or take it back with ${TAKE_BACK}`,
   );
 }
 
@@ -91,7 +91,7 @@ export async function checkOwner(
 export function checkNotReplaced(context: Context, delivered: number): void {
   if (delivered !== REPLACED) return;
   const problem = 'a new version of the job has taken over its tables';
-  throw failed(context, `${problem}; take them back with --restart --overwrite`);
+  throw failed(context, `${problem}; take them back with ${TAKE_BACK}`);
 }
 
 /** The progress table must exist. */
@@ -102,8 +102,8 @@ export async function findOwner(
   const sql = `SELECT job FROM ${table.progress} WHERE writer = $1`;
   const [row] = await database.query(sql, [rowOf(table)]);
   if (row === undefined) return {};
-  const [id, name] = String(row.job).split(' ');
-  return { owner: { id, name } };
+  const [id, name, restoredAs] = String(row.job).split(' ');
+  return { owner: { id, name, ...(restoredAs && { restoredAs }) } };
 }
 
 function rowOf(table: Pick<SqlTable, 'id'>): string {

@@ -40,6 +40,7 @@ import {
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { withReplacedRows } from '../runs/rebuild.ts';
 import { storeScripts } from '../runs/script-versions.ts';
+import { refuseTakingBack } from '../runs/taken-tables.ts';
 import { Restore } from '../savepoints/restore.ts';
 import { isQueried } from '../streams/limit-tasks.ts';
 import { refusePartialTables } from '../streams/lookup-tables.ts';
@@ -124,7 +125,10 @@ async function acceptNew(
   if (isQueried(job)) refuseRedelivery(replacing, delivered);
   if (rebuilt === null) await refuseMixedRows(fs, known, replacing);
   else refuseRetypedKeys(replacing, known.newest(spec.name)?.spec ?? replacing);
-  if (!request.overwrite) refuseOccupiedMirrors(resolved.spec, owned, (url) => known.writerOf(url));
+  if (!request.overwrite) {
+    refuseOccupiedMirrors(resolved.spec, owned, (url) => known.writerOf(url));
+    refuseTakingBack(replacing, known);
+  }
   const held = withHeldQueries(withFittedTables(replacing));
   const fitted = await fitSinks(fs, { id, spec: held }, accepted);
   checkSpec(fitted.spec, options.specBytesMax);
