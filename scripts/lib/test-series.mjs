@@ -17,7 +17,8 @@ const NAMES = {
   'connectors/kafka': 'kafka time-recipes',
   'connectors/parquet': 'jobs query-values stored-groups',
   'connectors/postgres': `json-nulls postgres-commits postgres-jobs postgres-locks postgres-lookups postgres-migrations
-    postgres-mirror postgres-rebuild postgres-result-tables postgres-switch postgres-time postgres-versions`,
+    postgres-mirror postgres-rebuild postgres-restores postgres-result-tables
+    postgres-switch postgres-time postgres-versions`,
   'connectors/s3': 's3-jobs',
   'connectors/sqlite': 'sqlite-sink',
   crash: `csv-kills daily-kills failpoints faults folder-kills followed-folder own-state-kills

@@ -129,7 +129,7 @@ export interface SavepointTerms {
   /** Why no savepoint can be taken at this position, and what to do. */
   readonly problem?: string;
   /** What the job keeps in the external system and can only hand over by stopping, and a note on its cost. */
-  readonly handsOver?: { readonly what: string; readonly note: string };
+  readonly handsOver?: { readonly what: string; readonly note: string; readonly position?: string };
 }
 
 /** What decides whether a table can be mirrored, and how. */
@@ -236,6 +236,8 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
   retains?(context: NamedSource<Options>): string | null;
   /** Only for a source whose position is not enough for another job to continue from. */
   savepoint?(context: NamedSource<Options>, position: SourcePosition | null): SavepointTerms;
+  /** Why a restored job cannot get what the savepoint hands over, and what to do; null if it can. */
+  handoverProblem?(context: CheckedContext<Options, SourceSpec, Checked>): Promise<string | null>;
   /**
    * For a source of files: the first one, from which submission detects the encoding, delimiter and
    * header. Without it, or with null, each record is one line of UTF-8 (`external/route-lines.ts`).

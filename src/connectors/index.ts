@@ -26,6 +26,7 @@ export {
   compareSink,
   fingerprintSink,
   guaranteesOf,
+  handoverProblem,
   lostRecords,
   peekAt,
   registeredFields,

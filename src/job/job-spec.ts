@@ -13,6 +13,7 @@ import { isAbsolute, join } from 'node:path';
 import type { FieldTypes } from './data-types.ts';
 import type { JobCode } from './job-code.ts';
 import type { StoredQuery } from './queries.ts';
+import type { SlotOwner } from './slot-owner.ts';
 import type { StagePart } from './stage-part.ts';
 import type { Upload } from './uploads.ts';
 
@@ -101,8 +102,7 @@ export interface ConnectorSpec {
   readonly options: Readonly<Record<string, unknown>>;
   /** What the connector found at submission. */
   readonly checked?: unknown;
-  /** The source of an earlier job whose replication slot this one has taken over with a savepoint. */
-  readonly owner?: { readonly id: string; readonly jobName: string } | undefined;
+  readonly owner?: SlotOwner | undefined;
 }
 
 /** One file that tuples are read from. */

@@ -43,12 +43,15 @@ const csvOptionsOf = z.strictObject({
     .nullable(),
 });
 
+const sourceName = z.strictObject({ id: z.string(), jobName: name });
+const handover = z.strictObject({ from: z.array(sourceName), position: z.string().optional() });
+
 const connector = z
   .strictObject({
     kind: name,
     options: z.record(z.string(), z.unknown()),
     checked: z.unknown().optional(),
-    owner: z.strictObject({ id: z.string(), jobName: name }).optional(),
+    owner: sourceName.extend({ takesOver: handover.optional() }).optional(),
   })
   .optional();
 

@@ -269,6 +269,17 @@ export function savepointTerms(
   return bound?.side.savepoint?.(named(job, bound), at) ?? {};
 }
 
+/** Why a restored job cannot take over what the saved sources have kept for it; null if it can. */
+export async function handoverProblem(job: Job, host: ConnectorHost): Promise<string | null> {
+  for (const index of job.spec.sources.keys()) {
+    const bound = boundReader(job, index);
+    if (bound?.side.handoverProblem === undefined) continue;
+    const problem = await limited(bound, host, bound.side.handoverProblem);
+    if (problem !== null) return problem;
+  }
+  return null;
+}
+
 function named({ spec }: Job, { endpoint, id }: BoundSource): NamedSource<unknown> {
   return { ...endpoint, id, jobName: endpoint.spec.connector?.owner?.jobName ?? spec.name };
 }

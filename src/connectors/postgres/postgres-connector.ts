@@ -11,6 +11,7 @@ import { columnMeanings } from './source/column-meanings.ts';
 import { DatabaseSource } from './source/database-source.ts';
 import { needOfHistory, needsOnlyCurrentRows } from './source/downstream.ts';
 import { handedOverSlot, releaseSlot, slotNote } from './source/replication-slot.ts';
+import { handoverProblem } from './source/slot-handover.ts';
 import {
   needsSnapshotFile,
   type PostgresSourceOptions,
@@ -83,8 +84,13 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
         problem: `it is still reading the snapshot of ${context.url}; try again after that`,
       };
     }
-    return context.spec.follow ? { handsOver: handedOverSlot(context) } : {};
+    if (!context.spec.follow) return {};
+    const at = position as TablePosition | null;
+    const lsn = at?.kind === 'start' ? at.changes?.lsn : at?.lsn;
+    return { handsOver: { ...handedOverSlot(context), ...(lsn && { position: lsn }) } };
   },
+
+  handoverProblem,
 
   async release(context) {
     if (context.spec.follow) await releaseSlot(context);

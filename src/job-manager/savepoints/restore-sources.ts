@@ -1,5 +1,10 @@
 /** Which saved source each source of a new job continues, and whether its position still fits. */
-import { boundSource, locate, savepointTerms } from '../../connectors/index.ts';
+import {
+  boundSource,
+  locate,
+  type SourcePosition,
+  savepointTerms,
+} from '../../connectors/index.ts';
 import {
   isPipe,
   type JobPlan,
@@ -11,6 +16,9 @@ import {
   withGroups,
 } from '../../job/index.ts';
 import type { SavepointHeader } from './savepoint-file.ts';
+
+/** How many jobs in a row may pass on a slot that they never connected to. */
+const HANDOVERS_MAX = 4;
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
 
@@ -57,17 +65,25 @@ export interface SourcePair {
   readonly index: number;
 }
 
-/** The source with what it takes over from the saved one in its external system, such as a replication slot. */
-export function withOwner({ saved, origin, job, index }: SourcePair): SourceSpec {
+/**
+ * The source with what it takes over from the saved one in its external system, such as a replication slot.
+ * @param positions by saved source
+ */
+export function withOwner(
+  { saved, origin, job, index }: SourcePair,
+  positions: ReadonlyMap<number, SourcePosition>,
+): SourceSpec {
   const source = job.spec.sources[index];
   const reader = readerOfSource(saved.spec, origin);
   const bound = boundSource(saved, reader);
-  if (!source.connector || bound === null || !savepointTerms(saved, reader, null).handsOver)
-    return source;
-  const owner = saved.spec.sources[reader].connector?.owner ?? {
-    id: bound.id,
-    jobName: saved.spec.name,
-  };
+  const { handsOver } = savepointTerms(saved, reader, positions.get(reader) ?? null);
+  if (!source.connector || bound === null || !handsOver) return source;
+  const before = saved.spec.sources[reader].connector?.owner;
+  const last = { id: bound.id, jobName: before?.jobName ?? saved.spec.name };
+  const [first, ...later] = [...(before?.takesOver?.from ?? []), last];
+  const from = [first, ...later.slice(-HANDOVERS_MAX)];
+  const takesOver = { from, position: handsOver.position };
+  const owner = { id: `${job.id}_r${reader}`, jobName: job.spec.name, takesOver };
   return { ...source, connector: { ...source.connector, owner } };
 }
 

@@ -7,6 +7,7 @@
 import type { SubmitRequest } from '../../api/index.ts';
 import {
   destinationFileName,
+  handoverProblem,
   restoredPosition,
   type SourcePosition,
   UNREAD_TABLE,
@@ -37,6 +38,7 @@ import {
 import { KernelPool } from '../../kernels/index.ts';
 import { decodeCbor } from '../../wire/index.ts';
 import { SourceRoutes, seedSource } from '../../worker/index.ts';
+import { connectorHost } from '../resolve/external-systems.ts';
 import { refuseOccupiedMirrors } from '../resolve/resolve-mirror.ts';
 import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
@@ -135,7 +137,8 @@ export class Restore {
   async storeSourceFiles(): Promise<JobSpec> {
     const { fs } = this.#options;
     const { id, spec } = this.#job;
-    const sources = this.#sources(spec, (pair) => withReload(pair, withOwner(pair)));
+    const sources = this.#sources(spec, (pair) => withReload(pair, spec.sources[pair.index]));
+    const positions = new Map<number, SourcePosition>();
     // A submission that is repeated after a lost answer may find part of them.
     for (const source of spec.sources.keys()) {
       for (const nameOf of Object.values(SOURCE_FILES)) await removeFile(fs, nameOf(id, source));
@@ -150,12 +153,15 @@ export class Restore {
         (origin) => origin >= 0 && readerOfSource(this.saved.spec, origin) === source,
       );
       if (index < 0) continue;
-      if (kind === 'position')
-        this.#positions.set(index, decodeCbor(this.#next.data) as SourcePosition);
-      else if (sources[index].reload === undefined)
+      if (kind === 'position') {
+        const position = decodeCbor(this.#next.data) as SourcePosition;
+        this.#positions.set(index, position);
+        positions.set(source, position);
+      } else if (sources[index].reload === undefined)
         await append(fs, id, SOURCE_FILES[kind](id, index), this.#next.data);
     }
-    return { ...spec, sources };
+    const owned = this.#sources({ ...spec, sources }, (pair) => withOwner(pair, positions));
+    return { ...spec, sources: owned };
   }
 
   /** The job as it is stored: it reads its sources as the saved job did. @throws SAVEPOINT_MISMATCH */
@@ -237,12 +243,15 @@ export class Restore {
     await this.#seedResults(plan);
     await inheritLoaded(fs, this.#header, plan);
     const oldRows = await this.#judgeOldRows(plan, request);
-    if (oldRows.kind === 'keep')
+    if (oldRows.kind === 'keep') {
+      const problem = await handoverProblem(plan, connectorHost(this.#options, plan.id));
+      if (problem !== null) throw refused(problem);
       return [
         ...this.#notes(),
         ...warningsOfEmptyQueries(this.saved.spec, spec, oldRows.warnings),
         ...oldRows.warnings,
       ];
+    }
     const own = sinkSpecs(this.saved.spec).map(({ file }) => file);
     if (!overwrite) refuseOccupiedMirrors(spec, own, (url) => this.#options.known.writerOf(url));
     await markOutdated(fs, plan);

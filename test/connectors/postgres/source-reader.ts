@@ -2,7 +2,7 @@
 import type { ExecutionContext } from 'ava';
 import type { Source, SourcePosition } from '../../../src/connectors/index.ts';
 import { postgresConnector } from '../../../src/connectors/postgres/postgres-connector.ts';
-import { slotName } from '../../../src/connectors/postgres/source/replication-slot.ts';
+import { slotName } from '../../../src/connectors/postgres/source/slot-names.ts';
 import { present, silentLog, systemClock } from '../../../src/core/index.ts';
 import { parseJobFile, planJob } from '../../../src/job/index.ts';
 import { KernelPool } from '../../../src/kernels/index.ts';

@@ -3,7 +3,7 @@ import { failed } from '../../external/errors.ts';
 import { holds, type TableDefinition } from '../client/catalog.ts';
 import { Connection, serverError } from '../client/connection.ts';
 import { identityProblem, partitionedIdentity } from './replica-identity.ts';
-import { publicationName } from './replication-slot.ts';
+import { publicationName } from './slot-names.ts';
 import type { SourceContext } from './source-options.ts';
 import { serverVersion } from './source-sessions.ts';
 import { isPublishedWhole, readTableState, unreportedRows } from './table-state.ts';

@@ -25,7 +25,8 @@ import { Connection } from '../client/connection.ts';
 import { ChangeStream } from './change-stream.ts';
 import { dueCopy, MigrationGap } from './migration-gap.ts';
 import { parseLsn } from './pgoutput.ts';
-import { unpublishOthers } from './replication-slot.ts';
+import { checkSlot, enableFailover, unpublishOthers, whenSlotIsFree } from './replication-slot.ts';
+import { takeSavedSlot } from './slot-handover.ts';
 import {
   type SnapshotFile,
   storeFollowedSnapshot,
@@ -288,7 +289,12 @@ export class DatabaseSource implements Source {
     const { sessions } = await this.#connect();
     if (this.#task.plan.spec.savepoint !== undefined) {
       const contexts = this.#tables.map(({ context }) => context);
-      await sessions.control.run((connection) => unpublishOthers(contexts, connection));
+      await sessions.control.run(async (connection) => {
+        // Without the slot, the publication belongs to another restore.
+        await checkSlot(this.#context, connection, parseLsn(from.lsn));
+        await unpublishOthers(contexts, connection);
+      });
+      await enableFailover(this.#context, sessions);
     }
     const stream = await ChangeStream.open(this.#tables, sessions, from, {
       arrived: this.#task.arrived,
@@ -307,6 +313,7 @@ export class DatabaseSource implements Source {
     const version = await control.run(async (connection) => {
       await fence();
       await connection.endOlderSessions();
+      if (follow) await whenSlotIsFree(context, () => takeSavedSlot(context, connection));
       return serverVersion(connection);
     });
     if (!follow) control.close();

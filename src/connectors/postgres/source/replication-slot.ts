@@ -16,22 +16,30 @@ import { holds } from '../client/catalog.ts';
 import { Connection, serverError } from '../client/connection.ts';
 import { type Lsn, parseLsn } from './pgoutput.ts';
 import { identityProblem } from './replica-identity.ts';
+import { ownsPublication, takeSavedSlot } from './slot-handover.ts';
+import {
+  handoverOf,
+  ownPublication,
+  publicationName,
+  type SlotUser,
+  slotName,
+} from './slot-names.ts';
 import type { CheckedSource, SourceContext } from './source-options.ts';
+import type { Sessions } from './source-sessions.ts';
 
 export const START_OVER = 'start over with --restart';
 
-type SlotOwner = Pick<SourceContext, 'url' | 'jobName' | 'id'>;
+/** The first release whose standbys can keep a copy of a slot. */
+const FAILOVER_VERSION = 17;
 
-/** Also the name of the job's own publication. It has only the characters that a slot allows. */
-export function slotName({ jobName, id }: SlotOwner): string {
-  return `rainstorm_${jobName
-    .toLowerCase()
-    .replace(/[^a-z0-9]/g, '_')
-    .slice(0, 15)}_${id}`;
-}
-
-export function publicationName(context: SourceContext): string {
-  return context.options.publication ?? slotName(context);
+/** A copy of a slot lacks this setting. */
+export async function enableFailover(
+  context: SourceContext,
+  { data, version }: Sessions,
+): Promise<void> {
+  if (version < FAILOVER_VERSION) return;
+  const sql = `ALTER_REPLICATION_SLOT ${slotName(context)} (FAILOVER true)`;
+  await whenSlotIsFree(context, () => data.query(sql));
 }
 
 /**
@@ -45,7 +53,7 @@ export async function prepareSlot(
 ): Promise<void> {
   const [context] = tables;
   await dropSlot(context, connection);
-  const name = slotName(context);
+  const name = ownPublication(context);
   if (context.options.publication !== undefined) return;
   if (await holds(connection, `EXISTS (SELECT FROM pg_publication WHERE pubname = '${name}')`))
     return;
@@ -66,7 +74,7 @@ export async function unpublishOthers(
   connection: Connection,
 ): Promise<void> {
   if (tables[0].options.publication !== undefined) return;
-  const name = slotName(tables[0]);
+  const name = ownPublication(tables[0]);
   const others = await connection.query(
     `SELECT prrelid::regclass::text AS name FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
      WHERE pubname = $1 AND prrelid <> ALL ($2::oid[])`,
@@ -119,13 +127,13 @@ export async function releaseSlot(context: SourceContext): Promise<void> {
   }
 }
 
-export function slotNote(context: SlotOwner): string {
+export function slotNote(context: SlotUser): string {
   const slot = `the job keeps the replication slot ${slotName(context)} for ${context.url}`;
   const cost = "the server's log grows while the job is not running";
   return `${slot}, so ${cost}; \`rainstorm stop ${context.jobName} --now\` ends the job and drops the slot`;
 }
 
-export function handedOverSlot(context: SlotOwner & Pick<SourceContext, 'options'>): {
+export function handedOverSlot(context: SlotUser): {
   what: string;
   note: string;
 } {
@@ -137,10 +145,12 @@ export function handedOverSlot(context: SlotOwner & Pick<SourceContext, 'options
   };
 }
 
-function cleanupSql(context: SlotOwner & Pick<SourceContext, 'options'>): string {
-  const name = slotName(context);
-  const publication = context.options.publication ? '' : ` DROP PUBLICATION ${name};`;
-  return `SELECT pg_drop_replication_slot('${name}');${publication}`;
+function cleanupSql(context: SlotUser): string {
+  const slot = `SELECT pg_drop_replication_slot('${slotName(context)}');`;
+  if (context.options.publication) return slot;
+  const both = `${slot} DROP PUBLICATION ${ownPublication(context)};`;
+  // If the slot is missing, the publication may belong to another restore.
+  return handoverOf(context) === undefined ? both : `BEGIN; ${both} COMMIT;`;
 }
 
 export async function dropSlotAndPublication(
@@ -148,7 +158,9 @@ export async function dropSlotAndPublication(
   connection: Connection,
 ): Promise<void> {
   await connection.endOlderSessions();
-  await connection.query(`DROP PUBLICATION IF EXISTS ${slotName(context)}`);
+  await whenSlotIsFree(context, () => takeSavedSlot(context, connection));
+  if (!(await ownsPublication(context, connection))) return;
+  await connection.query(`DROP PUBLICATION IF EXISTS ${ownPublication(context)}`);
   await dropSlot(context, connection);
 }
 

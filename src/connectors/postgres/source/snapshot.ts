@@ -24,7 +24,8 @@ import { type Connection, serverError } from '../client/connection.ts';
 import { columnMeanings } from './column-meanings.ts';
 import { type EncodedColumn, encodedColumns, ValueEncoders } from './json-encoder.ts';
 import { checkQueriedColumns, checkQueriedMeanings } from './queried-columns.ts';
-import { prepareSlot, publicationName, START_OVER, slotName } from './replication-slot.ts';
+import { enableFailover, prepareSlot, START_OVER } from './replication-slot.ts';
+import { publicationName, slotName } from './slot-names.ts';
 import { snapshotLines } from './snapshot-lines.ts';
 import type {
   ChangePosition,
@@ -42,8 +43,6 @@ import { checkTimeline, currentTimeline } from './timeline.ts';
 
 /** A longer wait for other transactions is shown. */
 const QUIET_WAIT_MS = 3000;
-/** From this release on, standbys can keep a copy of a slot. */
-const FAILOVER_VERSION = 17;
 const UNDEFINED_TABLE = '42P01';
 
 export interface SnapshotFile {
@@ -104,9 +103,7 @@ export async function storeFollowedSnapshot(
     `SELECT pg_copy_logical_replication_slot('${slot}', '${slotName(tables[0])}', false)`,
   );
   await data.query(`DROP_REPLICATION_SLOT ${slot}`);
-  if (version >= FAILOVER_VERSION) {
-    await data.query(`ALTER_REPLICATION_SLOT ${slotName(tables[0])} (FAILOVER true)`);
-  }
+  await enableFailover(tables[0], sessions);
   return { ...position, timeline: await currentTimeline(data), ...catalogMarks(marks) };
 }
 

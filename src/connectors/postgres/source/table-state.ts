@@ -185,6 +185,6 @@ export async function isPublishedWhole(
 }
 
 /** It means the same with either value of `standard_conforming_strings`. */
-function literal(text: string): string {
+export function literal(text: string): string {
   return `E'${text.replace(/['\\]/g, '$&$&')}'`;
 }

@@ -1,0 +1,25 @@
+import type { SlotOwner, SourceName } from '../../../job/index.ts';
+import type { SourceContext } from './source-options.ts';
+
+export type SlotUser = Pick<SourceContext, 'url' | 'jobName' | 'id' | 'spec' | 'options'>;
+
+/** It has only the characters that a slot allows. */
+export function slotName({ jobName, id }: SourceName): string {
+  return `rainstorm_${jobName
+    .toLowerCase()
+    .replace(/[^a-z0-9]/g, '_')
+    .slice(0, 15)}_${id}`;
+}
+
+export function publicationName(context: SlotUser): string {
+  return context.options.publication ?? ownPublication(context);
+}
+
+/** It is named like the slot of the job that created it. */
+export function ownPublication(context: SlotUser): string {
+  return slotName(handoverOf(context)?.from[0] ?? context);
+}
+
+export function handoverOf({ spec }: SlotUser): SlotOwner['takesOver'] {
+  return spec.connector?.owner?.takesOver;
+}
