@@ -4,8 +4,8 @@
  * 1. The owner is a row of the progress table, because a user may have created that table, with only its four columns.
  *    Its `writer` is `owner of` and the name of the table, and its `job` is the owner's id and name.
  * 2. Each transaction locks and checks that row, so no earlier owner commits after a takeover.
- * 3. A job that starts from a savepoint continues the rows of the saved job, and so acts under that job's id. It appends
- *    its own id to `job`, which fences the saved job and any earlier restore.
+ * 3. A job that starts from a savepoint continues the rows of the saved job, and so acts under that job's id. It puts
+ *    `+` and its own id before the name, which fences the saved job and any earlier restore.
  * 4. A table has no owner if only earlier releases have written it.
  * 5. A job that rebuilds another, or is its new version, becomes the owner only in the transaction that replaces the rows,
  *    and only if one of its `previousOwners` still has the table.
@@ -44,7 +44,7 @@ async function continueAs(owner: string, context: Context, table: SqlTable): Pro
   await table.query(
     `INSERT INTO ${table.progress} AS known (writer, job, epoch, delivered) VALUES ($1, $2, 0, 0)
      ON CONFLICT (writer) DO UPDATE SET job = excluded.job WHERE known.job LIKE $3`,
-    [rowOf(table), `${owner} ${context.jobName} ${jobId(context)}`, `${owner} %`],
+    [rowOf(table), `${owner} +${jobId(context)} ${context.jobName}`, `${owner} %`],
   );
 }
 
@@ -77,7 +77,7 @@ export async function checkOwner(
   const sql = `SELECT job FROM ${table.progress} WHERE writer = $1 ${table.forShare}`;
   const [row] = await table.query(sql, [rowOf(table)]);
   if (row === undefined) return; // (4)
-  const [id, name, restored] = String(row.job).split(' ');
+  const [id, name, restored] = parseOwner(String(row.job));
   const isOwner = restored === undefined ? id === ownId(context) : restored === jobId(context);
   if (isOwner || (mayInherit && context.spec.previousOwners?.includes(id))) return;
   await table.query('ROLLBACK');
@@ -102,8 +102,15 @@ export async function findOwner(
   const sql = `SELECT job FROM ${table.progress} WHERE writer = $1`;
   const [row] = await database.query(sql, [rowOf(table)]);
   if (row === undefined) return {};
-  const [id, name, restoredAs] = String(row.job).split(' ');
+  const [id, name, restoredAs] = parseOwner(String(row.job));
   return { owner: { id, name, ...(restoredAs && { restoredAs }) } };
+}
+
+/** 1, 3. A name may contain spaces. */
+function parseOwner(job: string): [id: string, name: string, restored: string | undefined] {
+  const [id, ...words] = job.split(' ');
+  const restored = words.at(0)?.startsWith('+') ? words.shift()?.slice(1) : undefined;
+  return [id, words.join(' '), restored];
 }
 
 function rowOf(table: Pick<SqlTable, 'id'>): string {
