@@ -106,7 +106,7 @@ export async function findOwner(
   return { owner: { id, name, ...(restoredAs && { restoredAs }) } };
 }
 
-/** 1, 3. A name may contain spaces. */
+/** Reads the `job` column of the owner's row (1, 3). */
 function parseOwner(job: string): [id: string, name: string, restored: string | undefined] {
   const [id, ...words] = job.split(' ');
   const restored = words.at(0)?.startsWith('+') ? words.shift()?.slice(1) : undefined;
