@@ -6,6 +6,7 @@
  *
  * The variants of a job take turns and must write the same lines. Times include startup. CPU time is that of all
  * processes, and memory that of the largest one. RainStorm runs exactly-once, and Bytewax with recovery.
+ * With `RAINSTORM_BASELINE=OTHER`, each job is compared only with that executable.
  * Not measured: several Bytewax workers, clusters.
  */
 import { execFileSync } from 'node:child_process';
@@ -14,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { machineLine, median, print, printTable, ResultHash } from '../harness.ts';
-import { BYTEWAX, here, type Job, jobs, peersPython } from './jobs.ts';
+import { BYTEWAX, here, type Job, jobs, peersPython, withBaseline } from './jobs.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -94,7 +95,7 @@ const dir = mkdtempSync(join(tmpdir(), 'rainstorm-bench-'));
 try {
   let written: Job['write'] | undefined;
   for (const name of chosen) {
-    const job = jobs[name];
+    const job = withBaseline(jobs[name]);
     const records = Number(values.records ?? (values.small ? 30_000 : job.records));
     if (job.write !== written) job.write(dir, records);
     written = job.write;

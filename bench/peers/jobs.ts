@@ -29,6 +29,14 @@ function rainstorm(file: string, ...args: string[]): Command {
   return [...engine, 'run', here(file), ...args, '--to', 'out.txt', '--quiet'];
 }
 
+/** If `RAINSTORM_BASELINE` is set, that executable is the only peer of the job's first RainStorm variant. */
+export function withBaseline(job: Job): Job {
+  const command = Object.values(job.variants).find((one) => one.includes(engine[0]));
+  if (baseline === '' || command === undefined) return job;
+  const other = command.toSpliced(command.indexOf(engine[0]), engine.length, resolve(baseline));
+  return { ...job, variants: { baseline: other, RainStorm: command } };
+}
+
 function withLibraries(command: Command): Command {
   return ['env', `PATH=${join(peersPython, '..')}:${PATH}`, ...command];
 }
@@ -68,14 +76,9 @@ function shaped(name: string, kind: string, input: string): Job {
   return { records: MILLION, write: generated(kind, input), variants };
 }
 
-/** A job whose state could have to be undone, beside the executable `RAINSTORM_BASELINE` if that is set. */
+/** A job whose state could have to be undone. */
 function undoable(file: string, kind: string, input: string): Job {
-  const command = rainstorm(`jobs/${file}.py`, input);
-  const other = [resolve(baseline), ...command.slice(engine.length)];
-  const variants = {
-    ...(baseline !== '' && { baseline: withLibraries(other) }),
-    RainStorm: withLibraries(command),
-  };
+  const variants = { RainStorm: withLibraries(rainstorm(`jobs/${file}.py`, input)) };
   return { records: MILLION, write: generated(kind, input), variants };
 }
 
@@ -102,12 +105,9 @@ function nexmark(query: string): Job {
   return { records: MILLION, write: writeAuctions, variants };
 }
 
-/** A query beside the executable `RAINSTORM_BASELINE`, if that is set. */
-function nexmarkBesideBaseline(query: string, hasLibraries: boolean): Job {
+function nexmarkWithoutPeer(query: string, hasLibraries: boolean): Job {
   const command = rainstorm(`../../operators/examples/nexmark/${query}.py`);
-  const other = [resolve(baseline), ...command.slice(engine.length)];
-  const wrap = (each: Command): Command => (hasLibraries ? withLibraries(each) : each);
-  const variants = { ...(baseline !== '' && { baseline: wrap(other) }), RainStorm: wrap(command) };
+  const variants = { RainStorm: hasLibraries ? withLibraries(command) : command };
   return { records: MILLION, write: writeAuctions, variants };
 }
 
@@ -176,8 +176,8 @@ export const jobs: Readonly<Record<string, Job>> = {
   ...Object.fromEntries(['q1', 'q5', 'q7', 'q8', 'q11'].map((query) => [query, nexmark(query)])),
   ...Object.fromEntries(
     ['q9', 'q13', 'q18', 'q20'].flatMap((query) => [
-      [query, nexmarkBesideBaseline(query, false)],
-      [`${query}-orjson`, nexmarkBesideBaseline(query, true)],
+      [query, nexmarkWithoutPeer(query, false)],
+      [`${query}-orjson`, nexmarkWithoutPeer(query, true)],
     ]),
   ),
   signs,
