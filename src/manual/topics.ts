@@ -29,6 +29,7 @@ export const groups = {
   },
   Operations: {
     operations: 'job lifecycle, dead-letter queue, scaling and disk space',
+    'running-again': 'what a repeated command does to state, files and tables',
     'code-changes': 'updating a running job; savepoints',
     clusters: 'deployment, fault tolerance, security and upgrades; Spark',
     monitoring: 'the web UI, Prometheus metrics and alerts',
