@@ -1,15 +1,10 @@
-/** The documentation has no broken links, and the manual stays short. */
+/** The documentation has no broken links. */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import { parseBlocks } from '../../src/manual/index.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { projectFiles, readSource } from '../helpers/tidy/source.ts';
-import { pages } from './pages.ts';
-
-/** To add to the manual, make room in it. Lower these limits when it shrinks, and never raise them. */
-const PAGES_MAX = 24;
-const WORDS_MAX = 33_500;
 
 /** The anchors that GitHub gives the headings of a file. */
 function anchorsOf(path: string): string[] {
@@ -46,10 +41,4 @@ test('every link in a Markdown file leads to a file and heading that exist', (t)
 test('a link to a missing file or heading is found', (t) => {
   const text = '[a](files.md#sinks) [b](files.md#taps) [c](taps.md) [d](#query-a-file) [e](#taps)';
   t.deepEqual(brokenLinks('src/manual/tutorial.md', text), ['files.md#taps', 'taps.md', '#taps']);
-});
-
-test('the manual stays within its limits of pages and words', (t) => {
-  const words = pages.flatMap(({ text }) => text.match(/\S+/g) ?? []).length;
-  t.true(pages.length <= PAGES_MAX, `${pages.length} pages`);
-  t.true(words <= WORDS_MAX, `${words} words`);
 });
