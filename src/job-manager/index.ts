@@ -26,7 +26,7 @@ export { CLUSTER_SPEC_BYTES_MAX } from './resolve/check-spec.ts';
 export { FileDestination, type OutputFile, type ResultWriter } from './results/file-destination.ts';
 export { publishedName } from './results/hydfs-file.ts';
 export { openResults, publishedWarnings } from './results/open-results.ts';
-export { typesToRebuildWith, withObstacle } from './runs/rebuild.ts';
+export { typesToRebuildWith, withObstacle } from './runs/narrow-types.ts';
 export { checkSavepoint, savepointHeader } from './savepoints/savepoint-file.ts';
 export { completeJobs } from './stored/complete-jobs.ts';
 export { type DeadLetterReader, firstDeadLetter } from './stored/first-dead-letter.ts';
