@@ -9,15 +9,22 @@ const MANUAL = 'manual.json';
 export const groups = {
   Start: {
     tutorial: 'from a file to a live dashboard in SQL, in ten minutes',
-    concepts: 'jobs, state and guarantees; terms for people who know Flink',
+    concepts: 'the terms of this manual; guarantees; a table for Flink users',
     cookbook: 'short recipes',
   },
-  Guides: {
+  'SQL guides': {
+    sql: 'query files, folders and logs, and write the results',
+    'live-tables': 'keep a table current as the input changes',
+    'materialized-views': 'replace a materialized view of PostgreSQL',
+    'sql-kafka': 'read and write Kafka topics',
+    'sql-time': 'windows, deduplication, now() and lookup joins',
+    'column-types': 'see, declare and widen the types of columns',
+    'sql-python': 'Python functions and steps around a query',
+  },
+  'Python guides': {
     python: 'steps, aggregates, graphs, async calls and DataFrames',
     'event-time': 'watermarks, late records and windows',
     'keyed-state': 'keyed state, timers, deduplication and joins',
-    sql: 'queries whose results stay correct as the data changes',
-    'sql-time': 'windows, deduplication, now() and lookup joins in SQL',
     projects: 'project layout, dependencies, arguments and variables',
     notebooks: 'tests, notebooks and starting jobs from Python',
   },
@@ -36,6 +43,7 @@ export const groups = {
     debugging: 'finding bugs, crash tests, verification and troubleshooting',
   },
   Reference: {
+    'sql-reference': 'statements, table functions, type inference and limits',
     api: 'every public name of the Python package',
     commands: 'commands, options, environment variables and exit codes',
     'job-files': 'YAML job files, and operators in any language',

@@ -1,13 +1,13 @@
 /** The examples of the README and the manual print what the pages say. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { readPage } from '../../src/manual/index.ts';
-import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
 import { Turns } from '../crash/turns.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { problemsOf, stepsOf } from './examples.ts';
 import { examples, LAKE_RECIPE, POSTGRES_STEP, pages, readme, TIME_RECIPES } from './pages.ts';
+import { missingServer, withServers } from './servers.ts';
 
 /** The ports of the cluster example, which something else on this machine may be using. */
 const EXAMPLE_PORTS = /\b707[1-3]\b/g;
@@ -24,31 +24,28 @@ async function withFreePorts(markdown: string): Promise<string> {
   return markdown.replace(EXAMPLE_PORTS, (port) => String(free[ports.indexOf(port)]));
 }
 
-for (const { path, text } of [readme, examples, ...pages].filter(
-  (page) => stepsOf(page.text).length > 0,
-)) {
-  const tag = FIRST_PAGES.test(path) ? '' : ' @long';
-  test(`the examples of ${path} print what the page shows${tag}`, async (t) => {
-    await turns.take(t);
-    const local = text
-      .replace(POSTGRES_STEP, '')
-      .replace(LAKE_RECIPE, '')
-      .replace(TIME_RECIPES, '');
-    const steps = stepsOf(await withFreePorts(local));
-    t.is(steps.at(-1)?.kind, 'command', 'the last file is never used');
-    t.deepEqual(await problemsOf(t, steps), []);
-  });
+/** Starts the servers that the commands of a page name, and runs the page against them. */
+async function checkPage(t: ExecutionContext, markdown: string): Promise<void> {
+  await turns.take(t);
+  const { text, variables } = await withServers(t, await withFreePorts(markdown));
+  const steps = stepsOf(text);
+  t.is(steps.at(-1)?.kind, 'command', 'the last file is never used');
+  t.deepEqual(await problemsOf(t, steps, variables), []);
 }
 
-testUnless(postgresMissing, 'the tutorial works with PostgreSQL too @long', async (t) => {
-  await turns.take(t);
-  const server = new PostgresServer();
-  t.teardown(() => server.remove());
-  await server.start();
-  const database = server.directUrl('').replace(/\/$/, '');
-  const text = readPage('tutorial').replace('postgres://app@localhost/shop', database);
-  t.true(POSTGRES_STEP.exec(text)?.[0].includes(database));
-  t.deepEqual(await problemsOf(t, stepsOf(text), { PGPASSWORD: PASSWORD }), []);
+for (const { path, text } of [readme, examples, ...pages]) {
+  const own = text.replace(LAKE_RECIPE, '').replace(TIME_RECIPES, '');
+  const markdown = path.endsWith('/tutorial.md') ? own.replace(POSTGRES_STEP, '') : own;
+  if (stepsOf(markdown).length === 0) continue;
+  const tag = FIRST_PAGES.test(path) ? '' : ' @long';
+  const title = `the examples of ${path} print what the page shows${tag}`;
+  testUnless(missingServer(markdown), title, (t) => checkPage(t, markdown));
+}
+
+const tutorial = readPage('tutorial');
+testUnless(missingServer(tutorial), 'the tutorial works with PostgreSQL too @long', (t) => {
+  t.regex(tutorial, POSTGRES_STEP);
+  return checkPage(t, tutorial);
 });
 
 test('an example with wrong output or a failing command is reported', async (t) => {

@@ -9,7 +9,7 @@ export const opDuckdbCommand: Command = {
   summary: 'extract the library that runs SQL, and print its path',
   help: `A job with SQL does this by itself. The library goes to $XDG_CACHE_HOME/rainstorm, by default
 ~/.cache/rainstorm, or to DIR if that folder cannot be used. Run the command ahead of time to
-prepare a container image. See \`rainstorm help sql\`.`,
+prepare a container image. See \`rainstorm help sql-reference\`.`,
   flags: [],
   words: [0, 1],
   run: async ({ words }, io) => {

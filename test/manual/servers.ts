@@ -1,0 +1,61 @@
+/** Real servers for the pages whose sessions export the URL of a database or a broker. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import { Broker, Client, freePorts, whyNoKafka } from '../connectors/kafka/servers.ts';
+import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
+
+const DATABASE = '$ export DB=postgres://app@localhost/shop\n';
+const BROKER = '$ export KAFKA=kafka://localhost:9092\n';
+/** The page asks its reader to create the topics with Kafka's own tool. */
+const CREATED_TOPIC = /^kafka-topics\.sh .* --create --topic (\S+)/gm;
+
+/** Why the examples of a page cannot run here, or null. */
+export function missingServer(markdown: string): string | null {
+  const noDatabase = markdown.includes(DATABASE) ? postgresMissing : null;
+  const noBroker = markdown.includes(BROKER) ? whyNoKafka : null;
+  return noDatabase ?? noBroker;
+}
+
+/** The page with the addresses of new servers, which end with the test, and the variables that its commands need. */
+export async function withServers(
+  t: ExecutionContext,
+  markdown: string,
+): Promise<{ text: string; variables: Record<string, string> }> {
+  let text = markdown;
+  const variables: Record<string, string> = {};
+  if (text.includes(DATABASE)) {
+    text = text.replace(DATABASE, `$ export DB=${await startDatabase(t)}\n`);
+    variables.PGPASSWORD = PASSWORD;
+  }
+  if (text.includes(BROKER)) {
+    const topics = [...text.matchAll(CREATED_TOPIC)].map(([, topic]) => topic);
+    text = text.replace(BROKER, `$ export KAFKA=${await startBroker(t, topics)}\n`);
+  }
+  return { text, variables };
+}
+
+async function startDatabase(t: ExecutionContext): Promise<string> {
+  const server = new PostgresServer();
+  t.teardown(() => server.remove());
+  await server.start();
+  return server.directUrl('').replace(/\/$/, '');
+}
+
+async function startBroker(t: ExecutionContext, topics: readonly string[]): Promise<string> {
+  const [port] = await freePorts(1);
+  const broker = new Broker(mkdtempSync(join(tmpdir(), 'rainstorm-kafka-')), port);
+  t.teardown(async () => {
+    await broker.kill();
+    rmSync(broker.dir, { recursive: true, force: true });
+  });
+  await broker.start();
+  const client = new Client(broker.address);
+  try {
+    for (const topic of topics) await client.create(topic, 1);
+  } finally {
+    await client.close();
+  }
+  return `kafka://${broker.address}`;
+}
