@@ -24,9 +24,9 @@ test('every topic of the last release still prints a page or a section', async (
   const dir = tmpDir(t);
   for (const name of released.split(/\s+/))
     t.regex((await command(dir, ['help', name])).stdout, /^.+\n[=-]+\n\n./, name);
-  const { stdout } = await command(dir, ['help', 's3']);
-  t.regex(stdout, /^S3\n[\s\S]*`rainstorm help connectors`\)\.\n$/);
-  t.notRegex(stdout, /Idempotency-Key/);
+  const { stdout } = await command(dir, ['help', 'parquet']);
+  t.regex(stdout, /^Parquet\n[\s\S]*`rainstorm help files`\)\.\n$/);
+  t.notRegex(stdout, /Followed logs/);
 });
 
 test('help sql prints the page, and sql --help the options of the command', async (t) => {

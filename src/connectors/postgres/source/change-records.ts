@@ -222,7 +222,7 @@ export class ChangeRecords {
       change === 'update'
         ? `an updated row reaches the stateful step ${statefulStep} as one more record, so it may count twice`
         : `a deleted row stays in the state of the step ${statefulStep}`;
-    const message = `${problem}; to handle updates and deletions, read the table with rainstorm.changes() or the option \`envelope\` (see \`rainstorm help postgres\`)`;
+    const message = `${problem}; to handle updates and deletions, read the table with rainstorm.changes() or the option \`envelope\` (see \`rainstorm help postgres-changes\`)`;
     if (this.table.isStrict) throw failed(this.#context, `the job is strict, and ${message}`);
     await this.table.warn({ topic: `stateful ${change}`, message });
   }
