@@ -69,6 +69,19 @@ function areStores(numbers: readonly number[], stores: readonly string[]): boole
 
 export const stateSchema = z.enum(jobStates as [JobState, ...JobState[]]);
 
+/** Why a job has failed or was cancelled, as a code (`leader/causes.ts`). */
+export const causeSchema = z.strictObject({
+  kind: z.enum(['savepoint', 'replaced', 'started-over', 'discarded', 'task-failed', 'job-failed']),
+  /** The beginning of the id of the version that has replaced it. */
+  by: id.optional(),
+  /** The number of the source whose task has failed. */
+  source: index.optional(),
+  /** Whether the failed task has stored a request for wider types. */
+  needsTypes: z.boolean().optional(),
+  /** Nothing got through the job, so it cannot resume. */
+  hasOnlyFailed: z.literal(true).optional(),
+});
+
 /** Named totals of a task: tuples in, out, filtered, ... */
 export const countsSchema = z.record(z.string().max(COUNT_NAME_CHARS_MAX), z.number());
 
@@ -121,6 +134,7 @@ export const commandSchema = z.discriminatedUnion('kind', [
     from: stateSchema.optional(),
     to: stateSchema,
     reason: z.string().max(REASON_CHARS_MAX).optional(),
+    cause: causeSchema.optional(),
     at,
   }),
   z.strictObject({ kind: z.literal('assign'), term, job: id, stage, index, node: id, at }),
@@ -207,6 +221,7 @@ export const commandSchema = z.discriminatedUnion('kind', [
 export const entrySchema = z.strictObject({ index: uint, term, command: commandSchema });
 
 export type Command = z.infer<typeof commandSchema>;
+export type JobCause = z.infer<typeof causeSchema>;
 export type Entry = z.infer<typeof entrySchema>;
 export type Counts = Readonly<Record<string, number>>;
 

@@ -19,6 +19,7 @@ export {
   commandSchema,
   type Entry,
   entrySchema,
+  type JobCause,
   type Outcome,
   REASON_CHARS_MAX,
   REPLICAS_MAX,

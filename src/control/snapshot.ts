@@ -4,7 +4,7 @@
  *   snapshot = { version: 1, term, index, cluster, nodes: [* bstr], jobs: [* bstr], ? hydfs: bstr }
  *              ; each bstr is the CBOR of a record
  *   job      = { job, name, ..., tasks: [* bstr], slots: [* slots], ? wishes: [* [stage, tasks]],
- *               ? retries: uint, ? retried: uint }
+ *               ? retries: uint, ? retried: uint, ? cause }
  *   hydfs    = { copies, stores: [* id], points: [* [point, version, [+ n], [* n]]], ? fresh: [* point] }
  *              ; n is the place of a store in the list
  *
@@ -17,7 +17,7 @@
  */
 import { z } from 'zod';
 import { decodeCbor, encodeCbor } from '../wire/index.ts';
-import { countsSchema, stateSchema, tableSchema } from './command.ts';
+import { causeSchema, countsSchema, stateSchema, tableSchema } from './command.ts';
 import { emptyHydfs, encodePlans, type HydfsState } from './hydfs-state.ts';
 import { emptyPoints, pointConfigs, withConfigs } from './point-table.ts';
 import { RING_POINTS } from './ring.ts';
@@ -53,6 +53,7 @@ const jobSchema = z.strictObject({
   fingerprint: z.string(),
   state: stateSchema,
   reason: z.string().nullable(),
+  cause: causeSchema.nullable().default(null),
   draining: z.boolean().default(false),
   submittedAt: z.number(),
   startedAt: time,
@@ -90,7 +91,7 @@ const snapshotSchema = z.strictObject({
 
 /** `state` as CBOR. */
 export function snapshot(state: ControlState): Uint8Array {
-  const jobs = [...state.jobs.values()].map(({ wishes, retries, retried, ...job }) =>
+  const jobs = [...state.jobs.values()].map(({ wishes, retries, retried, cause, ...job }) =>
     encodeCbor({
       ...job,
       tasks: [...job.tasks.values()].map((task) => encodeCbor(task)),
@@ -98,6 +99,7 @@ export function snapshot(state: ControlState): Uint8Array {
       // Left out while unused, because a voter of the first release rejects these fields.
       ...(wishes.size === 0 ? {} : { wishes: [...wishes] }),
       ...(retries === 0 && retried === 0 ? {} : { retries, retried }),
+      ...(cause === null ? {} : { cause }),
     }),
   );
   const nodes = [...state.nodes.values()].map((node) => encodeCbor(node));

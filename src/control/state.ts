@@ -24,7 +24,7 @@
  * What holds of replicated files is in `hydfs-state.ts`.
  */
 import { unreachable } from '../core/index.ts';
-import type { Command, Counts, Outcome, Refusal } from './command.ts';
+import type { Command, Counts, JobCause, Outcome, Refusal } from './command.ts';
 import { applyHydfs, emptyHydfs, type HydfsCommand, type HydfsState } from './hydfs-state.ts';
 import { afterUpdate, isLive, type JobState, mayMove, mayReopen, mayResume } from './job-edges.ts';
 
@@ -65,6 +65,8 @@ export interface JobRecord {
   readonly fingerprint: string;
   readonly state: JobState;
   readonly reason: string | null;
+  /** Null also beside a reason that was stored without one. */
+  readonly cause: JobCause | null;
   /** It was to be stopped once what has been read has taken effect. */
   readonly draining: boolean;
   readonly submittedAt: number;
@@ -214,6 +216,7 @@ function submit(state: ControlState, command: Of<'job-submit'>): Step {
     fingerprint,
     state: 'submitted',
     reason: null,
+    cause: null,
     draining: false,
     submittedAt: at,
     startedAt: null,
@@ -250,7 +253,8 @@ function forgetOldest(state: ControlState): ControlState {
   return { ...state, jobs };
 }
 
-function move(state: ControlState, { job: id, from, to, reason, at }: Of<'job-state'>): Step {
+function move(state: ControlState, command: Of<'job-state'>): Step {
+  const { job: id, from, to, reason, cause, at } = command;
   const job = state.jobs.get(id);
   if (job === undefined) return refuse(state, 'no-such-job', id);
   if (from !== undefined && from !== job.state) return refuse(state, 'state-changed', job.state);
@@ -267,6 +271,7 @@ function move(state: ControlState, { job: id, from, to, reason, at }: Of<'job-st
     ...job,
     state: to,
     reason: reason ?? null,
+    cause: cause ?? null,
     draining: job.draining || to === 'stopping',
     startedAt: to === 'starting' ? (job.startedAt ?? at) : job.startedAt,
     endedAt: isLive(to) ? null : at,
@@ -308,6 +313,7 @@ function reopen(state: ControlState, command: Of<'job-reopen'>): Step {
     ...job,
     state: job.draining ? 'stopping' : 'starting',
     reason: null,
+    cause: null,
     endedAt: null,
     tasks: new Map(tasks),
     retries: retry,

@@ -47,4 +47,3 @@ export { ResultPublisher } from './stored/result-publisher.ts';
 export { sampleInput } from './stored/sample-input.ts';
 export { loadedCodeCheck } from './update/loaded-code.ts';
 export { type SwitchedTables, switchedTables } from './versions/switch-progress.ts';
-export { STARTED_OVER } from './versions/version-keeper.ts';

@@ -45,6 +45,7 @@ import {
   isResting,
   type JobView,
   type Leader,
+  STARTED_OVER,
   type StopMode,
   type TaskView,
 } from '../leader/index.ts';
@@ -79,7 +80,7 @@ import { forgetUnreadable } from './stored/unreadable-jobs.ts';
 import { checkQueries } from './update/check-state.ts';
 import { resumeOrReplace, resumeVersion, updateOrReplace } from './versions/edit-job.ts';
 import { EditRebuilder, type Started } from './versions/edit-rebuilder.ts';
-import { STARTED_OVER, VersionKeeper } from './versions/version-keeper.ts';
+import { VersionKeeper } from './versions/version-keeper.ts';
 
 interface Checked extends AcceptedJob {
   readonly rivals: readonly JobView[];

@@ -37,6 +37,7 @@ const CLUSTER_FEATURES = [
   'savepoints',
   'file-replacement',
   'job-versions',
+  'job-causes',
 ] as const;
 
 export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];

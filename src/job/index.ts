@@ -306,12 +306,10 @@ export { suggest } from './suggest.ts';
 export { type Upload, uploadedName, uploadFolder, uploadOf, uploadSchema } from './uploads.ts';
 export { type JobWarning, readWarnings, warningsFileName } from './warnings.ts';
 export {
-  awaitedTypes,
   canRebuild,
   isNewTable,
   isRepeatable,
   isReplaceable,
-  MIGRATION_ADVICE,
   readWiderTypes,
   type WiderTypes,
   widerTypesFileName,

@@ -5,7 +5,6 @@
  */
 import { isFault } from '../core/index.ts';
 import { jsonLines } from './dead-letter.ts';
-import type { JobPlan } from './job-plan.ts';
 import { isUpsert, sinkSpecs } from './job-sinks.ts';
 import type { JobSpec, SinkSpec, SourceSpec } from './job-spec.ts';
 import { namesTable } from './output-name.ts';
@@ -27,12 +26,6 @@ export interface WiderTypes {
 
 type Files = { read(name: string): AsyncIterable<Uint8Array> };
 
-/** How the error of a migration begins its advice, and how it does if the query cannot be rebuilt. */
-export const MIGRATION_ADVICE = {
-  rebuild: 'run the same command again to rebuild the query',
-  undo: 'undo the migration and run the same command again',
-};
-
 export function widerTypesFileName(job: string): string {
   return `jobs/${job}/wider-types`;
 }
@@ -47,17 +40,6 @@ export async function readWiderTypes(files: Files, job: string): Promise<WiderTy
     if (!isFault(error, 'FILE_MISSING')) throw error;
   }
   return requests;
-}
-
-/** The request with which a failed job has ended; null if it had another reason. */
-export async function awaitedTypes(
-  files: Files,
-  { id, spec }: Pick<JobPlan, 'id' | 'spec'>,
-  reason: string | null,
-): Promise<WiderTypes | null> {
-  const last = spec.queries === undefined ? undefined : (await readWiderTypes(files, id)).at(-1);
-  const isCause = last?.job === id && last.code === spec.code?.id && reason?.includes(last.problem);
-  return isCause ? last : null;
 }
 
 /** Whether a new job can read the same input and replace the results, going by the settings of one that may have to. */

@@ -6,6 +6,7 @@
  * 2. A leader of an earlier release assigns tasks without looking. If it gave one to a node that
  *    ignores fields of the job, the output may be wrong already, so the job fails.
  */
+import type { ControlLog } from '../control/index.ts';
 import { fault } from '../core/index.ts';
 import {
   type ClusterFeature,
@@ -17,6 +18,7 @@ import {
   TASK_LOG_FEATURE,
   usedFeatures,
 } from '../job/index.ts';
+import { type Ending, jobFailure } from './causes.ts';
 import type { JobTurn } from './job-turn.ts';
 import type { LeaderState, NodeFacts } from './state.ts';
 
@@ -34,7 +36,7 @@ export function canRun(node: NodeFacts, spec: JobSpec): boolean {
 }
 
 /** Why the output of the job cannot be trusted (2); null when all of its tasks were understood. */
-export function misplacedTasks(job: JobTurn): string | null {
+export function misplacedTasks(job: JobTurn): Ending | null {
   const { spec } = job.plan;
   const incapable = [...job.turn.state.links.values()].filter((node) => !canRun(node, spec));
   if (incapable.length === 0) return null;
@@ -45,12 +47,23 @@ export function misplacedTasks(job: JobTurn): string | null {
     incapable.filter(({ node }) => used.has(node)),
     needed,
   );
-  return shortfall === null ? null : fault('JOB_RAN_ON_OLD_NODES', shortfall).message;
+  return shortfall === null ? null : jobFailure(fault('JOB_RAN_ON_OLD_NODES', shortfall).message);
 }
 
 /** Whether every node can decode the command that rescales a stage. */
 export function canRescale({ turn }: JobTurn): boolean {
   return [...turn.state.links.values()].every((node) => supportsAll(node, [CONTROL_LOG_FEATURE]));
+}
+
+/** Whether every node is known to decode a job's cause. A voter that is down may return with an earlier release. */
+export function mayStoreCauses(
+  { links, control }: LeaderState,
+  { members }: Pick<ControlLog, 'members'>,
+): boolean {
+  if (members === undefined) return true; // only this process reads a local log
+  const capable = [...links.values()].filter((node) => supportsAll(node, ['job-causes']));
+  const addresses = new Set(capable.map(({ address }) => address));
+  return [...control.nodes.values(), ...members].every(({ address }) => addresses.has(address));
 }
 
 /**

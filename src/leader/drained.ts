@@ -1,3 +1,4 @@
+import { jobFailure } from './causes.ts';
 import type { JobTurn } from './job-turn.ts';
 import { wrongField, wrongFieldReason } from './missing-fields.ts';
 import { failWithoutResults } from './only-failed.ts';
@@ -13,15 +14,15 @@ export function endDrained(job: JobTurn, end: 'finished' | 'stopped'): void {
   const wrong = wrongField(job);
   if (wrong === null) {
     const failure = strictFailure(job);
-    return failure === null ? job.moveTo(end) : job.moveTo('failed', failure);
+    return failure === null ? job.moveTo(end) : job.moveTo('failed', jobFailure(failure));
   }
   const { sample } = job.run;
   if (wrong.stage === null) {
-    job.moveTo('failed', wrongFieldReason(job.plan, wrong, null));
+    job.moveTo('failed', jobFailure(wrongFieldReason(job.plan, wrong, null)));
   } else if (sample === null) {
     job.turn.setRun({ ...job.run, sample: 'asked' });
     job.turn.effects.push({ kind: 'read-sample', job: job.id, stage: wrong.stage });
   } else if (sample !== 'asked') {
-    job.moveTo('failed', wrongFieldReason(job.plan, wrong, sample.found));
+    job.moveTo('failed', jobFailure(wrongFieldReason(job.plan, wrong, sample.found)));
   }
 }

@@ -24,6 +24,17 @@
  * 6. It ignores an order for an epoch that it does not run, and any order from a stale term.
  */
 
+export {
+  AT_SAVEPOINT,
+  discarded,
+  type EndedJob,
+  type Ending,
+  endedAtSavepoint,
+  jobCause,
+  replacedBy,
+  STARTED_OVER,
+  wasReplaced,
+} from './causes.ts';
 export { recordsFiltered, recordsIn, recordsOut, sumCounts } from './counts.ts';
 export type { Gauge, TimeShares } from './gauge.ts';
 export { EVENTS_KEPT } from './job-turn.ts';
@@ -52,16 +63,12 @@ export {
 } from './state.ts';
 export { type LeaderStep, step } from './step.ts';
 export {
-  AT_SAVEPOINT,
-  endedAtSavepoint,
   hadOnlyFailed,
   isResting,
   type JobView,
-  replacedBy,
   type StageView,
   type TaskView,
   viewJob,
-  wasReplaced,
 } from './views.ts';
 export { WATCH_MS } from './watchers.ts';
 export { describeWatermark, type WatermarkView } from './watermarks.ts';

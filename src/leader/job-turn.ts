@@ -8,6 +8,7 @@ import {
 } from '../control/index.ts';
 import { present, truncate } from '../core/index.ts';
 import { type JobPlan, type TaskRef, taskName, tasksOf } from '../job/index.ts';
+import type { Ending } from './causes.ts';
 import { taskCounts } from './counts.ts';
 import type { AttemptRecord, JobEvent, JobRun } from './state.ts';
 import type { Turn } from './turn.ts';
@@ -93,7 +94,7 @@ export class JobTurn {
   }
 
   /** Proposes the state `to`, if the job is still in its present one by then. */
-  moveTo(to: JobState, reason?: string): void {
+  moveTo(to: JobState, ending?: Ending): void {
     const { state: from } = this.record;
     const { at } = this.turn;
     const command = {
@@ -105,7 +106,9 @@ export class JobTurn {
       at,
     } as const;
     this.turn.propose(
-      reason === undefined ? command : { ...command, reason: reason.slice(0, REASON_CHARS_MAX) },
+      ending === undefined
+        ? command
+        : { ...command, ...ending, reason: ending.reason.slice(0, REASON_CHARS_MAX) },
     );
   }
 

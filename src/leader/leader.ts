@@ -28,7 +28,8 @@ import {
   type JobSpec,
 } from '../job/index.ts';
 import type { TaskReport } from '../wire/index.ts';
-import { requireFeature } from './capable-nodes.ts';
+import { mayStoreCauses, requireFeature } from './capable-nodes.ts';
+import type { Ending } from './causes.ts';
 import { Holds } from './holds.ts';
 import { writeNote } from './job-notes.ts';
 import { Requests, type StopMode, type SubmitOptions } from './requests.ts';
@@ -136,7 +137,8 @@ export class Leader {
     });
     this.#requests = new Requests({
       random,
-      propose: (command) => control.propose({ ...command, term: control.term, at: clock.wall() }),
+      propose: (command) =>
+        control.propose(this.#decodable({ ...command, term: control.term, at: clock.wall() })),
       control: () => control.state,
       whenResting: (job) => this.#watchers.whenResting(job),
     });
@@ -192,22 +194,22 @@ export class Leader {
    * been read takes effect; `now`: nothing is waited for. One that has ended stays as it is.
    * @throws Fault JOB_UNKNOWN, JOB_STATE_REFUSED
    */
-  async stop(job: string, mode: StopMode, reason?: string): Promise<void> {
+  async stop(job: string, mode: StopMode, ending?: Ending): Promise<void> {
     await this.#watchers.whenShown(job);
-    return this.#requests.stop(job, mode, reason);
+    return this.#requests.stop(job, mode, ending);
   }
 
   /** Cancels a job, even a failed one, and runs `work` once it has ended. `watch` shows it at work until then. */
-  async cancelFor<T>(job: string, reason: string, work: () => Promise<T>): Promise<T> {
+  async cancelFor<T>(job: string, ending: Ending, work: () => Promise<T>): Promise<T> {
     await this.#watchers.whenShown(job);
-    return this.#watchers.hiding(job, () => this.#requests.cancel(job, reason).then(work));
+    return this.#watchers.hiding(job, () => this.#requests.cancel(job, ending).then(work));
   }
 
   /** Pauses a job, and cancels it if `check` then holds. Otherwise it continues, and the result is false. */
-  cancelIf(job: string, reason: string, check: () => Promise<boolean>): Promise<boolean> {
+  cancelIf(job: string, ending: Ending, check: () => Promise<boolean>): Promise<boolean> {
     return this.whileResting(job, async () => {
       const holds = await check();
-      if (holds) await this.#requests.stop(job, 'now', reason);
+      if (holds) await this.#requests.stop(job, 'now', ending);
       return holds;
     });
   }
@@ -418,7 +420,16 @@ export class Leader {
         why: outcome.why,
       });
     };
-    this.#control.propose(command).then(report, (error: unknown) => this.#end(error));
+    this.#control
+      .propose(this.#decodable(command))
+      .then(report, (error: unknown) => this.#end(error));
+  }
+
+  /** A node of an earlier release rejects a command with a cause. */
+  #decodable(command: Command): Command {
+    if (command.kind !== 'job-state' || mayStoreCauses(this.#state, this.#control)) return command;
+    const { cause: _, ...released } = command;
+    return released;
   }
 
   #applied(applied: Applied): void {

@@ -38,16 +38,9 @@ import {
   upstreamOf,
 } from '../job/index.ts';
 import { withoutTimes } from '../old-formats/index.ts';
+import { type Ending, jobFailure } from './causes.ts';
 import { taskCounts } from './counts.ts';
 import type { JobTurn } from './job-turn.ts';
-
-/** How the reason of such a failure begins; no task is called so. */
-const IN_VAIN = 'nothing got through: ';
-
-/** True for the reason of a job that has failed because nothing got through. */
-export function hasOnlyFailed(reason: string | null): boolean {
-  return reason?.startsWith(IN_VAIN) ?? false;
-}
 
 /** Fails the job when nothing got through; false when something did, and another end is right. */
 export function failWithoutResults(job: JobTurn): boolean {
@@ -58,14 +51,18 @@ export function failWithoutResults(job: JobTurn): boolean {
     job.turn.setRun({ ...job.run, firstLetter: 'asked' });
     job.turn.effects.push({ kind: 'read-letter', job: job.id, stage: barrier.name });
   } else if (firstLetter !== 'asked') {
-    job.moveTo('failed', reasonFor(job, barrier, firstLetter.found));
+    job.moveTo('failed', inVain(jobFailure(reasonFor(job, barrier, firstLetter.found))));
   }
   return true;
 }
 
-/** The reason of a job that `fault` ends: it says so when nothing had got through before (5). */
-export function failureReason(job: JobTurn, fault: string): string {
-  return barrierOf(job) === undefined ? fault : `${IN_VAIN}${fault}`;
+/** `failure`, which also says so if nothing had got through before (5). */
+export function withOnlyFailed(job: JobTurn, failure: Ending): Ending {
+  return barrierOf(job) === undefined ? failure : inVain(failure);
+}
+
+function inVain({ reason, cause }: Ending): Ending {
+  return { reason: `nothing got through: ${reason}`, cause: { ...cause, hasOnlyFailed: true } };
 }
 
 /** An external source or sink, under the name that its dead letters have. */
@@ -185,7 +182,7 @@ function reasonFor(
   barrier: PlannedStage | RejectingEnd,
   letter: DeadLetterLine | null,
 ): string {
-  const says = `${IN_VAIN}${whatFailed(job, barrier, letter)}`;
+  const says = whatFailed(job, barrier, letter);
   if (letter === null) return says;
   return [
     `${says} (${causeOf(letter)})`,

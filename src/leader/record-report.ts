@@ -166,7 +166,13 @@ function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: TaskRepo
   job.noteTask('task-failed', attempt, 'failed', says);
   letGo(job, attempt);
   if (job.run.fault !== null) return;
-  job.turn.setRun({ ...job.run, fault: `${taskName(job.plan, attempt)}: ${says}` });
+  const cause = {
+    kind: 'task-failed',
+    needsTypes: fault?.parameters.wider !== undefined,
+    ...(attempt.stage === 0 && { source: attempt.index }),
+  } as const;
+  const reason = `${taskName(job.plan, attempt)}: ${says}`;
+  job.turn.setRun({ ...job.run, fault: { reason, cause } });
 }
 
 /** Forgets an attempt that ended by itself; the task gets another when the job is at work. */

@@ -1,4 +1,5 @@
 /** How inputs become facts of the leader's state. Nothing is decided here. */
+
 import {
   type Applied,
   type Command,
@@ -8,6 +9,7 @@ import {
 } from '../control/index.ts';
 import { reasonOf, unreachable } from '../core/index.ts';
 import { type DeadLetterLine, decodeJobSpec, planJob } from '../job/index.ts';
+import { jobFailure } from './causes.ts';
 import { noteMove, noteRetry, noteUpdate } from './job-notes.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
 import { dropLost, recordConnected, recordHome, removeNode, unlink } from './record-nodes.ts';
@@ -97,7 +99,8 @@ function openRun(turn: Turn, record: JobRecord, hold: boolean): void {
 /** A job whose description this program cannot read is not run; its record says why. */
 function failUnread(turn: Turn, { job, state }: JobRecord, reason: string): void {
   const { term } = turn.state;
-  turn.propose({ kind: 'job-state', term, job, from: state, to: 'failed', reason, at: turn.at });
+  const move = { kind: 'job-state', term, job, from: state, to: 'failed', at: turn.at } as const;
+  turn.propose({ ...move, ...jobFailure(reason) });
 }
 
 function recordApplied(turn: Turn, { command, outcome, state: control }: Applied): void {

@@ -23,6 +23,7 @@ import {
   stageSpecOf,
   storedSpec,
 } from '../job/index.ts';
+import type { Ending } from './causes.ts';
 import { isResting, type JobView } from './views.ts';
 
 /** `drain`: what has been read takes effect first. `now`: nothing is waited for. */
@@ -79,22 +80,22 @@ export class Requests {
   }
 
   /** Nothing happens to a job that has ended, also when it ends meanwhile. */
-  async stop(job: string, mode: StopMode, reason?: string): Promise<void> {
+  async stop(job: string, mode: StopMode, ending?: Ending): Promise<void> {
     const { state } = this.#known(job);
     const [to, enough] = stopMoves[mode];
     if (!isLive(state) || enough.includes(state)) return;
     try {
-      await this.#move(job, to, 'stopped', reason);
+      await this.#move(job, to, 'stopped', ending);
     } catch (error) {
       if (isLive(this.#known(job).state)) throw error;
     }
   }
 
   /** Resolves when the job has ended. A failed one is cancelled too, so that it cannot resume. */
-  async cancel(job: string, reason: string): Promise<void> {
-    await this.stop(job, 'now', reason);
+  async cancel(job: string, ending: Ending): Promise<void> {
+    await this.stop(job, 'now', ending);
     const { state } = await this.#options.whenResting(job);
-    if (state === 'failed') await this.#move(job, 'cancelled', 'cancelled', reason);
+    if (state === 'failed') await this.#move(job, 'cancelled', 'cancelled', ending);
   }
 
   async suspend(job: string): Promise<JobView> {
@@ -133,12 +134,12 @@ export class Requests {
     }
   }
 
-  async #move(job: string, to: JobState, wish: string, reason?: string): Promise<void> {
+  async #move(job: string, to: JobState, wish: string, ending?: Ending): Promise<void> {
     const outcome = await this.#options.propose({
       kind: 'job-state',
       job,
       to,
-      ...(reason !== undefined && { reason }),
+      ...ending,
     });
     if (outcome.ok) return;
     if (outcome.why === 'name-taken') {

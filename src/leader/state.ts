@@ -4,9 +4,11 @@
  * Decisions live in `control` (the log's state, durable). Everything beside it is hearsay that a
  * restart may lose: which nodes are connected, how far each attempt is, what is on its way.
  */
+
 import type { Applied, Command, ControlState, Counts } from '../control/index.ts';
 import type { Attempt, DeadLetterLine, JobPlan, NodeVersion } from '../job/index.ts';
 import type { TaskReport, TaskRoutes, TaskSlots, TaskStart, TaskStop } from '../wire/index.ts';
+import type { Ending } from './causes.ts';
 import { type Gauge, newGauge } from './gauge.ts';
 import type { StageWatch } from './stage-history.ts';
 
@@ -88,7 +90,7 @@ export interface JobRun {
   /** What is left of the attempts before the present one, by `taskKey`. */
   readonly past: ReadonlyMap<string, PastAttempts>;
   /** The first fault of a task: the job is to fail. */
-  readonly fault: string | null;
+  readonly fault: Ending | null;
   /** The first dead letter of the stage that nothing got through, once it was asked for. */
   readonly firstLetter: null | 'asked' | { readonly found: DeadLetterLine | null };
   /** An input of the stage whose `keyBy` names a field that no input has, once it was asked for. */

@@ -15,7 +15,7 @@ import { isLive, mayMove } from '../control/index.ts';
 import { misplacedTasks } from './capable-nodes.ts';
 import { jobBehaviours } from './job-states/index.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
-import { failureReason } from './only-failed.ts';
+import { withOnlyFailed } from './only-failed.ts';
 import { record } from './record.ts';
 import type { Effect, Input, LeaderState } from './state.ts';
 import { stopAll } from './tasks.ts';
@@ -62,7 +62,7 @@ function reconcile(job: JobTurn): void {
     jobBehaviours[state].decide(job);
     return;
   }
-  const reason = failureReason(job, fault);
+  const failure = withOnlyFailed(job, fault);
   stopAll(job);
-  job.moveTo('failed', reason);
+  job.moveTo('failed', failure);
 }

@@ -1,5 +1,12 @@
 /** What people see of jobs and tasks: plain values, made from the leader's state. */
-import { type Counts, isLive, type JobRecord, type JobState, taskKey } from '../control/index.ts';
+import {
+  type Counts,
+  isLive,
+  type JobCause,
+  type JobRecord,
+  type JobState,
+  taskKey,
+} from '../control/index.ts';
 import { truncate } from '../core/index.ts';
 import {
   isElastic,
@@ -15,11 +22,11 @@ import {
   tasksOf,
 } from '../job/index.ts';
 import { taskStateToWire } from '../wire/index.ts';
+import { jobCause } from './causes.ts';
 import { sumCounts, taskCounts } from './counts.ts';
 import { type Gauge, meanShares, type TimeShares } from './gauge.ts';
 import type { JobTurn } from './job-turn.ts';
 import { missingFieldRemarks } from './missing-fields.ts';
-import { hasOnlyFailed } from './only-failed.ts';
 import { operatorRemarks } from './operator-remarks.ts';
 import { holdersIn, tasksIn } from './rescale.ts';
 import { shareOf } from './shared-counts.ts';
@@ -69,6 +76,8 @@ export interface JobView {
   readonly state: JobState;
   /** Why it failed; null otherwise. */
   readonly reason: string | null;
+  /** The reason as a code. An older leader sends none, so read it with `jobCause`. */
+  readonly cause?: JobCause;
   readonly fingerprint: string;
   /** Milliseconds since 1970; null before. */
   readonly submittedAt: number;
@@ -129,10 +138,12 @@ export interface TaskView {
  * True for a job that failed because nothing got through, or for what it did as a whole: then all its
  * tasks are done. It can be run anew, not resumed.
  */
-export function hadOnlyFailed(job: Pick<JobView, 'state' | 'reason' | 'stages'>): boolean {
-  const { state, reason, stages } = job;
+export function hadOnlyFailed(
+  job: Pick<JobView, 'state' | 'reason' | 'cause' | 'stages'>,
+): boolean {
+  const { state, stages } = job;
   const isDone = stages.length > 0 && stages.every(({ done, tasks }) => done === tasks);
-  return state === 'failed' && (hasOnlyFailed(reason) || isDone);
+  return state === 'failed' && (jobCause(job)?.hasOnlyFailed === true || isDone);
 }
 
 /** True when the job has ended or is suspended: it will not go on by itself. */
@@ -147,11 +158,13 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
   const run = state.runs.get(id);
   const { job, name, reason, fingerprint, submittedAt, startedAt, endedAt } = record;
   const stages = run === undefined ? [] : viewStages(state, record, run);
+  const cause = jobCause(record);
   return {
     job,
     name,
     state: record.state,
     reason,
+    ...(cause && { cause }),
     fingerprint,
     submittedAt,
     startedAt,
@@ -179,7 +192,7 @@ function viewVersion(
 ): Pick<JobView, 'replaces' | 'isPending'> {
   if (typeof replaces !== 'string') return {};
   const old = control.jobs.get(replaces);
-  const isPending = old !== undefined && old.reason !== replacedBy(job);
+  const isPending = old !== undefined && jobCause(old)?.by !== job.slice(0, 8);
   return { replaces, ...(isPending && { isPending }) };
 }
 
@@ -380,20 +393,4 @@ function viewAttempts(state: LeaderState, { record, run, task }: TaskFacts): Tas
     ...(steps && { steps }),
     logFile: attempt?.logFile || (past?.logFile ?? ''),
   };
-}
-
-/** The reason of a job that was cancelled by `rainstorm savepoint --stop`. */
-export const AT_SAVEPOINT = 'stopped at a savepoint';
-
-export function endedAtSavepoint({ reason }: Pick<JobView, 'reason'>): boolean {
-  return reason === AT_SAVEPOINT;
-}
-
-/** The reason of a job that was cancelled when its new version `job` took over. */
-export function replacedBy(job: string): string {
-  return `replaced by ${job.slice(0, 8)}`;
-}
-
-export function wasReplaced({ reason }: Pick<JobView, 'reason'>): boolean {
-  return reason?.startsWith(replacedBy('')) === true;
 }

@@ -2,7 +2,7 @@
 import { appendFileSync, cpSync, existsSync, renameSync, truncateSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
-import { type JobView, Leader } from '../../src/leader/index.ts';
+import { type Ending, type JobView, Leader } from '../../src/leader/index.ts';
 import { until } from '../helpers/poll.ts';
 import { startRainstorm } from '../helpers/processes.ts';
 import { patched } from '../sim/patched.ts';
@@ -109,10 +109,10 @@ test.serial(
   'a planted bug is detected: a job is cancelled at a savepoint without a pause @long',
   async (t) => {
     const place = project(t, 2000);
-    async function cancelAtOnce(this: Leader, job: string, reason: string): Promise<boolean> {
+    async function cancelAtOnce(this: Leader, job: string, ending: Ending): Promise<boolean> {
       place.write('checked', '');
       await place.untilLines(1); // as if the request to cancel were slow
-      await this.stop(job, 'now', reason);
+      await this.stop(job, 'now', ending);
       return true;
     }
     t.teardown(patched(Leader, 'cancelIf', () => cancelAtOnce));

@@ -35,6 +35,11 @@ const GUARDS: readonly Guard[] = [
     bugs: { [`${ENGINE}/headers.ts`]: ['stored.sources[i]', 'stored.sources[0]'] },
   },
   {
+    file: 'test/old-formats/job-causes.test.ts',
+    title: 'each sentence that a release stored',
+    bugs: { [`${ENGINE}/job-causes.ts`]: ['Number(task[2])', '0'] },
+  },
+  {
     file: 'test/old-formats/times.test.ts',
     title: 'a dead letter shows the record',
     bugs: { [`${ENGINE}/times.ts`]: ['key: textOf(key)', 'key'] },

@@ -1,9 +1,15 @@
 /** `rainstorm stop`. */
 
 import type { Service } from '../../api/index.ts';
-import { MIGRATION_ADVICE, planJob, readWarnings } from '../../job/index.ts';
+import { planJob, readWarnings } from '../../job/index.ts';
 import { withObstacle } from '../../job-manager/index.ts';
-import { isResting, type JobView, resultCount, type StopMode } from '../../leader/index.ts';
+import {
+  isResting,
+  type JobView,
+  jobCause,
+  resultCount,
+  type StopMode,
+} from '../../leader/index.ts';
 import { isLocal } from '../../node/index.ts';
 import { runAfterHere } from '../after-run.ts';
 import { clusterFiles } from '../cluster-files.ts';
@@ -61,7 +67,7 @@ async function stopped(service: Service, job: string, mode: StopMode, io: Io): P
   for (const { topic, message } of mode === 'drain' ? await readWarnings(service, view.job) : []) {
     if (topic.startsWith(view.job)) await write(io.stderr, `warning: ${visible(message)}\n`);
   }
-  if (view.reason?.includes(MIGRATION_ADVICE.rebuild)) {
+  if (jobCause(view)?.source !== undefined) {
     const plan = planJob(view.job, await service.spec(view.job));
     view = await withObstacle(clusterFiles(service), plan, view, undefined);
   }

@@ -5,14 +5,13 @@ import type { Service, Updated } from '../../api/index.ts';
 import { Fault, fault, isFault, randomId, systemRandom } from '../../core/index.ts';
 import { clusterSpec, type JobSettings, type JobSpec, planJob, withName } from '../../job/index.ts';
 import {
-  STARTED_OVER,
   type SwitchedTables,
   storePackage,
   switchedTables,
   typesToRebuildWith,
   unstorePackage,
 } from '../../job-manager/index.ts';
-import { isResting, type JobView } from '../../leader/index.ts';
+import { isResting, type JobView, jobCause } from '../../leader/index.ts';
 import { clusterFiles } from '../cluster-files.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
@@ -95,7 +94,7 @@ async function attempt(service: Service, before: JobView, change: Change) {
   const [fs, plan] = [clusterFiles(service), planJob(view.job, await service.spec(view.job))];
   // Another attempt inherits those types.
   if (view.isPending && (await typesToRebuildWith(fs, plan, view)) !== null) return null;
-  if (view.reason === STARTED_OVER) return null;
+  if (jobCause(view)?.kind === 'started-over') return null;
   const tables = await switchedTables(fs, plan);
   if (!view.isPending && !tables.no && !tables.maybe) return { ...updated, view };
   throw await notSwitched(service, view, tables, change.io);

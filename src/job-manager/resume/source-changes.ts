@@ -2,9 +2,9 @@
 import { openInput, openSource, sourceLocation } from '../../connectors/index.ts';
 import { isFault, silentLog, systemClock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { isPipe, type JobPlan, taskName, walFileName } from '../../job/index.ts';
+import { isPipe, type JobPlan, walFileName } from '../../job/index.ts';
 import { KernelPool } from '../../kernels/index.ts';
-import type { JobView } from '../../leader/index.ts';
+import { type JobView, jobCause } from '../../leader/index.ts';
 import { readSourceLog, SourceRoutes, type SourceState } from '../../worker/index.ts';
 import { hasResults } from '../results/markers.ts';
 import { lastState } from '../runs/resume-points.ts';
@@ -36,13 +36,12 @@ export async function notesOnGrowth(fs: FileSystem, plan: JobPlan): Promise<stri
  */
 export async function hasLostSource(
   fs: FileSystem,
-  { state, reason }: Pick<JobView, 'state' | 'reason'>,
+  view: JobView,
   plan: JobPlan,
 ): Promise<boolean> {
   const hasFailedAt = (index: number): boolean =>
-    streamReader(plan.spec, index) !== undefined ||
-    (reason?.startsWith(`${taskName(plan, { stage: 0, index })}: `) ?? false);
-  if (state !== 'failed' || (await hasResults(fs, plan))) return false;
+    streamReader(plan.spec, index) !== undefined || jobCause(view)?.source === index;
+  if (view.state !== 'failed' || (await hasResults(fs, plan))) return false;
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   try {
     for await (const { index, state: begun } of filesOf(fs, plan)) {

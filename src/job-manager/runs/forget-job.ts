@@ -19,12 +19,13 @@ interface ForgetOptions {
 export async function forgetJob(
   options: ForgetOptions,
   plan: JobPlan,
-  { job, reason }: JobView,
+  view: JobView,
 ): Promise<string[]> {
   const { control, fs } = options;
+  const { job } = view;
   const warnings = await releaseJob(
     plan,
-    endedAtSavepoint({ reason }) ? 'sinks' : 'all',
+    endedAtSavepoint(view) ? 'sinks' : 'all',
     connectorHost(options, job),
   );
   const outputs = sinksOf(plan);

@@ -1,25 +1,27 @@
 /** What a command does about a job that has failed because a value did not fit a guessed type. */
 import {
-  awaitedTypes,
   isQueryJob,
   isUpsert,
   type JobPlan,
   type JobSpec,
-  MIGRATION_ADVICE,
   readWiderTypes,
   sinksOf,
   type WiderTypes,
 } from '../../job/index.ts';
 import type { JobView } from '../../leader/index.ts';
+import { awaitedTypes } from './awaited-types.ts';
 import { declaredTypes, type Files, hasWritten, knownObstacle, namedSavepoint } from './rebuild.ts';
+
+const UNDO_MIGRATION =
+  'undo the migration and run the same command again, or start over with --restart';
 
 /** The types with which submitting a job again will rebuild it, unless its files have changed. */
 export async function typesToRebuildWith(
   fs: Files,
   plan: JobPlan,
-  { state, reason }: JobView,
+  view: JobView,
 ): Promise<WiderTypes | null> {
-  const wider = state === 'failed' ? await awaitedTypes(fs, plan, reason) : null;
+  const wider = await awaitedTypes(fs, plan, view);
   if (wider === null || wider.columns.length === 0) return null;
   const wanted = ({ step, table, columns }: WiderTypes) => JSON.stringify([step, table, columns]);
   const earlier = (await readWiderTypes(fs, plan.id)).filter(({ job }) => job !== plan.id);
@@ -38,26 +40,36 @@ export async function withObstacle(
   view: JobView,
   found: string | undefined,
 ): Promise<JobView> {
-  const wider = view.state === 'failed' ? await awaitedTypes(fs, plan, view.reason) : null;
+  const wider = await awaitedTypes(fs, plan, view);
   if (wider === null || wider.columns.length === 0 || view.reason === null) return view;
+  // The task has put its advice after the problem. That of another task may be about another value.
+  const at = view.reason.indexOf(wider.problem);
+  if (at === -1) return view;
+  const problem = view.reason.slice(0, at + wider.problem.length);
   const obstacle = found ?? (await knownObstacle(fs, plan, false));
   const why = obstacle === null ? '' : `; the query cannot be rebuilt, because ${obstacle}`;
-  const { rebuild, undo } = MIGRATION_ADVICE;
-  const advice = `${adviceToDeclare(plan.spec, wider)}${undo}`;
-  const reason = obstacle === null ? view.reason : view.reason.replace(rebuild, () => advice);
-  const parts = [reason.replace(wider.problem, () => wider.problem + why)];
-  if (view.reason.endsWith('--restart')) {
-    if (plan.spec.savepoint !== undefined) parts.push('with --overwrite'); // its sinks are older than it
-    if ((await namedSavepoint(fs, plan)) !== undefined) parts.push('without --from');
-    const filled: string[] = [];
-    for (const output of sinksOf(plan)) {
-      if (output.sink.connector && !isUpsert(output.sink) && (await hasWritten(fs, output)))
-        filled.push(output.sink.file);
-    }
-    const others = filled.length === 1 ? 'a new sink' : 'new sinks';
-    if (filled.length > 0) parts.push(`with ${others} instead of ${filled.join(' and ')}`);
+  const isMigration = wider.step === undefined;
+  const advice =
+    isMigration && obstacle !== null
+      ? `; ${adviceToDeclare(plan.spec, wider)}${UNDO_MIGRATION}`
+      : view.reason.slice(problem.length);
+  const restart = await restartOption(fs, plan);
+  return { ...view, reason: problem + why + advice.replace('--restart', () => restart) };
+}
+
+/** `--restart`, with what else the job needs to start over. */
+async function restartOption(fs: Files, plan: JobPlan): Promise<string> {
+  const parts = ['--restart'];
+  if (plan.spec.savepoint !== undefined) parts.push('with --overwrite'); // its sinks are older than it
+  if ((await namedSavepoint(fs, plan)) !== undefined) parts.push('without --from');
+  const filled: string[] = [];
+  for (const output of sinksOf(plan)) {
+    if (output.sink.connector && !isUpsert(output.sink) && (await hasWritten(fs, output)))
+      filled.push(output.sink.file);
   }
-  return { ...view, reason: parts.join(', ') };
+  const others = filled.length === 1 ? 'a new sink' : 'new sinks';
+  if (filled.length > 0) parts.push(`with ${others} instead of ${filled.join(' and ')}`);
+  return parts.join(', ');
 }
 
 /** A partitioned query cannot convert its state. */

@@ -13,7 +13,6 @@ import { isFault } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   ALL_ROWS,
-  awaitedTypes,
   INLINE_QUERY,
   isNewTable,
   isPipe,
@@ -41,6 +40,7 @@ import {
 import type { JobView } from '../../leader/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import { outputLength } from '../results/markers.ts';
+import { awaitedTypes } from './awaited-types.ts';
 import { consumedInput, isRereading } from './consumed-input.ts';
 
 const NEWLINE = 10;
@@ -57,7 +57,7 @@ export async function needsWiderTypes(
 ): Promise<boolean> {
   if (view.state !== 'failed' || (await lengthOf(fs, widerTypesFileName(view.job))) === null)
     return false;
-  return (await awaitedTypes(fs, planOf(view.job), view.reason)) !== null;
+  return (await awaitedTypes(fs, planOf(view.job), view)) !== null;
 }
 
 /**

@@ -16,7 +16,7 @@ import type {
 import { isLive } from '../../control/index.ts';
 import { type Fault, fault, isFault, randomId } from '../../core/index.ts';
 import { type JobPlan, type JobSpec, withSettings } from '../../job/index.ts';
-import { isResting, type JobView, wasReplaced } from '../../leader/index.ts';
+import { discarded, isResting, type JobView, wasReplaced } from '../../leader/index.ts';
 import { removePackage } from '../package/job-package.ts';
 import { isFollowed } from '../results/open-results.ts';
 import { type ResumeOptions, resumeJob } from '../resume/resume-job.ts';
@@ -30,7 +30,7 @@ import { declineVersion } from './new-version.ts';
 import { isHalfSwitched, switchProgress } from './switch-progress.ts';
 import type { VersionKeeper } from './version-keeper.ts';
 
-export const SUPERSEDED = 'the job was edited again';
+export const SUPERSEDED = discarded('the job was edited again');
 const RUN_AGAIN = ' run its command again to build a new version,';
 const NO_VERSION = 'a new version cannot be built, as';
 

@@ -18,6 +18,8 @@ import {
   type Timer,
 } from '../../core/index.ts';
 import {
+  discarded,
+  type Ending,
   isResting,
   type JobView,
   replacedBy,
@@ -40,9 +42,6 @@ import { switchProgress } from './switch-progress.ts';
 /** Between two looks at a version that is being built, and before another try after an error. */
 const LOOK_MS = 100;
 const RETRY_MS = 2000;
-
-/** Why a version is discarded when a rebuild or `--restart` takes the place of its job. */
-export const STARTED_OVER = 'its job was started over';
 
 type InTurn = <T>(work: () => Promise<T>) => Promise<T>;
 
@@ -109,29 +108,29 @@ export class VersionKeeper {
     const { known } = this.#options;
     const started = await startVersion(this.#options, old, request);
     // A command may still be watching the last of those.
-    const discarded = known.pending(old.job).slice(0, -2);
+    const obsolete = known.pending(old.job).slice(0, -2);
     const notes = [...started.notes];
-    for (const view of [...discarded, ...known.named(old.name).filter(wasReplaced)])
+    for (const view of [...obsolete, ...known.named(old.name).filter(wasReplaced)])
       for (const text of await this.forget(view)) notes.push(`warning: ${text}`);
     return { ...started, notes };
   }
 
   /** Cancels the version of `job` that is being built, if there is one, and then runs `work`. */
-  async discardFor<T>(job: string, reason: string, work: () => Promise<T>): Promise<T> {
+  async discardFor<T>(job: string, ending: Ending, work: () => Promise<T>): Promise<T> {
     const { known, leader } = this.#options;
     const building = known.pending(job).find(({ state }) => isLive(state));
     if (building === undefined) return work();
-    return leader.cancelFor(building.job, reason, () => this.#release(building).then(work));
+    return leader.cancelFor(building.job, ending, () => this.#release(building).then(work));
   }
 
-  discard(job: string, reason: string): Promise<void> {
-    return this.discardFor(job, reason, async () => undefined);
+  discard(job: string, ending: Ending): Promise<void> {
+    return this.discardFor(job, ending, async () => undefined);
   }
 
   /** Forgets a job that has ended, and first its versions, which would otherwise stand for it. Returns warnings. */
   async forget(view: JobView): Promise<string[]> {
     const { known } = this.#options;
-    await this.discard(view.job, 'its job was removed');
+    await this.discard(view.job, discarded('its job was removed'));
     const warnings: string[] = [];
     for (const each of [...known.pending(view.job), view]) {
       warnings.push(...(await forgetJob(this.#options, known.planOf(each.job), each)));
@@ -149,7 +148,7 @@ export class VersionKeeper {
       await this.settle();
       const view = known.find(job);
       const isBuilding = known.pending(view.job).some(({ state }) => isLive(state));
-      await this.discard(view.job, 'its job was stopped');
+      await this.discard(view.job, discarded('its job was stopped'));
       // Draining would switch to a version, and would run the edited scripts of a job that rests.
       const cannotDrain = view.isPending || (isBuilding && isResting(view.state));
       return { view, mode: cannotDrain ? 'now' : mode };
@@ -176,7 +175,7 @@ export class VersionKeeper {
     const old = known.find(version.replaces ?? '');
     const canResume = isLive(old.state) || old.state === 'failed';
     if (!canResume || known.record(old.job).draining) {
-      await this.discard(old.job, 'its job has ended'); // (3)
+      await this.discard(old.job, discarded('its job has ended')); // (3)
       return this.#release(version);
     }
     const isLast = known.pending(old.job).at(-1)?.job === version.job;

@@ -1,3 +1,4 @@
+import { jobCause } from '../causes.ts';
 import { stopAll } from '../tasks.ts';
 import type { JobBehaviour } from './behaviour.ts';
 
@@ -5,6 +6,8 @@ import type { JobBehaviour } from './behaviour.ts';
 export const cancelling: JobBehaviour = {
   decide(turn) {
     stopAll(turn);
-    turn.moveTo('cancelled', turn.record.reason ?? undefined);
+    const { reason } = turn.record;
+    const cause = jobCause(turn.record);
+    turn.moveTo('cancelled', reason === null || cause === null ? undefined : { reason, cause });
   },
 };

@@ -3,7 +3,7 @@
  * A number may widen up to the type that the user has declared, so declaring it continues a query that cannot be rebuilt.
  */
 import { fault } from '../../../core/index.ts';
-import { type FieldTypes, MIGRATION_ADVICE, parseType } from '../../../job/index.ts';
+import { type FieldTypes, parseType } from '../../../job/index.ts';
 import type { ColumnMeaning, ColumnMeanings } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
 import { START_OVER } from './replication-slot.ts';
@@ -130,7 +130,7 @@ function needsRebuild(
   problem: string,
   declaration?: string,
 ): Error {
-  const advice = `${MIGRATION_ADVICE.rebuild}, or ${START_OVER}`;
+  const advice = `run the same command again to rebuild the query, or ${START_OVER}`;
   const wider = JSON.stringify({ table: url, columns, problem, declaration });
   const parameters = { url, problem: `${problem}; ${advice}`, wider };
   return fault('CONNECTOR_FAILED', parameters);

@@ -1,0 +1,55 @@
+/** Why a job has ended. The reason is for people; every decision goes by the cause beside it. */
+import type { JobCause } from '../control/index.ts';
+import { causeInReason } from '../old-formats/index.ts';
+
+export interface Ending {
+  readonly reason: string;
+  readonly cause: JobCause;
+}
+
+/** A record or view of a job. That of an earlier release has no cause. */
+export interface EndedJob {
+  readonly reason: string | null;
+  readonly cause?: JobCause | null;
+}
+
+/** Null for a job without a reason. */
+export function jobCause({ reason, cause }: EndedJob): JobCause | null {
+  return cause ?? (reason === null ? null : causeInReason(reason));
+}
+
+/** `rainstorm savepoint --stop` has cancelled the job. */
+export const AT_SAVEPOINT: Ending = {
+  reason: 'stopped at a savepoint',
+  cause: { kind: 'savepoint' },
+};
+
+/** A version is discarded, because a rebuild or `--restart` takes the place of its job. */
+export const STARTED_OVER: Ending = {
+  reason: 'its job was started over',
+  cause: { kind: 'started-over' },
+};
+
+/** A version is discarded for any other `reason`. */
+export function discarded(reason: string): Ending {
+  return { reason, cause: { kind: 'discarded' } };
+}
+
+/** The new version `job` has taken over. */
+export function replacedBy(job: string): Ending {
+  const by = job.slice(0, 8);
+  return { reason: `replaced by ${by}`, cause: { kind: 'replaced', by } };
+}
+
+/** The job has failed as a whole, and not in one of its tasks. */
+export function jobFailure(reason: string): Ending {
+  return { reason, cause: { kind: 'job-failed' } };
+}
+
+export function endedAtSavepoint(job: EndedJob): boolean {
+  return jobCause(job)?.kind === 'savepoint';
+}
+
+export function wasReplaced(job: EndedJob): boolean {
+  return jobCause(job)?.kind === 'replaced';
+}
