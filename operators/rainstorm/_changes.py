@@ -23,7 +23,7 @@ class Delete:
     Return or yield it from a step. Later steps receive it like any other record, and must pass it on.
 
     Args:
-        key: The value of the sink's key field, a tuple if the key has several fields, or a record that has them.
+        key: The value of the sink's key field, a `tuple` if the key has several fields, or a record that has them.
 
     Example:
         >>> import rainstorm

@@ -32,8 +32,13 @@ counters: Counter[str] = Counter()
 def count(name: str, by: int = 1) -> None:
     """Add `by` to a counter that appears in the run summary.
 
-    >>> import rainstorm
-    >>> rainstorm.count('no postcode')
+    Args:
+        name: The name of the counter.
+        by: The amount to add.
+
+    Example:
+        >>> import rainstorm
+        >>> rainstorm.count('no postcode')
     """
     counters[name] += by
 

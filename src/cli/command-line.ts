@@ -27,6 +27,9 @@ export function readCommandLine(
   argv: readonly string[],
   commands: readonly string[] = [],
 ): CommandLine {
+  const asksAboutOption = argv[0] === 'help' && /^--(?!help$)\w/.test(argv[1] ?? '');
+  if (asksAboutOption)
+    return { positional: false, words: argv, flags: defaults() as Flags, given: [] };
   const first = new Set(commands.map((name) => name.split(' ')[0]));
   const isPositional = (i: number): boolean =>
     !first.has(argv[i]) && !followsFlag(argv, i) && looksPositional(argv.slice(i));

@@ -7,6 +7,7 @@ import {
   isHelpName,
   readPage,
   renderPage,
+  searchManual,
   topicList,
 } from '../manual/index.ts';
 import type { Command } from './command.ts';
@@ -39,7 +40,23 @@ export function helpText(commands: Commands, words: readonly string[] = []): str
   throw fault('USAGE', { problem: JOB_FILE.test(name) ? noCommand(name, commands) : unknown });
 }
 
-export function topicText(topic: HelpName): string {
+/**
+ * What `rainstorm help WORDS` prints: a topic, the help of a command, or else the passages of the manual with these words.
+ * @throws USAGE when there are none
+ */
+export function lookUp(commands: Commands, words: readonly string[]): string {
+  const [first] = words;
+  if (first === undefined) return overview(commands);
+  if (words.length === 1 && isHelpName(first)) return topicText(first);
+  const query = words.join(' ');
+  const groups = Object.keys(commands).map((name) => name.split(' ')[0]);
+  const isCommand = [...groups, 'help', 'version'].includes(first) && words.length === 1;
+  const isSearch = !(isCommand || Object.hasOwn(commands, query) || JOB_FILE.test(query));
+  const found = isSearch ? searchManual(query) : null;
+  return found === null ? helpText(commands, words) : renderPage(found, PAGE_COLUMNS).trimEnd();
+}
+
+function topicText(topic: HelpName): string {
   return renderPage(readPage(topic), PAGE_COLUMNS).trimEnd();
 }
 
@@ -78,8 +95,8 @@ function overview(commands: Commands): string {
     summary: 'print the version (with --json, also the commit and data format)',
   };
   const help = {
-    usage: 'help [COMMAND|TOPIC]',
-    summary: 'show help for a command, or a page of the manual',
+    usage: 'help [COMMAND|TOPIC|WORD]',
+    summary: 'show help for a command or a page of the manual, or search the manual',
   };
   const all = [...Object.values(commands), version, help];
   const width = Math.max(...all.map(({ usage }) => usage.length));

@@ -13,12 +13,11 @@ import {
   lacksOpenFiles,
   releaseCommit,
 } from '../core/index.ts';
-import { isHelpName } from '../manual/index.ts';
 import type { Command, ExitCode } from './command.ts';
 import { type CommandLine, kebabCase, readCommandLine } from './command-line.ts';
 import { commands } from './commands.ts';
 import { visibleLines } from './format/index.ts';
-import { helpText, noCommand, topicText } from './help.ts';
+import { helpText, lookUp, noCommand } from './help.ts';
 import { type Io, write } from './io.ts';
 import { printNotices } from './notices.ts';
 import { run } from './run.ts';
@@ -67,9 +66,8 @@ async function dispatch(line: CommandLine, io: Io, version: string): Promise<Exi
     return 0;
   }
   if (first === undefined || first === 'help' || line.flags.help) {
-    const about = first === 'help' ? line.words.slice(1) : line.words;
     const text =
-      first === 'help' && isHelpName(second) ? topicText(second) : helpText(commands, about);
+      first === 'help' ? lookUp(commands, line.words.slice(1)) : helpText(commands, line.words);
     await write(io.stdout, `${text}\n`);
     return 0;
   }

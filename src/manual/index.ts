@@ -1,5 +1,5 @@
 /**
- * manual: the user manual, one Markdown page per topic, and its rendering for a terminal.
+ * manual: the user manual, one Markdown page per topic, its search, and its rendering for a terminal.
  *
  *   if (isTopic(word)) process.stdout.write(renderPage(readPage(word), 80));
  *
@@ -9,6 +9,7 @@
  */
 export { type Block, parseBlocks } from './markdown.ts';
 export { renderPage } from './render.ts';
+export { searchManual } from './search.ts';
 export {
   groups,
   type HelpName,

@@ -43,6 +43,7 @@ export const groups = {
     operations: 'job lifecycle, dead-letter queue, scaling and disk space',
     'running-again': 'what a repeated command does to state, files and tables',
     'code-changes': 'updating a running job; savepoints',
+    production: 'what to decide before a job runs unattended',
     clusters: 'deployment, fault tolerance, security and upgrades; Spark',
     monitoring: 'the web UI, Prometheus metrics and alerts',
     debugging: 'finding bugs, crash tests, verification and troubleshooting',
@@ -50,16 +51,16 @@ export const groups = {
   Reference: {
     'sql-reference': 'statements, table functions, type inference and limits',
     'postgres-reference': 'options, requirements, transactions, migrations and mirrors',
-    api: 'every public name of the Python package',
+    api: 'the Python package, with every parameter',
     commands: 'commands, options, environment variables and exit codes',
     'job-files': 'YAML job files, and operators in any language',
     formats: 'format detection, time formats and column types',
-    semantics: 'state detection, retries, mixed versions and other corner cases',
+    semantics: 'keys, order, failed calls, retries and state in Python jobs',
   },
 } as const;
 
 type Group = keyof typeof groups;
-type Topic = { [G in Group]: keyof (typeof groups)[G] }[Group];
+export type Topic = { [G in Group]: keyof (typeof groups)[G] }[Group];
 
 export const topics = Object.values(groups).flatMap((group) => Object.keys(group) as Topic[]);
 
@@ -114,5 +115,7 @@ export function topicList(): string {
     const rows = Object.entries(group).map(([name, about]) => `  ${name.padEnd(width)}  ${about}`);
     return [title, ...rows].join('\n');
   });
-  return ['Manual (`rainstorm help TOPIC` prints a page):', ...lists].join('\n\n');
+  const title =
+    'Manual (`rainstorm help TOPIC` prints a page, and `rainstorm help WORD` searches):';
+  return [title, ...lists].join('\n\n');
 }

@@ -17,14 +17,9 @@ import {
 import { checkIds } from '../../src/verify/index.ts';
 import { projectRoot, startProcess } from '../helpers/processes.ts';
 import { projectFiles, readSource } from '../helpers/tidy/source.ts';
-import { pages, readme } from './pages.ts';
+import { codeSpans, pages, readme } from './pages.ts';
 
 const commandNames = [...Object.keys(commands), 'help', 'version'];
-
-function codeSpans(markdown: string): string[] {
-  const prose = markdown.replace(/^```[\s\S]*?^```/gm, '');
-  return [...prose.matchAll(/`([^`]+)`/g)].map(([, span]) => span.replace(/\s+/g, ' '));
-}
 
 /** The code spans in the first column of a page's tables. */
 function rowNames(topic: HelpName): string[] {
@@ -110,7 +105,7 @@ test('the API reference is current; `npm run docs:api` generates it', async (t) 
   const script = join(projectRoot, 'scripts', 'python', 'api_reference.py');
   const env = { PYTHONPATH: join(projectRoot, 'operators') };
   const { stdout, stderr } = await startProcess(t, ['python3', '-B', script], { env }).ended;
-  t.regex(stdout, /^- `timed\(time, late=None, .*\)`: Give the stream event time/m, stderr);
+  t.regex(stdout, /^Stream\.timed\(time, late=None, .*\)\n[^#]*^\| `late` \| \w/m, stderr);
   t.is(readPage('api'), stdout);
 });
 

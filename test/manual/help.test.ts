@@ -38,9 +38,32 @@ test('help sql prints the page, and sql --help the options of the command', asyn
 });
 
 test('a misspelled topic gets a suggestion', async (t) => {
-  const { code, stderr } = await command(tmpDir(t), ['help', 'cluster']);
+  const { code, stderr } = await command(tmpDir(t), ['help', 'clustrs']);
   t.is(code, 2);
   t.regex(stderr, /did you mean clusters\?/);
+});
+
+test('help WORD prints the section of that name, and then other passages', async (t) => {
+  const { code, stdout } = await command(tmpDir(t), ['help', 'timed']);
+  t.is(code, 0);
+  t.regex(stdout, /^timed\(\) \(`rainstorm help sql-reference`\)\n-+\n[\s\S]*^`idle` /m);
+  t.regex(stdout, /^Stream\.timed \(`rainstorm help api`\)$/m);
+});
+
+test('help finds an option, a term, a setting and the answer to a question', async (t) => {
+  const dir = tmpDir(t);
+  const answers = {
+    '--types': /`--types LIST` - /,
+    dateformat: /`dateformat` - A `strptime` pattern/,
+    backpressure: /This \*backpressure\*/,
+    max_slot_wal_keep_size: /`rainstorm help postgres-changes`/,
+    'kafka retention': /^Mind the retention/,
+    'how do I rotate a secret?': /^Secrets \(`rainstorm help connectors`\)/,
+  };
+  for (const [query, answer] of Object.entries(answers)) {
+    const { stdout } = await command(dir, ['help', ...query.split(' ')]);
+    t.regex(stdout, answer, query);
+  }
 });
 
 test('every page fits 80 columns outside its code, which is printed unchanged', (t) => {

@@ -14,3 +14,8 @@ export const LAKE_RECIPE = /^## Appending to Delta and Iceberg\n[\s\S]*?(?=^## )
 export const TIME_RECIPES = /^## Time in SQL\n[\s\S]*/m;
 
 export const pages = topics.map((topic) => readSource(projectRoot, `src/manual/${topic}.md`));
+
+export function codeSpans(markdown: string): string[] {
+  const prose = markdown.replace(/^```[\s\S]*?^```/gm, '');
+  return [...prose.matchAll(/`([^`]+)`/g)].map(([, span]) => span.replace(/\s+/g, ' '));
+}

@@ -68,7 +68,7 @@ class Stream(KeyedSteps):
     ) -> Stream:
         """Give the stream event time, and sort it by that time.
 
-        Each file or partition has a watermark: its newest time minus `late`. A record below it is late, and goes only
+        Each file or partition has a watermark: its highest time minus `late`. A record below it is late, and goes only
         to `late()`. The others wait until the watermarks of all files have passed them.
 
         Args:
@@ -199,7 +199,7 @@ class Stream(KeyedSteps):
         """Write the stream, as it is at this line, to a file, URL or function. `rainstorm.run()` then runs the job.
 
         Args:
-            path: The destination. Its extension chooses the format; the default is JSON Lines.
+            path: The sink. Its extension chooses the format; the default is JSON Lines.
                 A function is called as `fn(records, number)` with committed batches and rising numbers. After a
                 crash the last batch may come again, so store its number with the records to be exactly-once.
             format: The format, whatever the extension.
@@ -209,7 +209,7 @@ class Stream(KeyedSteps):
             types: For Parquet, the types of columns, as in `{'price': 'decimal(9,2)'}`.
             spreadsheet: For CSV, write cells that a spreadsheet would run as formulas as text.
             again: 'append' lets a new run call the function although an earlier run has delivered results to it.
-            apply: For the changes of a table or a query: apply them, so that the destination has the current rows.
+            apply: For the changes of a table or a query: apply them, so that the sink has the current rows.
             typed: Give a function `Decimal`, `datetime` and the other types of the fields, instead of their JSON forms.
             every: Let results wait this long for a function, such as `'1min'`, so that its batches are larger.
 
@@ -276,7 +276,7 @@ class Stream(KeyedSteps):
     def collect(self, *inputs: Any, **sources: Any) -> list[Any]:
         """Run the steps that lead to this stream in this process, and return its results: for notebooks and scripts.
 
-        It writes to no destination. Failed records are reported on stderr and left out.
+        It writes to no sink. Failed records are reported on stderr and left out.
 
         Args:
             inputs: What the source without a path reads: files, folders or patterns, lists of records as for `test`,
