@@ -15,8 +15,8 @@ from rainstorm.graph.aggregate import Aggregate
 
 INTRODUCTION = """# Python API reference
 
-This page is generated from the docstrings, which `help(rainstorm.csv)` and your editor show too. To print one entry, pass
-its name, as in `rainstorm help aggregate`. The [guide](python.md) explains how the parts fit together."""
+This page is generated from the docstrings, which `help(rainstorm.csv)` and your editor show too. To print one entry,
+pass its name, as in `rainstorm help aggregate`. The [guide](python.md) explains how the parts fit together."""
 
 # Objects have no docstring of their own.
 OBJECTS = {

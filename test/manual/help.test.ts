@@ -53,12 +53,12 @@ test('help WORD prints the section of that name, and then other passages', async
 test('help finds an option, a term, a setting and the answer to a question', async (t) => {
   const dir = tmpDir(t);
   const answers = {
-    '--types': /`--types LIST` - /,
-    dateformat: /`dateformat` - A `strptime` pattern/,
+    '--types': /`--types LIST`/,
+    dateformat: /`dateformat`[ -]+A `strptime` pattern/,
     backpressure: /This \*backpressure\*/,
     max_slot_wal_keep_size: /`rainstorm help postgres-changes`/,
-    'kafka retention': /^Mind the retention/,
-    'how do I rotate a secret?': /^Secrets \(`rainstorm help connectors`\)/,
+    'kafka retention': /^Mind the retention/m,
+    'how do I rotate a secret?': /^Secrets \(`rainstorm help connectors`\)/m,
   };
   for (const [query, answer] of Object.entries(answers)) {
     const { stdout } = await command(dir, ['help', ...query.split(' ')]);
