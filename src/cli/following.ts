@@ -24,6 +24,7 @@ import {
   resultCount,
   sumCounts,
 } from '../leader/index.ts';
+import type { RunService } from '../node/index.ts';
 import { withoutTimes } from '../old-formats/index.ts';
 import {
   FIRST_LINES_MAX,
@@ -60,6 +61,8 @@ export interface FollowingOptions {
   readonly commandFor: (words: readonly string[]) => string;
   /** on `io.clock` */
   readonly startedAt: number;
+  /** How many warnings the job had before this command resumed it. */
+  readonly earlierWarnings?: number;
 }
 
 export class Following {
@@ -152,9 +155,12 @@ export class Following {
       (isResting(state) && this.#options.spec.sources.some(({ connector }) => connector));
     if (count === this.#warnings.count && !isUncounted) return [];
     const all = await readWarnings(this.#options.service, job);
-    const fresh = all.slice(this.#warnings.shown);
+    const { shown } = this.#warnings;
     this.#warnings = { count, shown: all.length };
-    return fresh.map(({ message }) => `warning: ${visibleLines(message)}`);
+    return all.slice(shown).map(({ message }, index) => {
+      const isEarlier = shown + index < (this.#options.earlierWarnings ?? 0);
+      return `warning: ${visibleLines(message)}${isEarlier ? ' (from an earlier run)' : ''}`;
+    });
   }
 
   /** Parallelism is never automatic, so the user hears once when it may help. */
@@ -317,4 +323,15 @@ function countedIn(counts: Readonly<Record<string, number>>): [label: string, co
     if (late !== undefined) return [[`too late for ${late} (see late=)`, count]];
     return name.startsWith('counted.') ? [[name.slice('counted.'.length), count]] : [];
   });
+}
+
+/** The number of warnings of the job that `spec` would resume, by its id. Call this before the job can raise more. */
+export async function warningsSoFar(
+  service: RunService,
+  spec: JobSpec,
+): Promise<Map<string, number>> {
+  const job = await service.unfinished(spec);
+  if (job === null) return new Map();
+  const warnings = await readWarnings(service, job);
+  return new Map([[job, warnings.length]]);
 }

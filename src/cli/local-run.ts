@@ -37,7 +37,7 @@ import {
 import type { RunService } from '../node/index.ts';
 import { runAfterHere } from './after-run.ts';
 import type { ExitCode } from './command.ts';
-import { Following } from './following.ts';
+import { Following, warningsSoFar } from './following.ts';
 import { visibleLines } from './format/index.ts';
 import { type Io, write } from './io.ts';
 import type { Flags } from './options.ts';
@@ -105,11 +105,12 @@ export class LocalRun {
 
   /** Runs the job at `service` to its end. */
   async follow(service: RunService): Promise<ExitCode> {
+    const earlier = await warningsSoFar(service, this.#spec);
     let submitted = await this.#begin(service);
     if (submitted.kind === 'unchanged') return 0;
     if (submitted.kind === 'retried' && submitted.atWork) return 0;
     for (;;) {
-      const outcome = await this.#followJob(service, submitted);
+      const outcome = await this.#followJob(service, submitted, earlier.get(submitted.job) ?? 0);
       if (typeof outcome === 'number') return outcome;
       if ('kind' in outcome) {
         [submitted, this.#mayRebuild] = [outcome, this.#retry === null];
@@ -121,12 +122,16 @@ export class LocalRun {
     }
   }
 
-  async #followJob(service: RunService, submitted: Submitted): Promise<Outcome> {
+  async #followJob(
+    service: RunService,
+    submitted: Submitted,
+    earlierWarnings: number,
+  ): Promise<Outcome> {
     const { job } = submitted;
     this.#obstacle = obstacleOf(submitted);
     // The stored job also has the sources and sinks of its Python files, and the columns that were detected.
     this.#stored = await service.spec(job);
-    const place = { service, following: this.#followingOf(service) };
+    const place = { service, following: this.#followingOf(service, earlierWarnings) };
     const results = await this.#openResults(service, job);
     const broken = Promise.withResolvers<never>();
     broken.promise.catch(() => undefined); // raced below; finish() throws later failures
@@ -158,12 +163,12 @@ export class LocalRun {
     if (this.#piped !== -1) this.#io.stdin.destroy();
   }
 
-  #followingOf(service: RunService): Following {
+  #followingOf(service: RunService, earlierWarnings: number): Following {
     const [spec, io, startedAt] = [this.#stored, this.#io, this.#startedAt];
     const { quiet, data } = this.#flags;
     const commandFor = (words: readonly string[]): string =>
       commandHere(data, io.env.RAINSTORM_CLUSTER, words);
-    return new Following({ service, spec, io, quiet, startedAt, commandFor });
+    return new Following({ service, spec, io, quiet, startedAt, commandFor, earlierWarnings });
   }
 
   async #whileRunning(
