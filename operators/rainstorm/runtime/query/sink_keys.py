@@ -50,6 +50,7 @@ class SinkKeys:
         """Call this once all old rows of a flush have been removed."""
         for key, _ in self._surplus.items():
             raise UnsupportedError(
-                f'two results have the key {key}, so the sink {self._sink} would lose one; give it a key that '
-                'identifies each row, keep one row for each key with DISTINCT ON, or correct the data and use --restart'
+                f'two results have the key {key}, so the sink {self._sink} would lose one. If you correct '
+                'the data, you also need --restart, because a resumed job reads the same rows again. Otherwise, the '
+                'sink needs a key that identifies each row, or the query needs DISTINCT ON'
             )

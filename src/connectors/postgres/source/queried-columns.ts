@@ -28,7 +28,7 @@ export function checkQueriedColumns(
     const refused = (cause: string, remedy: string): Error =>
       failed(context, `the query reads the column ${name}, which ${cause}; ${remedy}`);
     if (!Object.hasOwn(types, name))
-      throw refused('has been dropped or renamed', `correct the query, and ${START_OVER}`);
+      throw refused('has been dropped or renamed', 'correct the query, and run the job again');
     if (!isReadable(context, name, types[name]))
       throw retyped(
         context,
