@@ -77,11 +77,8 @@ export interface SqlTable {
   query(sql: string, values?: readonly (string | number)[]): Promise<Record<string, unknown>[]>;
   /** Starts a transaction that commits durably. */
   begin(): Promise<void>;
-  /**
-   * @param isLarge checking the deferred constraints may take any time
-   * @throws RowRejected if one is violated; the transaction is then rolled back
-   */
-  commit(options: { readonly isLarge: boolean }): Promise<void>;
+  /** @throws RowRejected if a deferred constraint is violated; the transaction is then rolled back */
+  commit(): Promise<void>;
   /**
    * Checks what `commit` would, and rolls back. Like `commit`, it ends the transaction for a whole group.
    * @param replaced the ids of the tables whose rows the transaction has replaced

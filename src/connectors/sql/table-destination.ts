@@ -118,7 +118,7 @@ class TableDestination implements Destination {
     }
     try {
       await this.#finishDeletions();
-      await (ending === 'commit' ? table.commit({ isLarge }) : table.rehearseCommit([table.id]));
+      await (ending === 'commit' ? table.commit() : table.rehearseCommit([table.id]));
     } catch (error) {
       if (!(error instanceof RowRejected)) throw error;
       // A search of each part would blame the rows that need a later part.

@@ -68,8 +68,7 @@ class TableGroup implements GroupDestination {
       const replaced = tables.map(({ writer }) => writer.table.id);
       return lead.table.rehearseCommit(replaced).catch(failingJob(tables[0]));
     }
-    const isLarge = tables.some(({ batch }) => batch.parts !== undefined);
-    await lead.table.commit({ isLarge }).catch(failingJob(tables[0]));
+    await lead.table.commit().catch(failingJob(tables[0]));
     for (const { writer } of tables) await writer.committed();
   }
 

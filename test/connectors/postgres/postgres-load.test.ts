@@ -131,11 +131,15 @@ async function compareCells(
   return [...unseen];
 }
 
-test('the kernel takes only values that the route of single rows writes alike, and that alter no column', async (t) => {
-  t.deepEqual(await compareCells(t, COLUMNS, TYPES, VALUES), ['money', 'name', 'daterange']);
-});
+// These two keep the process busy for seconds, so no test that talks to the server may run beside them.
+test.serial(
+  'the kernel takes only values that the route of single rows writes alike, and that alter no column',
+  async (t) => {
+    t.deepEqual(await compareCells(t, COLUMNS, TYPES, VALUES), ['money', 'name', 'daterange']);
+  },
+);
 
-test('the kernel writes arrays as the route of single rows does @long', async (t) => {
+test.serial('the kernel writes arrays as the route of single rows does @long', async (t) => {
   const columns = COLUMNS.map(([name, sql, type]) => [`_${name}`, `${sql}[]`, `list<${type}>`]);
   const types = [...TYPES.map((type) => type && `list<${type}>`), 'json', 'string'];
   const values = [...VALUES.map((one) => `[${one},null, ${one}]`), '[]', '"{1}"', '1', 'null'];

@@ -10,7 +10,7 @@ import { decodeBlock } from '../../../src/tuples/index.ts';
 import { until } from '../../helpers/poll.ts';
 import { openFiles, simDisk } from '../../hydfs/helpers.ts';
 import { tuplesOf } from '../../kernels/tuples.ts';
-import { contextFor } from '../sql/table-sink.ts';
+import { contextFor, type Settings } from '../sql/table-sink.ts';
 import { PASSWORD, type PostgresServer } from './server.ts';
 
 const connector = present(postgresConnector.source, 'PostgreSQL has a source');
@@ -63,6 +63,7 @@ export async function submitSource(
   server: PostgresServer,
   table: string,
   settings: Record<string, unknown> = {},
+  task?: Settings['task'],
 ) {
   const { follow = true, user = 'test', job = JOB, url: given, apply, ...options } = settings;
   const parsed = parseJobFile(String(job), 'job.yaml', '/');
@@ -71,7 +72,7 @@ export async function submitSource(
   const usual = follow ? server.directUrl(table, String(user)) : server.url(table, String(user));
   const url = String(given ?? usual);
   const spec = { ...plan.spec.sources[0], follow: follow === true };
-  const unchecked = contextFor(t, { url, options, env: { PGPASSWORD: PASSWORD } }, spec);
+  const unchecked = contextFor(t, { url, options, task, env: { PGPASSWORD: PASSWORD } }, spec);
   const context = { ...unchecked, checked: await connector.check(unchecked) };
   const fs = await openFiles(simDisk().mount());
   const slot = slotName(context);

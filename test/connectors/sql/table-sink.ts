@@ -13,6 +13,8 @@ export interface Settings {
   readonly options?: object;
   readonly env?: Readonly<Record<string, string>>;
   readonly warn?: ConnectorContext<object, unknown>['warn'];
+  /** Replaces the real clock, and shows what a task would wait for. */
+  readonly task?: Pick<ConnectorContext<object, unknown>, 'clock' | 'waitsFor'> | undefined;
 }
 
 /** The context of one source or sink of a new job. Its connections end with the test. */
@@ -29,6 +31,7 @@ export function contextFor<Spec>(t: ExecutionContext, settings: Settings, spec: 
       signal: over.signal,
       warn: settings.warn,
     },
+    ...settings.task,
   };
   return { ...context, note: () => undefined };
 }

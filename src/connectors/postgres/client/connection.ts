@@ -1,22 +1,31 @@
 /** One connection to PostgreSQL. Every value is text, and every error is a connector's fault. */
 import type { EventEmitter } from 'node:events';
-import type { Duplex } from 'node:stream';
+import type { Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
 import type { Client } from 'pg';
-import type { Fault } from '../../../core/index.ts';
+import { type Fault, fault } from '../../../core/index.ts';
 import { timedOut, unavailable } from '../../external/errors.ts';
 import { loadLibrary } from '../../external/library.ts';
 import { Authentication } from './authentication.ts';
 import { applicationName, applicationPattern, type Login } from './client-config.ts';
 import { connectToAny } from './connect.ts';
-import { faultOf } from './connection-errors.ts';
+import { faultOf, serverError } from './connection-errors.ts';
 import type { PostgresContext } from './connection-options.ts';
 import { joinCopyData } from './copy-joiner.ts';
 import { Inbox } from './inbox.ts';
+import { SILENCE_MS_MAX, SilenceWatch } from './silence-watch.ts';
+import { classOf } from './sqlstate.ts';
 
 export { serverError } from './connection-errors.ts';
 
-const QUERY_TIMEOUT_MS = 60_000;
+/**
+ * Whether the session with the process id $1 is doing anything but waiting for its client. $2 is the id of the
+ * session that asks. A pooler makes up both ids, and then only the name identifies a session.
+ */
+const IS_WORKING = `SELECT EXISTS (SELECT FROM pg_stat_activity
+  WHERE application_name = current_setting('application_name') AND pid <> pg_backend_pid()
+    AND (pid = $1 OR pg_backend_pid() <> $2) AND wait_event_type IS DISTINCT FROM 'Client') AS working`;
+const BUSY = 'the server is still running a statement';
 /** The events with which pg reports a server's first answer. */
 const FIRST_ANSWERS = [
   'sslconnect',
@@ -28,7 +37,7 @@ const FIRST_ANSWERS = [
 
 /** The methods of pg's protocol connection that its type declarations leave out. */
 interface Wire extends EventEmitter {
-  readonly stream: Duplex;
+  readonly stream: Socket;
   sendCopyFromChunk(chunk: Buffer): void;
 }
 
@@ -38,35 +47,44 @@ export interface ConnectOptions {
   readonly isReplication?: boolean;
 }
 
+interface SessionOptions extends ConnectOptions {
+  /** It only asks about another session, and starts no probe of its own. */
+  readonly isProbe?: boolean;
+}
+
 const library = () => loadLibrary<typeof import('../library.ts')>('postgres');
 
 export class Connection {
   /** Resolves when the connection is broken or closed. */
   readonly lost: Promise<Fault>;
   readonly #context: PostgresContext;
+  readonly #login: Login;
   readonly #client: Client;
   readonly #authentication: Authentication;
   readonly #epoch: number | undefined;
+  readonly #isProbe: boolean;
   readonly #lose: (reason: Fault) => void;
   #loss: Fault | null = null;
   /** Only an answered query shows that the server is up, since a pooler accepts connections without it. */
   #hasAnswered = false;
+  /** Pieces of `copyIn` that the socket has taken. */
+  #piecesSent = 0;
   #queue: Promise<unknown> = Promise.resolve();
   readonly #onAbort = (): void => this.close();
 
   /** The connection is closed when `context.signal` aborts. */
   static open(context: PostgresContext, options: ConnectOptions = {}): Promise<Connection> {
-    return connectToAny(context, (login) =>
-      new Connection(context, login, options).#connect(login.timeoutMs),
-    );
+    return connectToAny(context, (login) => new Connection(context, login, options).#connect());
   }
 
-  private constructor(context: PostgresContext, login: Login, options: ConnectOptions) {
+  private constructor(context: PostgresContext, login: Login, options: SessionOptions) {
     const { promise, resolve } = Promise.withResolvers<Fault>();
     this.lost = promise;
     this.#lose = resolve;
     this.#context = context;
+    this.#login = login;
     this.#epoch = options.epoch;
+    this.#isProbe = options.isProbe === true;
     this.#authentication = new Authentication(context, login);
     this.#client = new (library().Client)({
       ...login.config,
@@ -83,18 +101,21 @@ export class Connection {
     return this.#loss !== null;
   }
 
-  /** Calls are run in order. Several statements are allowed without `values`, and return no rows. */
+  /**
+   * Calls are run in order. Several statements are allowed without `values`, and return no rows.
+   * @param busyReason is shown if the statement takes long
+   */
   query<Row = Record<string, string>>(
     sql: string,
     values: readonly unknown[] = [],
-    timeoutMs: number | null = QUERY_TIMEOUT_MS,
+    busyReason = BUSY,
   ): Promise<Row[]> {
     const run = async () => {
       const { rows = [] } = await this.#client.query(sql, [...values]);
       this.#hasAnswered = true;
       return rows;
     };
-    const result = this.#queue.then(() => this.#request(run, timeoutMs));
+    const result = this.#queue.then(() => this.#request(run, this.#watchStatement(busyReason)));
     this.#queue = Promise.allSettled([result]);
     return result;
   }
@@ -111,11 +132,12 @@ export class Connection {
       for await (const piece of typeof data === 'string' ? [data] : data) {
         if (hasFailed) break;
         await Promise.race([failure, new Promise((resolve) => stream.write(piece, resolve))]);
+        this.#piecesSent += 1;
       }
       if (!hasFailed) stream.end();
       await ended;
     };
-    return this.#request(run, QUERY_TIMEOUT_MS);
+    return this.#request(run, this.#watchStatement(BUSY));
   }
 
   /** Runs `COPY ... TO STDOUT` while no other statement is running. Each item has whole rows. */
@@ -131,8 +153,13 @@ export class Connection {
     const handleCopyData = ({ chunk }: { chunk: Buffer }) =>
       inbox.push(Buffer.from(chunk), chunk.length);
     const query = Object.assign(new (library().Query)(sql), { handleCopyData });
-    query.on('error', (error) => inbox.end(this.#loss ?? this.#faultOf(error)));
-    query.on('end', () => inbox.end(null));
+    const watch = this.#watchStatement(BUSY);
+    const end = (error: Fault | null): void => {
+      watch.stop();
+      inbox.end(error);
+    };
+    query.on('error', (error) => end(this.#loss ?? this.#faultOf(error)));
+    query.on('end', () => end(null));
     this.#client.query(query);
     return inbox;
   }
@@ -172,12 +199,16 @@ export class Connection {
     return this.#client.connection as Client['connection'] & Wire;
   }
 
-  async #connect(timeoutMs: number): Promise<this> {
+  get #processId(): number {
+    return (this.#client as Client & { readonly processID: number }).processID;
+  }
+
+  async #connect(): Promise<this> {
     const { signal } = this.#context;
     signal.throwIfAborted();
     signal.addEventListener('abort', this.#onAbort);
     try {
-      await this.#request(() => this.#client.connect(), timeoutMs);
+      await this.#request(() => this.#client.connect(), this.#watchLogin());
       this.#authentication.finish();
       return this;
     } catch (error) {
@@ -186,20 +217,68 @@ export class Connection {
     }
   }
 
-  async #request<T>(run: () => Promise<T>, timeoutMs: number | null): Promise<T> {
-    const context = this.#context;
-    const giveUp = () => {
-      const reason = `no answer within ${Number(timeoutMs) / 1000} s`;
-      this.close((this.#hasAnswered ? timedOut : unavailable)(context, reason));
-    };
-    const timer = timeoutMs === null ? null : context.clock.timer(timeoutMs, giveUp);
+  async #request<T>(run: () => Promise<T>, watch: SilenceWatch): Promise<T> {
     try {
       return await run();
     } catch (error) {
       throw this.#loss ?? this.#faultOf(error);
     } finally {
-      timer?.cancel();
+      watch.stop();
     }
+  }
+
+  /** As in libpq, `connect_timeout` limits the whole login. */
+  #watchLogin(): SilenceWatch {
+    const limitMs = this.#login.timeoutMs;
+    return new SilenceWatch({
+      clock: this.#context.clock,
+      limitMs,
+      onSilent: () => this.#giveUp(`no answer within ${limitMs / 1000} s`),
+    });
+  }
+
+  #watchStatement(reason: string): SilenceWatch {
+    const { url, clock, waitsFor } = this.#context;
+    const { stream } = this.#wire;
+    let traffic = stream.bytesRead + this.#piecesSent;
+    const hasTraffic = (): boolean => {
+      const before = traffic;
+      traffic = stream.bytesRead + this.#piecesSent;
+      return traffic > before || stream.isPaused(); // a reader that is behind keeps the server waiting
+    };
+    const silence = `no answer within ${SILENCE_MS_MAX / 1000} s, and no sign that the server is working on it`;
+    return new SilenceWatch({
+      clock,
+      limitMs: SILENCE_MS_MAX,
+      hasTraffic,
+      ...(!this.#isProbe && { probe: (signal) => this.#probe(signal) }),
+      onBusy: (isBusy) => waitsFor?.(isBusy ? fault('CONNECTOR_WAITING', { url, reason }) : null),
+      onSilent: () => this.#giveUp(silence),
+    });
+  }
+
+  /** Asks on a second connection whether this session is working. */
+  async #probe(signal: AbortSignal): Promise<boolean> {
+    // A name may have several addresses, and only this server knows the session.
+    const host = this.#wire.stream.remoteAddress ?? this.#login.config.host;
+    const login = { ...this.#login, config: { ...this.#login.config, host } };
+    const options = { epoch: this.#epoch ?? 0, isProbe: true };
+    const probe = new Connection({ ...this.#context, signal }, login, options);
+    try {
+      await probe.#connect();
+      const [{ working }] = await probe.query(IS_WORKING, [this.#processId, probe.#processId]);
+      return working === 't';
+    } catch (error) {
+      // A server that refuses another session is up. TCP's keepalive then has to find a broken connection.
+      const refusal = serverError(error);
+      return refusal !== null && classOf(refusal) !== 'disconnected';
+    } finally {
+      probe.close();
+    }
+  }
+
+  #giveUp(reason: string): void {
+    this.close((this.#hasAnswered ? timedOut : unavailable)(this.#context, reason));
   }
 
   #faultOf(error: unknown): Fault {

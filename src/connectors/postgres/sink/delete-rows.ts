@@ -104,6 +104,6 @@ export async function deleteAll(connection: Connection, table: TableDefinition):
 /** For statements whose time depends on the size of a table. */
 export async function runUnlimited(connection: Connection, sql: string): Promise<void> {
   await connection.query('SET LOCAL statement_timeout = 0');
-  await connection.query(sql, [], null);
+  await connection.query(sql);
   await connection.query('SET LOCAL statement_timeout TO DEFAULT');
 }

@@ -215,8 +215,6 @@ export async function allowNullKeys(
      ALTER TABLE ${table} DROP CONSTRAINT ${quoteName(primary.conname)};
      ALTER TABLE ${table} ${nullable}, ADD UNIQUE (${nameList(target.keys)}), REPLICA IDENTITY FULL;
      SET LOCAL statement_timeout TO DEFAULT`,
-    [],
-    null,
   );
 }
 
@@ -285,7 +283,6 @@ async function canChangeType(connection: Connection, table: string, name: string
        OR EXISTS (SELECT FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
                   WHERE refobjid = $1::regclass AND attname = $2) AS used`,
     [table, name],
-    null,
   );
   await connection.query('SET LOCAL statement_timeout TO DEFAULT');
   return used === 'f';

@@ -128,12 +128,12 @@ export class PostgresTable implements SqlTable {
     await this.query(BEGIN);
   }
 
-  async commit({ isLarge }: { readonly isLarge: boolean }): Promise<void> {
-    await this.#connection.query('COMMIT', [], isLarge ? null : undefined).catch(throwRejection);
+  async commit(): Promise<void> {
+    await this.#connection.query('COMMIT').catch(throwRejection);
   }
 
   async rehearseCommit(): Promise<void> {
-    const check = this.#connection.query('SET CONSTRAINTS ALL IMMEDIATE', [], null);
+    const check = this.#connection.query('SET CONSTRAINTS ALL IMMEDIATE');
     await check.catch(async (error: unknown) => {
       if (serverError(error) !== null && !this.#connection.isLost) await this.query('ROLLBACK');
       throwRejection(error);

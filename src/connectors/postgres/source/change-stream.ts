@@ -42,6 +42,8 @@ const UNCONVERTIBLE = /^(?:22021|22P05)$/;
 /** Between status updates, and between positions that are logged without records. */
 const TICK_MS = 1000;
 const TICKS_PER_CHECK = 2;
+/** A quiet server sends nothing unless it is asked to, and its connection would count as lost. */
+const TICKS_PER_REPLY = 5;
 /** The first byte of a frame that is no keepalive. */
 const WAL_DATA = 'w'.charCodeAt(0);
 
@@ -243,7 +245,9 @@ export class ChangeStream {
     if (!this.#isChecking) this.#confirmed = this.#durable;
     const [received, flushed] = [parseLsn(this.#taken.lsn), this.#confirmed];
     if (this.#isStreaming) {
-      this.#sessions.data.sendFrame(statusUpdate({ received, flushed, wallMs: clock.wall() }));
+      const wantsReply = this.#ticks % TICKS_PER_REPLY === 0;
+      const status = { received, flushed, wallMs: clock.wall(), wantsReply };
+      this.#sessions.data.sendFrame(statusUpdate(status));
     }
     this.#ticks += 1;
     if (this.#ticks % TICKS_PER_CHECK === 0 && !this.#isChecking) this.#check();

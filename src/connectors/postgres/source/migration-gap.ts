@@ -79,7 +79,7 @@ export class MigrationGap {
       WHERE inserted IN (${this.#streams.map(({ oid }) => oid)})
         AND committed >= ${parseLsn(this.#from.lsn)} AND committed < ${parseLsn(copied.lsn)}`;
     await connection.query(ACCEPT_ANY_BYTES);
-    const [{ count }] = await whenSlotIsFree(context, () => connection.query(sql, [], null));
+    const [{ count }] = await whenSlotIsFree(context, () => connection.query(sql));
     return Number(count);
   }
 }

@@ -60,13 +60,19 @@ export function formatLsn(lsn: Lsn): string {
 }
 
 /** A status update. The server may discard its log before `flushed`; 0 confirms nothing. */
-export function statusUpdate(status: { received: Lsn; flushed: Lsn; wallMs: number }): Buffer {
+export function statusUpdate(status: {
+  received: Lsn;
+  flushed: Lsn;
+  wallMs: number;
+  wantsReply: boolean;
+}): Buffer {
   const frame = Buffer.alloc(34);
   frame.write('r');
   frame.writeBigUInt64BE(status.received, 1);
   frame.writeBigUInt64BE(status.flushed, 9);
   frame.writeBigUInt64BE(status.flushed, 17);
   frame.writeBigInt64BE(BigInt(Math.round(status.wallMs - POSTGRES_EPOCH_MS)) * 1000n, 25);
+  frame.writeUInt8(Number(status.wantsReply), 33);
   return frame;
 }
 

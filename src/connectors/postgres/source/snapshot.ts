@@ -165,11 +165,8 @@ async function copyWithSlot(
   const [{ slot }] = await data.query("SELECT 'rainstorm_copy_' || pg_backend_pid() AS slot");
   await data.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY');
   const create = `CREATE_REPLICATION_SLOT ${slot} TEMPORARY LOGICAL pgoutput USE_SNAPSHOT`;
-  const [{ consistent_point: lsn }] = await showingWait(
-    tables[0],
-    'the replication slot starts once all open transactions have ended',
-    data.query(create, [], null),
-  );
+  const reason = 'the replication slot starts once all open transactions have ended';
+  const [{ consistent_point: lsn }] = await showingWait(tables[0], data, { sql: create, reason });
   for (const context of tables) await lockTable(context, data);
   const copied: CopiedTable[] = [];
   const marks: [number, TableMarks][] = [];
@@ -207,15 +204,19 @@ async function followedTable(
 
 /** Unlike LOCK TABLE, a query works for every kind of table and with privileges on columns. */
 async function lockTable(context: CheckedSource, data: Connection): Promise<void> {
-  const locking = data.query(`SELECT FROM ${quoteTable(context.checked)} LIMIT 0`, [], null);
+  const sql = `SELECT FROM ${quoteTable(context.checked)} LIMIT 0`;
   try {
-    await showingWait(context, 'another transaction has locked the table', locking);
+    await showingWait(context, data, { sql, reason: 'another transaction has locked the table' });
   } catch (error) {
     throw serverError(error)?.code === UNDEFINED_TABLE ? tableGone(context) : error;
   }
 }
 
-async function showingWait<T>(context: CheckedSource, reason: string, request: Promise<T>) {
+async function showingWait(
+  context: CheckedSource,
+  data: Connection,
+  { sql, reason }: { readonly sql: string; readonly reason: string },
+): Promise<Record<string, string>[]> {
   const { url, clock, log, waitsFor } = context;
   const timer = clock.timer(QUIET_WAIT_MS, () => {
     const waiting = fault('CONNECTOR_WAITING', { url, reason });
@@ -223,7 +224,7 @@ async function showingWait<T>(context: CheckedSource, reason: string, request: P
     waitsFor?.(waiting);
   });
   try {
-    return await request;
+    return await data.query(sql, [], reason);
   } finally {
     timer.cancel();
     waitsFor?.(null);

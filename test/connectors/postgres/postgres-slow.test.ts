@@ -1,0 +1,219 @@
+/** A slow server is waited for, and a lost one is not. The server is real, and the connector's clock is the test's. */
+import test, { type ExecutionContext } from 'ava';
+import { asRetryable } from '../../../src/connectors/external/errors.ts';
+import { Connection } from '../../../src/connectors/postgres/client/connection.ts';
+import {
+  PROBE_AFTER_MS,
+  SILENCE_MS_MAX,
+  TICK_MS,
+} from '../../../src/connectors/postgres/client/silence-watch.ts';
+import { postgresConnector } from '../../../src/connectors/postgres/postgres-connector.ts';
+import { type Fault, present } from '../../../src/core/index.ts';
+import { until } from '../../helpers/poll.ts';
+import { testUnless } from '../../helpers/skip.ts';
+import { ManualClock } from '../../transport/helpers/manual-clock.ts';
+import { contextFor, submitSink } from '../sql/table-sink.ts';
+import { Relay } from './relay.ts';
+import { PASSWORD, PostgresServer, poolerMissing, postgresMissing } from './server.ts';
+import { ids, insert, submitSource } from './source-reader.ts';
+
+const server = new PostgresServer();
+const env = { PGPASSWORD: PASSWORD };
+const options = { sslmode: 'disable' } as const;
+
+test.before(async () => {
+  if (postgresMissing !== null) return;
+  await server.start();
+  // A sequence ignores snapshots, so every transaction sees the gate open.
+  await server.sql(`CREATE SEQUENCE gate; GRANT SELECT ON gate TO public;
+    CREATE FUNCTION pass() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
+      WHILE NOT (SELECT is_called FROM gate) LOOP PERFORM pg_sleep(0.05); END LOOP; RETURN true; END $$;
+    CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pass(); RETURN new; END'`);
+});
+test.after.always(() => server.remove());
+
+function withServer(
+  title: string,
+  body: (t: ExecutionContext, task: Task) => Promise<void>,
+  missing = postgresMissing,
+): void {
+  const run = async (t: ExecutionContext): Promise<void> => {
+    await server.sql("SELECT setval('gate', 1, false)");
+    await body(t, new Task());
+  };
+  testUnless(missing, title, run, { isSerial: true });
+}
+
+async function openGate(): Promise<void> {
+  await server.sql("SELECT nextval('gate')");
+}
+
+async function untilSession(condition: string): Promise<void> {
+  const sql = `SELECT FROM pg_stat_activity WHERE application_name LIKE 'rainstorm%' AND ${condition}`;
+  await until(async () => (await server.sql(`SELECT EXISTS (${sql})`))[0] === 't', {
+    what: `a session with ${condition}`,
+  });
+}
+
+class Task {
+  readonly clock = new ManualClock();
+  readonly shown: (string | null)[] = [];
+  readonly waitsFor = (reason: Fault | null): void => void this.shown.push(reason?.message ?? null);
+
+  /** Lets more than the limit pass while `work` waits at the server, and then lets it finish. */
+  async outlast<T>(work: Promise<T>, waitEvent = 'PgSleep', release = openGate): Promise<T> {
+    const wait = async (): Promise<void> => {
+      await untilSession(`wait_event = '${waitEvent}'`);
+      for (let ms = 0; ms <= SILENCE_MS_MAX; ms += PROBE_AFTER_MS) {
+        const before = this.shown.length;
+        this.clock.advance(TICK_MS + PROBE_AFTER_MS); // the first tick may find earlier traffic
+        await until(() => this.shown.length > before, { what: 'the result of a probe' });
+      }
+      await release();
+    };
+    const [result] = await Promise.all([work, wait()]);
+    return result;
+  }
+
+  connect(t: ExecutionContext, url: string): Promise<Connection> {
+    return Connection.open({ ...contextFor(t, { url, env, task: this }, null), options });
+  }
+}
+
+const urlThrough = (relay: Relay, table = 't'): string =>
+  `postgres://test@127.0.0.1:${relay.port}/postgres/${table}`;
+
+for (const [table, trigger] of Object.entries({
+  copy: 'TRIGGER slow BEFORE INSERT ON copy',
+  commit: 'CONSTRAINT TRIGGER slow AFTER INSERT ON commit INITIALLY DEFERRED',
+})) {
+  withServer(`a sink waits for a slow ${table}, and shows that`, async (t, task) => {
+    await server.sql(
+      `CREATE TABLE ${table} (id int); CREATE ${trigger} FOR EACH ROW EXECUTE FUNCTION slow()`,
+    );
+    const open = await submitSink(t, postgresConnector, { url: server.url(table), env, task });
+    const writer = await open();
+    t.deepEqual(await task.outlast(writer.append(...ids(1, 100))), []);
+    t.deepEqual(await server.sql(`SELECT count(*) FROM ${table}`), ['100']);
+    t.regex(String(task.shown[0]), /the server is still running a statement/);
+    t.is(task.shown.at(-1), null);
+  });
+}
+
+withServer('a source waits for a slow snapshot @long', async (t, task) => {
+  await server.sql('CREATE VIEW slow_rows AS SELECT id FROM generate_series(1, 3) id WHERE pass()');
+  const { open } = await submitSource(t, server, 'slow_rows', { follow: false }, task);
+  t.deepEqual(await task.outlast((await open()).read(3)), ids(1, 3));
+});
+
+withServer('a source waits for the transactions that delay its slot @long', async (t, task) => {
+  await server.sql(`CREATE TABLE delayed (id int PRIMARY KEY); ${insert('delayed', 1, 2)}`);
+  const commit = await server.begin('SELECT txid_current()');
+  t.teardown(commit);
+  const { open } = await submitSource(t, server, 'delayed', {}, task);
+  t.deepEqual(await task.outlast((await open()).read(2), 'transactionid', commit), ids(1, 2));
+  t.regex(String(task.shown.findLast(Boolean)), /once all open transactions have ended/);
+});
+
+withServer(
+  'a slow statement completes through a pooler @long',
+  async (t, task) => {
+    await server.startPooler();
+    const connection = await task.connect(t, server.pooledUrl('t'));
+    t.deepEqual(await task.outlast(connection.query('SELECT pass()')), [{ pass: 't' }]);
+  },
+  poolerMissing,
+);
+
+withServer('a slow statement completes if the server allows no probe @long', async (t, task) => {
+  await server.sql(`CREATE USER single PASSWORD '${PASSWORD}' CONNECTION LIMIT 1`);
+  const connection = await task.connect(t, server.directUrl('t', 'single'));
+  t.deepEqual(await task.outlast(connection.query('SELECT pass()')), [{ pass: 't' }]);
+});
+
+withServer('a stall of this process is not blamed on the server', async (t, task) => {
+  const relay = await Relay.start(t, server.port);
+  const opening = task.connect(t, urlThrough(relay));
+  // Polling with a timer could miss the login.
+  while (task.clock.pending === 0) await new Promise(setImmediate);
+  task.clock.stall(10 * SILENCE_MS_MAX);
+  const answer = (await opening).query('SELECT pass()');
+  await untilSession("wait_event = 'PgSleep'");
+  task.clock.stall(10 * SILENCE_MS_MAX);
+  await openGate();
+  t.deepEqual(await answer, [{ pass: 't' }]);
+});
+
+for (const [name, request] of Object.entries({
+  'a query': (connection: Connection) => connection.query('SELECT 1'),
+  'a snapshot': (connection: Connection) => connection.copyOut('COPY (SELECT 1) TO STDOUT').take(),
+})) {
+  withServer(`${name} times out if only its own connection is cut off`, async (t, task) => {
+    const relay = await Relay.start(t, server.port);
+    const connection = await task.connect(t, urlThrough(relay));
+    await connection.query('SELECT 1');
+    const [link] = relay.links;
+    link.isCut = true;
+    const failure = t.throwsAsync(request(connection));
+    await until(() => link.isWaiting, { what: 'the request' });
+    for (let probe = 1; probe < SILENCE_MS_MAX / PROBE_AFTER_MS; probe++) {
+      task.clock.advance(PROBE_AFTER_MS);
+      await until(() => relay.links[probe]?.isClosed, { what: 'a probe to end' });
+    }
+    t.false(connection.isLost);
+    task.clock.advance(PROBE_AFTER_MS);
+    t.true(connection.isLost);
+    t.is(asRetryable(await failure)?.kind, 'timeout');
+    t.is(task.clock.pending, 0);
+  });
+}
+
+withServer('a server that falls silent during a statement is given up', async (t, task) => {
+  const relay = await Relay.start(t, server.port);
+  const connection = await task.connect(t, urlThrough(relay));
+  const failure = t.throwsAsync(connection.query('SELECT pass()'));
+  t.teardown(openGate);
+  await untilSession("wait_event = 'PgSleep'");
+  relay.cutAll();
+  task.clock.advance(SILENCE_MS_MAX);
+  t.true(connection.isLost);
+  t.regex((await failure).message, /no answer within 60 s/);
+
+  const refusal = t.throwsAsync(task.connect(t, urlThrough(relay)));
+  await until(() => task.clock.pending > 0, { what: 'the login' });
+  task.clock.advance(30_000);
+  t.like(asRetryable(await refusal), { kind: 'unavailable', reason: 'no answer within 30 s' });
+});
+
+withServer('a quiet table is followed until its stream is cut off @long', async (t, task) => {
+  await server.sql(`CREATE TABLE quiet (id int PRIMARY KEY); ${insert('quiet', 1, 1)}`);
+  const relay = await Relay.start(t, server.port);
+  const settings = { url: urlThrough(relay, 'quiet'), ...options };
+  const reader = await (await submitSource(t, server, 'quiet', settings, task)).open();
+  t.deepEqual(await reader.read(1), ids(1, 1));
+  const reading = reader.read(1);
+  await server.sql(insert('quiet', 2, 2));
+  t.deepEqual(await reading, ids(2, 2));
+  const stream = present(
+    relay.links.find((link) => link.isReplication),
+    'the source is streaming',
+  );
+  const pass = async (ms: number): Promise<void> => {
+    task.clock.advance(ms);
+    const isBusy = () =>
+      relay.links.some((link) => link !== stream && link.isWaiting && !link.isClosed);
+    await until(() => !isBusy(), { what: 'the answers to all checks' });
+  };
+
+  const failure = t.throwsAsync(reader.read(1));
+  for (let ms = 0; ms <= SILENCE_MS_MAX; ms += PROBE_AFTER_MS / 2) {
+    const before = stream.answers;
+    await pass(PROBE_AFTER_MS / 2);
+    await until(() => stream.answers > before, { what: 'a keepalive' });
+  }
+  t.false(stream.isClosed);
+
+  stream.isCut = true;
+  await until(() => pass(PROBE_AFTER_MS / 2).then(() => stream.isClosed), { what: 'the end' });
+  t.regex((await failure).message, /no answer within 60 s/);
+});
