@@ -181,13 +181,13 @@ test('a followed Delta table fails at a commit that only removes a file', async 
   await t.throwsAsync(follower.read(), { code: 'SOURCE_TABLE_REWRITTEN' });
 });
 
-test('a table that lacks a committed file or a batch of its log is refused at the start', async (t) => {
+test('a Delta table that lacks a file of its last commit is refused at the start', async (t) => {
   const lacks = (file: string) => ({ code: 'SOURCE_TABLE_INCOMPLETE', message: RegExp(file) });
   const whole = { isPattern: false };
   const delta = { 't/_delta_log/0.json': '{"add":{"path":"k=1/a"}}\n{"add":{"path":"k=2/b"}}' };
   const spark = { 't/_spark_metadata/0': batch('day=1/k=1/a', 'day=1/k=2/b') };
+  await t.throwsAsync(committed(delta, ['t/k=1/a'], whole), lacks(' k=2/b is missing'));
   for (const log of [delta, spark]) {
-    await t.throwsAsync(committed(log, ['t/k=1/a'], whole), lacks(' k=2/b is missing'));
     const allowed = [
       committed(log, ['t/k=1/a']),
       committed({ ...log, 't/k=2/b': 'committed after the listing' }, ['t/k=1/a'], whole),
@@ -195,11 +195,37 @@ test('a table that lacks a committed file or a batch of its log is refused at th
     ];
     for (const files of allowed) t.deepEqual(await files, ['t/k=1/a']);
   }
+});
+
+test('a table whose old files were removed for retention is read with a warning', async (t) => {
+  const read = async (log: Files, files: string[], isPattern = false): Promise<string> => {
+    const notes: string[] = [];
+    const kept = await committed(log, files, { isPattern, note: (text) => notes.push(text) });
+    return [...kept, ...notes].join(' ');
+  };
+  const delta = {
+    't/_delta_log/0.json': '{"add":{"path":"a"}}',
+    't/_delta_log/1.json': '{"add":{"path":"b"}}',
+    't/_delta_log/2.json': '{"add":{"path":"c"}}',
+  };
+  const spark = { 't/_spark_metadata/0': batch('a'), 't/_spark_metadata/1': batch('b', 'c') };
+  for (const log of [delta, spark]) {
+    t.is(await read(log, ['t/a', 't/b', 't/c']), 't/a t/b t/c');
+    t.regex(await read(log, ['t/c']), /^t\/c warning: .* no longer exist \(2\), such as a$/);
+  }
+  await t.throwsAsync(read(delta, ['t/a', 't/c']), { code: 'SOURCE_TABLE_INCOMPLETE' });
+
   const later = { 't/_spark_metadata/10': batch('b') };
-  await t.throwsAsync(committed(later, ['t/a', 't/b']), lacks('_spark_metadata/0 is missing'));
+  t.regex(await read(later, ['t/a', 't/b']), /^t\/b warning: .*_spark_metadata\/0 is missing/);
   const holed = { 't/_spark_metadata/8.compact': batch(), ...later };
-  await t.throwsAsync(committed(holed, ['t/a', 't/b']), lacks('_spark_metadata/9 is missing'));
-  t.deepEqual(await committed(holed, ['t/b']), ['t/b']);
+  t.regex(await read(holed, ['t/a', 't/b']), /^t\/b warning: .*_spark_metadata\/9 is missing/);
+  t.is(await read(holed, ['t/b']), 't/b');
+
+  const { 't/_delta_log/0.json': _, ...trimmed } = delta;
+  t.regex(await read(trimmed, ['t/b'], true), /^t\/b warning: .* begins at version 1/);
+  await t.throwsAsync(read(trimmed, ['t/a', 't/b'], true), REFUSED);
+  const { 't/_delta_log/1.json': __, ...withHole } = delta;
+  await t.throwsAsync(read(withHole, ['t/a'], true), REFUSED);
 });
 
 test('a checkpoint stands for the Delta commits that were cleaned up', async (t) => {
@@ -443,7 +469,7 @@ test('a Hudi table is refused if a file that a commit lists is missing', async (
       { isPattern: false },
     );
   t.is((await read(current, other)).length, 2);
-  await t.throwsAsync(read(current), { code: 'SOURCE_TABLE_INCOMPLETE', message: /f-0_0-1-2_10/ });
+  await t.throwsAsync(read(other), { code: 'SOURCE_TABLE_INCOMPLETE', message: /g-0_0-1-2_20/ });
   await t.throwsAsync(read(old, other), REFUSED);
 });
 

@@ -287,11 +287,14 @@ test("only the committed files of Spark's streaming sink are read", async (t) =>
   t.is(place.lines().length, 3);
 
   rmSync(place.path('s/k=2/b.json'));
-  await t.throwsAsync(selected(t, place, 's'), { message: /because k=2\/b.json is missing/ });
+  const warning = /warning: .* no longer exist \(1\), such as k=2\/b.json/;
+  t.regex(await place.done(t, ['run', 'read.py', 's', '--to', 'left.txt', '--quiet']), warning);
   t.deepEqual(await selected(t, place, 's/k=1'), ['s/k=1/a.json']);
-  t.regex(plainPython(place, 's').stderr, /because k=2\/b.json is missing/);
+  const plain = plainPython(place, 's');
+  t.regex(plain.stderr, warning);
+  t.is(plain.stdout.trim().split('\n').length, place.lines('left.txt').length);
   rmSync(place.path('s/_spark_metadata/10'));
-  t.regex(plainPython(place, 's/*/*.json').stderr, /because _spark_metadata\/10 is missing/);
+  t.regex(plainPython(place, 's/*/*.json').stderr, /warning: .*_spark_metadata\/10 is missing/);
 });
 
 test('a folder with only _SUCCESS has no rows, unless it has folders that are not read', async (t) => {

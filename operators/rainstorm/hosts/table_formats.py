@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+from functools import cache
 from itertools import takewhile
 from posixpath import basename, dirname, join, split
 from urllib.parse import unquote
@@ -72,20 +73,27 @@ def uncommitted_files(source: str, root: str, files: Sequence[str], is_pattern: 
                 committed, gap = _committed_spark_files(log, names, folders)
                 unknown = {file for file in inside if basename(file) not in committed}
                 skipped.update(unknown)
-                missing = gap if unknown else None
-                if missing is None and not is_pattern:
-                    missing = _missing_spark_file(prefix, root, inside, committed, folders)
-                if missing is None:
-                    continue
-                raise Unreadable(
-                    f'cannot read {source}: the {kind} table {prefix} is incomplete, because {missing} is missing; '
-                    'restore that file, or copy the remaining data files to a plain folder and read that'
-                )
+                if gap and unknown:
+                    say(
+                        f'warning: {source}: {gap} is missing, so the results lack the rows of files that it may have '
+                        f'committed ({len(unknown)}); to read all files, copy them to a plain folder'
+                    )
+                if missing := [] if is_pattern else _missing_spark_files(prefix, root, inside, committed, folders):
+                    say(
+                        f'warning: {source}: the results lack the rows of committed files that no longer exist '
+                        f'({len(missing)}), such as {missing[0]}'
+                    )
+                continue
             selected = {file[len(prefix) :] for file in inside}
             intact = _intact_delta_files(log, names, folders) if kind == DELTA and is_pattern else set()
             if intact is None:
                 reason = 'whose log is incomplete or changes what its files mean'
             elif kind == DELTA and is_pattern and selected <= intact:
+                if start := min(_delta_commits(names), default=0):
+                    say(
+                        f'warning: {source}: its log begins at version {start}, so only the files that were added '
+                        'since then are read, as they are'
+                    )
                 continue
         except (OSError, ValueError, LookupError) as error:
             raise Unreadable(f'cannot read {log}: {error}') from None
@@ -106,10 +114,14 @@ def _log_in(table: str, folders: Folders) -> tuple[str | None, list[str]]:
     return None, []
 
 
+def _delta_commits(names: Sequence[str]) -> dict[int, str]:
+    return {int(name[:-5]): name for name in names if re.fullmatch(r'\d+\.json', name)}
+
+
 def _intact_delta_files(log: str, names: Sequence[str], folders: Folders) -> set[str] | None:
-    """None if no file can be trusted. Checkpoints are not read, so only a whole log shows the table's features."""
-    commits = {int(name[:-5]): name for name in names if re.fullmatch(r'\d+\.json', name)}
-    if commits.keys() != set(range(len(commits))):
+    """None if no file can be trusted. Checkpoints are not read, so a trimmed log vouches only for later files."""
+    commits = _delta_commits(names)
+    if commits and max(commits) - min(commits) >= len(commits):  # a version in between may have removed any file
         return None
     added: set[str] = set()
     changed: set[str] = set()
@@ -155,19 +167,21 @@ def _spark_entries(batch: bytes) -> Iterator[Any]:
     return _json_lines(lines)
 
 
-def _missing_spark_file(
+def _missing_spark_files(
     prefix: str, root: str, listed: Sequence[str], committed: Mapping[str, str], folders: Folders
-) -> str | None:
+) -> list[str]:
     """All files of a table are equally deep in its partitions, so any listed one shows where the others belong."""
     depth = next((file[len(prefix) :].count('/') for file in listed if basename(file) in committed), None)
+    names_in = cache(lambda folder: set(folders.names_in(folder) or ()))
+    missing = []
     for name in sorted(committed.keys() - map(basename, listed)):
         parents = committed[name].split('/')[-2::-1]
         partitions = list(takewhile(is_partition, parents)) if depth is None else parents[:depth]
         path = join(*reversed(partitions), name)
         # The file may have been committed since the listing.
-        if (prefix + path).startswith(join(root, '')) and name not in (folders.names_in(dirname(prefix + path)) or ()):
-            return path
-    return None
+        if (prefix + path).startswith(join(root, '')) and name not in names_in(dirname(prefix + path)):
+            missing.append(path)
+    return missing
 
 
 def _json_lines(text: bytes) -> Iterator[Any]:

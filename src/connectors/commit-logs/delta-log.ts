@@ -1,6 +1,6 @@
 /**
  * The log of Delta Lake: a file of JSON actions for each version. Once the first versions have been cleaned up, a
- * checkpoint stands for them.
+ * checkpoint stands for them. Without one, only the files that the remaining versions add can be read.
  */
 import { basename } from 'node:path';
 import { unescape as percentDecode } from 'node:querystring';
@@ -65,10 +65,12 @@ export class DeltaLog implements CommitLog {
   #version = -1;
   /** Why `#files` cannot be trusted. */
   #doubt: string | undefined;
+  /** The first version, if the log has neither the earlier ones nor a checkpoint. */
+  #start: number | undefined;
   #metaData: MetaData = {};
   #protocol: Protocol = {};
 
-  async read(open: OpenFolder): Promise<Snapshot> {
+  async read(open: OpenFolder, paths: readonly string[] = []): Promise<Snapshot> {
     const log = await open(DELTA_LOG);
     const commits = inVersionOrder(log.names, /^\d+\.json$/);
     const checkpoints = completeCheckpoints(log.names);
@@ -78,8 +80,9 @@ export class DeltaLog implements CommitLog {
     if (newest < this.#version) return refused('has been replaced by another table');
     const restore = async (version: number): Promise<void> => {
       const parts = checkpoints.find(([name]) => versionOf(name) >= version);
-      if (parts === undefined) this.#doubt = `lacks version ${version} of its log`;
-      else await this.#restore(open, log, parts);
+      if (parts !== undefined) await this.#restore(open, log, parts);
+      else if (this.#version < 0) this.#start = version + 1;
+      else this.#doubt = `lacks version ${version} of its log`;
     };
     for (const name of commits) {
       const version = versionOf(name);
@@ -89,6 +92,8 @@ export class DeltaLog implements CommitLog {
       this.#apply(jsonLinesIn(String(await log.read(name))));
     }
     if (newest > this.#version) await restore(newest);
+    if (this.#start !== undefined && paths.some((path) => !this.#files.has(path)))
+      return refused(`lacks version ${this.#start - 1} of its log`);
     return this.#snapshot();
   }
 
@@ -107,7 +112,10 @@ export class DeltaLog implements CommitLog {
     if (obstacle !== undefined) return refused(obstacle);
     const files = [...this.#files.values()];
     if (files.some(({ isAbsolute }) => isAbsolute)) return refused(HAS_ABSOLUTE_PATHS);
+    const isWhole = this.#start === undefined;
+    const assumption = `its log begins at version ${this.#start}, so only the files that were added since then are read, as they are`;
     return {
+      ...(!isWhole && { assumption }),
       stateOf: (path) => this.#files.get(path)?.state ?? 'absent',
       isPlainFolder: files.every(({ isPlain }) => isPlain),
       folderObstacle: 'has files whose folders do not show their partition values',
@@ -119,6 +127,7 @@ export class DeltaLog implements CommitLog {
   async #restore(open: OpenFolder, log: Folder, parts: readonly string[]): Promise<void> {
     this.#files.clear();
     this.#doubt = undefined;
+    this.#start = undefined;
     this.#version = versionOf(parts[0]);
     const sidecars: string[] = [];
     const load = async (folder: Folder, name: string): Promise<void> => {

@@ -6,8 +6,9 @@
  * 2. Other files are skipped in the output of Spark Structured Streaming and in a followed table, where they may be
  *    committed later. Otherwise they make the source fail.
  * 3. A followed source fails if the table has replaced a file that it has listed, because the rows would be repeated.
- * 4. A table must be complete when a job starts, but a pattern selects only files that exist. Later, a tool that copies
- *    the table may be seen halfway, and the source waits for the rest.
+ * 4. A table that lacks files when a job starts is read with a warning if retention may have removed them: they are
+ *    its oldest, or it is Spark's output, which has no other way to delete. Otherwise it is refused. A pattern selects
+ *    only files that exist. Later, a tool that copies the table may be seen halfway, and the source waits for the rest.
  * 5. Files are read as they are, so a table is refused if its log changes what they mean, as by renaming a column.
  *
  * Python reads only the logs of Spark and Delta Lake (`operators/rainstorm/hosts/table_formats.py`).
@@ -103,10 +104,16 @@ export class TableLogs {
         else if (state === 'unsafe' || mustBeWhole) throw fault('SOURCE_TABLE_FORMAT', about);
         else skipped.add(table + path);
       }
-      const missing = search.known ? undefined : await missingFile(search, table, snapshot);
-      if (missing !== undefined)
-        throw fault('SOURCE_TABLE_INCOMPLETE', { ...about, file: missing });
-      if (snapshot.assumption !== undefined) search.note?.(`${source}: ${snapshot.assumption}`);
+      const missing = search.known ? [] : await missingFiles(search, table, snapshot);
+      if (missing.length > 0 && format !== SPARK && !areOldest(missing, paths, snapshot))
+        throw fault('SOURCE_TABLE_INCOMPLETE', { ...about, file: missing[0] });
+      if (missing.length > 0) search.note?.(warningOfMissing(source, missing));
+      if (snapshot.gap !== undefined && !search.known) {
+        const unknown = paths.filter((path) => stateOf(path) === 'absent').length;
+        if (unknown > 0) search.note?.(warningOfGap(source, snapshot.gap, unknown));
+      }
+      if (snapshot.assumption !== undefined)
+        search.note?.(`warning: ${source}: ${snapshot.assumption}`);
     }
     const kept = files.filter((file) => !skipped.has(file));
     return isFollowed ? kept.sort((a, b) => (order.get(a) ?? 0) - (order.get(b) ?? 0)) : kept;
@@ -144,26 +151,47 @@ export class TableLogs {
   }
 }
 
-/** A file that the source needs for the whole table and that does not exist (4). */
-async function missingFile(
+/** The committed files that the source needs for the whole table and that do not exist (4). */
+async function missingFiles(
   { root, files, isPattern, open }: TableSearch,
   table: string,
   snapshot: Snapshot,
-): Promise<string | undefined> {
+): Promise<string[]> {
+  if (isPattern) return [];
   const listed = new Set(pathsIn(table, files));
-  const hasUnknown = [...listed].some((path) => snapshot.stateOf(path) === 'absent');
-  if (snapshot.gap !== undefined && hasUnknown) return snapshot.gap;
-  if (isPattern) return undefined;
   const unlisted = [...(snapshot.files?.() ?? [])].filter(
     (path) => !listed.has(path) && (table + path).startsWith(root),
   );
+  const missing: string[] = [];
   // A file may have been committed since the listing.
   for (const [folder, paths] of Map.groupBy(unlisted, parentOf)) {
     const names = new Set((await open(table + folder)).names);
-    const missing = paths.find((path) => !names.has(path.slice(folder.length)));
-    if (missing !== undefined) return missing;
+    for (const path of paths) if (!names.has(path.slice(folder.length))) missing.push(path);
   }
-  return undefined;
+  return missing;
+}
+
+/** Whether no file that is left is older than a missing one, and some are newer. */
+function areOldest(
+  missing: readonly string[],
+  left: readonly string[],
+  { stateOf }: Snapshot,
+): boolean {
+  const commitsOf = (paths: readonly string[]): number[] =>
+    paths.map(stateOf).filter((state) => typeof state === 'number');
+  const newestMissing = commitsOf(missing).reduce((a, b) => Math.max(a, b), -1);
+  const kept = commitsOf(left);
+  return (
+    kept.every((commit) => commit >= newestMissing) && kept.some((commit) => commit > newestMissing)
+  );
+}
+
+function warningOfMissing(source: string, missing: readonly string[]): string {
+  return `warning: ${source}: the results lack the rows of committed files that no longer exist (${missing.length}), such as ${missing[0]}`;
+}
+
+function warningOfGap(source: string, gap: string, skipped: number): string {
+  return `warning: ${source}: ${gap} is missing, so the results lack the rows of files that it may have committed (${skipped}); to read all files, copy them to a plain folder`;
 }
 
 /** Whether every file that a source can select is in a table, also those that appear later. */
