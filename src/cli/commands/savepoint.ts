@@ -29,7 +29,8 @@ async function savepoint(line: CommandLine, io: Io): Promise<ExitCode> {
   };
   await checkTarget(target, path, line.flags.overwrite);
   // Before the job is stopped, the file is known to be writable.
-  const handle = await open(temporary, 'w').catch(unwritable);
+  // Only its owner may read it, because it holds the job's state and code.
+  const handle = await open(temporary, 'w', 0o600).catch(unwritable);
   const copy = async (service: Service): Promise<TakenSavepoint> => {
     const notice = io.clock.timer(NOTICE_MS, () => void write(io.stderr, NOTICE));
     const taken = await service.savepoint(job, line.flags.stop).finally(() => notice.cancel());
