@@ -6,6 +6,7 @@ The rules are those of `src/records/text-kind.ts` and `json-values.ts`.
 from __future__ import annotations
 
 import re
+from collections.abc import Collection, Sequence
 from itertools import accumulate
 
 from ._dialect import delimiter_of, find_header, told_delimiter
@@ -21,7 +22,8 @@ _TABLE_NAME = re.compile(r'\.(?:csv|tsv|tab|psv)(?:\.\w+)?$', re.IGNORECASE)
 _LOG_NAME = re.compile(r'[._]log(?:[.-][\d-]+)?(?:\.(?:gz|zst))?$', re.IGNORECASE)
 _CLOCK = re.compile(r'\d:\d\d:\d\d')
 _MILLISECONDS = re.compile(r':\d\d,\d{3}[ \]]')
-_MESSAGE = re.compile(r'(?:\S\s+\S*){2}\S\s+\S|^(?:[\d\[{<].*|.*[:=\]])\s+\S|\s\S*=')
+_FOUR_WORDS = re.compile(r'(?:\S\s+\S*){2}\S\s+\S')
+_LOG_MARKS = re.compile(r'^(?:[\d\[{<].*|.*[:=\]])\s+\S|\s\S*=')
 _REGULAR_SHARE_MIN = 0.95
 _FIELD_CHARS_MAX = 200
 
@@ -38,14 +40,14 @@ def beginning_of(path: str) -> tuple[str, bool]:
     return (whole_lines or text).replace('\0', ' '), len(data) < _SAMPLE_BYTES
 
 
-def kind_of_text(name: str, text: str, is_all: bool = True) -> str:
-    """'jsonl', 'csv' or 'lines'."""
+def kind_of_text(name: str, text: str, is_all: bool = True, queried: Collection[str] = ()) -> str:
+    """'jsonl', 'csv', 'doubtful csv' or 'lines'. `queried` are the columns that the query names, in lower case."""
     if _JSON_START.match(text):
         return 'jsonl'
     is_named = _TABLE_NAME.search(name) or _LOG_NAME.search(name)
     if not is_named and text.lstrip().startswith('[') and holds_values(text, is_all):
         return 'jsonl'
-    return 'lines' if not _TABLE_NAME.search(name) and _is_log(text, bool(_LOG_NAME.search(name))) else 'csv'
+    return 'csv' if _TABLE_NAME.search(name) else _table_or_log(text, bool(_LOG_NAME.search(name)), queried)
 
 
 def holds_values(text: str, is_all: bool) -> bool:
@@ -64,16 +66,42 @@ def holds_values(text: str, is_all: bool) -> bool:
     return bool(is_lines) and '\n' not in bare[:end] and not re.search(r'\n\s*\{', bare[end:])
 
 
-def _is_log(text: str, has_log_name: bool) -> bool:
+def _table_or_log(text: str, has_log_name: bool, queried: Collection[str]) -> str:
     delimiter = delimiter_of(text, told_delimiter(text))
     rows, _ = first_rows(lines_of(text), delimiter)
     if not rows:
-        return False
+        return 'csv'
     place = find_header(Dialect(), rows, may_have_title=True)
     has_header, rows = place is not None, rows[place:]
+    if not _is_log(rows, delimiter, has_header, has_log_name):
+        return 'csv'
+    names = rows[0] if has_header else map(str, range(usual_width(rows)))
+    columns = {' '.join(name.lower().split()) for name in names}
+    if 'line' in queried and 'line' not in columns:
+        return 'lines'
+    if not columns.isdisjoint(queried):
+        return 'csv'
+    return 'doubtful csv' if has_header and not has_log_name and _may_be_header(rows) else 'lines'
+
+
+def _may_be_header(rows: Sequence[Sequence[str]]) -> bool:
+    """Whether the first row could name the columns, and differs in form from most of the others."""
     first, *below = rows
-    words = [one for one in (field.strip()[:_FIELD_CHARS_MAX] for field in first) if not is_numeric(one)]
-    has_clock, has_message = any(map(_CLOCK.search, words)), any(map(_MESSAGE.search, words))
+    if _has(_CLOCK, first) or any(len(row) > len(first) for row in below):
+        return False
+    has_marks, first_word = _has(_LOG_MARKS, first), first[0].split()[:1]
+    alike = sum((has_marks and _has(_LOG_MARKS, row)) or row[0].split()[:1] == first_word for row in below)
+    return 2 * alike < len(below) or not (below or has_marks)
+
+
+def _has(pattern: re.Pattern[str], row: Sequence[str]) -> bool:
+    fields = (field.strip()[:_FIELD_CHARS_MAX] for field in row)
+    return any(pattern.search(field) for field in fields if not is_numeric(field))
+
+
+def _is_log(rows: list[list[str]], delimiter: str, has_header: bool, has_log_name: bool) -> bool:
+    first, *below = rows
+    has_clock, has_message = _has(_CLOCK, first), _has(_FOUR_WORDS, first) or _has(_LOG_MARKS, first)
     is_named = has_header and has_name_above_numbers(first, without_repeats(first, below))
     width = usual_width(rows)
     if delimiter == ',' and _MILLISECONDS.search(','.join(first)):

@@ -7,7 +7,19 @@ function lines(line: string): string {
   return [1, 2, 3, 4, 5].map((n) => `${line.replaceAll('#', String(n))}\n`).join('');
 }
 
-const CASES: readonly (readonly [TextKind, string, string])[] = [
+const CUSTOMERS = 'Full name of the customer\nFirst Buyer\nSecond Buyer\n';
+const CASES: readonly (readonly [TextKind, string, string, string[]?])[] = [
+  ['doubtful csv', 'a.txt', CUSTOMERS],
+  ['doubtful csv', 'stdin', 'What did you like about it?\nThe parcel came very early\n'],
+  ['doubtful csv', 'stdin', '2026 customers\nAlice\nBob\n'],
+  ['doubtful csv', 'stdin', 'Question 1: colour\nred\ndark blue\n'],
+  ['doubtful csv', 'stdin', 'Full name of the customer\n'],
+  ['doubtful csv', 'stdin', 'Full name of the customer,City\nAlice,Oslo\nBob\nCarol,Rome\n'],
+  ['csv', 'a.txt', CUSTOMERS, ['full name of the customer']],
+  ['log', 'a.txt', CUSTOMERS, ['line']],
+  ['log', 'a.log', CUSTOMERS],
+  ['csv', 'a.log', 'User\nalice\nbob\n', ['user']],
+  ['csv', 'stdin', 'id,state at 10:15:00\na,up\nb,down\n', ['id']],
   ['log', 'stdin', lines('Mar  3 10:15:00 web1 sshd[#]: session opened')],
   ['log', 'stdin', lines('Mar  3 10:15:00 web1 sshd[#]: closed, user=u#')],
   ['log', 'stdin', lines('[Sun Dec 04 04:47:4# 2005] [notice] child started')],
@@ -48,8 +60,8 @@ const CASES: readonly (readonly [TextKind, string, string])[] = [
 ];
 
 test('the engine and the Python package both tell logs from CSV and JSON', (t) => {
-  const python = answersOfPython(CASES.map(([, name, text]) => ({ name, text })));
-  for (const [i, [kind, name, text]] of CASES.entries()) {
-    t.deepEqual([textKindOf(name, text, true), python[i]], [kind, kind], text);
+  const python = answersOfPython(CASES.map(([, name, text, queried]) => ({ name, text, queried })));
+  for (const [i, [kind, name, text, queried]] of CASES.entries()) {
+    t.deepEqual([textKindOf(name, text, true, queried), python[i]], [kind, kind], text);
   }
 });

@@ -1,6 +1,6 @@
 """Answers the cases of the tests in this folder with the Python package's own code.
 
-Stdin is a JSON list of {name, text}, {text, isAll}, {array} or {marks, pieces}. Stdout has the list of answers.
+Stdin is a JSON list of {name, text, queried}, {text, isAll}, {array} or {marks, pieces}. Stdout has the list of answers.
 """
 
 import json
@@ -20,7 +20,8 @@ def answer(case: dict[str, Any]) -> Any:
         pieces = values_in(iter(case['array']), 1, 'the array', has_values=True)
         return [record for piece in pieces for record in piece.records]
     if 'marks' not in case:
-        return {'jsonl': 'json', 'lines': 'log', 'csv': 'csv'}[kind_of_text(case['name'], case['text'])]
+        kind = kind_of_text(case['name'], case['text'], True, case.get('queried', ()))
+        return {'jsonl': 'json', 'lines': 'log'}.get(kind, kind)
     requoter = Requoter(Dialect(**case['marks']), 0)
     return ''.join(requoter.rewritten(piece, False) for piece in case['pieces']) + requoter.rewritten('', True)
 

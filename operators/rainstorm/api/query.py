@@ -7,6 +7,7 @@ import os
 from .._bytecode import IS_STARTED
 from .._files import Format
 from .._table import Dialect
+from .._warnings import warn
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput
 from ..sql.api import Spelling, SqlError, default_alias, outline_of, parse_sql_type, time_zone_named
@@ -130,7 +131,8 @@ def query_node(
             is_followed = table in followed or options.get('follow', False)
             is_table = table in outline.looked_up and table not in outline.read_directly
             is_saved = is_table and is_followed and _is_file(paths[table]) and not (key or is_changes or reference.time)
-            named = _source(reference, paths[table], is_followed and not is_saved, bool(key) and not is_changes)
+            has_tombstones = bool(key) and not is_changes
+            named = _source(reference, paths[table], is_followed and not is_saved, has_tombstones, outline.column_names)
             named.is_looked_up, named.is_watched = is_table and not named.follow, is_saved
             named.is_follow_optional = follow is True and not scheme_of(paths[table]) and 'follow' not in options
             node: Node = named
@@ -216,17 +218,17 @@ def _may_grow(path: str) -> bool:
     return _is_listener(path) if scheme in HTTP else scheme != 'sqlite'
 
 
-def _source(reference: Reference, path: str, follow: bool, has_tombstones: bool) -> Source:
+def _source(reference: Reference, path: str, follow: bool, has_tombstones: bool, columns: Sequence[str]) -> Source:
     scheme = scheme_of(path)
     is_messages = scheme == 'kafka' and has_tombstones
     envelope = is_messages or (scheme in POSTGRES and follow)
     if reference.lines is not None:
         form = Format('lines', **reference.lines)
     else:
-        form = _format_of(path) if reference.csv is None else _csv_format(**reference.csv)
+        form = _format_of(path, columns) if reference.csv is None else _csv_format(**reference.csv)
     form.is_log = form.kind == 'lines'
     node = Source(form, None if path == '-' else path, follow, None, envelope)
-    node.is_named = True
+    node.is_named, node.queried_columns = True, columns if form.is_detected else ()
     declare(node)
     return node
 
@@ -250,7 +252,7 @@ def _csv_format(encoding: str | None = None, skip: int = 0, **options: Any) -> F
         raise GraphError(f'csv(): {error}') from None
 
 
-def _format_of(path: str) -> Format:
+def _format_of(path: str, columns: Sequence[str]) -> Format:
     """By name. Otherwise the engine looks at the beginning of the data, and plain Python at that of the first file."""
     scheme = scheme_of(path)
     extensions = [one for one in path.partition('?')[0].lower().split('.')[1:] if one not in COMPRESSED]
@@ -261,13 +263,13 @@ def _format_of(path: str) -> Format:
     if is_on_spark():  # its executors must decide alike, and may not see the file
         kind = 'jsonl' if extensions[-1:] == ['parquet'] else kind
     elif not IS_STARTED:
-        kind, has_values = _detected_kind(path, kind)
+        kind, has_values = _detected_kind(path, kind, columns)
     form = Format(kind, dialect=Dialect(decimal='auto') if kind == 'csv' else None)
     form.is_detected, form.takes_values, form.has_values = kind == 'csv', True, has_values
     return form
 
 
-def _detected_kind(path: str, usual: str) -> tuple[str, bool]:
+def _detected_kind(path: str, usual: str, columns: Sequence[str]) -> tuple[str, bool]:
     """The format, and whether it is JSON whose rows are no objects."""
     from .._encoding import Unreadable
     from .._text_kind import beginning_of, holds_values, kind_of_text
@@ -282,7 +284,11 @@ def _detected_kind(path: str, usual: str) -> tuple[str, bool]:
         text, is_all = beginning_of(first)
     except (Unreadable, OSError):  # the file may be there later; otherwise reading it reports this
         return usual, False
-    kind = kind_of_text(first, text, is_all) if usual == 'csv' else usual
+    kind = kind_of_text(first, text, is_all, columns) if usual == 'csv' else usual
+    if kind == 'doubtful csv':
+        advice = 'csv(..., header := true) confirms that, and lines(...) reads every line as a row'
+        warn(f'header of {path}', f'the first line of {first} is read as a header, but may be a message; {advice}')
+        return 'csv', False
     return kind, kind == 'jsonl' and holds_values(text, is_all)
 
 

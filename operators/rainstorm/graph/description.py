@@ -61,6 +61,7 @@ def _source(graph: Graph, source: Source) -> dict[str, Any]:
         'follow': source.follow,
         **({'isFollowOptional': True} if source.is_follow_optional else {}),
         **({'queriedAs': source.queried_as} if source.queried_as else {}),
+        **({'queriedColumns': source.queried_columns} if source.queried_columns else {}),
         **({'takesValues': True} if source.form.takes_values else {}),
         'options': {**source.form.described(), **({'envelope': True} if source.envelope else {})},
         'columns': list(graph.columns_needed(source)) if source.form.dialect else [],

@@ -141,6 +141,7 @@ class Source(Node):
     kind = 'source'
     is_hidden = True
     queried_as: str | None = None  # 'rows' or 'keyed', if its records are the rows of a query's table
+    queried_columns: Sequence[str] = ()  # what a query that gives it no format may mean by its columns
     is_looked_up = False  # a query reads it only within lookup(), and does not follow it as a log
     is_watched = False  # it is such a file in a followed query, so the engine sends each version of it
     is_follow_optional = False  # the engine reads it once if it is a file that cannot grow

@@ -58,7 +58,11 @@ export async function changedSetting(
   if (moved !== null || stored.savepoint !== undefined || stored.sources.some(mayChange))
     return moved;
   const sources = withFormerHeaders(stored, job.spec.sources, job.streams[0]?.source.header).map(
-    (source, i) => ({ ...source, pattern: stored.sources[i].pattern }),
+    (source, i) => {
+      // Releases differ in what they take for a log, so the job keeps its own finding.
+      const { pattern, isLog } = stored.sources[i];
+      return { ...source, pattern, ...(isLog && { isLog }) };
+    },
   );
   await checkSources(job.spec, options.fs);
   const { spec } = await resolveJob(

@@ -3,6 +3,7 @@ import type { TableFindings } from '../../connectors/index.ts';
 import { type Clock, fault } from '../../core/index.ts';
 import {
   type FieldTypes,
+  isPipe,
   isQueryJob,
   isUpsert,
   type JobSpec,
@@ -34,25 +35,34 @@ interface Readers {
 export async function withDetectedFormats(
   job: QueryInput & Readers,
   streams: DescribedJob['streams'],
-): Promise<Readers> {
+): Promise<Readers & { readonly notes: readonly string[] }> {
   const sources = [...job.spec.sources];
   const readers = [...job.readers];
+  const notes: string[] = [];
   for (const [i, source] of job.spec.sources.entries()) {
-    if (!readingSources(job.spec, streams, i).some(({ options }) => options.detect)) continue;
+    const reading = readingSources(job.spec, streams, i);
+    if (!reading.some(({ options }) => options.detect)) continue;
+    const queried = reading.flatMap(({ queriedColumns = [] }) => queriedColumns);
     const kind = await SourceSample.with(job, i, async (sample) => {
       if ((await sample.parquetFields()) !== null) return 'json';
+      if (source.isLog) return 'log';
       const { text, isAll } = await sample.text((await sample.encoding()) ?? 'utf-8');
-      return textKindOf(sample.name, Buffer.from(text).toString(), isAll);
+      return textKindOf(sample.name, Buffer.from(text).toString(), isAll, queried);
     });
     // A job file may declare the format of a source that its query does not name.
     const isDeclared = source.delimiter !== 'auto' || source.header !== 'auto';
-    if (kind === 'csv' || (kind === 'log' && isDeclared)) continue;
+    if (kind === 'doubtful csv' && !isDeclared) {
+      notes.push(
+        `warning: the first line of ${isPipe(source.file) ? 'stdin' : source.file} is read as a header, but may be a message; csv(..., header := true) confirms that, and lines(...) reads every line as a row`,
+      );
+    }
+    if (kind === 'csv' || kind === 'doubtful csv' || (kind === 'log' && isDeclared)) continue;
     const { readAs: _, queriedAs, ...rest } = source;
     const own = kind === 'log' ? { isLog: true } : queriedAs && { queriedAs };
     sources[i] = { ...rest, format: 'lines', ...own };
     readers[i] = { ...readers[i], table: null, readsJson: kind === 'json' };
   }
-  return { spec: { ...job.spec, sources }, readers };
+  return { spec: { ...job.spec, sources }, readers, notes };
 }
 
 export interface CompileOptions {

@@ -46,6 +46,8 @@ class Outline:
     looked_up: Sequence[str] = ()
     read_directly: Sequence[str] = ()
     reads_clock: bool = False
+    # Every name that may mean a column, in lower case.
+    column_names: Sequence[str] = ()
 
     @property
     def is_script(self) -> bool:
@@ -70,7 +72,15 @@ def outline_of(sql: str) -> Outline:
     constants = (one for one in walk(query.node) if one.get('literal', {}).get('kind') == 'STRING')
     strings = [(one['literal']['text'], one['query_location']) for one in constants]
     reads = query.looked_up, query.read_directly, bool(clock_calls(query.node))
-    return Outline(references, places, script.destinations, script.is_plain, view_text, *traits, strings, *reads)
+    names = _column_names(query.node)
+    return Outline(references, places, script.destinations, script.is_plain, view_text, *traits, strings, *reads, names)
+
+
+def _column_names(query: Tree) -> list[str]:
+    names: set[str] = set()
+    for node in walk(query):
+        names.update(node.get('column_names', ()), node.get('using_columns', ()))
+    return sorted({name.lower() for name in names})
 
 
 def _depends_on_order(node: Tree) -> bool:
