@@ -44,7 +44,7 @@ def _stream(words: list[str]) -> Stream | None:
 
 
 if __name__ == '__main__':
-    OPTIONS.update(follow='--follow', types='--types', keys='--key', changes='--changes')
+    OPTIONS.update(follow='--follow', types='--types', keys='--key', changes='--changes', emit='--emit')
     try:
         stream = _stream(sys.argv[1:])
     except (SqlError, GraphError) as error:

@@ -10,6 +10,7 @@ from collections.abc import Collection, Sequence
 from itertools import accumulate
 
 from ._dialect import delimiter_of, find_header, told_delimiter
+from ._encoding import Decoder, Unreadable
 from ._table import Dialect, first_rows
 from .formats.archives import text_bytes
 from .formats.csv_text import lines_of
@@ -28,13 +29,18 @@ _REGULAR_SHARE_MIN = 0.95
 _FIELD_CHARS_MAX = 200
 
 
-def beginning_of(path: str) -> tuple[str, bool]:
-    """The first text of a file, and whether that is all."""
+def _first_bytes(path: str) -> bytes:
     data = b''
     with open(path, 'rb') as file:
         read = text_bytes(file.read1, path)
         while len(data) < _SAMPLE_BYTES and (more := read(_SAMPLE_BYTES - len(data))):
             data += more
+    return data
+
+
+def beginning_of(path: str) -> tuple[str, bool]:
+    """The first text of a file, and whether that is all."""
+    data = _first_bytes(path)
     text = data.decode('utf-16' if data[:2] in (b'\xff\xfe', b'\xfe\xff') else 'utf-8-sig', 'replace')
     whole_lines = text[: text.rfind('\n') + 1] if len(data) >= _SAMPLE_BYTES else text
     return (whole_lines or text).replace('\0', ' '), len(data) < _SAMPLE_BYTES
@@ -48,6 +54,26 @@ def kind_of_text(name: str, text: str, is_all: bool = True, queried: Collection[
     if not is_named and text.lstrip().startswith('[') and holds_values(text, is_all):
         return 'jsonl'
     return 'csv' if _TABLE_NAME.search(name) else _table_or_log(text, bool(_LOG_NAME.search(name)), queried)
+
+
+def ignores_encoding(path: str, queried: Collection[str]) -> bool:
+    """Whether a table's code page is unknown, and the query reads none of its accents (`unread-accents.ts`)."""
+    if any(name == '*' or not name.isascii() for name in queried):
+        return False
+    data = _first_bytes(path)
+    try:
+        Decoder(path, None).decode(data)
+    except Unreadable:
+        text = data.decode('latin-1')
+        rows, _ = first_rows(lines_of(text), delimiter_of(text, told_delimiter(text)))
+        names = _column_names(rows, find_header(Dialect(), rows, may_have_title=True))
+        return all(field.isascii() for row in rows for name, field in zip(names, row) if name in queried)
+    return False
+
+
+def _column_names(rows: list[list[str]], header: int | None) -> list[str]:
+    names = map(str, range(usual_width(rows))) if header is None else rows[header]
+    return [' '.join(name.lower().split()) for name in names]
 
 
 def holds_values(text: str, is_all: bool) -> bool:
@@ -72,11 +98,9 @@ def _table_or_log(text: str, has_log_name: bool, queried: Collection[str]) -> st
     if not rows:
         return 'csv'
     place = find_header(Dialect(), rows, may_have_title=True)
-    has_header, rows = place is not None, rows[place:]
+    has_header, columns, rows = place is not None, set(_column_names(rows, place)), rows[place:]
     if not _is_log(rows, delimiter, has_header, has_log_name):
         return 'csv'
-    names = rows[0] if has_header else map(str, range(usual_width(rows)))
-    columns = {' '.join(name.lower().split()) for name in names}
     if 'line' in queried and 'line' not in columns:
         return 'lines'
     if not columns.isdisjoint(queried):

@@ -87,6 +87,7 @@ function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
   );
   if (twice !== undefined)
     throw fault('USAGE', { problem: `--${kebabCase(twice)} is given twice; pass it once` });
+  const followed = followedTables(argv);
   const cli = meow('', {
     importMeta: { url: 'file:///rainstorm' } as ImportMeta,
     argv: [...argv],
@@ -98,7 +99,25 @@ function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
     flags: Object.fromEntries(given.map((name) => [name, options[name]])),
   });
   refuseBadNumbers(cli.flags, given);
-  return { words: cli.input, flags: { ...defaults(), ...cli.flags } as Flags, given };
+  const flags = { ...defaults(), ...cli.flags, ...(followed && { follow: true, followed }) };
+  return { words: cli.input, flags: flags as Flags, given };
+}
+
+/** The list in `--follow=A,B`. Any other switch refuses such a value, which would turn it off unnoticed. */
+function followedTables(argv: readonly string[]): string[] | undefined {
+  const end = argv.indexOf('--');
+  const tables: string[] = [];
+  for (const text of end < 0 ? argv : argv.slice(0, end)) {
+    const [, value] = /^--[^=]+=(.*)$/s.exec(text) ?? [];
+    const name = flagName(text);
+    if (value === undefined || !isFlag(name) || options[name].type !== 'boolean') continue;
+    // Ignoring a value of --quiet changes no result.
+    if (/^(?:true|false|no|off|0|)$/.test(value) || name === 'quiet') continue;
+    if (name !== 'follow')
+      throw fault('USAGE', { problem: `--${kebabCase(name)} takes no value; remove =${value}` });
+    tables.push(...value.split(',').map((table) => table.trim()));
+  }
+  return tables.length > 0 ? tables : undefined;
 }
 
 function defaults(): Partial<Flags> {

@@ -95,6 +95,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
       'follow',
       'key',
       'changes',
+      'emit',
       'timeZone',
       'strict',
       'spark',

@@ -84,6 +84,7 @@ export const options = {
   ),
   key: texts('--key TABLE=COLUMNS', 'in SQL, read TABLE as upserts by this key; may be repeated'),
   changes: texts('--changes TABLE', 'in SQL, read TABLE as Debezium changes; needs --key'),
+  emit: text('--emit FORM', 'in SQL, deduplicate or rank into `rows` or `changes`'),
   timeZone: text('--time-zone NAME', 'in SQL, the zone of dates and local times (default: UTC)'),
   follow: flag('--follow', 'keep reading the input files of a Python file as they grow'),
   strict: flag('--strict', 'fail if any record was late or went to the dead-letter queue'),
@@ -177,7 +178,12 @@ interface Types {
 }
 
 /** What was given for each option, or its default. */
-export type Flags = {
+export type Flags = OptionValues & {
+  /** The tables in `--follow=orders,payments`. */
+  readonly followed?: readonly string[];
+};
+
+type OptionValues = {
   readonly [N in FlagName]: (typeof options)[N] extends { readonly isMultiple: true }
     ? readonly string[] | undefined
     : (typeof options)[N] extends { readonly default: unknown }

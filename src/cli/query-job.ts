@@ -15,6 +15,8 @@ export type QueryFlags = Partial<
     | 'spreadsheet'
     | 'tasks'
     | 'follow'
+    | 'followed'
+    | 'emit'
     | 'key'
     | 'changes'
     | 'timeZone'
@@ -31,7 +33,8 @@ export interface QueryJobOptions {
 
 /** @throws USAGE, URL_PASSWORD, and what `streamJob` throws */
 export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec {
-  const { to, format, columns, spreadsheet = false, tasks, follow = false } = flags;
+  const { to, format, columns, spreadsheet = false, tasks, followed } = flags;
+  const follow = followed?.includes('-') ?? flags.follow ?? false;
   const options = JSON.stringify(queryOptions(flags));
   const job = { data, to, format, columns, spreadsheet, tasks, cwd };
   const common = { ...job, follow: follow && !data.every(isPipe) };
@@ -46,13 +49,15 @@ export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec 
 }
 
 /** The keyword arguments of `rainstorm.sql`. */
-function queryOptions({ follow, types, key = [], changes = [], timeZone }: QueryFlags): object {
+function queryOptions(flags: QueryFlags): object {
+  const { follow, followed, types, key = [], changes = [], timeZone, emit } = flags;
   return {
-    ...(follow && { follow }),
+    ...(follow && { follow: followed ?? follow }),
     ...(types !== undefined && { types: Object.fromEntries(typeItems(types).map(columnType)) }),
     ...(key.length > 0 && { keys: Object.fromEntries(key.map(tableKey)) }),
     ...(changes.length > 0 && { changes }),
     ...(timeZone !== undefined && { time_zone: timeZone }),
+    ...(emit !== undefined && { emit }),
   };
 }
 

@@ -170,6 +170,13 @@ async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   const forQuery = (['key', 'changes'] as const).find((name) => line.given.includes(name));
   if (forQuery !== undefined)
     throw fault('USAGE', { problem: `--${forQuery} can only be used with a SQL query` });
+  if (line.given.includes('emit') || line.flags.followed !== undefined) {
+    const [option, keyword] = line.flags.followed
+      ? ['--follow=TABLES', 'follow']
+      : ['--emit', 'emit'];
+    const problem = `${option} can only be used with a SQL query; in Python, pass ${keyword}= to sql()`;
+    throw fault('USAGE', { problem });
+  }
   if (line.given.includes('timeZone')) {
     const problem =
       '--time-zone can only be used with a SQL query; in Python, pass time_zone= to sql()';

@@ -288,7 +288,13 @@ export {
 export { COLUMNS_MAX } from './schema-fields.ts';
 export { readerOfSource, sendingSources, sourcesReadBy, withGroups } from './shared-sources.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
-export { notesOnLostTypes, type SinkFeed, sinkFeeds, takesControlLines } from './sink-feeds.ts';
+export {
+  notesOnLostTypes,
+  type SinkFeed,
+  sinkFeeds,
+  sinksByOutput,
+  takesControlLines,
+} from './sink-feeds.ts';
 export type { SlotOwner, SourceName } from './slot-owner.ts';
 export {
   PART_MODES,

@@ -44,6 +44,18 @@ export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed
   return Object.fromEntries(feeds);
 }
 
+/** The `compile` frame's `sinks` for the written stage `of`: by the name of an output, the sinks that it feeds. */
+export function sinksByOutput(spec: JobSpec, of: string): Record<string, object[]> {
+  const own = outputsOf(spec).filter(({ stage }) => spec.stages[stage - 1].part?.of === of);
+  const described = own.map(({ name, sinks }) => [
+    name,
+    (sinks ?? []).map(({ sink: { file, format, columns, keep, keyBy, ofQuery } }) => {
+      return { path: file, format, columns, keep, keyBy, ofQuery };
+    }),
+  ]);
+  return Object.fromEntries(described);
+}
+
 /** Whether the answers that the writing stage of a sink formats may have control lines. */
 export function takesControlLines({ spec, stage }: Pick<JobSink, 'spec' | 'stage'>): boolean {
   if (spec.dataFormat === undefined) return false;

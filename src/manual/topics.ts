@@ -44,6 +44,7 @@ export const groups = {
     'running-again': 'what a repeated command does to state, files and tables',
     'code-changes': 'updating a running job; savepoints',
     production: 'what to decide before a job runs unattended',
+    upgrading: 'new releases, and programs that they read differently',
     clusters: 'deployment, fault tolerance, security and upgrades; Spark',
     monitoring: 'the web UI, Prometheus metrics and alerts',
     debugging: 'finding bugs, crash tests, verification and troubleshooting',

@@ -42,3 +42,4 @@ export { isBlankRow, type SampleRow, sampleRows } from './sample-rows.ts';
 export { isSpreadJson } from './spread-json.ts';
 export { type TextKind, textKindOf } from './text-kind.ts';
 export { beginsWithMark } from './transcoder.ts';
+export { hasOnlyUnreadAccents } from './unread-accents.ts';

@@ -34,3 +34,10 @@ test('options are called in messages as they are typed', (t) => {
     t.throws(() => readCommandLine(words, names), { message: says });
   }
 });
+
+test('--follow takes a list of tables, and another switch refuses a value', (t) => {
+  const flagsOf = (option: string) => readCommandLine(['sql', 'FROM t', option], ['sql']).flags;
+  t.like(flagsOf('--follow=orders,items'), { follow: true, followed: ['orders', 'items'] });
+  t.like(flagsOf('--follow=false'), { follow: false, followed: undefined });
+  t.throws(() => flagsOf('--overwrite=yes'), { message: /--overwrite takes no value/ });
+});

@@ -214,13 +214,11 @@ test('a table whose old files were removed for retention is read with a warning'
     t.regex(await read(log, ['t/c']), /^t\/c warning: .* no longer exist \(2\), such as a$/);
   }
   await t.throwsAsync(read(delta, ['t/a', 't/c']), { code: 'SOURCE_TABLE_INCOMPLETE' });
-
   const later = { 't/_spark_metadata/10': batch('b') };
   t.regex(await read(later, ['t/a', 't/b']), /^t\/b warning: .*_spark_metadata\/0 is missing/);
   const holed = { 't/_spark_metadata/8.compact': batch(), ...later };
   t.regex(await read(holed, ['t/a', 't/b']), /^t\/b warning: .*_spark_metadata\/9 is missing/);
   t.is(await read(holed, ['t/b']), 't/b');
-
   const { 't/_delta_log/0.json': _, ...trimmed } = delta;
   t.regex(await read(trimmed, ['t/b'], true), /^t\/b warning: .* begins at version 1/);
   await t.throwsAsync(read(trimmed, ['t/a', 't/b'], true), REFUSED);
@@ -469,7 +467,7 @@ test('a Hudi table is refused if a file that a commit lists is missing', async (
       { isPattern: false },
     );
   t.is((await read(current, other)).length, 2);
-  await t.throwsAsync(read(other), { code: 'SOURCE_TABLE_INCOMPLETE', message: /g-0_0-1-2_20/ });
+  await t.throwsAsync(read(current), { code: 'SOURCE_TABLE_INCOMPLETE', message: /f-0_0-1-2_10/ });
   await t.throwsAsync(read(old, other), REFUSED);
 });
 

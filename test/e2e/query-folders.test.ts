@@ -110,3 +110,27 @@ test('the durations of a folder are counted in the finest unit of any file', (t)
   });
   t.is(withLaterColumns(first, later, false).wait, 'duration(s)');
 });
+
+test.serial('a partition stays text where the query compares it with part of a date', async (t) => {
+  const place = new Place(t);
+  for (const [day, amount] of Object.entries({ '2026-03-31': 5, '2026-04-02': 7 })) {
+    place.write(`sales/day=${day}/a.csv`, `amount\n${amount}\n`);
+  }
+  const query = "SELECT sum(amount) AS n FROM 'sales' WHERE day BETWEEN '2026-04' AND '2026-05'";
+  t.like(await place.run(['sql', query, '--quiet']), { code: 0, stdout: '{"n":7}\n' });
+});
+
+test.serial('a partition that is only copied keeps its text, with a warning @long', async (t) => {
+  const place = new Place(t);
+  place.write('fees/rate=9.5/day=2026-04-02/a.csv', 'n\n1\n');
+  const copy = "SELECT rate, day FROM 'fees' WHERE day >= '2026-04-02'";
+  const unsaid = await place.run(['sql', copy]);
+  t.is(unsaid.stdout, '{"rate":"9.5","day":"2026-04-02"}\n');
+  t.regex(unsaid.stderr, /rate of fees is read as VARCHAR, but could be DOUBLE/);
+  t.notRegex(unsaid.stderr, /day of fees/, 'JSON spells a date as text anyway');
+  const declared = await place.run(['sql', copy, '--types', 'rate=DOUBLE']);
+  t.is(declared.stdout, '{"rate":9.5,"day":"2026-04-02"}\n');
+  t.notRegex(declared.stderr, /warning/);
+  const midnight = "SELECT n FROM 'fees' WHERE day = '2026-04-02 00:00:00'";
+  t.is((await place.run(['sql', midnight])).stdout, '{"n":1}\n');
+});

@@ -1,5 +1,5 @@
 /** Savepoints, `rainstorm state` and moved projects. Results are compared with counts kept here. */
-import { appendFileSync, cpSync, existsSync, renameSync, truncateSync } from 'node:fs';
+import { appendFileSync, cpSync, existsSync, renameSync, statSync, truncateSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { type Ending, type JobView, Leader } from '../../src/leader/index.ts';
@@ -64,6 +64,7 @@ test('a followed job moves to another folder with fewer tasks, and resumes there
   t.regex((await running.ended).stderr, /was stopped at a savepoint/);
   t.deepEqual(old.lines().sort(), counts(0, cut));
   await old.done(t, ['savepoint', 'j', 'again.sp']);
+  t.is(statSync(old.path('again.sp')).mode & 0o777, 0o600, 'only its owner may read it');
   t.deepEqual(old.bytes('again.sp'), old.bytes('j.sp'));
 
   const place = project(t, 50);

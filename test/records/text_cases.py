@@ -1,6 +1,7 @@
 """Answers the cases of the tests in this folder with the Python package's own code.
 
-Stdin is a JSON list of {name, text, queried}, {text, isAll}, {array} or {marks, pieces}. Stdout has the list of answers.
+Stdin is a JSON list of {name, text, queried}, {text, isAll}, {array} or {marks, pieces}.
+Stdout has the list of answers.
 """
 
 import json

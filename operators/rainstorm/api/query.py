@@ -39,6 +39,7 @@ def sql(
     functions: Sequence[Callable[..., Any]] = (),
     unpinned: Sequence[str] = (),
     time_zone: str = 'UTC',
+    emit: str | None = None,
     name: str = 'sql',
     **tables: Stream,
 ) -> Stream:
@@ -56,6 +57,7 @@ def sql(
         functions: Deterministic Python functions that the query calls. Their annotations give the types.
         unpinned: Packages whose upgrades do not affect the functions.
         time_zone: The zone of `current_date`, of calendar days, and of timestamps that have none: 'Europe/Berlin'.
+        emit: 'rows' or 'changes', for a followed deduplication or window function, which can give either.
         name: The name of the step.
         tables: The stream of each table name without quotes.
 
@@ -74,6 +76,8 @@ def sql(
         tables, unpinned = {**tables, 'unpinned': unpinned}, ()
     if isinstance(time_zone, Stream):
         tables, time_zone = {**tables, 'time_zone': time_zone}, 'UTC'
+    if isinstance(emit, Stream):
+        tables, emit = {**tables, 'emit': emit}, None
     try:
         outline = outline_of(query)
     except SqlError as error:
@@ -81,7 +85,7 @@ def sql(
     if any(one.url is not None for one in outline.destinations):
         raise GraphError('sql() takes no COPY; call to() on its stream, or run the statements as a .sql file')
     paths = {one.name: one.name for one in outline.references if one.is_quoted}
-    made = query_node(query, outline.references, paths, follow, types, keys, changes, name, tables, time_zone)
+    made = query_node(query, outline.references, paths, follow, types, keys, changes, name, tables, time_zone, emit)
     made.view_text, made.is_script = outline.view_text, outline.is_script
     made.can_reject_rows, made.computes_columns = outline.can_reject_rows, outline.computes_columns
     if functions:
@@ -102,8 +106,11 @@ def query_node(
     name: str = 'sql',
     tables: Mapping[str, Stream] | None = None,
     time_zone: str = 'UTC',
+    emit: str | None = None,
 ) -> Query:
     """`paths` has the path or URL of each quoted table. The other arguments are those of `sql`."""
+    if emit not in (None, ROWS, CHANGES):
+        raise GraphError(f"{OPTIONS['emit']} must be 'rows' or 'changes', not {emit!r}")
     tables, written = tables or {}, {one.name: one.source or {} for one in references}
     try:
         written_types = {table: _parsed(options.get('types', {})) for table, options in written.items()}
@@ -150,7 +157,7 @@ def query_node(
         _add_clock(inputs[-1], reference)
     nodes = [one.node for one in inputs] or [node_of(source(_no_table, bounded=True), 'sql()')]
     made = Query(query, inputs, nodes, shared_types, name)
-    made.time_zone, made.reads_clock = zone, outline_of(query).reads_clock
+    made.time_zone, made.reads_clock, made.emit = zone, outline.reads_clock, emit
     return made
 
 
@@ -265,8 +272,25 @@ def _format_of(path: str, columns: Sequence[str]) -> Format:
     elif not IS_STARTED:
         kind, has_values = _detected_kind(path, kind, columns)
     form = Format(kind, dialect=Dialect(decimal='auto') if kind == 'csv' else None)
+    if kind == 'csv' and not (IS_STARTED or is_on_spark()) and _ignores_encoding(path, columns):
+        form.encoding = 'windows-1252'
     form.is_detected, form.takes_values, form.has_values = kind == 'csv', True, has_values
     return form
+
+
+def _ignores_encoding(path: str, columns: Sequence[str]) -> bool:
+    """Warns if so. Each file of a folder may have its own encoding."""
+    from .._encoding import Unreadable
+    from .._text_kind import ignores_encoding
+
+    try:
+        if not (os.path.isfile(path) and ignores_encoding(path, columns)):
+            return False
+    except (Unreadable, OSError):  # reading the file reports this
+        return False
+    problem = f'the encoding of {path} is unknown, and the query reads no accents in its first rows'
+    warn(f'encoding of {path}', f'{problem}; it is read as windows-1252, unless you set csv(..., encoding := ...)')
+    return True
 
 
 def _detected_kind(path: str, usual: str, columns: Sequence[str]) -> tuple[str, bool]:

@@ -10,6 +10,8 @@ that way, or if one plan could behave differently:
 5. A filter writes to a URL. That needs no plan at submission, whereas the fused query would.
 6. A query could reject a result of another. That makes a dead letter, but would fail the job within one plan.
 7. A query could reject a row for a column that no output reads, and that one plan would not compute.
+
+In a new job, a query that has a `name=` stays apart too, because the user may look for its step by that name.
 """
 
 from __future__ import annotations
@@ -78,6 +80,7 @@ class Fusions:
         self._original = {node: (node.number, list(node.inputs)) for node in graph.nodes}
         queries = [node for node in graph.nodes if isinstance(node, Query)]
         groups = [group for group in _groups(graph, queries) if _can_fuse(graph, group)]
+        self._named = {query for query in queries if query.label != 'sql'}
         self._candidates: list[FusedQuery] = []
         self.names: list[str] = []  # of the fused queries that are in the graph
         if groups and all(graph.names[one] == graph.state_names[one] for one in queries):
@@ -90,7 +93,12 @@ class Fusions:
 
     def fuse_new(self, stored: Collection[str]) -> None:
         """`stored` names the queries that the job has stored."""
-        self.use([one.label for one in self._candidates if not any(each.label in stored for each in one.members)])
+        fused = []
+        for query in self._candidates:
+            stays_apart = any(member.label in stored or member in self._named for member in query.members)
+            if query.label in stored or not stays_apart:
+                fused.append(query.label)
+        self.use(fused)
 
     def use(self, names: Collection[str]) -> None:
         chosen = [one for one in self._candidates if one.label in names]
@@ -138,7 +146,7 @@ def _can_fuse(graph: Graph, group: Sequence[Query]) -> bool:
         return False
     if any((one.computes_columns or one.types) and one not in _exposed(graph, group) for one in group):  # (7)
         return False
-    if not _has_clear_options(group):  # (2)
+    if any(query.emit for query in group) or not _has_clear_options(group):  # (2)
         return False
     before = reachable([one.node for one in _outer_tables(group)], lambda node: node.inputs)
     after = reachable(group, lambda node: [one for one, _ in graph.consumers[node]])

@@ -9,6 +9,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from ..runtime.query.result_form import ResultReaders
     from ..sql.api import PythonFunction, Spelling
 
 # What the records of a table are.
@@ -17,7 +18,7 @@ CHANGES = 'changes'  # `op`, `before` and `after`
 MESSAGES = 'messages'  # Kafka envelopes, in which a null value deletes its key
 
 # How messages spell the options of a query. `rainstorm_sql.py` replaces them with those of the command line.
-OPTIONS = {'follow': 'follow=', 'types': 'types=', 'keys': 'keys=', 'changes': 'changes='}
+OPTIONS = {'follow': 'follow=', 'types': 'types=', 'keys': 'keys=', 'changes': 'changes=', 'emit': 'emit='}
 
 
 class TableClock(Timed):
@@ -151,6 +152,8 @@ class Query(Node):
     can_reject_rows = computes_columns = True  # as in `Outline`
     reads_clock = False
     time_zone = 'UTC'
+    emit: str | None = None  # ROWS or CHANGES, if the user has chosen the form of its results
+    result_readers: ResultReaders | None = None  # set by the host that compiles it
 
     def __init__(
         self, text: str, tables: Sequence[TableInput], inputs: Sequence[Node], types: Mapping[str, str], name: str
@@ -174,7 +177,8 @@ class Query(Node):
     @property
     def _code(self) -> object:
         digests = sorted((one.name, one.digest()) for one in self.python_functions)
-        code = (self.text, digests) if digests else self.text
+        code: object = (self.text, digests) if digests else self.text
+        code = (code, self.emit) if self.emit else code
         return code if self.time_zone == 'UTC' else (code, self.time_zone)
 
     @property

@@ -15,8 +15,18 @@ from .._table import Dialect, TableReader
 from ..formats.data_types import parse_type
 from ..graph.nodes import Map, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, QueryOutput
-from ..runtime.query.binding import Binding, Schema, compile_known, declared_types, summary_of, types_of_unguessed
+from ..runtime.query.binding import (
+    SAMPLE_BYTES,
+    Binding,
+    Schema,
+    compile_known,
+    declared_types,
+    summary_of,
+    types_of_unguessed,
+)
+from ..runtime.query.result_form import ResultReaders
 from ..runtime.query.rows import as_columns, sample_of, values_of
+from ..runtime.query.type_choices import compile_choosing
 from ..sql.api import (
     FILENAME,
     Plan,
@@ -61,6 +71,8 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
         for node in (one for one in graph.nodes if isinstance(one, Query)):
             name = graph.names[node]
             stored = Binding.decode(head['stored'][name]) if name in head['stored'] else None
+            sinks, keeps_rows = head.get('sinks', {}), stored is not None and stored.keeps_rows
+            node.result_readers = ResultReaders(graph, node, sinks, keeps_rows)
             if stored and _has_tables(node, stored):
                 schemas, fresh = [replace(one) for one in stored.schemas], []
                 keep_sink_types(graph, node, schemas)
@@ -86,6 +98,8 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 bindings[node] = stored
                 continue
             bindings[node] = Binding(schemas, _compile(node, schemas, fresh), node.untyped_digest)
+            if bindings[node].plan is None and not keeps_rows:
+                bindings[node].sinks = sinks
             _check_clock(graph, node, bindings[node], head['sources'])
             _check_idle(node, bindings[node])
             if stored and stored.has_schemas(schemas) and _converts_later(node, stored, bindings[node]):
@@ -148,30 +162,29 @@ class _NewTable:
         self.schema = _schema(graph, node, table, sources, samples, self.fields)
         if not table.has_lines:
             add_logged_columns(self.schema, self.facts)
-        self.typed = add_partitions(self.schema, self.facts) if isinstance(table.origin, Source) else []
+        if isinstance(table.origin, Source):
+            add_partitions(node, self.schema, self.facts)
 
 
 def _compile(node: Query, schemas: list[Schema], tables: list[_NewTable]) -> Plan | None:
-    """A table has `filename` only if the query names it. Typed partitions stay text if the query needs that."""
-    while True:
-        try:
-            plan = compile_known(node, schemas)
-            break
-        except SqlError as error:
-            name = unknown_name(error).lower()
-            if name == FILENAME and sum(add_filename(one.table, one.schema, one.facts) for one in tables):
-                continue
-            if name or not any(one.typed for one in tables):
-                raise
-            for one in tables:
-                one.schema.columns = {**(one.schema.columns or {}), **dict.fromkeys(one.typed, 'string')} or None
-                one.typed = []
+    plan = compile_choosing(node, schemas, lambda: _compile_with_filename(node, schemas, tables))
     for one in tables:
         if plan is not None and len(one.fields) > 1:
             virtual = {FILENAME, *(partition['name'] for partition in one.facts['partitions'])}
             read = [name for name in plan.used[one.table.name] if name not in virtual]
             plan.warnings += warnings_of_missing(one.fields, read)
     return plan
+
+
+def _compile_with_filename(node: Query, schemas: list[Schema], tables: list[_NewTable]) -> Plan | None:
+    """A table has `filename` only if the query names it."""
+    try:
+        return compile_known(node, schemas)
+    except SqlError as error:
+        is_named = unknown_name(error).lower() == FILENAME
+        if not (is_named and sum(add_filename(one.table, one.schema, one.facts) for one in tables)):
+            raise
+    return compile_known(node, schemas)
 
 
 def _output_names(graph: Graph, node: Query) -> list[str]:
@@ -374,7 +387,9 @@ def _schema(
         schema.detect_maps(node, table, data)
         if schema.has_values:
             fields.clear()
-        schema.sample(data, declared or types, table.spelling, node.text)
+        has_all = all(file.get('isAll') for file in (facts, *facts.get('further', ())))
+        is_whole = has_all and not facts['follow'] and len(data) < SAMPLE_BYTES
+        schema.sample(data, declared or types, table.spelling, node.text, is_whole=is_whole)
         if schema.columns is None and schema.is_csv and not facts['follow']:
             schema.take_header(facts['csv']['names'])
     return schema

@@ -8,7 +8,8 @@ import re
 from ..formats.data_types import format_type, parse_type
 from ..graph.nodes import Source
 from ..graph.query import ROWS
-from ..sql.api import CSV_OBJECTS, FILENAME, common_type, infer_columns
+from ..runtime.query.binding import Choice
+from ..sql.api import CSV_OBJECTS, FILENAME, common_type, infer_columns, text_uses
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ..formats.data_types import DataType
-    from ..graph.query import TableInput
+    from ..graph.query import Query, TableInput
     from ..runtime.query.binding import Schema
 
     Facts = Mapping[str, Any]
@@ -59,10 +60,9 @@ def _with_fields(own: DataType, logged: DataType) -> DataType:
     return logged if own[0] == 'null' else own
 
 
-def add_partitions(schema: Schema, facts: Facts) -> list[str]:
-    """Returns the partitions that have got another type than text, although they are not plain integers."""
+def add_partitions(node: Query, schema: Schema, facts: Facts) -> None:
     if schema.columns is None or not facts.get('partitions'):
-        return []
+        return
     lines = ''.join(f'{json.dumps({name: value})}\n' for name, value in facts.get('partitionSample', ()))
     found, doubts = infer_columns(lines.encode(), CSV_OBJECTS) if lines else ({}, {})
     for name, value in facts.get('partitionSample', ()):
@@ -70,7 +70,6 @@ def add_partitions(schema: Schema, facts: Facts) -> list[str]:
             found[name], doubts[name] = 'string', value
     guessed = {name: kind for name, kind in found.items() if kind.startswith(('date', 'timestamp', 'double'))}
     types = {**guessed, **{one['name']: one['type'] for one in facts.get('logged', ()) if one['type'] != 'binary'}}
-    typed = []
     for one in facts['partitions']:
         name = one['name']
         kind = types.get(name, 'int64' if one['isInteger'] else 'string')
@@ -78,8 +77,25 @@ def add_partitions(schema: Schema, facts: Facts) -> list[str]:
         schema.guessed = [*schema.guessed, name]
         if name not in types and kind == 'string' and doubts.get(name):
             schema.doubts = {**schema.doubts, name: doubts[name]}
-        typed += [name] if kind != 'string' and not one['isInteger'] else []
-    return typed
+        if kind != 'string' and not one['isInteger']:
+            _add_choice_of_text(node, schema, facts, name)
+
+
+def _add_choice_of_text(node: Query, schema: Schema, facts: Facts, name: str) -> None:
+    """Partitions were text in an earlier release. One stays text if the query needs that, or it changes no value."""
+    assert schema.columns is not None
+    kind = schema.columns[name]
+    uses = text_uses(node.text, name, kind, schema.columns)
+    values = [value for partition, value in facts.get('partitionSample', ()) if partition == name and value]
+    # Dates and times that are all spelled alike compare as their text does.
+    spellings = {re.sub(r'\d', '0', text) for text in (*values, *uses.strings)}
+    sorts_alike = kind in ('date', 'timestamp') and len(spellings) == 1
+    is_declared = any(column['name'] == name for column in facts.get('logged', ()))
+    is_hidden = kind == 'date' and not (node.result_readers and node.result_readers.see_types())
+    is_text = bool(uses.misfits) or (not is_declared and (sorts_alike or (uses.is_only_copied and not uses.strings)))
+    shows = 'never' if uses.misfits or is_declared or is_hidden else 'in types'
+    schema.columns[name], other = ('string', kind) if is_text else (kind, 'string')
+    schema.choices = {**(schema.choices or {}), name: Choice(other, {}, shows)}
 
 
 def _is_plain_number(text: str) -> bool:

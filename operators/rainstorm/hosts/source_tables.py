@@ -16,7 +16,7 @@ from dataclasses import replace
 from ..formats.data_types import format_type, parse_type
 from ..graph.nodes import Source
 from ..graph.query import CHANGES, MESSAGES, ROWS, Query, TableClock
-from ..runtime.query.binding import compile_known, declared_types
+from ..runtime.query.binding import Choice, compile_known, declared_types
 from ..sql.api import SqlError
 
 TYPE_CHECKING = False
@@ -63,19 +63,27 @@ def apply_registered_types(graph: Graph, node: Query, schemas: Sequence[Schema],
             others = _take_declared(schema, declared, declared_types(node, table, schema), may_change)
             plain.update(((side, name), kind) for name, kind in others.items())
             schema.schema_id = facts['schemaId']
-    for (side, name), kind in _chosen(node, schemas, plain).items() if plain else ():
+    chosen = _chosen(node, schemas, plain) if plain else {}
+    for side, name in sorted(_counts(schemas, plain).keys() - chosen.keys()):  # an earlier release gave the count
+        schemas[side].choices = {name: Choice('int64', {}, 'in types'), **(schemas[side].choices or {})}
+    for (side, name), kind in chosen.items():
         schema = schemas[side]
         schema.columns = {**(schema.columns or {}), name: kind}
         schema.guessed = [one for one in schema.guessed if one != name] + [name] * sampled[side]
 
 
-def _chosen(node: Query, schemas: Sequence[Schema], plain: PlainTypes) -> PlainTypes:
-    """The plain types that the query is written for (3)."""
-    counts = {
+def _counts(schemas: Sequence[Schema], plain: PlainTypes) -> PlainTypes:
+    """The integers that the schema declares to be times."""
+    return {
         (side, name): kind
         for (side, name), kind in plain.items()
         if kind == 'int64' and _TIME.match((schemas[side].columns or {})[name])
     }
+
+
+def _chosen(node: Query, schemas: Sequence[Schema], plain: PlainTypes) -> PlainTypes:
+    """The plain types that the query is written for (3)."""
+    counts = _counts(schemas, plain)
     if counts and re.search(r'\bepoch_ms\b', node.text, re.IGNORECASE):
         needed = {**counts, **_needed(node, schemas, plain, counts)}
         if _is_valid(node, schemas, needed):
@@ -99,6 +107,7 @@ def _take_declared(
     # Other versions of the schema may have wider types. The engine would decode a plain value that has another type.
     schema.guessed = [name for name, kind in columns.items() if kind == declared[name] or not is_avro]
     schema.columns, schema.is_inferred, schema.doubts, schema.empty = columns, False, {}, []
+    schema.choices = None
     return others
 
 

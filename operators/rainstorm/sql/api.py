@@ -12,6 +12,7 @@ entry = view.checkpoint()  # View(plan).restore(entry) continues from here
 """
 
 from .compile.awaited import awaited_tables
+from .compile.column_uses import reads_only_members, text_uses
 from .compile.compiler import compile_query
 from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text
 from .compile.copied_columns import copied_columns
@@ -43,6 +44,7 @@ from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, mer
 from .read.inference import NESTING_MAX, infer_columns, parse_sql_type, sql_type
 from .read.input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, RELAYED_CHANGES, Csv, Format
 from .read.json_lines import parse_line
+from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
 from .read.members import PATH_SEPARATOR, column_of_path, with_members
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
@@ -137,6 +139,10 @@ __all__ = [
     'describe_views',
     'find_tables',
     'infer_columns',
+    'FIELDS_MAX',
+    'has_known_keys',
+    'reads_only_members',
+    'text_uses',
     'is_number',
     'is_row_by_row',
     'late_order_warnings',

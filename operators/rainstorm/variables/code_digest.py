@@ -29,10 +29,10 @@ _DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
 def code_digest(function: Any) -> str:
     code = getattr(getattr(function, '__wrapped__', function), '__code__', None)
     folder = os.path.dirname(os.path.abspath(code.co_filename)) if code else ''
-    return sha256(ascii(_Describer(function, folder).value(function)).encode()).hexdigest()[:32]
+    return sha256(ascii(CodeDescriber(function, folder).value(function)).encode()).hexdigest()[:32]
 
 
-class _Describer:
+class CodeDescriber:
     """A job runs a copy of its files, so paths in their `folder` are made relative."""
 
     def __init__(self, root: Any, folder: str) -> None:
@@ -97,16 +97,16 @@ class _Describer:
         members = [
             (name, self.value(one))
             for name, one in sorted(vars(kind).items())
-            if not name.startswith('_') or (isinstance(one, FunctionType) and _definitions(one.__code__))
+            if not name.startswith('_') or (isinstance(one, FunctionType) and definitions(one.__code__))
         ]
         return [self.value(base) for base in kind.__bases__], members
 
     def _function(self, function: FunctionType) -> Any:
         code = function.__code__
-        names = frozenset(name for one in _codes_in(code) for name in one.co_names) - {'__file__', '__name__'}
+        names = frozenset(name for one in codes_in(code) for name in one.co_names) - {'__file__', '__name__'}
         cells = [_contents(cell) for cell in function.__closure__ or ()]
         held = self.value([cells, function.__defaults__, function.__kwdefaults__], names)
-        text = [*map(_syntax, _definitions(code))] or _bytecode(code)
+        text = [*map(_syntax, definitions(code))] or _bytecode(code)
         return text, held, self._members(function.__globals__, names)
 
 
@@ -117,10 +117,10 @@ def _contents(cell: Any) -> Any:
         return None
 
 
-def _codes_in(code: CodeType) -> Iterator[CodeType]:
+def codes_in(code: CodeType) -> Iterator[CodeType]:
     yield code
     for one in code.co_consts:
-        yield from _codes_in(one) if isinstance(one, CodeType) else ()
+        yield from codes_in(one) if isinstance(one, CodeType) else ()
 
 
 def _bytecode(code: CodeType) -> Any:
@@ -131,7 +131,7 @@ def _bytecode(code: CodeType) -> Any:
     return code.co_code, code.co_names, constants
 
 
-def _definitions(code: CodeType) -> list[ast.AST]:
+def definitions(code: CodeType) -> list[ast.AST]:
     """All that begin in the line of `code`."""
     return _definitions_by_line(code.co_filename).get(code.co_firstlineno, [])
 

@@ -22,7 +22,10 @@ its sources and updates its results. A query in a file NAME.sql is a job for \`r
       ...run.optionTexts,
       to: { form: '--to FILE', says: 'write the results to a file, table or topic' },
       types: { form: '--types LIST', says: 'types of input columns, as in zip=VARCHAR,n=BIGINT' },
-      follow: { form: '--follow', says: 'keep reading the sources, and update the results' },
+      follow: {
+        form: '--follow[=TABLES]',
+        says: 'keep reading all or some sources, and update the results',
+      },
       tasks: { form: '--tasks N', says: 'use N threads, or N tasks on a cluster (default 1)' },
       name: { form: '--name NAME', says: 'job name (default: sql- and a hash of the command)' },
     },

@@ -179,6 +179,7 @@ function areOldest(
 ): boolean {
   const commitsOf = (paths: readonly string[]): number[] =>
     paths.map(stateOf).filter((state) => typeof state === 'number');
+  if (commitsOf(missing).length < missing.length) return false; // Hudi knows the age only of existing files
   const newestMissing = commitsOf(missing).reduce((a, b) => Math.max(a, b), -1);
   const kept = commitsOf(left);
   return (

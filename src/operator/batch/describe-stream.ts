@@ -49,6 +49,8 @@ interface CompileRequest extends QuerySteps {
   readonly digests: Readonly<Record<string, string>>;
   /** For a job that rebuilds another: the types that it needs. */
   readonly wider?: readonly object[];
+  /** See `sinksByOutput`. */
+  readonly sinks?: Readonly<Record<string, readonly object[]>>;
   /** See `TableFindings`. */
   readonly sinkTypes?: Readonly<Record<string, string>>;
 }

@@ -51,7 +51,7 @@ const source = z.object({
   queriedAs: z.enum(['rows', 'keyed', 'looked up']).optional(),
   /** A query names it without a format, so its rows may be any JSON values. */
   takesValues: z.boolean().optional(),
-  /** With `detect`: every name in the query that may mean a column, in lower case. */
+  /** With `detect`: every name in the query that may mean a column, in lower case; `*` if it may read others. */
   queriedColumns: texts.optional(),
   options: sourceOptions,
   /** The CSV columns that the steps require. */

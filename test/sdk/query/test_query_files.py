@@ -27,7 +27,7 @@ def run(query, text, name='t.csv', **options):
     _warnings._reported.clear()
     with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stderr(io.StringIO()) as stderr:
         warnings.simplefilter('ignore', ResourceWarning)
-        Path(folder, name).write_text(text)
+        Path(folder, name).write_bytes(text if isinstance(text, bytes) else text.encode())
         rows = rainstorm.sql(query.replace('FILE', f"'{folder}/{name}'"), **options).collect()
     return [tuple(row.values()) for row in rows], stderr.getvalue()
 
@@ -41,6 +41,22 @@ class Logs(unittest.TestCase):
         lines = ['a,b', '{"x": 1}', '', '"open', 'NULL']
         self.assertEqual(run('FROM lines(FILE)', '\n'.join(lines))[0], [(one,) for one in lines])
         self.assertEqual(run('SELECT count(*) FROM lines(FILE, skip := 2)', '\n'.join(lines))[0], [(3,)])
+
+    def test_an_unknown_code_page_matters_only_to_a_query_that_reads_its_accents(self):
+        data = 'city,n\nMünchen,1\nKöln,2\nDüren,3\n'.encode('cp850')
+        rows, stderr = run('SELECT sum(n), count(*) FROM FILE', data)
+        self.assertEqual(rows, [(6, 3)])
+        self.assertIn('is read as windows-1252', stderr)
+        for query in ('SELECT max(City) FROM FILE', 'FROM FILE', 'SELECT t FROM FILE'):
+            self.assertRaisesRegex(Unreadable, 'cannot detect the encoding', run, query, data)
+
+    def test_a_long_header_is_a_header_unless_the_query_names_line(self):
+        text = 'Full name of the customer\nFirst Buyer\nSecond Buyer\n'
+        rows, stderr = run('SELECT count(*) FROM FILE', text, 't.txt')
+        self.assertEqual(rows, [(2,)])
+        self.assertIn('lines(...) reads every line', stderr)
+        self.assertEqual(run('SELECT count("Full name of the customer") FROM FILE', text, 't.txt'), ([(2,)], ''))
+        self.assertEqual(run('SELECT count(line) FROM FILE', text, 't.txt'), ([(3,)], ''))
 
     def test_a_log_without_a_declared_format_is_read_as_lines(self):
         for line in ('Mar  3 10:15:00 web1 sshd[%d]: session opened', '[Sun Dec 04 04:47:44 2005] [notice] child %d'):
@@ -81,7 +97,29 @@ class Maps(unittest.TestCase):
         text = json_lines({'cart': {f'sku{n % 30}': n}} for n in range(60))
         query = "SELECT sum(len(json_keys(cart))), sum(cart.sku1), sum(cart['sku2']), max(cart->>'sku3') FROM FILE"
         self.assertEqual(run(query, text, 't.jsonl')[0], [(60, 32, 34, '33')])
-        self.assertEqual(run('FROM FILE LIMIT 1', text, 't.jsonl')[0], [({'sku0': 0},)])
+        types = {'cart': 'MAP(VARCHAR, BIGINT)'}
+        self.assertEqual(run('FROM FILE LIMIT 1', text, 't.jsonl', types=types), ([({'sku0': 0},)], ''))
+
+    def test_optional_fields_are_a_struct_unless_the_query_needs_a_map(self):
+        text = json_lines({'id': n, 'props': {f'field{n % 15}': n}, 'tags': {f't{n % 15}': 1}} for n in range(60))
+        for query, expected in (
+            ('SELECT sum(field1) FROM (SELECT props.* FROM FILE)', 94),
+            ('SELECT sum(field1) FROM (SELECT unnest(props) FROM FILE)', 94),
+            ('SELECT sum(props.FIELD1) + count(*) FROM FILE', 154),
+            ('SELECT sum(cardinality(props)) FROM FILE', 60),
+            ('SELECT sum(field1 * n) FROM (SELECT props.*, cardinality(tags) AS n FROM FILE)', 94),
+        ):
+            self.assertEqual(run(query, text, 't.jsonl'), ([(expected,)], ''), query)
+        [(props,)], stderr = run('SELECT props FROM FILE LIMIT 1', text, 't.jsonl')
+        self.assertEqual(props, {'field0': 0} | {f'field{n}': None for n in range(1, 15)})
+        self.assertRegex(stderr, r'props of t is read as STRUCT.*could be MAP\(VARCHAR, BIGINT\)')
+
+    @long
+    def test_objects_whose_keys_continue_after_the_sample_are_maps(self):
+        rows = [{'pad': 'x' * 5000, 'props': {f'k{n}': n}} for n in range(70)]
+        found, stderr = run('SELECT props FROM FILE', json_lines(rows), 't.jsonl')
+        self.assertEqual(found, [(row['props'],) for row in rows])
+        self.assertIn('is read as MAP', stderr)
 
     def test_the_values_of_a_map_have_a_type(self):
         self.assertEqual(self.type_of([{'7': '2026-01-05'}, {'8': None}]), 'map<string,date>')

@@ -54,6 +54,11 @@ class Fusion(unittest.TestCase):
 
         return send
 
+    def test_a_query_with_a_name_stays_a_step_of_its_own_unless_the_job_has_stored_it_fused(self):
+        named = BRANCH + "seen.to('seen')\n" + TOTAL.replace('t=sums', "t=sums, name='grand'")
+        self.assertFalse(described(loaded(named)).get('fused'))
+        self.assertEqual(described(loaded(named), ['sql + grand'])['fused'], ['sql + grand'])
+
     def test_a_second_query_rejects_a_result_that_fails_an_expression_and_takes_the_group_of_nulls(self):
         send = self.opened("sums.to('sums')\nsql('SELECT sum(v::TINYINT) AS total FROM t', t=sums).to('total')")
         failed, data = send((1, 30), (None, 5), (2, 1000))

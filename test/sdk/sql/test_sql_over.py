@@ -285,7 +285,7 @@ class WiderTypes(unittest.TestCase):
 
     def test_the_plan_of_an_earlier_release_keeps_its_rules(self):
         for sql in map(keyed, (*self.QUERIES, 'SELECT a.id, b.v FROM a ASOF JOIN b USING (k, ts)')):
-            with mock.patch.object(compiler, 'with_kept_sinks', lambda read, _: read(LaterRules(True, False))):
+            with mock.patch.object(compiler, 'with_kept_sinks', lambda read, *_: read(LaterRules(True, False))):
                 earlier = plan_of(sql)
             self.assertFalse(can_convert(sql, earlier, compile_query(sql, self.WIDER), only_numbers=True))
             self.assertTrue(can_convert(sql, earlier, compile_query(sql, self.WIDER, like=earlier), only_numbers=True))

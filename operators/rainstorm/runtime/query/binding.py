@@ -11,6 +11,7 @@ import re
 import zlib
 from base64 import b64decode, b64encode
 from dataclasses import asdict, dataclass, field
+from typing import NamedTuple
 
 from ...formats.data_types import format_type, parse_type
 from ...graph.nodes import Source
@@ -21,6 +22,7 @@ from ...sql.api import (
     COMMAS_IN_TEXT,
     COMMAS_OR_LISTS,
     CSV_OBJECTS,
+    FIELDS_MAX,
     JSON_LINES,
     NOT_GIVEN,
     PATH_SEPARATOR,
@@ -38,17 +40,20 @@ from ...sql.api import (
     compile_query,
     deep_recursion,
     default_alias,
+    has_known_keys,
     infer_columns,
     is_number,
     json_meanings,
     named_objects,
     null_paths,
+    reads_only_members,
     sql_type,
     with_members,
     with_points,
     with_text_for_null,
 )
 from .csv_checks import check_header
+from .result_form import check_form, compile_in_form, has_final_rows
 from .rows import current_rows
 
 TYPE_CHECKING = False
@@ -66,6 +71,7 @@ UNDECLARED = 'a column that is not in types'
 # In `Schema.copied`: a number that is passed on as text, so that it keeps all its digits.
 DIGITS = 'digits'
 _NUMBERS = re.compile(r'(list<)*(u?int\d+|float|double|decimal\(([12]?\d|3[0-8]),\d+\))>*')
+_LISTS_KEYS = re.compile(r'\bjson_(keys|exists|structure|each|tree)\b', re.IGNORECASE)
 _LATER_MEMBERS = (
     'guessed',
     'wider',
@@ -80,7 +86,15 @@ _LATER_MEMBERS = (
     'meanings',
 )
 # These are stored only if they are set, because earlier releases refuse them.
-_OPTIONAL_MEMBERS = ('is_versioned', 'database', 'is_sequential', 'is_one_file')
+_OPTIONAL_MEMBERS = ('is_versioned', 'database', 'is_sequential', 'is_one_file', 'choices')
+
+
+class Choice(NamedTuple):
+    """Another type that a column could have (`type_choices.py`). It `shows` 'always', 'in types' or 'never'."""
+
+    kind: str
+    doubts: dict[str, str]
+    shows: str
 
 
 @dataclass
@@ -115,6 +129,7 @@ class Schema:
     database: int | None = None  # as in `Table`; it is set only in a query with lookup(), or if `is_sequential`
     is_sequential: bool = False  # as in `Table`; it is set only for changes in timed()
     is_one_file: bool = False  # it is set only for keyed rows in timed() with an idle time
+    choices: dict[str, Choice] | None = None  # by column, until the query has been compiled
     copied: dict[str, str] = field(default_factory=dict)  # the types that the sink declares (`hosts/sink_types.py`)
 
     def take_layout(self, table: TableInput, layout: Mapping[str, Any]) -> None:
@@ -143,6 +158,7 @@ class Schema:
         spelling: Spelling | None = None,
         sql: str = '',
         given: DataType = NOT_GIVEN,
+        is_whole: bool = False,
     ) -> None:
         """Infer the columns that are not declared from what `rows_of` has made of some records, for the query `sql`."""
         data = as_column(data) if self.has_values else data if self.form == ROWS else current_rows(data)
@@ -156,6 +172,17 @@ class Schema:
         inferred, doubts = infer_columns(data, layout, self.spelling(spelling or {}), given) if data else ({}, {})
         if self.is_csv:
             check_header(list(inferred))
+        if maps := [name for name, kind in inferred.items() if 'map<' in kind and name not in declared]:
+            structs, struct_doubts = infer_columns(data, layout, self.spelling(spelling or {}), given, FIELDS_MAX)
+            for name in (name for name in maps if structs[name] != inferred[name]):
+                is_picked = bool(sql) and reads_only_members(sql, name, inferred[name])
+                other = Choice(structs[name], _doubts_of(name, struct_doubts), 'never' if is_picked else 'always')
+                # A struct would drop the keys that the sample lacks, and give each object those of the others.
+                if is_picked or (has_known_keys(data, name, is_whole) and not _LISTS_KEYS.search(sql)):
+                    own = Choice(inferred[name], _doubts_of(name, doubts), other.shows)
+                    doubts = {path: one for path, one in doubts.items() if path not in own.doubts} | other.doubts
+                    inferred[name], other = other.kind, own
+                self.choices = {**(self.choices or {}), name: other}
         self.doubts = {path: one for path, one in doubts.items() if column_of_path(path) not in declared}
         self.columns, self.empty = {**inferred, **declared}, [path for path, one in self.doubts.items() if not one]
         # SQLite does not enforce its types, and a later message may have another schema.
@@ -180,6 +207,7 @@ class Schema:
     def widen(self, columns: Mapping[str, str]) -> None:
         """Give some columns these types, now or once there is a sample. A column may be new, or have had no value."""
         self.wider = {**self.wider, **columns}
+        self.choices = {name: other for name, other in (self.choices or {}).items() if name not in columns} or None
         columns = {name: kind for name, kind in columns.items() if not kind.startswith(REQUEST)}
         for name, kind in columns.items():
             had = {kind, (self.columns or {}).get(name, kind), *self.tried.get(name, ())}
@@ -214,6 +242,10 @@ class Schema:
             self.form, self.key = CHANGES, key
 
 
+def _doubts_of(column: str, doubts: Mapping[str, str]) -> dict[str, str]:
+    return {path: example for path, example in doubts.items() if column_of_path(path) == column}
+
+
 @dataclass
 class Binding:
     """A schema for each table, and the plan once all are known.
@@ -221,12 +253,19 @@ class Binding:
     Attributes:
         untyped: The query's `untyped_digest`.
         generation: How often its state has been converted to wider types.
+        sinks: What the engine has said about the sinks, for a plan that is compiled later (`result_form.py`).
     """
 
     schemas: list[Schema]
     plan: Plan | None = None
     untyped: str = ''
     generation: int = 0
+    sinks: Mapping[str, Any] | None = None
+
+    @property
+    def keeps_rows(self) -> bool:
+        """Whether its job gives plain rows where it could give changes. One release always did, and stored no sinks."""
+        return self.sinks is None if self.plan is None else has_final_rows(self.plan)
 
     def has_schemas(self, schemas: Sequence[Schema]) -> bool:
         """The order of the columns counts, because it is that of `SELECT *`."""
@@ -242,6 +281,8 @@ class Binding:
             later.update((name, one) for name, one in members.items() if one is not getattr(Schema, name))
         copied = [one.pop('copied') for one in schemas]
         data = {**vars(self), 'schemas': schemas, 'plan': self.plan and self.plan.to_json(), 'guesses': guesses}
+        if self.sinks is None:
+            del data['sinks']
         if any(copied):
             data['copied'] = copied
         return b64encode(zlib.compress(json.dumps(data).encode())).decode()
@@ -253,9 +294,13 @@ class Binding:
         sampled = [{'guessed': list(one['columns'] or ()) if one['is_inferred'] else []} for one in data['schemas']]
         guesses = data.get('guesses') or sampled
         schemas = [Schema(**one, **guessed) for one, guessed in zip(data['schemas'], guesses)]
+        for schema in schemas:
+            schema.choices = schema.choices and {name: Choice(*other) for name, other in schema.choices.items()}
         for schema, copied in zip(schemas, data.get('copied', ())):
             schema.copied = copied
-        others = {name: data[name] for name in ('untyped', 'generation') if name in data}
+        others = {name: data[name] for name in ('untyped', 'generation', 'sinks') if name in data}
+        if 'guesses' not in data and not data['plan']:
+            others['sinks'] = {}  # that release gave changes
         plan = data['plan'] and Plan.from_json(data['plan'])
         if plan and 'guesses' not in data:
             _distrust_numbers(schemas, plan)
@@ -372,7 +417,10 @@ def tables_of(node: Query, schemas: Sequence[Schema], extra: dict[str, str] | No
 
 def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like: Plan | None = None) -> Plan:
     tables = tables_of(node, schemas, extra)
-    plan = compile_query(node.text, tables, node.python_functions, node.time_zone, like)
+    arguments = node.text, tables, node.python_functions, node.time_zone, like
+    plan = compile_in_form(node, lambda prefers_changes: compile_query(*arguments, prefers_changes), like is not None)
+    if any(schema.followed for schema in schemas):
+        check_form(node, plan)
     clocked = {table.name for table in node.tables if table.has_own_clock}
     for one in plan.inputs:
         if one.name in clocked:

@@ -26,10 +26,11 @@ def sample_held(node: Query, side: int, schema: Schema, held: list[tuple[Any, ..
     if isinstance(origin, Source) and origin.form.dialect and origin.form.dialect.layout:
         schema.take_layout(table, origin.form.dialect.layout)
     sample = data[: data.find(b'\n', SAMPLE_BYTES) + 1 or None]
+    sample_is_all = len(sample) == len(data)
     given = reduce(merged_given, map(given_of, held), NOT_GIVEN)
     sample = spelled_lines(sample, given, NOT_GIVEN, schema.form != ROWS)
     schema.detect_maps(node, table, sample)
-    schema.sample(sample, declared, table.spelling, node.text, given)
+    schema.sample(sample, declared, table.spelling, node.text, given, has_ended and sample_is_all)
     if schema.columns is None and not has_ended:
         return False
     if not held and isinstance(origin, Source) and origin.form.dialect and origin.form.dialect.found:

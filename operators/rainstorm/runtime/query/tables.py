@@ -47,8 +47,10 @@ from .held_sample import sample_held
 from .marked_records import marked_records
 from .python_values import PLACES_MAX, spelled_lines
 from .queue import Queue, QueuedBatch
+from .result_form import ResultReaders
 from .rows import csv_format, is_plain_json, plain_csv, rows_of, values_of
 from .state import ViewState
+from .type_choices import compile_choosing
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -95,7 +97,8 @@ class QueryTables(StatefulOperator):
         super().__init__(context, node)
         stored = context.queries.get(self.name, {})
         with refusing():
-            binding = Binding.decode(stored['binding']) if stored else Binding(self._open_schemas())
+            binding = Binding.decode(stored['binding']) if stored else Binding(self._open_schemas(), sinks={})
+            node.result_readers = ResultReaders(context.graph, node, binding.sinks or {}, binding.keeps_rows)
             is_edited = not stored or stored['digest'] != node.digest
             self._has_new_types = is_edited and binding.untyped == node.untyped_digest
             if is_edited and not self._has_new_types:
@@ -455,7 +458,9 @@ class QueryTables(StatefulOperator):
             for side, held in samples.items():
                 if not sample_held(self.node, side, binding.schemas[side], held, side in ended):
                     return
-            binding.plan = compile_final(self.node, binding.schemas)
+            compile_plan = partial(compile_final, self.node, binding.schemas)
+            binding.plan = compile_choosing(self.node, binding.schemas, compile_plan)
+        assert binding.plan is not None
         for side in range(len(self.node.tables)):
             self._check_schemas(side, [])
         for number, message in enumerate(binding.plan.warnings):

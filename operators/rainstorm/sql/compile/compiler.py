@@ -54,26 +54,34 @@ def compile_query(
     functions: Sequence[PythonFunction] = (),
     time_zone: str = UTC,
     like: Plan | None = None,
+    prefers_changes: bool = False,
 ) -> Plan:
     """Compiles a query over `tables`, whose names are those that `find_tables` returns.
 
     `like` is a running plan of the query with other types, whose rules the new one keeps if it can.
+    With `prefers_changes`, deduplication and window functions give changes even if their rows could be final.
 
     Raises:
         SqlError: The query is invalid or refused.
     """
-    return trying_money_as_text(lambda typed: _compile_query(sql, typed, functions, time_zone, like), tables)
+    options = functions, time_zone, like, prefers_changes
+    return trying_money_as_text(lambda typed: _compile_query(sql, typed, *options), tables)
 
 
 def _compile_query(
-    sql: str, tables: Mapping[str, Table], functions: Sequence[PythonFunction], time_zone: str, like: Plan | None
+    sql: str,
+    tables: Mapping[str, Table],
+    functions: Sequence[PythonFunction],
+    time_zone: str,
+    like: Plan | None,
+    prefers_changes: bool,
 ) -> Plan:
     digests = {one.name: one.digest() for one in functions if one.name.lower() in sql.lower()}
     with closing(Database(time_zone=time_zone)) as database:
         check_names(database, functions)
         PythonCalls(database, functions)
         compiler = _Compiler(database, sql, tables)
-        compiler.like = like
+        compiler.like, compiler.prefers_changes = like, prefers_changes
         for destination, names in zip(compiler.query.script.destinations, compiler.names):
             check_key(sql, destination, names)
         watched = compiler.tables_with_visible_fields()
@@ -107,13 +115,13 @@ class NotedPlan:
 
 @deep_recursion()
 def compile_with_notes(
-    sql: str, tables: Mapping[str, Table], functions: Sequence[PythonFunction], zone: str, keeps_views: bool = False
+    sql: str, tables: Mapping[str, Table], functions: Sequence[PythonFunction], like: Plan, keeps_views: bool = False
 ) -> NotedPlan:
     """Compiles as `compile_query` does, for `views.py`. With `keeps_views`, no view is inlined."""
-    with closing(Database(time_zone=zone)) as database:
+    with closing(Database(time_zone=like.time_zone or UTC)) as database:
         PythonCalls(database, functions)
         compiler = trying_money_as_text(lambda typed: _Compiler(database, sql, typed), tables)
-        query, syntax = compiler.query, compiler.syntax
+        query, syntax, compiler.like = compiler.query, compiler.syntax, like
         views = [one['key'] for one in query.node['cte_map']['map'] if one['key'] in query.script.texts]
         names = {view: cte_columns(database, syntax, query.node, view) for view in views}
         names.update((output_name(n), one) for n, one in enumerate(compiler.names))
@@ -132,6 +140,7 @@ class _Compiler(BoundQuery):
     builder: Builder  # of the last plan
     has_clock = False
     like: Plan | None = None
+    prefers_changes = False
     _table_stores = 0  # how many of the first stores belong to changing tables
 
     @property
@@ -191,7 +200,9 @@ class _Compiler(BoundQuery):
         except SqlError as error:
             raise UnreadablePlan("DuckDB's plan") from error
         if self.is_followed:
-            plan, self.builder = with_kept_sinks(lambda x: (self._read(optimized, True, x), self.builder), self.like)
+            plan, self.builder = with_kept_sinks(
+                lambda rules: (self._read(optimized, True, rules), self.builder), self.like, self.prefers_changes
+            )
             return plan
         # Event time frees state early in a bounded query too, but only if every result that it gives is final.
         if any(table.is_timed for table in self.tables.values()):

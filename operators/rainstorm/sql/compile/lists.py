@@ -23,7 +23,7 @@ _COPYING_TYPES = ('COLUMN_REF', 'STAR', 'OPERATOR_IS_NULL', 'OPERATOR_IS_NOT_NUL
 def with_numbers(query: Tree, table: Table, tables: Mapping[str, Table]) -> Table:
     """`tables` are all that the query reads. Names are matched in any scope."""
     known = {name.lower() for one in tables.values() for name in one.columns} if table.lists else set()
-    numbers = {name: kind for name, kind in table.lists.items() if not _only_copies(query, name.lower(), known)}
+    numbers = {name: kind for name, kind in table.lists.items() if not only_copies(query, name.lower(), known)}
     if not numbers:
         return table
     spelling = table.spelling.copy()
@@ -53,7 +53,7 @@ def list_warnings(tables: Mapping[str, Table], plan: Plan) -> Iterator[str]:
             )
 
 
-def _only_copies(query: Tree, column: str, known: set[str]) -> bool:
+def only_copies(query: Tree, column: str, known: set[str]) -> bool:
     nodes = list(walk(query))
     joined = {name.lower() for one in nodes for name in one.get('using_columns', ())}
     if column in joined or any(one.get('ref_type') == 'NATURAL' for one in nodes):

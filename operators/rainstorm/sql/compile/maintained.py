@@ -27,11 +27,13 @@ ALL_RULES = LaterRules(True, True)
 Read = Callable[[LaterRules], tuple[Plan, Builder]]
 
 
-def with_kept_sinks(read: Read, like: Plan | None) -> tuple[Plan, Builder]:
+def with_kept_sinks(read: Read, like: Plan | None, prefers_changes: bool) -> tuple[Plan, Builder]:
     """The plan, and the builder of its statements. `read` compiles the query with some of the later rules.
 
     If an earlier release has compiled the running plan `like`, the new one has its rules, and so can take its state.
     """
+    if prefers_changes and (earlier := _without_final_rows(read)):
+        return earlier
     plan, builder = _with_keys(read, allows_final_rows=True)
     if like and _rules_of(plan) != _rules_of(like):
         earlier = _without_final_rows(read)

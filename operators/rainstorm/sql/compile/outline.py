@@ -13,6 +13,7 @@ from ..duckdb.syntax import Syntax, Tree, function_name, walk
 from ..script.copies import Destination
 from ..script.statements import statements_of
 from .clock_calls import clock_calls
+from .column_uses import column_names
 from .limits import deep_recursion
 from .reader import depends_on_order
 from .references import Query, Reference
@@ -46,7 +47,7 @@ class Outline:
     looked_up: Sequence[str] = ()
     read_directly: Sequence[str] = ()
     reads_clock: bool = False
-    # Every name that may mean a column, in lower case.
+    # Every name that may mean a column, in lower case, and '*' if it may read columns without naming them.
     column_names: Sequence[str] = ()
 
     @property
@@ -72,15 +73,8 @@ def outline_of(sql: str) -> Outline:
     constants = (one for one in walk(query.node) if one.get('literal', {}).get('kind') == 'STRING')
     strings = [(one['literal']['text'], one['query_location']) for one in constants]
     reads = query.looked_up, query.read_directly, bool(clock_calls(query.node))
-    names = _column_names(query.node)
+    names = column_names(query.node)
     return Outline(references, places, script.destinations, script.is_plain, view_text, *traits, strings, *reads, names)
-
-
-def _column_names(query: Tree) -> list[str]:
-    names: set[str] = set()
-    for node in walk(query):
-        names.update(node.get('column_names', ()), node.get('using_columns', ()))
-    return sorted({name.lower() for name in names})
 
 
 def _depends_on_order(node: Tree) -> bool:

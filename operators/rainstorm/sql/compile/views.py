@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
 
-from ..duckdb.database import UTC, Database
+from ..duckdb.database import Database
 from ..duckdb.python_calls import PythonFunction
 from ..duckdb.syntax import Syntax, Tree, walk
 from ..duckdb.text import commas, distinct_names
@@ -64,8 +64,7 @@ def describe_views(
     sql: str, tables: Mapping[str, Table], functions: Sequence[PythonFunction], plan: Plan, outputs: Sequence[str]
 ) -> list[ShownView]:
     """The views, and then the outputs, which have the names in `outputs`. `plan` was compiled from the others."""
-    zone = plan.time_zone or UTC
-    noted = compile_with_notes(sql, tables, functions, zone)
+    noted = compile_with_notes(sql, tables, functions, plan)
     noted.plan.functions = plan.functions
     layout = _Layout(noted.query, outputs)
     first = layout.views[output_name(0)]
@@ -78,7 +77,7 @@ def describe_views(
     if plan.is_whole:
         reasons = dict.fromkeys(layout.reads, f'it is computed as part of {first.name}')
     elif inlined := [one for one in layout.reads if one not in noted.notes.results]:
-        apart = compile_with_notes(sql, tables, functions, zone, keeps_views=True)
+        apart = compile_with_notes(sql, tables, functions, plan, keeps_views=True)
         hosts = {one: layout.host(one, inlined) for one in layout.reads}
         found = [(layout.owner(ctes), one) for ctes, one in zip(apart.notes.owners, apart.plan.operators)]
         owners = [

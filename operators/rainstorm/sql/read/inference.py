@@ -78,13 +78,14 @@ def sql_type(kind: str) -> str:
 
 
 def infer_columns(
-    data: bytes, format: JsonLines, spelling: Spelling | None = None, given: DataType = NOT_GIVEN
+    data: bytes, format: JsonLines, spelling: Spelling | None = None, given: DataType = NOT_GIVEN, struct_keys: int = 0
 ) -> tuple[dict[str, str], dict[str, str]]:
     """The RainStorm type of each column of a sample, and its `Table.doubts`.
 
     Malformed rows are ignored, and 01234 is a string. `given` is the type of a row, as in `given_types.py`.
+    Objects that have at most `struct_keys` keys between them are structs even if they look like maps.
     """
-    columns, doubts = _infer_text(data, format, spelling or {})
+    columns, doubts = _infer_text(data, format, spelling or {}, struct_keys)
     for name in (name for name in columns if given_member(given, name) != NOT_GIVEN):
         kind = with_given(parse_type(columns[name]), given_member(given, name))
         columns[name] = format_type(kind)
@@ -93,12 +94,14 @@ def infer_columns(
     return columns, doubts
 
 
-def _infer_text(data: bytes, format: JsonLines, spelling: Spelling) -> tuple[dict[str, str], dict[str, str]]:
+def _infer_text(
+    data: bytes, format: JsonLines, spelling: Spelling, struct_keys: int
+) -> tuple[dict[str, str], dict[str, str]]:
     with closing(Database()) as database:
         lines = [line for line in data.split(b'\n') if line.strip()]
         with suppress(ValueError, RecursionError, DuckError):  # looking for malformed rows is slow
-            return _infer(database, lines, format, spelling)
-        return _infer(database, list(_well_formed(lines)), format, spelling)
+            return _infer(database, lines, format, spelling, struct_keys)
+        return _infer(database, list(_well_formed(lines)), format, spelling, struct_keys)
 
 
 def _well_formed(lines: list[bytes]) -> Iterator[bytes]:
@@ -118,12 +121,12 @@ def _well_formed(lines: list[bytes]) -> Iterator[bytes]:
 
 
 def _infer(
-    database: Database, rows: list[bytes], format: JsonLines, spelling: Spelling
+    database: Database, rows: list[bytes], format: JsonLines, spelling: Spelling, struct_keys: int
 ) -> tuple[dict[str, str], dict[str, str]]:
     objects = json.loads((b'[%b]' % b','.join(rows)).decode())
     if len(objects) != len(rows) or not all(isinstance(one, dict) for one in objects):
         raise ValueError('a line is not one object')
-    types = _json_columns(objects)
+    types = _json_columns(objects, struct_keys)
     strings = {name: kind for name, kind in types.items() if kind == ('string',)}
     members = {
         (name, *path): values
@@ -227,12 +230,12 @@ def _text_types(
                 yield n, parse_type(kind)
 
 
-def _json_columns(rows: list[dict[str, Any]]) -> dict[str, DataType]:
+def _json_columns(rows: list[dict[str, Any]], struct_keys: int) -> dict[str, DataType]:
     """A marker of a missing value does not make text of a column of numbers."""
-    types, missing = _json_fields(rows), ('', *MISSING)
+    types, missing = _json_fields(rows, struct_keys), ('', *MISSING)
     for name in [name for name, kind in types.items() if kind == ('string',)]:
         if not any(isinstance(value := row.get(name), str) and value not in missing for row in rows):
-            types[name] = _json_type([row[name] for row in rows if row.get(name, '') not in missing])
+            types[name] = _json_type([row[name] for row in rows if row.get(name, '') not in missing], struct_keys)
     for name in [name for name, kind in types.items() if kind == ('double',)]:
         if any(type(value := row.get(name)) is int and _is_rounded(value) for row in rows):
             types[name] = EXACT_FRACTIONS[0]
@@ -248,26 +251,26 @@ def _is_rounded(number: int) -> bool:
     return number not in (int(float(number)), int(Decimal(repr(float(number)))))
 
 
-def _json_fields(objects: list[dict[str, Any]], depth: int = 0) -> dict[str, DataType]:
+def _json_fields(objects: list[dict[str, Any]], struct_keys: int, depth: int = 0) -> dict[str, DataType]:
     values: dict[str, list[Any]] = {}
     for one in objects:
         for name, value in one.items():
             values.setdefault(name, []).append(value)
-    return {name: _json_type(found, depth) for name, found in values.items()}
+    return {name: _json_type(found, struct_keys, depth) for name, found in values.items()}
 
 
-def _json_type(values: list[Any], depth: int = 0) -> DataType:
+def _json_type(values: list[Any], struct_keys: int, depth: int = 0) -> DataType:
     values = [one for one in values if one is not None]
     kinds = set(map(type, values))
     if kinds == {dict} and depth < NESTING_MAX:
-        if is_map(values):
+        if is_map(values) and len({key for one in values for key in one}) > struct_keys:
             items = values_of(values)
-            return 'map', ('string',), _json_type(items, depth + 1) if are_alike(items) else ('json',)
-        fields = _json_fields(values, depth + 1)
+            return 'map', ('string',), _json_type(items, struct_keys, depth + 1) if are_alike(items) else ('json',)
+        fields = _json_fields(values, struct_keys, depth + 1)
         is_struct = fields and '' not in fields and len({name.lower() for name in fields}) == len(fields)
         return ('struct', fields) if is_struct else ('json',)
     if kinds == {list} and depth < NESTING_MAX:
-        return 'list', _json_type([item for one in values for item in one], depth + 1)
+        return 'list', _json_type([item for one in values for item in one], struct_keys, depth + 1)
     if kinds & {dict, list}:
         return ('json',)
     if kinds == {int}:

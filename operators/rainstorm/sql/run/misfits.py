@@ -33,6 +33,7 @@ from ..read.given_types import NOT_GIVEN, given_member, given_replacement
 from ..read.inference import infer_columns
 from ..read.input_formats import CSV_OBJECTS, JSON_LINES, Blocks, Csv, Format, JsonLines
 from ..read.long_numbers import written_json
+from ..read.maps import MANY_KEYS
 from ..read.members import PATH_SEPARATOR, column_of_path
 from ..read.new_fields import new_fields, warn_of_new_fields
 from ..read.postgres_values import request_for
@@ -267,12 +268,13 @@ class Misfits:
             keys = [json.dumps(path[-1], ensure_ascii=False) for path in paths if path[0] == name and path[1:]]
             has_keys = ' OR '.join(f'contains(value, {literal(key)})' for key in keys) or 'true'
             before = with_nulls(parse_type(known.get(name, 'null')), name, self._guesses.empty)
-            kind = common_type(before, self._inferred(name, has_keys)[0])
+            struct_keys = MANY_KEYS if name in known and 'map<' not in known[name] else 0  # the query may need a struct
+            kind = common_type(before, self._inferred(name, has_keys, struct_keys)[0])
             if kind != before or name not in known:
                 wider[name] = format_type(kind)
         return wider
 
-    def _inferred(self, name: str, condition: str) -> tuple[DataType, dict[str, str]]:
+    def _inferred(self, name: str, condition: str, struct_keys: int = 0) -> tuple[DataType, dict[str, str]]:
         """The type and doubts of the column's values that meet a condition. It is 'null' where they have only nulls."""
         is_text = isinstance(self._format, Csv)
         raw = self._format.read(self._database, self._blocks, {name: ('string',) if is_text else ('json',)})
@@ -282,7 +284,7 @@ class Misfits:
         lines = ''.join(f'{{"v":{json.dumps(one) if is_text else one}}}\n' for one in texts) or '{"v":null}\n'
         layout = CSV_OBJECTS if self._guesses.is_csv else JSON_LINES
         given = 'struct', {'v': given_member(self._guesses.given, name)}
-        types, doubts = infer_columns(lines.encode(), layout, self._spec.spelling, given)
+        types, doubts = infer_columns(lines.encode(), layout, self._spec.spelling, given, struct_keys)
         doubts = {name + path[1:]: example for path, example in doubts.items()}
         empty = [path for path, example in doubts.items() if not example]
         return with_nulls(parse_type(types.get('v', 'json')), name, empty), doubts

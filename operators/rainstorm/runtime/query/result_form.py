@@ -1,0 +1,158 @@
+"""Decides whether a followed deduplication or backward window function gives plain rows or changes.
+
+One release gave changes for them and the next gave plain rows, so programs exist for both. Without `emit=`:
+
+1. A stored job keeps its form.
+2. A program that the earlier release could not run gets rows.
+3. A step or sink that reads `op`, `before` or `after` gets changes, and one that reads the columns gets rows.
+4. A sink that keeps rows by their key holds the same either way, and gets rows, which need less state.
+5. Any other reader, such as a file, gets changes, with a warning.
+"""
+
+from __future__ import annotations
+
+import re
+
+from ...graph.nodes import Sink
+from ...graph.query import CHANGES, OPTIONS, ROWS, Query, QueryOutput
+from ...sql.api import SqlError, outline_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+    from typing import Any
+
+    from ...graph.graph import Graph
+    from ...graph.nodes import Node
+    from ...sql.api import Plan
+
+    # By the name of a sink, the `path` and options of what it is in the job (`src/job/sink-feeds.ts`).
+    SinkFacts = Mapping[str, Sequence[Mapping[str, Any]]]
+
+_UNKNOWN = 'unknown'
+_CHANGE_FIELDS = frozenset(('op', 'before', 'after'))
+_TABLE = re.compile(r'(postgres|postgresql|sqlite)[:+]', re.IGNORECASE)
+_GROUPS = re.compile(r'\bGROUP\s+BY\b', re.IGNORECASE)
+_WINDOW_CALL = re.compile(r'\b(FROM|JOIN)\s+(tumble|hop|session)\s*\(', re.IGNORECASE)
+
+
+def has_final_rows(plan: Plan) -> bool:
+    """Whether it could give changes instead of its plain rows."""
+    return any(output.is_maintained for output in plan.each_output())
+
+
+def compile_in_form(node: Query, compile_plan: Callable[[bool], Plan], is_running: bool) -> Plan:
+    """`compile_plan` takes whether changes are preferred. Raises SqlError."""
+    plan = compile_plan(node.emit == CHANGES)
+    readers = node.result_readers
+    if is_running or node.emit or readers is None or not has_final_rows(plan):
+        return plan
+    form = readers.wanted_form(plan)
+    if form == ROWS or (changing := compile_plan(True)).append_only:
+        return plan
+    if form == _UNKNOWN:
+        changing.warnings.append(
+            'the results are changes with op, before and after, although they could be plain rows, which need less '
+            f'state; choose with {_option(ROWS)} or {_option(CHANGES)}'
+        )
+    return changing
+
+
+def check_form(node: Query, plan: Plan) -> None:
+    """Call this for followed input. Raises SqlError if no output has the form that `emit=` asks for."""
+    forms = {ROWS if output.append_only else CHANGES for output in plan.each_output()}
+    if node.emit and node.emit not in forms:
+        problem = 'can change, so they cannot be plain rows' if node.emit == ROWS else 'are always plain rows'
+        raise SqlError(f'the results of this query {problem}; remove {_option(node.emit)}')
+
+
+def _option(form: str) -> str:
+    return f'{OPTIONS["emit"]} {form}' if OPTIONS['emit'].startswith('--') else f'{OPTIONS["emit"]}{form!r}'
+
+
+class ResultReaders:
+    """The steps and sinks after a query. `keeps_rows` says that its stored job has given plain rows (1)."""
+
+    def __init__(self, graph: Graph, query: Query, sinks: SinkFacts, keeps_rows: bool) -> None:
+        self._graph, self._query, self._sinks, self._keeps_rows = graph, query, sinks, keeps_rows
+
+    def wanted_form(self, plan: Plan) -> str:
+        queries = getattr(self._query, 'members', [self._query])
+        if self._keeps_rows or any(map(_has_later_syntax, queries)):  # (1), (2)
+            return ROWS
+        columns = {name for output in plan.each_output() for name in output.columns}
+        wanted = set(self._forms(self._query, columns, plan))
+        return next((form for form in (CHANGES, ROWS, _UNKNOWN) if form in wanted), ROWS)
+
+    def see_types(self) -> bool:
+        """Whether any of them could tell a date from its text."""
+        outputs: list[Node] = [node for node, _ in self._graph.consumers[self._query] if isinstance(node, QueryOutput)]
+        for reader, _ in (pair for node in outputs or [self._query] for pair in self._graph.consumers[node]):
+            if not isinstance(reader, Sink) or reader.function:
+                return True
+            if any(sink.get('format') == 'parquet' or ':' in sink['path'] for sink in self._facts(reader)):
+                return True
+        return False
+
+    def _facts(self, sink: Sink) -> Sequence[Mapping[str, Any]]:
+        return self._sinks.get(self._graph.names[sink]) or [{**sink.options, 'path': sink.path or '-'}]
+
+    def _forms(self, node: Node, columns: Collection[str], plan: Plan | None) -> Iterator[str]:
+        """What the first telling reader on each path from `node` wants. `plan` is None behind a step."""
+        for reader, side in self._graph.consumers[node]:
+            if isinstance(reader, Query):
+                if reader.tables[side].form == CHANGES:
+                    yield CHANGES
+                elif _has_later_syntax(reader):
+                    yield ROWS
+                elif not _GROUPS.search(reader.text):  # otherwise its results have one form either way
+                    yield from self._forms(reader, {*columns, *re.findall(r'\w+', reader.text)}, plan)
+            elif isinstance(reader, Sink) and reader.function is None:
+                for sink in self._facts(reader):
+                    yield from _forms_of_sink(sink, columns, plan)
+            elif form := _form_for(_names_read(reader, side), columns):
+                yield form
+            elif isinstance(reader, Sink):
+                yield _UNKNOWN
+            else:
+                yield from self._forms(reader, columns, plan if isinstance(reader, QueryOutput) else None)
+
+
+def _has_later_syntax(query: Query) -> bool:
+    """(2)"""
+    outline = outline_of(query.text)
+    has_later_table = any(table.idle or table.view or table.lines is not None for table in outline.references)
+    has_later_call = outline.looked_up or outline.reads_clock or _WINDOW_CALL.search(query.text)
+    has_later_option = query.python_functions or query.time_zone != 'UTC'
+    return bool(query.is_script or has_later_table or has_later_call or has_later_option)
+
+
+def _names_read(step: Node, side: int) -> set[str]:
+    from ...variables.field_names import field_names
+
+    functions = [step.function] if isinstance(step, Sink) else step.functions()
+    return set(step.columns(side)).union(*map(field_names, functions))
+
+
+def _form_for(names: Collection[str], columns: Collection[str]) -> str | None:
+    """(3)"""
+    first_parts = {str(name).partition('.')[0] for name in names}
+    if first_parts & _CHANGE_FIELDS.difference(columns):
+        return CHANGES
+    return None if first_parts.isdisjoint(columns) else ROWS
+
+
+def _forms_of_sink(sink: Mapping[str, Any], columns: Collection[str], plan: Plan | None) -> Iterator[str]:
+    """Nothing if both forms suit it (4)."""
+    key, is_table = sink.get('keyBy') or (), bool(_TABLE.match(sink['path']))
+    if sink.get('ofQuery'):
+        yield ROWS  # (2)
+    elif plan is None:
+        yield _form_for([*key, *sink.get('columns', ())], columns) or _UNKNOWN
+    elif is_table or sink.get('keep') == 'last':
+        if not key and plan.key is None:
+            yield ROWS  # changes would need a key
+    else:
+        has_key = key or (plan.key is not None and not plan.is_key_optional)
+        if not (has_key and sink['path'].lower().startswith('kafka')):
+            yield _form_for(sink.get('columns', ()), columns) or _UNKNOWN

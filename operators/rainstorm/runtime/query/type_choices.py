@@ -1,0 +1,110 @@
+"""Chooses between two types for a column, where releases have guessed differently and queries exist for both.
+
+An object with many optional fields is a struct or a map, and a partition is text or a date, time or number.
+
+1. The column has the type in `Schema.columns`, unless the query is valid only with that of its `Choice`.
+2. If it is valid with both, and its results would show the difference, a warning names the other type.
+"""
+
+from __future__ import annotations
+
+from itertools import chain, combinations, islice
+
+from ...graph.query import OPTIONS
+from ...sql.api import SqlError, column_of_path, default_alias, sql_type
+from .binding import Choice, declared_types
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from ...graph.query import Query
+    from ...sql.api import Plan
+    from .binding import Schema
+
+    # The number of a table, and the name of a column.
+    Column = tuple[int, str]
+
+# An invalid query is compiled with so many mixtures of types at most.
+_MIXTURES_MAX = 32
+# A longer type is abbreviated in a warning.
+_TYPE_CHARS_MAX = 400
+
+
+def compile_choosing(node: Query, schemas: Sequence[Schema], compile_plan: Callable[[], Plan | None]) -> Plan | None:
+    """Leaves the chosen types in `schemas`, which `compile_plan` reads. Raises SqlError."""
+    columns = [
+        (side, name)
+        for side, schema in enumerate(schemas)
+        for name in schema.choices or ()
+        if name not in declared_types(node, node.tables[side], schema)
+    ]
+    plan, swapped = _first_valid(schemas, columns, compile_plan)
+    if plan is None:
+        return None  # the choice waits for the columns of another table
+    for side, name in columns:
+        if (side, name) not in swapped and name in plan.used[node.tables[side].name]:
+            plan.warnings += _warnings(node, schemas, (side, name), plan, compile_plan)
+    for schema in schemas:
+        schema.choices = None
+    return plan
+
+
+def _first_valid(
+    schemas: Sequence[Schema], columns: Sequence[Column], compile_plan: Callable[[], Plan | None]
+) -> tuple[Plan | None, Sequence[Column]]:
+    """The plan, and as few columns with their other type as make it valid (1)."""
+    mixtures = chain.from_iterable(combinations(columns, count) for count in range(len(columns)))
+    errors = []
+    for swapped in (*islice(mixtures, _MIXTURES_MAX), columns):
+        _swap(schemas, swapped)
+        try:
+            return compile_plan(), swapped
+        except SqlError as error:
+            errors.append(error)
+            _swap(schemas, swapped)
+    raise errors[0]
+
+
+def _warnings(
+    node: Query, schemas: Sequence[Schema], column: Column, plan: Plan, compile_plan: Callable[[], Plan | None]
+) -> list[str]:
+    """(2)"""
+    side, name = column
+    schema = schemas[side]
+    assert schema.choices is not None and schema.columns is not None
+    choice = schema.choices[name]
+    if choice.shows == 'never':
+        return []
+    _swap(schemas, [column])
+    try:
+        other = compile_plan()
+    except SqlError:
+        return []  # the query can only have meant the chosen type
+    finally:
+        _swap(schemas, [column])
+    if other is None or (choice.shows == 'in types' and other.columns == plan.columns):
+        return []
+    own, alternative = _shown(schema.columns[name]), _shown(choice.kind)
+    return [
+        f'{name} of {default_alias(node.tables[side].name)} is read as {own}, but could be {alternative}; '
+        f'choose by declaring one of these types for {name} with {OPTIONS["types"]}'
+    ]
+
+
+def _shown(kind: str) -> str:
+    text = sql_type(kind)
+    return text if len(text) <= _TYPE_CHARS_MAX else f'{text[: text.rfind(",", 0, 60) + 1]} ...)'
+
+
+def _swap(schemas: Sequence[Schema], columns: Sequence[Column]) -> None:
+    for side, name in columns:
+        schema = schemas[side]
+        assert schema.choices is not None and schema.columns is not None
+        choice = schema.choices[name]
+        own = {path: example for path, example in schema.doubts.items() if column_of_path(path) == name}
+        schema.choices = {**schema.choices, name: Choice(schema.columns[name], own, choice.shows)}
+        schema.columns = {**schema.columns, name: choice.kind}
+        schema.doubts = {path: example for path, example in schema.doubts.items() if path not in own} | choice.doubts
+        kept = [path for path in schema.empty if path not in own]
+        schema.empty = kept + [path for path, example in choice.doubts.items() if not example]
