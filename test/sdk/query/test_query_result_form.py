@@ -1,12 +1,17 @@
-"""Which form the readers of a followed deduplication or window function get."""
+"""The readers of a query decide between rows and changes, and between floats and decimals."""
 
+import contextlib
+import io
 import unittest
+from decimal import Decimal
 
+import rainstorm
 from local_process import LocalProcess
 from rainstorm.runtime.query.binding import Binding
 
 FIRSTS = 'SELECT id, v FROM events QUALIFY row_number() OVER (PARTITION BY id) = 1'
 TOTALS = "SELECT id, sum(v) OVER (ORDER BY ts) AS before FROM timed(events, 'ts')"
+RATE = 1.5
 OUT = "firsts.to('out')"
 HELPERS = """
 from operator import itemgetter
@@ -64,6 +69,25 @@ class Forms(unittest.TestCase):
         unplanned = Binding.decode(stored['sql'])
         unplanned.plan = None
         self.assertEqual(form(OUT, stored={'sql': unplanned.encode()}), 'rows')
+
+
+class Decimals(unittest.TestCase):
+    def after_sum(self, step):
+        prices = rainstorm.lines()
+        prices.transform(lambda line: {'price': Decimal(line)})
+        totals = rainstorm.sql('SELECT sum(price) AS total FROM prices', prices=prices)
+        totals.transform(step)
+        with contextlib.redirect_stderr(io.StringIO()) as stderr:
+            return totals.test('1.50', '2.75'), stderr.getvalue()
+
+    def test_a_step_that_multiplies_by_a_float_gets_floats_with_a_warning(self):
+        results, stderr = self.after_sum(lambda row: row['total'] * 2 * RATE)
+        self.assertEqual(results, [12.75])
+        self.assertIn('a later step needs floats', stderr)
+
+    def test_any_other_step_gets_exact_values(self):
+        results, stderr = self.after_sum(lambda row: [type(row.total).__name__, float(row.total) * RATE])
+        self.assertEqual((results, stderr), ([['Decimal', 6.375]], ''))
 
 
 if __name__ == '__main__':

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import re
 
-from ...graph.nodes import Sink
+from ...graph.nodes import Sink, keeps_records
 from ...graph.query import CHANGES, OPTIONS, ROWS, Query, QueryOutput
 from ...sql.api import SqlError, outline_of
 
@@ -92,6 +92,22 @@ class ResultReaders:
                 return True
             if any(sink.get('format') == 'parquet' or ':' in sink['path'] for sink in self._facts(reader)):
                 return True
+        return False
+
+    def need_floats(self, plan: Plan) -> bool:
+        """Whether a step that gets the results would fail on a Decimal, because it combines one with a float."""
+        columns = (column for output in plan.each_output() for column in output.columns.items())
+        decimals = {name for name, kind in columns if kind.startswith('decimal')}
+        if not decimals:
+            return False
+        from ...variables.field_names import float_operands
+
+        readers = [reader for reader, _ in self._graph.consumers[self._query]]
+        for reader in readers:  # which grows by those that get the same records
+            if any(decimals & float_operands(function) for function in reader.functions()):
+                return True
+            if keeps_records(reader) or reader.is_hidden:
+                readers += [later for later, _ in self._graph.consumers[reader]]
         return False
 
     def _facts(self, sink: Sink) -> Sequence[Mapping[str, Any]]:

@@ -39,7 +39,7 @@ from ...state.store import IncompatibleJobError
 from ..chunk import FOREVER, Chunk
 from ..context import Failure, UnsupportedError
 from ..operator import StatefulOperator
-from .binding import SAMPLE_BYTES, Binding, Schema, compile_final, compile_known, detects_decimals, guessed_columns
+from .binding import SAMPLE_BYTES, Binding, Schema, compile_known, detects_decimals, guessed_columns
 from .column_history import check_columns, extended
 from .csv_checks import may_have_stray_quote, retried_row
 from .held_batches import joined
@@ -50,7 +50,7 @@ from .queue import Queue, QueuedBatch
 from .result_form import ResultReaders
 from .rows import csv_format, is_plain_json, plain_csv, rows_of, values_of
 from .state import ViewState
-from .type_choices import compile_choosing
+from .type_choices import compile_sampled
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -344,8 +344,9 @@ class QueryTables(StatefulOperator):
                 warn(
                     f'{self.name} {side} {name} rounded',
                     f'{table.name}: the Decimal values of the column {name} are rounded to DOUBLE, because it has had '
-                    f'floats or more than {PLACES_MAX} decimal places, or the job began with that type; for exact '
-                    f'results, round the values and declare a DECIMAL with {OPTIONS["types"]}',
+                    f'floats or more than {PLACES_MAX} decimal places, a later step needs floats, or the job began '
+                    f'with that type; for exact results, round the values and declare a DECIMAL with '
+                    f'{OPTIONS["types"]}',
                 )
 
     def spelled(self, side: int, data: bytes, guesses: Guesses) -> bytes:
@@ -458,9 +459,7 @@ class QueryTables(StatefulOperator):
             for side, held in samples.items():
                 if not sample_held(self.node, side, binding.schemas[side], held, side in ended):
                     return
-            compile_plan = partial(compile_final, self.node, binding.schemas)
-            binding.plan = compile_choosing(self.node, binding.schemas, compile_plan)
-        assert binding.plan is not None
+            binding.plan = compile_sampled(self.node, binding.schemas)
         for side in range(len(self.node.tables)):
             self._check_schemas(side, [])
         for number, message in enumerate(binding.plan.warnings):

@@ -4,15 +4,17 @@ An object with many optional fields is a struct or a map, and a partition is tex
 
 1. The column has the type in `Schema.columns`, unless the query is valid only with that of its `Choice`.
 2. If it is valid with both, and its results would show the difference, a warning names the other type.
+3. A step's Decimal was once a double. It still is if a later step would fail on a Decimal; `tables.py` then warns.
 """
 
 from __future__ import annotations
 
 from itertools import chain, combinations, islice
 
+from ...graph.nodes import Map
 from ...graph.query import OPTIONS
 from ...sql.api import SqlError, column_of_path, default_alias, sql_type
-from .binding import Choice, declared_types
+from .binding import Choice, compile_final, declared_types, guessed_columns
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -48,6 +50,23 @@ def compile_choosing(node: Query, schemas: Sequence[Schema], compile_plan: Calla
     for schema in schemas:
         schema.choices = None
     return plan
+
+
+def compile_sampled(node: Query, schemas: Sequence[Schema]) -> Plan:
+    """For tables that were sampled while the job ran (3). Raises SqlError."""
+    plan = compile_choosing(node, schemas, lambda: compile_final(node, schemas))
+    assert plan is not None
+    decimals = [
+        (schema, name)
+        for table, schema in zip(node.tables, schemas)
+        for name in guessed_columns(node, table, schema)
+        if isinstance(table.origin, Map) and (schema.columns or {})[name].startswith('decimal')
+    ]
+    if not (decimals and node.result_readers and node.result_readers.need_floats(plan)):
+        return plan
+    for schema, name in decimals:
+        schema.widen({name: 'double'})
+    return compile_final(node, schemas)
 
 
 def _first_valid(
