@@ -9,6 +9,7 @@
  * To add a request, declare a documented method in the interface for its subject, and add a row
  * below it. The compiler then requires the method wherever the service is implemented.
  */
+
 export {
   type ClusterService,
   type ControlRow,
@@ -30,6 +31,7 @@ export {
   type StoredCopies,
   type StoredCopy,
 } from './copies.ts';
+export type { DryRun, Effect } from './dry-run.ts';
 export type { FigureService, NodeFigures } from './figures.ts';
 export { APPENDS_AHEAD, type FileService } from './files.ts';
 export {

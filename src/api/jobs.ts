@@ -13,6 +13,7 @@ import {
 } from '../job/index.ts';
 import type { JobView, StopMode, TaskView } from '../leader/index.ts';
 import type { TraceStep, Verdict } from '../verify/index.ts';
+import type { DryRun } from './dry-run.ts';
 import { manifestSchema, type PackageManifest } from './package-manifest.ts';
 import { answer, answerTo, bytes, items, list, type Requests } from './request.ts';
 import {
@@ -128,13 +129,17 @@ export interface SubmitRequest {
   readonly dropState?: readonly string[] | undefined;
   /** do not rebuild an edited job, even if it then keeps rows of the old steps */
   readonly keepState?: true | undefined;
+  /** a query replaces all rows of its tables */
+  readonly replaceRows?: true | undefined;
+  /** change nothing, and answer with the plan */
+  readonly dryRun?: true | undefined;
   /** the id of the savepoint that a new job starts from, whose bytes are stored under `id` already */
   readonly savepoint?: string | undefined;
   /** absent from the first two releases, and optional within one process */
   readonly client?: SubmitClient | undefined;
 }
 
-export interface UpdateRequest {
+export interface UpdateRequest extends Pick<SubmitRequest, 'replaceRows' | 'dryRun'> {
   /** its id or name */
   readonly job: string;
   /** random; the files of `manifest` are stored under it */
@@ -158,6 +163,8 @@ export interface Updated {
   readonly job: string;
   readonly revision: number;
   readonly notes: readonly string[];
+  /** the answer to `dryRun` */
+  readonly dryRun?: DryRun;
 }
 
 /** What the submitting process says about itself. */
@@ -212,6 +219,8 @@ export type Submitted =
       /** those that were not taken in yet, when others were asked for; older nodes do not say */
       readonly open?: OpenLetters;
     }
+  /** the answer to `dryRun`; `job` may not exist */
+  | { readonly kind: 'planned'; readonly job: string; readonly dryRun: DryRun }
   /** the same job had ended, but its local destination was not complete */
   | { readonly kind: 'ended'; readonly job: string };
 
@@ -248,6 +257,8 @@ export const submitRequest = z.strictObject({
   id: jobId.optional(),
   dropState,
   keepState: z.literal(true).optional(),
+  replaceRows: z.literal(true).optional(),
+  dryRun: z.literal(true).optional(),
   manifest: manifestSchema.optional(),
   uploads: z.array(uploadSchema).readonly().optional(),
   savepoint: text.optional(),
@@ -274,6 +285,8 @@ const updateRequest = z.strictObject({
   manifest: manifestSchema.optional(),
   dropState,
   overwrite: z.literal(true).optional(),
+  replaceRows: z.literal(true).optional(),
+  dryRun: z.literal(true).optional(),
   rebuild: z.literal(true).optional(),
   keepState: z.literal(true).optional(),
 });

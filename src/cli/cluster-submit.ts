@@ -22,6 +22,7 @@ import { type Io, write } from './io.ts';
 import { packageFor } from './job-upload.ts';
 import type { Flags } from './options.ts';
 import { reportPackages } from './packages-note.ts';
+import { permissionsOf } from './permissions.ts';
 import { commandAt } from './reach-words.ts';
 import type { Retry } from './retried.ts';
 import { withSavepoint } from './savepoint-upload.ts';
@@ -102,7 +103,6 @@ async function fileAt(...paths: readonly string[]): Promise<string | null> {
 async function submit(reached: ReachedNode, spec: JobSpec, run: ClusterRun): Promise<Submitted> {
   const { io, flags, retry } = run;
   const { service } = reached;
-  const { overwrite, restart, to, dropState, keepState } = flags;
   const id = randomId(systemRandom);
   const local = await packageFor(service, spec, { io, flags, stored: retry && spec });
   const title = `uploading the files of ${spec.name}`;
@@ -113,17 +113,7 @@ async function submit(reached: ReachedNode, spec: JobSpec, run: ClusterRun): Pro
   try {
     const { manifest } = local;
     const { from: path } = flags;
-    const own = to === undefined ? {} : { ownOnly: true };
-    const request = {
-      spec,
-      overwrite,
-      restart,
-      id,
-      manifest,
-      ...(dropState && { dropState }),
-      ...(keepState && { keepState }),
-      ...own,
-    };
+    const request = { ...permissionsOf(flags), spec, id, manifest };
     const restored =
       path === undefined ? request : await withSavepoint(service, request, { path, io });
     submitted = await submitWithInput(
@@ -137,6 +127,7 @@ async function submit(reached: ReachedNode, spec: JobSpec, run: ClusterRun): Pro
     if (refused) await removeFilesOf(service, id);
     throw error;
   }
+  if (submitted.kind === 'planned') return submitted;
   await reportLeft(io, await withoutData(service, submitted.job, local.left ?? []));
   return submitted;
 }

@@ -42,6 +42,7 @@ import { visibleLines } from './format/index.ts';
 import { type Io, write } from './io.ts';
 import type { Flags } from './options.ts';
 import { reportPackages } from './packages-note.ts';
+import { permissionsOf } from './permissions.ts';
 import { Printer } from './printed-results.ts';
 import { commandHere } from './reach-words.ts';
 import { nextVersion, obstacleOf, rebuild } from './rebuilding.ts';
@@ -106,7 +107,8 @@ export class LocalRun {
   /** Runs the job at `service` to its end. */
   async follow(service: RunService): Promise<ExitCode> {
     const earlier = await warningsSoFar(service, this.#spec);
-    let submitted = await this.#begin(service);
+    let submitted = await this.submit(service);
+    await this.#announce(submitted);
     if (submitted.kind === 'unchanged') return 0;
     if (submitted.kind === 'retried' && submitted.atWork) return 0;
     for (;;) {
@@ -201,7 +203,8 @@ export class LocalRun {
     return reportRetry({ service, job, io: this.#io }, this.#retry.inputs);
   }
 
-  async #begin(service: RunService): Promise<Submitted> {
+  /** Submits the job, with the beginning of stdin if it reads that. */
+  async submit(service: RunService): Promise<Submitted> {
     await reportPackages(this.#spec, this.#io);
     if (this.#piped !== -1 && !(await service.readsStdin(this.#spec))) this.#piped = -1;
     if (this.#flags.from !== undefined) this.#piped = -1; // a job that reads stdin is refused
@@ -214,7 +217,6 @@ export class LocalRun {
       return this.#submitWithMore(service, input, error);
     });
     this.#wasUnfinished = submitted.kind !== 'new';
-    await this.#announce(submitted);
     return submitted;
   }
 
@@ -228,6 +230,7 @@ export class LocalRun {
     if (submitted.kind === 'ended') {
       return this.#say(`job ${name} (${id}) has already finished; writing the rest of its output`);
     }
+    if (submitted.kind === 'planned') return;
     if (submitted.kind !== 'resumed') {
       return this.#say(retriedText(submitted, name, this.#retry?.request.letters));
     }
@@ -261,18 +264,8 @@ export class LocalRun {
   }
 
   #request(): SubmitRequest {
-    const { overwrite, restart, to, dropState, keepState } = this.#flags;
     const retry = this.#retry === null ? {} : { retry: this.#retry.request };
-    const own = to === undefined ? {} : { ownOnly: true };
-    return {
-      spec: this.#spec,
-      overwrite,
-      restart,
-      ...(dropState && { dropState }),
-      ...(keepState && { keepState }),
-      ...own,
-      ...retry,
-    };
+    return { spec: this.#spec, ...permissionsOf(this.#flags), ...retry };
   }
 
   /** The stored beginning of a stream is removed if its job is not accepted. */

@@ -40,6 +40,8 @@ export const options = {
     'data directory for jobs and files (default .rainstorm)',
   ),
   overwrite: flag('--overwrite', 'replace the output if it already exists'),
+  replaceRows: flag('--replace-rows', 'delete all rows of the tables that a query writes'),
+  dryRun: flag('--dry-run', 'show what would happen to each source, view and sink; change nothing'),
   sql: flag('--sql', 'write the SQL project of the tutorial'),
   restart: flag(
     '--restart',

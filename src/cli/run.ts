@@ -4,7 +4,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { tagConnectors } from '../connectors/index.ts';
-import { closingAfter, fault, isFault, reasonOf } from '../core/index.ts';
+import { closingAfter, Fault, fault, isFault, reasonOf } from '../core/index.ts';
 import {
   foreignFormat,
   isQuery,
@@ -24,10 +24,12 @@ import type { ClusterRun } from './cluster-submit.ts';
 import type { ExitCode } from './command.ts';
 import type { CommandLine } from './command-line.ts';
 import { targetOf } from './commands/reach.ts';
+import { printDryRun } from './dry-run.ts';
 import { type Io, write } from './io.ts';
 import { settingsOf } from './job-settings.ts';
 import { LocalRun } from './local-run.ts';
 import type { Flags } from './options.ts';
+import { previewRun } from './preview-run.ts';
 import { clusterOnHosts, givenHosts } from './provisioning.ts';
 import { queryJob } from './query-job.ts';
 import type { Retry } from './retried.ts';
@@ -42,13 +44,14 @@ export async function run(line: CommandLine, io: Io): Promise<ExitCode> {
   if (line.flags.spark !== undefined) return (await import('./spark-run.ts')).runOnSpark(line, io);
   if (line.given.includes('files') || line.given.includes('sparkConf'))
     throw fault('USAGE', { problem: '--files and --spark-conf apply only with --spark' });
+  if (line.flags.json && !line.flags.dryRun)
+    throw fault('USAGE', { problem: '--json applies only with --dry-run' });
   try {
     return await runJob(line, io);
   } catch (error) {
     const hasJobFile = !line.positional && line.words[0] !== 'sql' && !isScript(line.words[1]);
     if (hasJobFile || !isFault(error, 'DESTINATION_EXISTS')) throw error;
-    const destination = String(error.parameters.destination);
-    throw fault('DESTINATION_OCCUPIED', { destination }, error);
+    throw new Fault('DESTINATION_OCCUPIED', error.parameters, error);
   }
 }
 
@@ -58,13 +61,27 @@ export function isScript(file: string): boolean {
 }
 
 async function runJob(line: CommandLine, io: Io): Promise<ExitCode> {
+  if (!line.flags.dryRun) return withJob(line, io, (spec) => runSpec(spec, line, io));
+  if (wantsHosts(line, io)) {
+    const problem = '--dry-run would have to start nodes on the hosts; pass --cluster instead';
+    throw fault('USAGE', { problem });
+  }
+  return printDryRun(line, io, await withJob(line, io, (spec) => previewRun(spec, line, io)));
+}
+
+/** Calls `use` with the job of `line`, under the name that it has. */
+export async function withJob<T>(
+  line: CommandLine,
+  io: Io,
+  use: (spec: JobSpec) => Promise<T>,
+): Promise<T> {
   const { name, strict } = line.flags;
   const own = { ...(await readSpec(line, io)), ...(strict && { strict }) };
-  if (name !== undefined) return runSpec(withName(own, name), line, io);
-  return runSpec(own, line, io).catch((error: unknown) => {
+  if (name !== undefined) return use(withName(own, name));
+  return use(own).catch((error: unknown) => {
     // `rainstorm sql` derives another name from other types.
     if (!isFault(error, 'JOB_UNDER_OTHER_NAME')) throw error;
-    return runSpec(withName(own, String(error.parameters.name)), line, io);
+    return use(withName(own, String(error.parameters.name)));
   });
 }
 

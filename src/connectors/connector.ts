@@ -283,6 +283,8 @@ export interface SinkConnector<Options = unknown, Checked = unknown>
   hasRows?(checked: Checked): boolean;
   /** For a sink that can be read back. Both give null if there is nothing that they can read. */
   readonly contents?: {
+    /** Its rows; null if the user may not read them. */
+    count?(context: CheckedContext<Options, SinkSpec, Checked>): Promise<number | null>;
     fingerprint(
       context: CheckedContext<Options, SinkSpec, Checked>,
     ): Promise<SinkFingerprint | null>;

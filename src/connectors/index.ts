@@ -24,6 +24,7 @@ export {
   checkConnectors,
   checkSource,
   compareSink,
+  countRows,
   fingerprintSink,
   guaranteesOf,
   handoverProblem,
@@ -57,7 +58,7 @@ export {
 } from './endpoints/endpoints.ts';
 export { connectorPosition } from './endpoints/external-source.ts';
 export { notesOnSeparateCommits, withSharedCommits } from './endpoints/group-sinks.ts';
-export { refuseSharedTargets } from './endpoints/shared-targets.ts';
+export { sharedTargets } from './endpoints/shared-targets.ts';
 export { tagConnectors } from './endpoints/tag-connectors.ts';
 export { asRetryable, failed } from './external/errors.ts';
 export { type Connection, connect, Outage } from './external/outage.ts';

@@ -47,6 +47,13 @@ export function fault<C extends FaultCode>(
   return new Fault(code, parameters, cause);
 }
 
+/** The first of several faults, whose message also lists the others. */
+export function combinedFault([first, ...others]: readonly Fault[]): Fault {
+  if (others.length === 0) return first;
+  const also = others.map(({ message }) => `\nalso, ${message}`).join('');
+  return new Fault(first.code, { ...first.parameters, also }, first.cause);
+}
+
 /** True when `error` is the fault `code`. */
 export function isFault(error: unknown, code?: FaultCode): error is Fault {
   return error instanceof Fault && (code === undefined || error.code === code);
@@ -67,8 +74,11 @@ export function lacksOpenFiles(error: unknown): boolean {
   return code === 'EMFILE' || code === 'ENFILE';
 }
 
-/** Two releases that did not understand each other are named at the end of any sentence. */
+/**
+ * Any sentence may end with two releases that did not understand each other, and with further faults. A node of an earlier
+ * release may lack a parameter.
+ */
 function sentence(code: FaultCode, parameters: Readonly<Record<string, string | number>>): string {
-  const says = `${faultTable[code].says}${parameters.releases === undefined ? '' : '{releases}'}`;
-  return says.replace(/\{(\w+)\}/g, (_, name: string) => String(parameters[name]));
+  const says = `${faultTable[code].says}{releases}{also}`;
+  return says.replace(/\{(\w+)\}/g, (_, name: string) => String(parameters[name] ?? ''));
 }

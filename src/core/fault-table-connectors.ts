@@ -50,7 +50,12 @@ export const connectorFaults = {
   TABLE_FILLED: {
     domain: 'user',
     exit: 2,
-    says: 'an earlier run of {name} has sent results to {url}, and a new run would add its own to them; pass --overwrite to replace the rows, or add again=append to the URL to keep them',
+    says: 'an earlier run of {name} has sent results to {url}, and a new run would add its own to them; add again=append to the URL to keep them, or pass --replace-rows to delete them first',
+  },
+  OVERWRITE_AMBIGUOUS: {
+    domain: 'user',
+    exit: 2,
+    says: '{url} already has rows, and --overwrite does not say whether to delete them, because releases have differed in that; leave out --overwrite or add again=append to the URL to keep them, or pass --replace-rows to delete them',
   },
   TABLE_MISFIT: {
     domain: 'user',
@@ -60,7 +65,7 @@ export const connectorFaults = {
   MIRROR_OCCUPIED: {
     domain: 'user',
     exit: 2,
-    says: '{url} is not empty, and a mirror or a changing query begins by deleting what its sink holds; allow that with --overwrite, or keep it by adding again=append to the URL{owner}',
+    says: '{url} is not empty, and a mirror or a changing query begins by deleting what its sink holds; keep it by adding again=append to the URL, or allow that with --overwrite{owner}',
   },
   JOB_NOT_RELEASED: {
     domain: 'environment',

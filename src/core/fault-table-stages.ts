@@ -15,7 +15,7 @@ export const stageFaults = {
   UPDATE_UNSUPPORTED: {
     domain: 'user',
     exit: 2,
-    says: 'the job {name} cannot continue with this change, because {change}; undo it,{orMove} or start over with `rainstorm run --restart`',
+    says: 'the job {name} cannot continue with this change, because {change}; undo it,{orMove} or start over with `rainstorm run --restart`{needs}',
   },
   EDIT_NEEDS_REBUILD: {
     domain: 'user',
@@ -25,7 +25,7 @@ export const stageFaults = {
   EDIT_KEEPS_ROWS: {
     domain: 'user',
     exit: 2,
-    says: '{change}, but the job {name} cannot be rebuilt, because {obstacle}; undo the edit, pass --keep-state to keep those rows, or start over with `rainstorm run --restart` and without --from',
+    says: '{change}, but the job {name} cannot be rebuilt, because {obstacle}; undo the edit, pass --keep-state to keep those rows, or start over with `rainstorm run --restart` and without --from{needs}',
   },
   SCRIPT_EDITED: {
     domain: 'user',
@@ -45,7 +45,7 @@ export const stageFaults = {
   VERSION_REFUSED: {
     domain: 'user',
     exit: 2,
-    says: 'a new version cannot be built, as {obstacle}; start over with `rainstorm run --restart`',
+    says: 'a new version cannot be built, as {obstacle}; start over with `rainstorm run --restart`{needs}',
   },
   STAGE_UNKNOWN: {
     domain: 'user',

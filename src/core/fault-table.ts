@@ -53,7 +53,7 @@ export const faultTable = {
   JOB_UNFINISHED: {
     domain: 'user',
     exit: 2,
-    says: 'an unfinished job named {name} ({job}) exists with different settings{difference}; run its original command to resume it, add --restart to discard it and start over, or use --name to run a separate job',
+    says: 'an unfinished job named {name} ({job}) exists with different settings{difference}; run its original command to resume it, use --name to run a separate job, or add --restart to discard it and start over{needs}',
   },
   JOB_UNDER_OTHER_NAME: {
     domain: 'user',

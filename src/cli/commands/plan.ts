@@ -1,36 +1,81 @@
 /** `rainstorm plan`. */
+
+import type { DryRun } from '../../api/index.ts';
 import { guaranteesOf } from '../../connectors/index.ts';
+import { isFault } from '../../core/index.ts';
 import {
   type ExplainedPlan,
   type ExplainedSink,
   type ExplainedStage,
   explainPlan,
   formatDuration,
+  isPipe,
+  type JobSpec,
   type QueryResults,
   type StoredQuery,
 } from '../../job/index.ts';
 import { previewJob } from '../../job-manager/index.ts';
+import { isResting } from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
+import { dryRunLines, noteLine } from '../dry-run.ts';
 import { renderTable, visibleLines } from '../format/index.ts';
 import type { Io } from '../io.ts';
-import { readSpec } from '../run.ts';
+import { previewRun } from '../preview-run.ts';
+import { withJob } from '../run.ts';
 import { withSourcePaths } from '../source-paths.ts';
 import { printResult } from './print.ts';
+import { REACH_FLAGS, targetOf } from './reach.ts';
+import { previewUpdate } from './update.ts';
 
-async function plan(line: CommandLine, io: Io): Promise<ExitCode> {
-  const written = withSourcePaths(await readSpec(line, io), line.flags.source ?? [], io.cwd);
-  const { spec, notes } = await previewJob(written, io.clock, () =>
-    io.stdin.isTTY ? null : io.stdin,
-  );
-  const explained = explainPlan(spec, guaranteesOf(spec));
-  const text = visibleLines([...planLines(explained), ...notes.map(noteLine)].join('\n'));
-  await printResult(line, io, { text, json: { ...explained, notes } });
-  return 0;
+function plan(line: CommandLine, io: Io): Promise<ExitCode> {
+  return withJob(line, io, async (own) => {
+    const written = withSourcePaths(own, line.flags.source ?? [], io.cwd);
+    const { spec, notes } = await previewJob(written, io.clock, () =>
+      io.stdin.isTTY ? null : io.stdin,
+    );
+    const explained = explainPlan(spec, guaranteesOf(spec));
+    const effects = await effectsOf(own, spec, { line, io });
+    const lines = [...planLines(explained), ...notes.map(noteLine)];
+    if (typeof effects === 'string') lines.push(noteLine(effects));
+    else {
+      const further = effects.dryRun.notes.filter((note) => !notes.includes(note));
+      const subject = `\`rainstorm ${effects.command}\``;
+      lines.push('', ...dryRunLines({ ...effects.dryRun, notes: further }, subject));
+    }
+    const next =
+      typeof effects === 'string' ? null : { command: effects.command, ...effects.dryRun };
+    const text = visibleLines(lines.join('\n'));
+    await printResult(line, io, { text, json: { ...explained, notes, next } });
+    return 0;
+  });
 }
 
-function noteLine(note: string): string {
-  return note.startsWith('warning: ') ? note : `note: ${note}`;
+/**
+ * What the next command would do: `update` if the job is running, and otherwise `run`. A plan can be made where the job
+ * cannot run, so a system that does not answer is no error.
+ * @returns a note if that is unknown
+ */
+async function effectsOf(
+  own: JobSpec,
+  resolved: JobSpec,
+  { line, io }: { readonly line: CommandLine; readonly io: Io },
+): Promise<{ readonly command: 'run' | 'update'; readonly dryRun: DryRun } | string> {
+  const advice = 'to see what a run would do to the sinks, pass --dry-run to it';
+  const isImplicitCluster =
+    targetOf(line, io).kind === 'cluster' && !line.given.includes('cluster');
+  // Stdin can be read only once, and a cluster would need the local input uploaded.
+  if (isImplicitCluster || resolved.sources.some(({ file }) => isPipe(file))) return advice;
+  try {
+    const dryRun = await previewRun(own, line, io);
+    if (dryRun.job === null || isResting(dryRun.job.state) || line.flags.restart)
+      return { command: 'run', dryRun };
+    return { command: 'update', dryRun: await previewUpdate(own.name, { file: own, line, io }) };
+  } catch (error) {
+    if (!isFault(error) || error.domain === 'internal' || error.code === 'JOB_UNDER_OTHER_NAME')
+      throw error;
+    return `what a run would do to the sinks is unknown: ${error.message}`;
+  }
 }
 
 function planLines({ name, exactlyOnce, sources, stages, sinks }: ExplainedPlan): string[] {
@@ -132,7 +177,8 @@ export const planCommand: Command = {
   usage: 'plan JOB.yaml',
   summary: 'show the stages and sinks of a job without running it',
   help: `Prints each stage with its inputs, its steps, its tasks, how records are routed to them, and why it is
-a stage of its own. No source is read and no output is touched. Python files are imported so that
+a stage of its own. It then says what \`rainstorm run\` would do to each source, view and sink, or
+\`rainstorm update\` if the job is running, and changes nothing. Python files are imported so that
 they can describe their steps. A Python file takes the same arguments as with \`rainstorm run\`:
 
   rainstorm plan revenue.py orders.csv --to revenue.jsonl
@@ -140,6 +186,14 @@ they can describe their steps. A Python file takes the same arguments as with \`
 For SQL, it reads the column types or a sample of each source, including stdin, and shows each
 operator's rule, key and state.`,
   flags: [
+    ...REACH_FLAGS,
+    'name',
+    'strict',
+    'overwrite',
+    'replaceRows',
+    'restart',
+    'dropState',
+    'keepState',
     'to',
     'format',
     'columns',

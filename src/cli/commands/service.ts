@@ -17,7 +17,18 @@ const VARIABLES = ['PATH', 'PYTHON', 'PYTHONPATH', 'VIRTUAL_ENV'];
 
 /** Options of `run` that would discard work at every start of the service, or that need a cluster. */
 const NOT_FOR_SERVICES: readonly FlagName[] = [
-  ...(['restart', 'overwrite', 'dropState', 'detach', 'cluster', 'keyFile', 'bin'] as const),
+  ...([
+    'restart',
+    'overwrite',
+    'replaceRows',
+    'dryRun',
+    'json',
+    'dropState',
+    'detach',
+    'cluster',
+    'keyFile',
+    'bin',
+  ] as const),
   ...HOSTS_FLAGS,
 ];
 

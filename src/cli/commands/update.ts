@@ -1,8 +1,8 @@
 /** `rainstorm update`. */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Service, Updated } from '../../api/index.ts';
-import { Fault, fault, isFault, randomId, systemRandom } from '../../core/index.ts';
+import type { DryRun, Service, Updated } from '../../api/index.ts';
+import { Fault, fault, isFault, present, randomId, systemRandom } from '../../core/index.ts';
 import { clusterSpec, type JobSettings, type JobSpec, planJob, withName } from '../../job/index.ts';
 import {
   type SwitchedTables,
@@ -15,6 +15,7 @@ import { isResting, type JobView, jobCause } from '../../leader/index.ts';
 import { clusterFiles } from '../cluster-files.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
+import { printDryRun } from '../dry-run.ts';
 import { visible, visibleLines } from '../format/index.ts';
 import { changedUploads } from '../input-uploads.ts';
 import { type Io, write } from '../io.ts';
@@ -36,6 +37,8 @@ async function update(line: CommandLine, io: Io): Promise<ExitCode> {
   const own = isFile ? await readSpec(line, io) : null;
   const { name } = line.flags;
   const file = own !== null && name !== undefined ? withName(own, name) : own;
+  if (line.flags.dryRun)
+    return printDryRun(line, io, await previewUpdate(file?.name ?? word, { file, line, io }));
   let id = randomId(systemRandom);
   // A request is repeated when the job's process has exited, possibly because of this update.
   let first: JobView | undefined;
@@ -67,6 +70,16 @@ interface Change {
   readonly file: JobSpec | null;
   readonly line: CommandLine;
   readonly io: Io;
+}
+
+/** What `update` would do to `job`. */
+export function previewUpdate(job: string, change: Omit<Change, 'id'>): Promise<DryRun> {
+  const line = { ...change.line, flags: { ...change.line.flags, dryRun: true } };
+  return ask(line, change.io, async (service) => {
+    const id = randomId(systemRandom);
+    const { dryRun } = await send(service, await service.job(job), { ...change, line, id });
+    return present(dryRun, 'a dry run is answered with a plan');
+  });
 }
 
 /** A rebuild removes the job and its versions, and another job has its name. */
@@ -130,7 +143,7 @@ async function send(service: Service, { job }: JobView, change: Change): Promise
   const isOnlyScript = isScript(line.words[1]);
   if (file !== null && isOnlyScript) checkScript(stored, file);
   const given = file === null || isOnlyScript ? null : isCluster ? clusterSpec(file) : file;
-  const { dropState = [], quiet, overwrite, rebuild, keepState } = line.flags;
+  const { dropState = [], quiet, overwrite, replaceRows, rebuild, keepState, dryRun } = line.flags;
   const settings = given === null ? settingsOf(line.flags) : null;
   const request = {
     job,
@@ -139,6 +152,8 @@ async function send(service: Service, { job }: JobView, change: Change): Promise
     ...(given && { spec: given }),
     ...(settings && { settings }),
     ...(overwrite && { overwrite }),
+    ...(replaceRows && { replaceRows }),
+    ...(dryRun && { dryRun }),
     ...(rebuild && { rebuild }),
     ...(keepState && { keepState }),
   };
@@ -196,7 +211,7 @@ export const updateCommand: Command = {
   help: `First loads the new code and checks that the stored state fits it; if not, the old code keeps
 running. Then the job pauses at a commit boundary and continues with the new code, so no record is
 lost or repeated. An edited query that needs other state is built beside the old one, and takes over
-its tables once it has caught up; with --overwrite, also tables to which it only adds rows.
+its tables once it has caught up; with --replace-rows, also tables to which it only adds rows.
 So is any edit of a job with Python steps before a query, or between one and its table.
 
 JOB is a name or an id, or the file that started the job. With a job file, changes
@@ -208,6 +223,8 @@ arguments, and --env adds or replaces a variable. See \`rainstorm help code-chan
     'rebuild',
     'keepState',
     'overwrite',
+    'replaceRows',
+    'dryRun',
     'args',
     'env',
     'name',

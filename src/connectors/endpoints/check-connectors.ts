@@ -235,6 +235,13 @@ export async function fingerprintSink(
   return limited(bound, host, async (context) => bound.side.contents?.fingerprint(context) ?? null);
 }
 
+/** How many rows a sink holds now; null if they cannot be counted. */
+export async function countRows(output: JobSink, host: ConnectorHost): Promise<number | null> {
+  const bound = boundSink(output);
+  if (bound === null) return null;
+  return limited(bound, host, async (context) => bound.side.contents?.count?.(context) ?? null);
+}
+
 /** Null for a sink that cannot be read back. */
 export async function compareSink(
   output: JobSink,

@@ -199,8 +199,9 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
   const { options, checked, owner } = present(spec.connector, 'a URL is tagged with its connector');
   const { name, baseDir, names } = job;
   const jobName = owner?.jobName ?? name;
-  const isOfQuery =
-    job.queries !== undefined && (isQueryJob(job) || ('ofQuery' in spec && spec.ofQuery === true));
+  const { ofQuery: isKeyed, replacesRows } = spec as Partial<SinkSpec>;
+  const holdsOnlyResults = isKeyed === true || replacesRows !== undefined;
+  const isOfQuery = job.queries !== undefined && (isQueryJob(job) || holdsOnlyResults);
   const ofQuery = { isOfQuery, takesQueryResults: isOfQuery || followsQuery === true };
   const endpoint = { url: spec.file, options: side.options.parse(options), spec };
   return {

@@ -2,12 +2,12 @@
  * A table or topic whose rows a job replaces is neither another sink of that job nor a source that it follows.
  * Two sinks would delete and overwrite each other's rows, and a source would read the results again, for ever.
  */
-import { fault } from '../../core/index.ts';
+import { type Fault, fault } from '../../core/index.ts';
 import { type JobPlan, ownsRows, sinksOf } from '../../job/index.ts';
 import { type BoundSink, type BoundSource, boundSink, boundSource } from './endpoints.ts';
 
-/** For a job whose connectors have been checked. @throws JOB_SETTING_INVALID */
-export function refuseSharedTargets(job: Pick<JobPlan, 'id' | 'spec'>): void {
+/** For a job whose connectors have been checked. */
+export function sharedTargets(job: Pick<JobPlan, 'id' | 'spec'>): Fault[] {
   const { name, sources } = job.spec;
   const sinks = sinksOf(job).map((output) => ({ ...output, target: targetOf(boundSink(output)) }));
   const followed = sources.map(({ follow }, i) => (follow ? targetOf(boundSource(job, i)) : null));
@@ -15,13 +15,14 @@ export function refuseSharedTargets(job: Pick<JobPlan, 'id' | 'spec'>): void {
     const other = sinks.find((one) => one !== own && one.target === own.target);
     if (other !== undefined) {
       const problem = `${own.sink.file} and ${other.sink.file} are the same sink, and each would replace the results of the other`;
-      throw fault('JOB_SETTING_INVALID', { name, problem });
+      return [fault('JOB_SETTING_INVALID', { name, problem })];
     }
     if (followed.includes(own.target)) {
       const problem = `it follows ${own.sink.file} and also replaces its rows, so it would read its own results`;
-      throw fault('JOB_SETTING_INVALID', { name, problem });
+      return [fault('JOB_SETTING_INVALID', { name, problem })];
     }
   }
+  return [];
 }
 
 function targetOf(bound: BoundSource | BoundSink | null): string | null {

@@ -35,6 +35,7 @@ const MISSING: ContentsFound = {
 /** The `contents` of a database's sink. */
 export function tableContents<C extends Context>(reading: Reading<C>) {
   return {
+    count: async (context: C) => ((await reading(context, countOf)) ?? { rows: 0 }).rows,
     fingerprint: (context: C) => reading(context, (table) => fingerprintOf(context, table)),
     compare: async (context: C, saved: SavedContents) =>
       (await reading(context, (table) => compare(table, saved))) ?? MISSING,
@@ -78,6 +79,12 @@ async function compare(table: ReadableTable, saved: SavedContents): Promise<Cont
     knowsWriter: delivered !== null,
     hasMoved: isContinued || (before === undefined ? null : delivered !== before.delivered),
   };
+}
+
+async function countOf(table: ReadableTable): Promise<{ readonly rows: number | null }> {
+  if (table.columns.length === 0) return { rows: null };
+  const [{ count }] = await table.query(`SELECT count(*) AS count FROM ${table.name}`);
+  return { rows: Number(count) };
 }
 
 async function isEmpty(table: ReadableTable): Promise<boolean> {

@@ -6,6 +6,8 @@ import type { ForeignKey } from './sql-table.ts';
 
 export interface TableFindings {
   readonly hasRows?: boolean;
+  /** Its database has a progress table, so some job has written there. */
+  readonly hasProgress?: true;
   /** See `table-owner.ts`. */
   readonly owner?: { readonly id: string; readonly name: string; readonly restoredAs?: string };
   /** Of a query: the table does not exist yet. */

@@ -98,12 +98,12 @@ export function checkNotReplaced(context: Context, delivered: number): void {
 export async function findOwner(
   table: Pick<SqlTable, 'id' | 'progress'>,
   database: { query(sql: string, values: string[]): Promise<readonly Record<string, unknown>[]> },
-): Promise<Pick<TableFindings, 'owner'>> {
+): Promise<Pick<TableFindings, 'owner' | 'hasProgress'>> {
   const sql = `SELECT job FROM ${table.progress} WHERE writer = $1`;
   const [row] = await database.query(sql, [rowOf(table)]);
-  if (row === undefined) return {};
+  if (row === undefined) return { hasProgress: true };
   const [id, name, restoredAs] = parseOwner(String(row.job));
-  return { owner: { id, name, ...(restoredAs && { restoredAs }) } };
+  return { hasProgress: true, owner: { id, name, ...(restoredAs && { restoredAs }) } };
 }
 
 /** Reads the `job` column of the owner's row (1, 3). */

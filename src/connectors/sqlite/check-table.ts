@@ -37,7 +37,7 @@ export async function checkTable(
   // Creating the table again would lose the columns that a user has defined.
   const isOwn = mayChange && columns.every((one) => one.hidden === 0 && one.dflt_value === null);
   if (keyProblem !== null && !isOwn) throw failed(context, keyProblem);
-  if (!(spec.apply || spec.isMaintained || context.isOfQuery)) return {};
+  if (!(spec.apply || spec.isMaintained || context.takesQueryResults)) return {};
   const findings = findingsOf(spec, {
     id: table.id,
     wouldCascade: keys.length === 0 && (await table.isReferredTo('actsOnDelete')),
@@ -63,9 +63,11 @@ export async function checkTable(
     if (/^(?:struct|list|map)</.test(type)) return 'json';
     return /^(?:int64|integer|double|decimal)/.test(type) ? 'string' : null;
   };
+  // A Python file that appends has always written its values in their guessed types.
+  const isTyped = spec.apply || spec.isMaintained || context.isOfQuery;
   return {
     ...(progress.length > 0 && (await findOwner(table, table))),
-    ...(!table.isOwn && neededTypes(spec, copiedType)),
+    ...(!table.isOwn && isTyped && neededTypes(spec, copiedType)),
     ...(mayChange && { viewProblems: await viewProblems(table, shape) }),
     hasRows: (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0,
     ...findings,

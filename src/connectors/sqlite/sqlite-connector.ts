@@ -51,7 +51,7 @@ const sink: SinkConnector<object, CheckedFile> = {
     const found = existing && (await checkTable(context, existing).finally(() => existing.close()));
     const host = hostname();
     if (context.isOnCluster) context.note(`${context.url} is written to ${path} on ${host}`);
-    const isNew = context.isOfQuery && !existing?.exists;
+    const isNew = context.takesQueryResults && !existing?.exists;
     return { path, host, ...found, ...declaredColumns(context.spec), ...(isNew && { isNew }) };
   },
 

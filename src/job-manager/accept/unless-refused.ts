@@ -26,7 +26,6 @@ export async function unlessRefused<T>(
   id: string,
   work: () => Promise<T>,
 ): Promise<T> {
-  const { fs, operators } = options;
   try {
     return await work();
   } catch (error) {
@@ -36,8 +35,13 @@ export async function unlessRefused<T>(
     if ((await confirmLeadership(options)).jobs.has(id)) {
       throw fault('CONTROL_UNAVAILABLE', { reason: 'the job has already started' }, error);
     }
-    for (const file of await fs.list(`jobs/${id}/`)) await removeFile(fs, file);
-    await operators.forget(id);
+    await removeUnused(options, id);
     throw error;
   }
+}
+
+/** Removes the files and processes of a job that has not started. */
+export async function removeUnused({ fs, operators }: Options, id: string): Promise<void> {
+  for (const file of await fs.list(`jobs/${id}/`)) await removeFile(fs, file);
+  await operators.forget(id);
 }

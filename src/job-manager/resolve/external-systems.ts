@@ -1,25 +1,14 @@
 /**
  * What submitting and removing a job means for external systems.
  *
- * 1. Delivered results usually stay. A new run of a job would add them again, so it
- *    is refused, unless the sink keeps the last result of each key, is a table that is replaced, or says `again: append`.
+ * 1. Delivered results usually stay, so each run passes on where it and its predecessors have sent any.
  * 2. What a job keeps there for itself, such as a replication slot, is released when the job can no
  *    longer resume. A failure to do so is reported, and does not stop the command.
  */
 import { boundReader, boundSink, type ConnectorHost, release } from '../../connectors/index.ts';
-import { type Clock, fault, processEnvironment, silentLog } from '../../core/index.ts';
+import { type Clock, processEnvironment, silentLog } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import {
-  isQueryJob,
-  isUpsert,
-  type JobPlan,
-  type JobSpec,
-  leftFileName,
-  namesTable,
-  ownsRows,
-  sinkSpecs,
-  sinksOf,
-} from '../../job/index.ts';
+import { type JobPlan, leftFileName, sinksOf } from '../../job/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import type { JobOperators } from '../package/operators.ts';
 import { readLeft } from '../results/left-results.ts';
@@ -45,22 +34,6 @@ export async function deliveredUrls(fs: FileSystem, job: Job | null): Promise<st
     if (pending !== null || results > rejected - skipped.length) urls.push(output.sink.file);
   }
   return [...new Set(urls)];
-}
-
-/** 1. @throws DESTINATION_DELIVERED, TABLE_FILLED */
-export function refuseRedelivery(spec: JobSpec, delivered: readonly string[]): void {
-  const again = sinkSpecs(spec).find((sink) => {
-    const { file, again } = sink;
-    const isIntended =
-      isUpsert(sink) || ownsRows(sink) || again === 'append' || again === 'new-files';
-    return delivered.includes(file) && !isIntended;
-  });
-  if (again === undefined) return;
-  const isReplaceable = isQueryJob(spec) && namesTable(again.file);
-  throw fault(isReplaceable ? 'TABLE_FILLED' : 'DESTINATION_DELIVERED', {
-    name: spec.name,
-    url: again.file,
-  });
 }
 
 /** Passes `deliveredUrls` on to the new job `id`, since its predecessor is about to be forgotten. */

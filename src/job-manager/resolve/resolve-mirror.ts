@@ -1,6 +1,5 @@
 /** Completes and checks the sinks that mirror a table (`apply`). */
-import { boundSink, boundSource, type MirrorFacts } from '../../connectors/index.ts';
-import { fault } from '../../core/index.ts';
+import { boundSource, type MirrorFacts } from '../../connectors/index.ts';
 import {
   isPipe,
   type JobSpec,
@@ -90,25 +89,6 @@ function uniqueWithin(
 
 function notUnique(key: readonly string[]): string {
   return `the source has no unique index on (${key.join(', ')}), so rows that share this key would replace each other`;
-}
-
-/**
- * A mirror, like the table of a query, begins by deleting what its sink holds. That needs consent, unless an earlier run of the job has written it.
- * @throws MIRROR_OCCUPIED
- */
-export function refuseOccupiedMirrors(
-  spec: JobSpec,
-  delivered: readonly string[],
-  writerOf: (url: string) => string | undefined,
-): void {
-  for (const output of sinksOf({ id: '', spec })) {
-    const { file, apply, isMaintained, again, connector } = output.sink;
-    if (!(apply || isMaintained) || again === 'append' || delivered.includes(file)) continue;
-    if (!boundSink(output)?.side.hasRows?.(connector?.checked)) continue;
-    const name = writerOf(file);
-    const owner = name === undefined ? '' : `; the job ${name} writes it, so stop that first`;
-    throw fault('MIRROR_OCCUPIED', { url: file, owner });
-  }
 }
 
 /** What the user should know about the mirrors of a resolved job. */

@@ -62,8 +62,11 @@ export interface RetryWish {
   readonly job: string;
   /** numbers of `dlq ls`; null: all; none: what was begun goes on */
   readonly letters: readonly number[] | null;
-  /** A paused job resumes with the edited files even if the retry is refused, so this may refuse first. */
-  readonly beforePause?: () => Promise<void>;
+  /**
+   * Whether the job can continue with the command's code. A paused job resumes with the edited files even if the retry
+   * is refused, so a running job is asked before it pauses, and again afterwards.
+   */
+  readonly mayContinue?: () => Promise<boolean>;
   /** called before anything of the job is changed */
   readonly prepare?: () => Promise<void>;
 }
@@ -73,6 +76,8 @@ export type Retried =
   /** `letters`: how many are taken in; `atWork`: the job was at work, and goes on */
   | { readonly kind: 'taken'; readonly letters: number; readonly atWork: boolean }
   | { readonly kind: 'nothing'; readonly open: OpenLetters }
+  /** `mayContinue` has said no, and nothing was changed. */
+  | { readonly kind: 'edited' }
   /** Only a new run over all inputs gives the right results (N4). */
   | { readonly kind: 'anew'; readonly reason: string };
 
@@ -126,11 +131,11 @@ export class LetterRetry {
     if (isResting(this.#record(job).state)) return this.#takeAtRest(wish);
     const { letters, open } = await this.#chosen(wish);
     if (letters.length === 0) return { kind: 'nothing', open };
-    await wish.beforePause?.();
+    if ((await wish.mayContinue?.()) === false) return { kind: 'edited' };
     // a running job pauses for the retry, which `watch` does not show (N3)
     const retried = await leader.whileResting(job, () => this.#takeAtRest(wish, true));
     if (retried.kind === 'taken') return { ...retried, atWork: true };
-    if (retried.kind === 'nothing') return retried;
+    if (retried.kind !== 'anew') return retried;
     const { name } = this.#record(job);
     throw fault('RETRY_LATER', { name, job: job.slice(0, 8), reason: retried.reason });
   }
@@ -161,12 +166,8 @@ export class LetterRetry {
     const reason = letters.length === 0 ? null : await this.#reasonToRerun(record, letters);
     if (reason !== null && !begun) return { kind: 'anew', reason };
     await this.#checkDestination(record, plan);
-    try {
-      await prepare?.();
-    } catch (error) {
-      if (!isFault(error, 'EDIT_NEEDS_REBUILD') || !hasEnded(record)) throw error;
-      return { kind: 'anew', reason: String(error.parameters.change) };
-    }
+    if ((await wish.mayContinue?.()) === false) return { kind: 'edited' };
+    await prepare?.();
     if (await this.complete(job)) return letters.length === 0 ? taken(0) : this.#take(wish);
     if (letters.length === 0) {
       await leader.resume(job);

@@ -2,7 +2,7 @@
 
 import type { SubmitRequest } from '../../api/index.ts';
 import { readEarlier } from '../../connectors/index.ts';
-import { fault, isFault } from '../../core/index.ts';
+import { type Fault, fault, isFault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type JobPlan,
@@ -28,16 +28,18 @@ import type { KnownJobs } from './known-jobs.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
 
+type SinkPermissions = Pick<SubmitRequest, 'spec' | 'overwrite' | 'restart' | 'ownOnly'>;
+
 /** In the order of `sinksOf`. */
 export type AcceptedSinks = readonly AcceptedDestination[];
 
-/** Changes nothing. @throws DESTINATION_EXISTS, DESTINATION_UNKNOWN, DESTINATION_UNWRITABLE */
+/** Changes nothing. The destinations are complete only if there is no refusal. */
 export async function acceptSinks(
   fs: FileSystem,
   known: KnownJobs,
   { id, spec }: Job,
-  { spec: written, overwrite, restart, ownOnly = false }: SubmitRequest,
-): Promise<AcceptedSinks> {
+  { spec: written, overwrite, restart, ownOnly = false }: SinkPermissions,
+): Promise<{ readonly destinations: AcceptedSinks; readonly refusals: readonly Fault[] }> {
   const newest = known.named(spec.name).at(0);
   const before = newest === undefined ? null : known.planOf(newest.job);
   const kept = before === null ? null : await readLeft(fs, before.id);
@@ -46,7 +48,8 @@ export async function acceptSinks(
   const finished = isComplete ? before : null;
   const isCancelled = newest?.state === 'cancelled' && !endedAtSavepoint(newest);
   const isRebuild = before?.spec.savepoint !== undefined && (await readRebuilt(fs, id)) !== null;
-  const accepted: AcceptedDestination[] = [];
+  const destinations: AcceptedDestination[] = [];
+  const refusals: Fault[] = [];
   for (const output of sinksOf({ id, spec })) {
     // Like `--to`, a sink that a Python file declares replaces only what earlier runs have written.
     const isDeclared = sinkSpecs(written).every(({ file }) => file !== output.sink.file);
@@ -62,16 +65,24 @@ export async function acceptSinks(
       !isComplete &&
       (restart || again !== 'fail' || (own !== null && (await hasOnlyRowsOf(fs, own))));
     const dropped = isGivenUp ? before : await known.vain(output);
-    const accepting = acceptDestination({ fs, output, again, dropped, finished, left });
-    accepted.push(await (isDeclared ? accepting.catch(withoutAgain) : accepting));
+    try {
+      destinations.push(await acceptDestination({ fs, output, again, dropped, finished, left }));
+    } catch (error) {
+      if (!isFault(error) || error.domain !== 'user') throw error;
+      refusals.push(isDeclared || ownOnly ? withoutAgain(error) : error);
+    }
   }
-  return accepted;
+  return { destinations, refusals };
 }
 
 /** The remedies of DESTINATION_EXISTS are keys of a job file's sink. */
-function withoutAgain(error: unknown): never {
-  if (!isFault(error, 'DESTINATION_EXISTS')) throw error;
-  throw fault('DESTINATION_OCCUPIED', { destination: String(error.parameters.destination) }, error);
+function withoutAgain(error: Fault): Fault {
+  if (error.code !== 'DESTINATION_EXISTS') return error;
+  return fault(
+    'DESTINATION_OCCUPIED',
+    { destination: String(error.parameters.destination) },
+    error,
+  );
 }
 
 /** Fits each sink to the CSV file that it appends to. @throws DESTINATION_COLUMNS, DESTINATION_UNKNOWN */

@@ -23,6 +23,7 @@ import {
   type RebuiltJob,
   readerOfSource,
   readRebuilt,
+  urlScheme,
   walFileName,
 } from '../../job/index.ts';
 import { KernelPool } from '../../kernels/index.ts';
@@ -30,11 +31,12 @@ import { readSourceLog, SourceRoutes } from '../../worker/index.ts';
 
 type Sources = RebuiltJob['sources'];
 
-/** The sources that the job follows, with their logs, or the name of a file that no longer has what was read from it. */
+/** The sources that the job follows, with their logs, and the files that no longer have what was read from them. */
 export async function consumedInput(
   fs: FileSystem,
   plan: JobPlan,
-): Promise<{ readonly sources: Sources } | { readonly gone: string }> {
+): Promise<{ readonly sources: Sources; readonly gone: readonly string[] }> {
+  const gone: string[] = [];
   const sources: Sources[number][] = [];
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   try {
@@ -43,10 +45,10 @@ export async function consumedInput(
       const { routes } = new SourceRoutes(plan, index, []);
       const options = { plan, index, fs, kernels, routes };
       const found = connector === undefined && !isPipe(file) ? await locateFiles(options) : [];
-      if (typeof found === 'string') return { gone: found };
-      if (follow) sources.push({ file, logs: found });
+      if (typeof found === 'string') gone.push(found);
+      else if (follow) sources.push({ file, logs: found });
     }
-    return { sources };
+    return { sources, gone };
   } finally {
     await kernels.close();
   }
@@ -142,4 +144,8 @@ async function locateLogs(
     located.push({ ...log, first: { path, inode, size, modifiedMs } });
   }
   return located;
+}
+
+export function isListener(file: string): boolean {
+  return urlScheme(file)?.startsWith('http') === true;
 }

@@ -1,5 +1,5 @@
 import { type ControlLog, isLive, type JobRecord } from '../../control/index.ts';
-import { fault } from '../../core/index.ts';
+import { type Fault, fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   decodeJobSpec,
@@ -170,7 +170,7 @@ function isResumable(view: JobView): boolean {
   return isLive(view.state) || (view.state === 'failed' && !hadOnlyFailed(view));
 }
 
-export function destinationTaken({ name, job, destination }: Rival): Error {
+export function destinationTaken({ name, job, destination }: Rival): Fault {
   return fault('DESTINATION_TAKEN', { destination, name, job: job.slice(0, 8) });
 }
 

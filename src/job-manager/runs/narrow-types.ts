@@ -10,7 +10,8 @@ import {
 } from '../../job/index.ts';
 import type { JobView } from '../../leader/index.ts';
 import { awaitedTypes } from './awaited-types.ts';
-import { declaredTypes, type Files, hasWritten, knownObstacle, namedSavepoint } from './rebuild.ts';
+import { listed, obstaclesToNewRun } from './obstacles.ts';
+import { declaredTypes, type Files, hasWritten, namedSavepoint, writtenSinks } from './rebuild.ts';
 
 const UNDO_MIGRATION =
   'undo the migration and run the same command again, or start over with --restart';
@@ -27,7 +28,7 @@ export async function typesToRebuildWith(
   const earlier = (await readWiderTypes(fs, plan.id)).filter(({ job }) => job !== plan.id);
   const tried = wider.step === undefined ? earlier.slice(-1) : earlier; // a migration may be undone and repeated
   if (tried.some((one) => wanted(one) === wanted(wider))) return null; // they have not helped
-  return (await knownObstacle(fs, plan, false)) === null ? wider : null;
+  return (await knownObstacle(fs, plan)) === null ? wider : null;
 }
 
 /**
@@ -46,7 +47,7 @@ export async function withObstacle(
   const at = view.reason.indexOf(wider.problem);
   if (at === -1) return view;
   const problem = view.reason.slice(0, at + wider.problem.length);
-  const obstacle = found ?? (await knownObstacle(fs, plan, false));
+  const obstacle = found ?? (await knownObstacle(fs, plan));
   const why = obstacle === null ? '' : `; the query cannot be rebuilt, because ${obstacle}`;
   const isMigration = wider.step === undefined;
   const advice =
@@ -82,4 +83,13 @@ function adviceToDeclare(spec: JobSpec, { declaration }: WiderTypes): string {
   const all = [...earlier, declaration].join(',');
   const types = isQueryJob(spec) ? `--types '${all}'` : `${declaration} in types=`;
   return `to convert its state and continue, run the same command with ${types}; otherwise `;
+}
+
+/** Why a new run cannot take the job's place, as far as a client can see; null if it can. */
+async function knownObstacle(fs: Files, plan: JobPlan): Promise<string | null> {
+  const obstacles = obstaclesToNewRun(plan.spec, {
+    gone: [],
+    written: await writtenSinks(fs, plan),
+  });
+  return obstacles.length === 0 ? null : listed(obstacles);
 }

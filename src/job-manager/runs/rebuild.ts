@@ -1,14 +1,12 @@
 /**
- * Rebuilds a query: a new job reads all input again, and takes the place of one that needs wider types.
+ * What a job inherits from the one that it rebuilds.
  *
- * 1. The new job is accepted as with `--restart`. It inherits the requested types, and what was stored of stdin.
- *    Its logs begin with the same files, also if those have been rotated, and it ignores a savepoint.
- * 2. It runs only if every source still has what was read, or is a table whose current rows suffice, and if no result is repeated or taken back from a reader.
- *    A followed query with `lookup()` is never rebuilt, because the earlier versions of its table are gone.
- * 3. A followed query holds its results until each of its sources has caught up, and then replaces the earlier ones at once.
- * 4. `--overwrite` empties a table once. A rebuild after that deletes no rows that others have added since.
+ * 1. It inherits the requested types, and what was stored of stdin. Its logs begin with the same files, also if those have
+ *    been rotated, and it ignores a savepoint.
+ * 2. It takes over the tables of that job, and deletes the rows that the job has written.
+ * 3. `--replace-rows` empties a table once. A rebuild after that deletes no rows that others have added since.
  */
-import { canRebuildFrom, destinationFileName } from '../../connectors/index.ts';
+import { destinationFileName } from '../../connectors/index.ts';
 import { isFault } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
@@ -23,7 +21,6 @@ import {
   type JobSink,
   type JobSpec,
   namesTable,
-  obstacleInLookups,
   ownsRows,
   pipedEndFileName,
   pipedInputFileName,
@@ -37,63 +34,40 @@ import {
   widerTypesFileName,
   withSinks,
 } from '../../job/index.ts';
-import type { JobView } from '../../leader/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import { outputLength } from '../results/markers.ts';
-import { awaitedTypes } from './awaited-types.ts';
 import { consumedInput, isRereading } from './consumed-input.ts';
 
 const NEWLINE = 10;
 /** The source task of a running job trims its log, rarely while that is being read. */
 const READ_ATTEMPTS = 5;
+const NO_INPUT = { sources: [], gone: [] };
 
 export type Files = Pick<FileSystem, 'stat' | 'read'>;
 
-/** Whether the job has failed because a value did not fit a guessed type. */
-export async function needsWiderTypes(
-  fs: FileSystem,
-  view: JobView,
-  planOf: (job: string) => JobPlan,
-): Promise<boolean> {
-  if (view.state !== 'failed' || (await lengthOf(fs, widerTypesFileName(view.job))) === null)
-    return false;
-  return (await awaitedTypes(fs, planOf(view.job), view)) !== null;
-}
-
 /**
- * What the new job needs to know, or why the job cannot be rebuilt (2).
- * @param rewritesFiles the user has agreed to other results, so the files of a followed job may be replaced
+ * What a job needs to know that reads the input of `plan` again, and which files have lost a part of that input.
+ * @param checksFiles false for a bounded job that may as well read its files as they are now
  */
-export async function planRebuild(
-  fs: FileSystem,
-  plan: JobPlan,
-  { rewritesFiles = false } = {},
-): Promise<RebuiltJob | { readonly obstacle: string }> {
-  const obstacle = await knownObstacle(fs, plan, rewritesFiles);
-  return obstacle === null ? inheritanceOf(fs, plan) : { obstacle };
-}
-
-/** What a job needs to know that reads the input of `plan` again, or which part of that input is gone. */
 export async function inheritanceOf(
   fs: FileSystem,
   plan: JobPlan,
-): Promise<RebuiltJob | { readonly obstacle: string }> {
+  checksFiles: boolean,
+): Promise<{ readonly rebuilt: RebuiltJob; readonly gone: readonly string[] }> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await readInheritance(fs, plan);
+      const { sources, gone } = checksFiles ? await consumedInput(fs, plan) : NO_INPUT;
+      const savepoint = await namedSavepoint(fs, plan);
+      const behind = (await isRereading(fs, plan)) && { wasCatchingUp: true as const };
+      const sinks = await replacedSinks(fs, plan);
+      return { rebuilt: { savepoint, ...behind, sources, sinks }, gone };
     } catch (error) {
       if (!isFault(error, 'FILE_TRIMMED') || attempt === READ_ATTEMPTS) throw error;
     }
   }
 }
 
-async function readInheritance(
-  fs: FileSystem,
-  plan: JobPlan,
-): Promise<RebuiltJob | { readonly obstacle: string }> {
-  const isFollowed = plan.spec.sources.some(({ follow }) => follow);
-  const input = isFollowed ? await consumedInput(fs, plan) : { sources: [] };
-  if ('gone' in input) return { obstacle: lostRows(input.gone) };
+async function replacedSinks(fs: FileSystem, plan: JobPlan): Promise<RebuiltJob['sinks']> {
   const sinks: RebuiltJob['sinks'][number][] = [];
   for (const output of sinksOf(plan)) {
     const { file, connector, previousOwners } = output.sink;
@@ -106,25 +80,25 @@ async function readInheritance(
       sinks.push({ file, rows: Math.max(earlier, await deliveredRows(fs, output)), ...owned });
     else if (owned) sinks.push({ file, ...owned });
   }
-  const behind = (await isRereading(fs, plan)) && { wasCatchingUp: true as const };
-  return { savepoint: await namedSavepoint(fs, plan), ...behind, sources: input.sources, sinks };
+  return sinks;
 }
 
-/** How many earlier rows the job may still delete: none after its first transaction (4). */
+/** For each sink, whether the job itself has written results. */
+export function writtenSinks(fs: Files, plan: JobPlan): Promise<boolean[]> {
+  return Promise.all(sinksOf(plan).map(async (output) => Boolean(await outputLength(fs, output))));
+}
+
+/** How many earlier rows the job may still delete: none after its first transaction (3). */
 async function rowsToDelete(fs: FileSystem, output: JobSink): Promise<number> {
   const { replacesRows = 0 } = output.sink;
   return replacesRows > 0 && (await readDelivery(fs, output)).delivered === 0 ? replacesRows : 0;
 }
 
-/** Whether the job has `--overwrite`, and has emptied none of its tables yet (4). */
+/** Whether the job may replace all rows, and has emptied none of its tables yet (3). */
 export async function hasUnusedOverwrite(fs: FileSystem, plan: JobPlan): Promise<boolean> {
   const tables = sinksOf(plan).filter(({ sink }) => sink.replacesRows === ALL_ROWS);
   const rows = await Promise.all(tables.map((output) => rowsToDelete(fs, output)));
   return rows.length > 0 && !rows.includes(0);
-}
-
-export function lostRows(file: string): string {
-  return `rows that were read from ${file} have been deleted or changed`;
 }
 
 /** Until its first transaction, the table may still belong to a job before it. */
@@ -149,44 +123,6 @@ export async function namedSavepoint(
   { id, spec }: JobPlan,
 ): Promise<string | undefined> {
   return spec.savepoint?.id ?? (await readRebuilt(fs, id))?.savepoint;
-}
-
-export async function knownObstacle(
-  fs: Files,
-  plan: JobPlan,
-  rewritesFiles: boolean,
-): Promise<string | null> {
-  const { spec } = plan;
-  const ofLookups = obstacleInLookups(spec);
-  if (ofLookups !== null) return ofLookups;
-  const fleeting = spec.sources.find((_, index) => !canRebuildFrom(plan, index));
-  if (fleeting !== undefined)
-    return `${fleeting.file} may no longer have all that was read from it`;
-  for (const output of sinksOf(plan)) {
-    const { sink } = output;
-    const isRewritten = rewritesFiles && sink.connector === undefined && !spec.savepoint;
-    if (!isRewritten && !isReplaceable(spec, sink) && (await hasWritten(fs, output)))
-      return `results have already been written to ${isPipe(sink.file) ? 'stdout' : sink.file}`;
-  }
-  return null;
-}
-
-/** The results before a savepoint count too. */
-export async function hasWritten(fs: Files, output: JobSink): Promise<boolean> {
-  return output.spec.savepoint !== undefined || Boolean(await outputLength(fs, output));
-}
-
-/** `spec`, whose tables pass to it from the rebuilt job, and lose the rows that this has inserted. */
-export function withReplacedRows(spec: JobSpec, { sinks }: RebuiltJob): JobSpec {
-  const replacing = sinkSpecs(spec).map((sink) => {
-    const { rows, owners } = sinks.find(({ file }) => file === sink.file) ?? {};
-    return {
-      ...sink,
-      ...(rows !== undefined && { replacesRows: rows }),
-      ...(owners && { previousOwners: owners }),
-    };
-  });
-  return withSinks(spec, replacing);
 }
 
 /** The stored `spec` of a job, for another one that starts as if it had been submitted. */
@@ -256,4 +192,9 @@ function optionsWithoutTypes(text: string): string {
   } catch {
     return text; // the query reports such an argument when it starts
   }
+}
+
+/** The results before a savepoint count too. */
+export async function hasWritten(fs: Files, output: JobSink): Promise<boolean> {
+  return output.spec.savepoint !== undefined || Boolean(await outputLength(fs, output));
 }

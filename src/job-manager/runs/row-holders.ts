@@ -1,13 +1,18 @@
-/** Finds the queries and tables that hold rows which a job's Python steps have made. */
+/** Which queries and sinks of a job hold rows, and who has made those. */
+import type { TableFindings } from '../../connectors/index.ts';
 import {
+  isQueryJob,
   isUpsert,
   type JobSink,
   type JobSpec,
+  namesTable,
+  ownsRows,
   queryBefore,
   type SinkSpec,
   type StoredQuery,
   sinksOf,
   stepsOfFile,
+  withSinks,
 } from '../../job/index.ts';
 
 /** Steps that pass on the records of their inputs, without any function that makes a row. */
@@ -67,4 +72,41 @@ function isChanging({ plan, mayChange }: StoredQuery): boolean {
 
 export function keepsRows(query: StoredQuery): boolean {
   return isChanging(query) || (query.plan?.operators.some(({ state }) => state !== 'none') ?? true);
+}
+
+/** Whether a query writes the table directly, from a SQL file or from a Python file. */
+export function isQueryTable(output: JobSink): boolean {
+  const isOfQuery = isQueryJob(output.spec) || queryBefore(output)?.isDirect === true;
+  return isOfQuery && namesTable(output.sink.file);
+}
+
+/** Whether a query adds its rows to a table, and the user has not said that it should. */
+export function addsToTable(output: JobSink): boolean {
+  const { again } = output.sink;
+  const isDeclared = again === 'append' || again === 'new-files';
+  return isQueryTable(output) && !ownsRows(output.sink) && !isDeclared;
+}
+
+/** Whether the job owns the sink's rows even without `--replace-rows`. */
+export function maintainsRows(sink: SinkSpec): boolean {
+  return ownsRows({ ...sink, replacesRows: undefined });
+}
+
+/** `spec` of a new version. A keyed file is marked like a table, so that its log shows the first flush even if that has no rows. */
+export function withSwitchedFiles(spec: JobSpec): JobSpec {
+  const unplanned = sinksWithoutPlan(spec).map(({ file }) => file);
+  const sinks = sinksOf({ id: '', spec }).map(({ sink }) => {
+    const isOfQuery = sink.ofQuery || unplanned.includes(sink.file);
+    const isSnapshot = sink.connector === undefined && isUpsert(sink) && isOfQuery;
+    return isSnapshot ? { ...sink, isMaintained: true } : sink;
+  });
+  return withSinks(spec, sinks);
+}
+
+export function findingsOf({ connector }: SinkSpec): TableFindings {
+  return connector?.checked ?? {};
+}
+
+export function withoutOptions(url: string): string {
+  return url.split('?')[0];
 }

@@ -33,7 +33,7 @@ import { scriptOf } from '../package/package-files.ts';
 import { ARCHIVE } from '../package/project-archive.ts';
 import { hasResults } from '../results/markers.ts';
 import { removeFile } from '../stored/job-disk.ts';
-import { goneInput } from './earlier-run.ts';
+import { goneInput } from './gone-input.ts';
 
 /** Larger files are data, which takes a while to read. */
 const LOOKED_UP_BYTES_MAX = 16 * 1024 * 1024;

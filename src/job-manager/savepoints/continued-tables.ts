@@ -1,51 +1,31 @@
 /**
- * A restored query writes only the differences from its saved state, so its sinks must hold the results of the savepoint.
+ * Finds the sinks of a restored query that may not hold the results of its savepoint (`sink-changes.ts`). The job is then
+ * rebuilt if possible. Otherwise, only these differences are allowed:
  *
- * 1. A table that another job has taken over is refused, before the restore discards any job.
- * 2. Unless each sink is shown to hold those results (`sink-changes.ts`), the restored job is rebuilt. If it cannot be, it is
- *    refused without `--keep-state`.
- * 3. A new sink that continues no changing results, such as that of a new query, is filled by a rebuild if possible.
- *    Otherwise it gets the later results, like that of any new step.
- * 4. If the saved job may still be running elsewhere, an unchanged table is rebuilt too if possible, because that job
- *    can write until the restored one starts.
+ * 1. A new sink that continues no changing results, such as that of a new query. It gets the later results, like that of
+ *    any new step.
+ * 2. An unchanged table of a saved job that may still be running elsewhere, and can write until the restored one starts.
  */
 import type { SubmitRequest } from '../../api/index.ts';
-import { fault } from '../../core/index.ts';
 import {
   isUpsert,
   type JobPlan,
   type JobSink,
-  type JobSpec,
   namesTable,
   type SinkSpec,
   sinkSpecs,
   sinksOf,
 } from '../../job/index.ts';
 import { isFollowed } from '../results/open-results.ts';
-import { findingsOf, maintainsRows } from '../runs/existing-tables.ts';
-import { changingQueryOf } from '../runs/row-holders.ts';
-import type { OldRows } from '../update/old-rows.ts';
-import { rebuildObstacle } from '../update/rebuild-obstacle.ts';
+import { changingQueryOf, maintainsRows } from '../runs/row-holders.ts';
 import { changeOf, isAccountedFor, LACKS_ROWS, type SavedJob } from './sink-changes.ts';
 
-type Options = SavedJob & Pick<SubmitRequest, 'keepState' | 'dropState'>;
+type Options = SavedJob & Pick<SubmitRequest, 'dropState'>;
 
-interface Difference {
+export interface Difference {
   readonly change: string;
-  /** The job may continue without a rebuild (3, 4). */
+  /** The job may continue without a rebuild (1, 2). */
   readonly isAllowed: boolean;
-}
-
-const OUTCOME = 'it gets only the rows that change, so others may be missing or outdated';
-
-/** 1. @throws SAVEPOINT_MISMATCH */
-export function refuseTakenTables(spec: JobSpec): void {
-  for (const sink of sinkSpecs(spec)) {
-    const { owner } = findingsOf(sink);
-    if (owner === undefined || sink.ownedBy === undefined || owner.id === sink.ownedBy) continue;
-    const problem = `the job ${owner.name} (${owner.id.slice(0, 8)}) has taken over ${sink.file}, so its rows no longer fit the savepoint; to return to earlier code, run or update that job with the code, without --from and --restart`;
-    throw fault('SAVEPOINT_MISMATCH', { name: spec.name, problem });
-  }
 }
 
 export function changingTables(plan: JobPlan): SinkSpec[] {
@@ -63,27 +43,13 @@ export function changingSinks(plan: JobPlan): JobSink[] {
   );
 }
 
-/** 2 to 4. @throws SAVEPOINT_MISMATCH */
-export async function judgeLaterRows(options: Options, plan: JobPlan): Promise<OldRows> {
-  const { name } = plan.spec;
+export async function findDifferences(options: Options, plan: JobPlan): Promise<Difference[]> {
   const differences: Difference[] = [];
   for (const output of changingSinks(plan)) {
     const difference = await differenceOf(options, output);
     if (difference !== null) differences.push(difference);
   }
-  if (differences.length === 0) return { kind: 'keep', warnings: [] };
-  const obstacle = options.keepState ? '--keep-state is set' : await rebuildObstacle(options, plan);
-  if (obstacle === null) {
-    const [{ change }] = differences;
-    return { kind: 'rebuild', need: fault('EDIT_NEEDS_REBUILD', { name, change }) };
-  }
-  const warnings = differences.map(({ change, isAllowed }) => {
-    const cause = `${change}, and is not rebuilt, because ${obstacle}`;
-    if (isAllowed || options.keepState) return `warning: ${cause}; ${OUTCOME}`;
-    const problem = `${cause}; give it the rows that belong to this savepoint, use a newer one, or pass --keep-state to accept that ${OUTCOME}`;
-    throw fault('SAVEPOINT_MISMATCH', { name, problem });
-  });
-  return { kind: 'keep', warnings };
+  return differences;
 }
 
 async function differenceOf(options: Options, output: JobSink): Promise<Difference | null> {

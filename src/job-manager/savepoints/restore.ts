@@ -1,5 +1,5 @@
 /**
- * Starts a new job from the savepoint that the command has stored among its files. `acceptJob` calls the methods in
+ * Starts a new job from the savepoint that the command has stored among its files. `inspect/new-job.ts` calls the methods in
  * their order here, and so reads the file once. Everything is written to the new job's own files before it is
  * submitted, so its tasks recover as after any crash, and nothing is ever restored twice.
  */
@@ -39,15 +39,11 @@ import { KernelPool } from '../../kernels/index.ts';
 import { decodeCbor } from '../../wire/index.ts';
 import { SourceRoutes, seedSource } from '../../worker/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
-import { refuseOccupiedMirrors } from '../resolve/resolve-mirror.ts';
 import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
-import { markOutdated } from '../runs/script-versions.ts';
 import { removeFile } from '../stored/job-disk.ts';
 import { checkDropped } from '../update/check-state.ts';
-import { judgeOldRows, judgeUnknownCode, type OldRows, rebuildNote } from '../update/old-rows.ts';
-import { judgeLaterRows, refuseTakenTables } from './continued-tables.ts';
-import { warningsOfEmptyQueries } from './empty-queries.ts';
+import { type Difference, findDifferences } from './continued-tables.ts';
 import { acceptRestoredSinks, formChange, isCarried, type RestoredSink } from './restore-sinks.ts';
 import {
   continuedSource,
@@ -67,6 +63,18 @@ import type { StateProcessOptions } from './state-process.ts';
 export interface RestoreOptions extends StateProcessOptions {
   readonly fs: FileSystem;
   readonly known: KnownJobs;
+}
+
+/** How the restored job differs from the saved one. */
+export interface RestoreFacts {
+  readonly plan: JobPlan;
+  readonly saved: JobSpec;
+  readonly differences: readonly Difference[];
+  /** As `editedSince`. */
+  readonly edited: readonly string[] | null;
+  /** Why it cannot take over what the saved sources have kept for it, such as a replication slot. */
+  readonly handoverProblem: string | null;
+  readonly notes: readonly string[];
 }
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
@@ -193,7 +201,6 @@ export class Restore {
         ...(hasTextKeys && { hasTextKeys }),
       };
     });
-    refuseTakenTables(withSinks(resolved, sinks));
     const continued = this.#sources(resolved, (pair) => {
       const change = sourceChange(pair);
       if (change === null) return continuedSource(pair, this.#header);
@@ -215,9 +222,8 @@ export class Restore {
     return withSinks(withLaterVersions({ ...resolved, sources, savepoint }, saved.spec), sinks);
   }
 
-  /** Writes positions, state and results to the files of the new job. Returns notes for the user. */
-  async seed(spec: JobSpec, request: SubmitRequest): Promise<string[]> {
-    const { dropState = [], overwrite } = request;
+  /** Writes positions, state and results to the files of the new job. */
+  async seed(spec: JobSpec, dropState: readonly string[] = []): Promise<RestoreFacts> {
     const { fs } = this.#options;
     const plan = planJob(this.#job.id, spec);
     checkDropped(dropState, this.saved.spec, spec);
@@ -242,39 +248,17 @@ export class Restore {
     );
     await this.#seedResults(plan);
     await inheritLoaded(fs, this.#header, plan);
-    const oldRows = await this.#judgeOldRows(plan, request);
-    if (oldRows.kind === 'keep') {
-      const problem = await handoverProblem(plan, connectorHost(this.#options, plan.id));
-      if (problem !== null) throw refused(problem);
-      return [
-        ...this.#notes(),
-        ...warningsOfEmptyQueries(this.saved.spec, spec, oldRows.warnings),
-        ...oldRows.warnings,
-      ];
-    }
-    const own = sinkSpecs(this.saved.spec).map(({ file }) => file);
-    if (!overwrite) refuseOccupiedMirrors(spec, own, (url) => this.#options.known.writerOf(url));
-    await markOutdated(fs, plan);
-    return [rebuildNote(oldRows.need)];
-  }
-
-  async #judgeOldRows(plan: JobPlan, request: SubmitRequest): Promise<OldRows> {
-    const { keepState, dropState } = request;
-    const options = { ...this.#options, header: this.#header, saved: this.saved };
-    const later = await judgeLaterRows({ ...options, keepState, dropState }, plan);
-    if (later.kind === 'rebuild') return later;
-    const edit = await this.#judgeEdit(plan, keepState);
-    if (edit.kind === 'rebuild') return edit;
-    return { kind: 'keep', warnings: [...later.warnings, ...edit.warnings] };
-  }
-
-  async #judgeEdit(plan: JobPlan, keepState: boolean | undefined): Promise<OldRows> {
-    const saved = this.saved.spec;
-    if (!saved.queries || !plan.spec.queries) return { kind: 'keep', warnings: [] };
-    const edited = await editedSince(this.#options.fs, this.#header, { saved, plan });
-    const specs = [saved, plan.spec] as const;
-    if (edited === null) return judgeUnknownCode(this.#options, plan, { specs, keepState });
-    return judgeOldRows(this.#options, plan, { specs, edited, keepState });
+    const { saved } = this;
+    const hasQueries = saved.spec.queries !== undefined && spec.queries !== undefined;
+    const options = { ...this.#options, header: this.#header, saved, dropState };
+    return {
+      plan,
+      saved: saved.spec,
+      differences: await findDifferences(options, plan),
+      edited: hasQueries ? await editedSince(fs, this.#header, { saved: saved.spec, plan }) : [],
+      handoverProblem: await handoverProblem(plan, connectorHost(this.#options, plan.id)),
+      notes: this.#notes(),
+    };
   }
 
   async close(): Promise<void> {

@@ -20,8 +20,8 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobPlan, type JobSink, ownsRows, sinksOf } from '../../job/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
+import type { ResolveJobOptions } from '../resolve/resolve-job.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
-import type { RebuildOptions } from '../update/rebuild-obstacle.ts';
 import type { SavedSink, SavepointHeader } from './savepoint-file.ts';
 
 export const LACKS_ROWS = 'lacks the rows from before the savepoint';
@@ -29,7 +29,7 @@ const HAS_OTHER_ROWS = 'is not known to have the rows from before the savepoint'
 const HAS_CHANGED = 'has changed since the savepoint';
 const MAY_HAVE_CHANGED = 'may have changed since the savepoint';
 
-export interface SavedJob extends RebuildOptions {
+export interface SavedJob extends ResolveJobOptions {
   readonly known: KnownJobs;
   readonly header: SavepointHeader;
   readonly saved: JobPlan;

@@ -95,11 +95,7 @@ async function untilUntrimmed(check: () => Promise<void>): Promise<void> {
  * @throws USAGE
  */
 export function checkDropped(names: readonly string[], before: JobSpec, now: JobSpec): void {
-  const steps = [...before.stages, ...now.stages].flatMap(({ part }) =>
-    (part?.details ?? [])
-      .filter(({ kind }) => STATEFUL_KINDS.includes(kind))
-      .map(({ name }) => ({ name, stage: part?.of })),
-  );
+  const steps = [before, now].flatMap(statefulSteps);
   for (const name of names) {
     const stages = new Set(steps.filter((step) => step.name === name).map(({ stage }) => stage));
     if (stages.size === 1) continue;
@@ -111,4 +107,13 @@ export function checkDropped(names: readonly string[], before: JobSpec, now: Job
         : `the stages ${[...stages].join(' and ')} both have such a step; first rename one of them with was=`;
     throw fault('USAGE', { problem: `--drop-state ${name}: ${problem}` });
   }
+}
+
+/** The Python steps that keep state, each with its written stage. */
+export function statefulSteps({ stages }: JobSpec): { name: string; stage: string | undefined }[] {
+  return stages.flatMap(({ part }) =>
+    (part?.details ?? [])
+      .filter(({ kind }) => STATEFUL_KINDS.includes(kind))
+      .map(({ name }) => ({ name, stage: part?.of })),
+  );
 }

@@ -6,10 +6,9 @@
  * U1  Only the last step changes the job. Until then the old code runs undisturbed, and a refusal or
  *     a crash leaves at most some unused files.
  * U2  After that step the leader completes the update by itself, and so does the next leader.
- * U3  A request that is repeated, because its answer was lost, changes nothing.
  */
 
-import type { Updated, UpdateRequest } from '../../api/index.ts';
+import type { UpdateRequest } from '../../api/index.ts';
 import { type ControlLog, type JobRecord, taskKey } from '../../control/index.ts';
 import { failpoint, fault, type Random, silentLog } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
@@ -28,19 +27,18 @@ import {
   UPDATE_FEATURE,
   withSettings,
 } from '../../job/index.ts';
-import { checkUpdatable, isResting, type Leader } from '../../leader/index.ts';
+import { checkUpdatable, type Leader } from '../../leader/index.ts';
 import { checkLoads, type OperatorCommand } from '../../operator/index.ts';
 import { storedState } from '../../worker/index.ts';
 import { withDefaultArguments } from '../package/default-arguments.ts';
 import { adoptPackage } from '../package/job-package.ts';
 import { checkSpec } from '../resolve/check-spec.ts';
-import { isOutdated, markOutdated, type Version } from '../runs/script-versions.ts';
+import { markOutdated, type Version } from '../runs/script-versions.ts';
 import { describeJob } from '../streams/describe-job.ts';
 import { warningsOfFixedTables } from '../streams/lookup-tables.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
 import { type CheckStateOptions, checkDropped, checkState } from './check-state.ts';
 import { admitCode, isStale } from './loaded-code.ts';
-import { judgeOldRows, rebuildNote } from './old-rows.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
 import { codeOf, replan, unsupportedChange } from './replan.ts';
 import { differingSetting, readWritten, storeWritten, type WrittenJob } from './written-job.ts';
@@ -56,77 +54,86 @@ export interface CodeUpdateOptions extends CheckStateOptions {
 export interface CodeChange extends Omit<UpdateRequest, 'job'> {
   /** The caller has compared how the sources are parsed. */
   readonly hasSameParsing?: boolean;
-  /** The scripts and files that differ from those that the job last ran. */
-  readonly edited: readonly string[];
-  /** The digests from which `edited` was found. */
-  readonly judged: Version;
-  /** The job stays at rest, so a rebuild can wait until it resumes. */
-  readonly mayDefer?: boolean;
 }
 
-export interface CodeUpdated extends Updated {
-  readonly isDeferred?: boolean;
+/** New code that fits the stages of a job. */
+export interface PlannedCode {
+  readonly spec: JobSpec;
+  /** The job as it is written now; null if that has not changed. */
+  readonly written: WrittenJob | null;
+  /** A stage has other arguments or variables, or runs another script. */
+  readonly hasOtherSettings: boolean;
+  readonly notes: readonly string[];
 }
 
-/** @throws EDIT_NEEDS_REBUILD, EDIT_KEEPS_ROWS, JOB_STATE_REFUSED, UPDATE_UNSUPPORTED, OPERATOR_STATE_INCOMPATIBLE, ... */
-export async function updateCode(
+/** New code that has also loaded the job's state. */
+export interface CheckedCode extends PlannedCode {
+  readonly isChecked: true;
+}
+
+/** Stages the files of `change` and plans them. @throws JOB_STATE_REFUSED, UPDATE_UNSUPPORTED, ... */
+export async function planUpdate(
   options: CodeUpdateOptions,
   record: JobRecord,
   change: CodeChange,
-): Promise<CodeUpdated> {
+): Promise<PlannedCode> {
   const { leader, fs } = options;
   const { job } = record;
-  const { id, manifest, dropState = [] } = change;
+  const { id, manifest, dropState = [], hasSameParsing } = change;
   const stored = decodeJobSpec(record.spec);
-  // a retried request changes nothing (U3)
-  if (stored.code?.id === id)
-    return {
-      job,
-      revision: stored.code.revision,
-      notes: [],
-      isDeferred: await isOutdated(fs, job),
-    };
   checkUpdatable(record);
   if (stored.names === 'hydfs') leader.requireFeature(UPDATE_FEATURE, 'update a job');
   const code = nextCode(stored.code, id, dropState);
   const before = await readWritten(fs, record);
   const written = nextWritten(stored, before, change);
   if (manifest !== undefined) await adoptPackage(fs, job, { from: id, manifest, code: id });
-  const planned = await planCode(options, { id: job, spec: stored }, { ...change, code, written });
-  const oldRows = await judgeOldRows(options, planJob(job, stored), {
-    specs: [stored, planned.spec],
-    edited: [...change.edited, ...(hasOtherSettings(before, written) ? ['a setting'] : [])],
-    keepState: change.keepState,
-    isRunning: !isResting(record.state),
-  });
-  const isDeferred = oldRows.kind === 'rebuild';
-  if (isDeferred && !change.mayDefer) throw oldRows.need;
-  const ofRows = isDeferred ? [`${rebuildNote(oldRows.need)} when it resumes`] : oldRows.warnings;
-  const ofTables = [
-    ...planned.warnings,
-    ...(await checkTables(options, planJob(job, planned.spec), record)),
-  ];
+  const newCode = { code, written, hasSameParsing };
+  const { spec, warnings } = await planCode(options, { id: job, spec: stored }, newCode);
+  return {
+    spec,
+    written: written === before ? null : written,
+    hasOtherSettings: hasOtherSettings(before, written),
+    notes: warnings,
+  };
+}
+
+/** Loads the job's state and lookup tables into the new code. @throws OPERATOR_STATE_INCOMPATIBLE, TABLE_NOT_RELOADED, ... */
+export async function checkUpdate(
+  options: CodeUpdateOptions,
+  record: JobRecord,
+  { planned, dropState = [] }: { readonly planned: PlannedCode } & Pick<CodeChange, 'dropState'>,
+): Promise<CheckedCode> {
+  const { fs } = options;
+  const ofTables = await checkTables(options, planJob(record.job, planned.spec), record);
   const spec = withNextGeneration(planned.spec);
   checkSpec(spec, options.specBytesMax);
-  checkDropped(dropState, stored, spec);
-  const plan = planJob(job, spec);
-  const notes = await notesOnState(fs, plan, dropState);
+  checkDropped(dropState, decodeJobSpec(record.spec), spec);
+  const plan = planJob(record.job, spec);
+  const ofState = await notesOnState(fs, plan, dropState);
   const tasks = plan.tasks.filter(
     ({ stage, index }) => !record.tasks.get(taskKey(stage, index))?.done,
   );
   await checkState(options, { plan, tasks, stateOf: (task) => storedState(fs, task) });
-  const isRewritten = written !== null && written !== before;
-  const fingerprint = isRewritten ? specFingerprint(written.spec) : record.fingerprint;
-  if (isRewritten) await storeWritten(fs, job, written);
-  if (isDeferred) await markOutdated(fs, plan);
-  else await admitCode(fs, plan, change.judged);
-  failpoint('update.checked');
-  await leader.update(job, spec, fingerprint);
-  failpoint('update.decided');
-  return { job, revision: code.revision, notes: [...notes, ...ofTables, ...ofRows], isDeferred };
+  return { ...planned, spec, notes: [...ofState, ...planned.notes, ...ofTables], isChecked: true };
 }
 
-interface NewCode extends Pick<CodeChange, 'hasSameParsing'> {
+/** @param judged the digests of the scripts that were checked; null if the job must be rebuilt before it runs them */
+export async function applyUpdate(
+  { fs, leader }: CodeUpdateOptions,
+  { job, fingerprint }: JobRecord,
+  { spec, written }: CheckedCode,
+  judged: Version | null,
+): Promise<void> {
+  if (written !== null) await storeWritten(fs, job, written);
+  if (judged === null) await markOutdated(fs, planJob(job, spec));
+  else await admitCode(fs, planJob(job, spec), judged);
+  failpoint('update.checked');
+  await leader.update(job, spec, written === null ? fingerprint : specFingerprint(written.spec));
+  failpoint('update.decided');
+}
+
+interface NewCode {
+  readonly hasSameParsing?: boolean | undefined;
   readonly code: JobSpec['code'];
   readonly written: WrittenJob | null;
 }

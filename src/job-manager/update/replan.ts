@@ -39,7 +39,7 @@ export function unsupportedChange(
   { queriesFit = false } = {},
 ): Error {
   const orMove = change !== CHANGED_QUERY && (queries === undefined || queriesFit) ? OR_MOVE : '';
-  return fault('UPDATE_UNSUPPORTED', { name, change, orMove });
+  return fault('UPDATE_UNSUPPORTED', { name, change, orMove, needs: '' });
 }
 
 /**

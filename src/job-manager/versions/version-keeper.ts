@@ -8,15 +8,11 @@
  * 4. The replication slot of whichever has lost is dropped at once. Its record stays until the next edit or run.
  * 5. In a cluster, a followed query that needs wider types gets a new version of the same code.
  */
+
+import type { PackageManifest } from '../../api/index.ts';
 import { isLive } from '../../control/index.ts';
-import {
-  failpoint,
-  isFault,
-  type Logger,
-  randomId,
-  reasonOf,
-  type Timer,
-} from '../../core/index.ts';
+import { failpoint, isFault, type Logger, reasonOf, type Timer } from '../../core/index.ts';
+import type { JobSpec } from '../../job/index.ts';
 import {
   discarded,
   type Ending,
@@ -30,13 +26,13 @@ import { storeWarnings } from '../../worker/index.ts';
 import { readManifest } from '../package/job-package.ts';
 import { connectorHost, releaseJob } from '../resolve/external-systems.ts';
 import { isFollowed } from '../results/open-results.ts';
-import type { ResumeOptions } from '../resume/resume-job.ts';
 import { forgetJob } from '../runs/forget-job.ts';
+import type { KnownJobs } from '../runs/known-jobs.ts';
 import { typesToRebuildWith } from '../runs/narrow-types.ts';
 import { hasUnusedOverwrite } from '../runs/rebuild.ts';
 import { readablePlan } from '../stored/job-disk.ts';
+import type { CodeUpdateOptions } from '../update/code-update.ts';
 import { readWritten } from '../update/written-job.ts';
-import { type NewVersion, startVersion, type VersionRequest } from './new-version.ts';
 import { switchProgress } from './switch-progress.ts';
 
 /** Between two looks at a version that is being built, and before another try after an error. */
@@ -45,15 +41,30 @@ const RETRY_MS = 2000;
 
 type InTurn = <T>(work: () => Promise<T>) => Promise<T>;
 
+export interface VersionKeeperOptions extends CodeUpdateOptions {
+  readonly known: KnownJobs;
+  readonly log: Logger;
+  /** Starts a new version of `job` with the code of the failed job `filesOf` (5). */
+  readonly widen: (request: Widening) => Promise<unknown>;
+}
+
+export interface Widening {
+  readonly job: string;
+  readonly spec: JobSpec;
+  readonly manifest: PackageManifest;
+  readonly filesOf: string;
+  readonly inheritsReplacing: boolean;
+}
+
 export class VersionKeeper {
-  readonly #options: ResumeOptions & { readonly log: Logger };
+  readonly #options: VersionKeeperOptions;
   readonly #inTurn: InTurn;
   readonly #released = new Set<string>();
   /** The failures that have been considered for a rebuild, by job and time. */
   readonly #considered = new Set<string>();
 
   /** @param inTurn runs work between submissions. The other methods must be called in turn, unless they say otherwise. */
-  constructor(options: ResumeOptions & { readonly log: Logger }, inTurn: InTurn) {
+  constructor(options: VersionKeeperOptions, inTurn: InTurn) {
     this.#options = options;
     this.#inTurn = inTurn;
   }
@@ -103,16 +114,15 @@ export class VersionKeeper {
     }
   }
 
-  /** Starts a new version of `old`, which has none that is live, and forgets the jobs that it makes obsolete. */
-  async start(old: JobView, request: VersionRequest): Promise<NewVersion> {
+  /** Forgets the jobs that a new version of `old` has made obsolete. Returns warnings. */
+  async forgetObsolete(old: JobView): Promise<string[]> {
     const { known } = this.#options;
-    const started = await startVersion(this.#options, old, request);
     // A command may still be watching the last of those.
     const obsolete = known.pending(old.job).slice(0, -2);
-    const notes = [...started.notes];
+    const warnings: string[] = [];
     for (const view of [...obsolete, ...known.named(old.name).filter(wasReplaced)])
-      for (const text of await this.forget(view)) notes.push(`warning: ${text}`);
-    return { ...started, notes };
+      warnings.push(...(await this.forget(view)));
+    return warnings;
   }
 
   /** Cancels the version of `job` that is being built, if there is one, and then runs `work`. */
@@ -198,7 +208,7 @@ export class VersionKeeper {
 
   /** 5. A local job is rebuilt by its run. */
   async #rebuildFailed(): Promise<void> {
-    const { fs, known, random } = this.#options;
+    const { fs, known, widen } = this.#options;
     for (const view of this.#views().filter(({ state }) => state === 'failed')) {
       const failure = `${view.job} ${view.endedAt}`;
       const plan = this.#considered.has(failure) ? null : readablePlan(known.record(view.job));
@@ -211,10 +221,9 @@ export class VersionKeeper {
       const written = wider && (await readWritten(fs, view));
       const manifest = written && (await readManifest(fs, view.job, plan.spec.code?.id));
       if (written && manifest && known.find(view.name).job === old.job) {
-        const request = { id: randomId(random), spec: written.spec, manifest, filesOf: view.job };
-        const keepsOverwrite = await hasUnusedOverwrite(fs, plan);
-        const widening = { ...request, overwrite: false, keepsOverwrite };
-        await this.start(old, widening).catch((error: unknown) => {
+        const request = { job: old.job, spec: written.spec, manifest, filesOf: view.job };
+        const inheritsReplacing = await hasUnusedOverwrite(fs, plan);
+        await widen({ ...request, inheritsReplacing }).catch((error: unknown) => {
           if (!isFault(error) || error.code === 'CONTROL_UNAVAILABLE') throw error;
           return this.#warn(view.name, `the query was not rebuilt: ${error.message}`);
         });

@@ -42,7 +42,7 @@ export const innerLayers: Readonly<Record<string, string>> = {
   'src/connectors/kafka': '* client source sink kafka-connector.ts',
   'src/connectors/postgres': '* client source sink postgres-connector.ts',
   'src/job-manager':
-    'streams results package resolve stored runs update retry savepoints resume accept versions *',
+    'streams results package resolve stored runs update retry savepoints resume accept versions decide inspect execute *',
   'src/node': '* hosting node.ts reach.ts guests cluster index.ts',
 };
 

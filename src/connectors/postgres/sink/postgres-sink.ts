@@ -173,14 +173,14 @@ async function checkTarget(context: Context, connection: Connection): Promise<Ch
       `${context.url} is unlogged, so a crash of the server empties it, and ${outcome}; to keep the results, use ALTER TABLE ... SET LOGGED`,
     );
   }
-  if (table === null && context.isOfQuery) return { schema, isNew: true };
+  if (table === null && context.takesQueryResults) return { schema, isNew: true };
   if (table === null) return { schema };
   const may = (privilege: string): Promise<boolean> =>
     holds(connection, 'has_table_privilege($1::oid, $2)', [table.oid, privilege]);
   if (context.spec.apply || context.spec.isMaintained) {
     if (!(await may('DELETE')))
       throw failed(context, 'the user lacks the DELETE privilege on the table; grant it');
-  } else if (!context.isOfQuery || !(await may('SELECT'))) return { schema, ...findings };
+  } else if (!context.takesQueryResults || !(await may('SELECT'))) return { schema, ...findings };
   const hasRows = await holds(connection, `EXISTS (SELECT FROM ${quoteTable(table)})`);
   const names = progress && { id: quoteTable(table), progress: quoteTable(progress) };
   return { schema, hasRows, ...findings, ...(names && (await findOwner(names, connection))) };

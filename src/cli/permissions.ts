@@ -1,0 +1,16 @@
+import type { SubmitRequest } from '../api/index.ts';
+import type { Flags } from './options.ts';
+
+/** What the options of a run allow. One that is not given is left out, because an older node would reject its name. */
+export function permissionsOf(flags: Flags): Omit<SubmitRequest, 'spec'> {
+  const { overwrite, restart, to, dropState, keepState, replaceRows, dryRun } = flags;
+  return {
+    overwrite,
+    restart,
+    ...(dropState && { dropState }),
+    ...(keepState && { keepState }),
+    ...(replaceRows && { replaceRows }),
+    ...(dryRun && { dryRun }),
+    ...(to !== undefined && { ownOnly: true }),
+  };
+}

@@ -1,0 +1,208 @@
+/**
+ * Serves `run`, `update` and `dlq retry` in three steps, one command at a time:
+ *
+ *   inspect (facts) <-> decide (a plan, or all obstacles) -> execute, or describe for a dry run
+ *
+ * 1. Until `execute`, no job and no sink changes, and a refused command leaves no files. The exception is a version that
+ *    a further edit supersedes: it ends first, unless this is a dry run.
+ * 2. A repeated request with the id of an existing job returns that job, so a client that has lost the reply can retry.
+ */
+import type {
+  RetryRequest,
+  SubmitRequest,
+  Submitted,
+  Updated,
+  UpdateRequest,
+} from '../api/index.ts';
+import { tagConnectors } from '../connectors/index.ts';
+import { assert, combinedFault, isFault, randomId } from '../core/index.ts';
+import { checkControlLog } from '../job/index.ts';
+import { discarded, isResting } from '../leader/index.ts';
+import { confirmLeadership, removeUnused, unlessRefused } from './accept/unless-refused.ts';
+import type { Command } from './decide/command.ts';
+import { decide } from './decide/decide.ts';
+import type { Facts } from './decide/facts.ts';
+import { type Plan, type Refusal, refuse, type Supersede } from './decide/plan.ts';
+import { describeDecision } from './execute/describe.ts';
+import { execute } from './execute/execute.ts';
+import type { ExecuteOptions } from './execute/options.ts';
+import { cancelJob } from './execute/start-job.ts';
+import { firstFacts, withStoredStageName } from './inspect/earlier-job.ts';
+import { inspect } from './inspect/inspect.ts';
+import { checkRetryClient } from './package/client-versions.ts';
+import { checkSpec } from './resolve/check-spec.ts';
+import { followMove, type MovedJobOptions } from './resume/moved-job.ts';
+import { destinationTaken, KnownJobs } from './runs/known-jobs.ts';
+import { isOutdated } from './runs/script-versions.ts';
+import { forgetUnreadable } from './stored/unreadable-jobs.ts';
+
+const SUPERSEDED = discarded('the job was edited again');
+
+type Options = ExecuteOptions & MovedJobOptions;
+
+interface Decided {
+  readonly command: Command;
+  readonly facts: Facts;
+  readonly decision: Plan | Refusal | Supersede;
+}
+
+export class Commands {
+  readonly #options: Options;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  async submit({ retry, ...request }: SubmitRequest): Promise<Submitted> {
+    const { fs, random } = this.#options;
+    const { id = randomId(random), restart } = request;
+    const tagged = tagConnectors(request.spec);
+    const spec = restart ? tagged : await withStoredStageName(this.#options, tagged);
+    const command: Command = { ...request, verb: 'run', id, spec };
+    const { jobs } = await confirmLeadership(this.#options);
+    let submitted: Submitted = { kind: 'new', job: id }; // (2)
+    if (!jobs.has(id) && retry !== undefined) return this.#retry({ ...request, id }, retry);
+    if (!jobs.has(id)) {
+      await this.#catchUp(spec);
+      submitted = await this.carryOut(command);
+    }
+    if (submitted.kind !== 'new' || request.savepoint === undefined) return submitted;
+    return (await isOutdated(fs, submitted.job))
+      ? this.#rebuildRestored(submitted, command)
+      : submitted;
+  }
+
+  async update(request: UpdateRequest): Promise<Updated> {
+    const { known, versions } = this.#options;
+    const { jobs } = await confirmLeadership(this.#options);
+    await versions.settle();
+    const done: Submitted = jobs.has(request.id)
+      ? { kind: 'new', job: request.id } // (2)
+      : await this.carryOut({ ...request, verb: 'update' });
+    if (done.kind === 'planned')
+      return { job: done.job, revision: 0, notes: [], dryRun: done.dryRun };
+    const revision = known.planOf(done.job).spec.code?.revision ?? 1;
+    return { job: done.job, revision, notes: ('notes' in done && done.notes) || [] };
+  }
+
+  async carryOut(command: Command): Promise<Submitted> {
+    const facts = await firstFacts(this.#options, command);
+    return this.#act(await this.#decide(command, facts));
+  }
+
+  /** Gathers the facts that `decide` asks for. What keeps an inspection from ending is an obstacle too. */
+  async #decide(command: Command, known: Facts): Promise<Decided> {
+    const options = this.#optionsFor(known);
+    for (let facts = known; ; ) {
+      const decision = decide(facts, command);
+      try {
+        if (decision.kind === 'start') checkSpec(decision.spec, options.specBytesMax);
+        if (decision.kind !== 'inspect') return { command, facts, decision };
+        assert(facts[decision.topic] === undefined, `the fact ${decision.topic} is gathered once`);
+        facts = await inspect(options, decision, { command, facts });
+      } catch (error) {
+        if (!isFault(error) || error.domain !== 'user')
+          return unlessRefused(options, command.id, () => Promise.reject(error));
+        const found = decision.kind === 'inspect' ? (decision.obstacles ?? []) : [];
+        return { command, facts, decision: refuse(...found, error) };
+      }
+    }
+  }
+
+  async #act({ command, facts, decision }: Decided): Promise<Submitted> {
+    const options = this.#optionsFor(facts);
+    const { id, dryRun } = command;
+    if (decision.kind === 'supersede') {
+      const next = async (): Promise<Submitted> =>
+        this.#act(await this.#decide(command, { ...facts, isSuperseded: true }));
+      return dryRun ? next() : options.versions.discardFor(decision.job, SUPERSEDED, next);
+    }
+    if (dryRun && !asksClient(decision)) {
+      const describing = describeDecision(options, decision, { command, facts });
+      const described = await describing.finally(() => removeUnused(options, id));
+      return { kind: 'planned', job: facts.earlier?.view.job ?? id, dryRun: described };
+    }
+    if (decision.kind !== 'refuse') return execute(options, decision, { command, facts });
+    return unlessRefused(options, id, () => Promise.reject(combinedFault(decision.obstacles)));
+  }
+
+  /** A job that is rebuilt with other types may have another name, and counts as a run of the new one. */
+  #optionsFor({ earlier }: Facts): Options {
+    if (earlier?.needsTypes !== true) return this.#options;
+    const known = new KnownJobs({ ...this.#options, rebuilt: earlier.view.job });
+    return { ...this.#options, known };
+  }
+
+  /** Completes what earlier commands have begun, and notices a moved folder. That changes no result. */
+  async #catchUp(spec: SubmitRequest['spec']): Promise<void> {
+    const { known, leader, versions } = this.#options;
+    await forgetUnreadable(this.#options);
+    for (const view of leader.jobs()) {
+      if (view.name === spec.name && view.state === 'cancelling')
+        await cancelJob(this.#options, view);
+    }
+    await versions.settle();
+    const unfinished = known.unfinished(spec);
+    if (unfinished !== null) await followMove(this.#options, known.record(unfinished.job), spec);
+  }
+
+  /** The restored job is marked as outdated by now, so the same command completes its rebuild after a crash. */
+  async #rebuildRestored(
+    { job, notes = [] }: Extract<Submitted, { kind: 'new' }>,
+    { savepoint: _, ...command }: Command,
+  ): Promise<Submitted> {
+    const { known, leader, random } = this.#options;
+    const begun = leader.jobs().findLast(({ replaces }) => replaces === job);
+    if (begun !== undefined) return { kind: 'new', job: begun.job }; // (2)
+    if (!isResting(known.find(job).state)) await leader.suspend(job);
+    const rebuilt = await this.carryOut({ ...command, verb: 'rebuild', job, id: randomId(random) });
+    assert(rebuilt.kind === 'new', 'a rebuild starts a job');
+    return { ...rebuilt, notes: [...notes, ...(rebuilt.notes ?? [])] };
+  }
+
+  /** Retries dead letters by themselves, or in a run over all input. */
+  async #retry(
+    request: SubmitRequest & { readonly id: string },
+    { job: name, letters }: RetryRequest,
+  ): Promise<Submitted> {
+    const { known, leader } = this.#options;
+    checkControlLog(leader.nodes(), 'retry dead letters');
+    const { job, state } = known.find(name);
+    const plan = known.planOf(job);
+    if (request.manifest !== undefined) checkRetryClient(request, plan.spec);
+    const rivals = isResting(state) ? known.rivals(plan.spec) : [];
+    if (rivals.length > 0) throw destinationTaken(rivals[0]);
+
+    const command: Command = { ...request, verb: 'retry', job, spec: undefined };
+    // The code is loaded only if there is something to retry.
+    let deciding: Promise<Decided> | undefined;
+    const decided = (): Promise<Decided> => {
+      deciding ??= firstFacts(this.#options, command).then((facts) => this.#decide(command, facts));
+      return deciding;
+    };
+    const retried = await this.#options.letters.take({
+      job,
+      letters,
+      mayContinue: async () => (await decided()).decision.kind === 'continue',
+      prepare: async () => void (await this.#act(await decided())),
+    });
+    if (retried.kind === 'edited') return this.#act(await decided());
+    if (retried.kind === 'anew')
+      return this.carryOut({ ...command, verb: 'rerun', reason: retried.reason });
+    if (retried.kind === 'taken') {
+      const decision = (await deciding)?.decision;
+      const notes = decision?.kind === 'continue' ? decision.notes : [];
+      return { ...retried, kind: 'retried', job, ...(notes.length > 0 && { notes }) };
+    }
+    const isOver = state === 'finished' || state === 'stopped';
+    const isComplete = !isOver || (await known.isComplete(known.find(job), plan));
+    return isComplete ? { kind: 'unchanged', job, open: retried.open } : { kind: 'ended', job };
+  }
+}
+
+/** The client answers these refusals by itself: it submits again under another name, or with more of stdin. */
+function asksClient(decision: Plan | Refusal): boolean {
+  if (decision.kind !== 'refuse') return false;
+  const [{ code, parameters }] = decision.obstacles;
+  return code === 'JOB_UNDER_OTHER_NAME' || 'lateField' in parameters;
+}

@@ -1,0 +1,132 @@
+/**
+ * What happens to the rows that a sink already has, if a new job would only add its own.
+ *
+ * A job *repeats a load* if an earlier run of its name has written the sink, or if the same query, or an edit of a
+ * `rainstorm sql` command, has loaded the same unchanged files into it.
+ *
+ * | The table has rows, and the job    | without a flag           | with `--overwrite`                          |
+ * |------------------------------------|--------------------------|---------------------------------------------|
+ * | repeats a load                     | is refused               | replaces them                               |
+ * | upserts                            | keeps them               | keeps them, with a warning                  |
+ * | inserts                            | keeps them, and warns    | is refused                                  |
+ *
+ * `--overwrite` has kept the rows in some releases and deleted them in another, so by itself it deletes only where no
+ * program can have relied on keeping them. `--replace-rows` and `again=append` say which is meant.
+ */
+import { type Fault, fault } from '../../core/index.ts';
+import {
+  ALL_ROWS,
+  isUpsert,
+  type JobSink,
+  type JobSpec,
+  ownsRows,
+  queryBefore,
+  sinksOf,
+  withSinks,
+} from '../../job/index.ts';
+import { isNamedByCommand } from '../runs/rebuild.ts';
+import { addsToTable, findingsOf, isQueryTable, withoutOptions } from '../runs/row-holders.ts';
+import type { Permissions } from './command.ts';
+import type { History, Role } from './facts.ts';
+
+interface Earlier {
+  readonly role: Role;
+  readonly history: History;
+  /** The URLs that have results of earlier runs of the job's name. */
+  readonly delivered: readonly string[];
+}
+
+type Verdict =
+  | { readonly kind: 'add'; readonly warning?: string }
+  | { readonly kind: 'replace'; readonly warning?: string }
+  | { readonly kind: 'refuse'; readonly obstacle: Fault };
+
+export function judgeAddedRows(
+  spec: JobSpec,
+  earlier: Earlier,
+  { overwrite = false }: Permissions,
+): { spec: JobSpec; obstacles: Fault[]; warnings: string[] } {
+  const obstacles: Fault[] = [];
+  const warnings: string[] = [];
+  const sinks = sinksOf({ id: '', spec }).map((output) => {
+    if (!addsToTable(output)) return output.sink;
+    const verdict = judgeTable(output, earlier, overwrite && earlier.role.rebuilt === null);
+    if (verdict.kind === 'refuse') obstacles.push(verdict.obstacle);
+    else if (verdict.warning !== undefined) warnings.push(`warning: ${verdict.warning}`);
+    return verdict.kind === 'replace' ? { ...output.sink, replacesRows: ALL_ROWS } : output.sink;
+  });
+  obstacles.push(...refusedRedelivery(spec, earlier.delivered));
+  return { spec: withSinks(spec, sinks), obstacles, warnings };
+}
+
+function judgeTable(output: JobSink, earlier: Earlier, overwrite: boolean): Verdict {
+  const { sink } = output;
+  const url = sink.file;
+  const { hasRows, owner, hasProgress, misfit } = findingsOf(sink);
+  const ambiguous = { kind: 'refuse', obstacle: fault('OVERWRITE_AMBIGUOUS', { url }) } as const;
+  // An empty table has nothing to lose, and only a job that replaces its rows may change its columns.
+  if (overwrite && !hasRows && misfit?.reshapedTo !== undefined) return { kind: 'replace' };
+
+  if (isUpsert(sink)) {
+    if (!overwrite || !hasRows) return { kind: 'add' };
+    // A job has replaced this table before, perhaps by this very command, so keeping its rows could mislead.
+    if (owner !== undefined) return ambiguous;
+    const warning = `--overwrite does not delete the rows of ${url}, so keys without a new result stay; pass --replace-rows to delete them`;
+    return { kind: 'add', warning };
+  }
+
+  const repeated = repeatedLoad(output, earlier);
+  if (repeated !== null) {
+    if (overwrite) return { kind: 'replace' };
+    return { kind: 'refuse', obstacle: fault('TABLE_FILLED', { name: repeated, url }) };
+  }
+  if (!hasRows || sink.replacesRows !== undefined) return { kind: 'add' };
+  if (!overwrite) {
+    const warning = `${url} already has rows, and the query adds its own to them; add again=append to the URL to append without this warning, or pass --replace-rows to replace them`;
+    return { kind: 'add', warning };
+  }
+  // No job has ever written this database, so this is no recurring load, and added totals would count twice.
+  if (!hasProgress && isAggregation(output))
+    return { kind: 'replace', warning: `--overwrite deletes the rows that ${url} has now` };
+  return ambiguous;
+}
+
+/** The name of the job whose load `output` repeats, if any. */
+function repeatedLoad(
+  { spec, sink }: JobSink,
+  { role, history, delivered }: Earlier,
+): string | null {
+  if (delivered.includes(sink.file)) return spec.name;
+  if (role.rebuilt !== null || !findingsOf(sink).hasRows) return null;
+  const load = history.loads.find(
+    (earlier) =>
+      earlier.tables.includes(withoutOptions(sink.file)) && isSameProgram(earlier.spec, spec),
+  );
+  return load?.spec.name ?? null;
+}
+
+/** An edited `rainstorm sql` command gets another name, so nothing shows that it is another program. */
+function isSameProgram(earlier: JobSpec, spec: JobSpec): boolean {
+  if (earlier.name === spec.name || isNamedByCommand(earlier) || isNamedByCommand(spec))
+    return true;
+  const digests = (earlier.queries ?? []).map(({ digest }) => digest);
+  return (spec.queries ?? []).some(({ digest }) => digests.includes(digest));
+}
+
+function isAggregation(output: JobSink): boolean {
+  const operators = queryBefore(output)?.query.plan?.operators ?? [];
+  return operators.some(({ name }) => name === 'aggregate');
+}
+
+/** Delivered results stay everywhere but in the tables of queries, so a new run would send them a second time. */
+export function refusedRedelivery(spec: JobSpec, delivered: readonly string[]): Fault[] {
+  const obstacles: Fault[] = [];
+  for (const output of sinksOf({ id: '', spec })) {
+    const { sink } = output;
+    const isDeclared = sink.again === 'append' || sink.again === 'new-files';
+    const isIntended = isDeclared || isUpsert(sink) || ownsRows(sink) || isQueryTable(output);
+    if (delivered.includes(sink.file) && !isIntended)
+      obstacles.push(fault('DESTINATION_DELIVERED', { name: spec.name, url: sink.file }));
+  }
+  return obstacles;
+}

@@ -1,0 +1,144 @@
+/**
+ * Decides how a job gets the scripts of a command that continues it.
+ *
+ * 1. The job is updated in place if its state fits. Otherwise a followed job with queries gets a new version.
+ * 2. A command with other scripts than the version that is being built discards that version.
+ * 3. A discarded version may have taken a table. Then even scripts that fit get a new version, which takes it back.
+ * 4. So does any edit after a version has switched only some of its tables.
+ * 5. A job that has produced nothing starts over instead of being refused, as after a slip in its script.
+ */
+import { type Fault, fault } from '../../core/index.ts';
+import { isResting } from '../../leader/index.ts';
+import { isFollowed } from '../results/open-results.ts';
+import type { Permissions } from './command.ts';
+import { decideRebuild } from './decide-rebuild.ts';
+import { decideStart } from './decide-start.ts';
+import type { EarlierJob, Facts, ScriptFacts } from './facts.ts';
+import { judgeOldRows } from './old-rows.ts';
+import { type Decision, refuse } from './plan.ts';
+import { RUN_AGAIN, refusedEdit, restartNeeds } from './remedies.ts';
+
+/** Why the job cannot continue in place. The caller decides what happens instead. */
+type NotInPlace =
+  | { readonly kind: 'misfit'; readonly misfit: Fault }
+  | { readonly kind: 'start-over' };
+
+export function decideEdit(facts: Facts, permissions: Permissions, earlier: EarlierJob): Decision {
+  const { verb, keepState } = permissions;
+  const { view, plan } = earlier;
+  if (verb === 'run' && !isResting(view.state)) return decideAttach(facts, permissions, earlier);
+  if (verb !== 'retry' && earlier.building !== null && !facts.isSuperseded)
+    return { kind: 'supersede', job: view.job }; // (2)
+  const { scripts } = facts;
+  if (scripts === undefined) return { kind: 'inspect', topic: 'scripts' };
+
+  const isEdit = verb === 'update' || scripts.edited.length > 0 || scripts.mayHaveLostTable;
+  const mayReplace = isEdit && verb !== 'retry' && !view.isPending;
+  if (mayReplace && (scripts.mayHaveLostTable || scripts.isHalfSwitched)) {
+    if (canStartVersion(facts, permissions))
+      return decideRebuild(facts, permissions, { kind: 'asked' }); // (3, 4)
+    if (scripts.isHalfSwitched) {
+      const change = 'its last version has switched only some of its tables';
+      const remedies = { orMove: RUN_AGAIN, needs: restartNeeds(earlier) };
+      return refuse(fault('UPDATE_UNSUPPORTED', { name: view.name, change, ...remedies }));
+    }
+  }
+
+  const inPlace = decideInPlace(facts, permissions, earlier);
+  if (inPlace.kind === 'start-over')
+    return decideStart(facts, permissions, { kind: 'run', rebuilt: null, discardsWork: true });
+  if (inPlace.kind !== 'misfit') return inPlace;
+  const { misfit } = inPlace;
+  if (!mayReplace) return refuse(misfit);
+  if (keepState || plan.spec.queries === undefined || !isFollowed(plan))
+    return refuse(refusedEdit(misfit, earlier));
+
+  const resumeFirst = refuse(refusedEdit(misfit, earlier, { isResting: true }));
+  if (facts.definition === null) return resumeFirst;
+  const version = decideRebuild(facts, permissions, { kind: 'misfit', misfit });
+  // The advice to resume is given only if a version would then be accepted.
+  return version.kind === 'start' && !canStartVersion(facts, permissions) ? resumeFirst : version;
+}
+
+/** A running job changes its code only by `update`, which switches all of its tasks together. */
+function decideAttach(facts: Facts, { dropState }: Permissions, { view }: EarlierJob): Decision {
+  const command = `rainstorm update ${view.name}`;
+  if (dropState !== undefined) {
+    const problem = `${view.name} is running; pass --drop-state to \`${command}\``;
+    return refuse(fault('USAGE', { problem }));
+  }
+  if (facts.scripts === undefined) return { kind: 'inspect', topic: 'scripts' };
+  if (facts.edit === undefined) return { kind: 'inspect', topic: 'edit' };
+  const { edited } = facts.scripts;
+  const warning = `warning: the job keeps running the old version of ${edited.join(', ')}; switch to the new one with \`${command}\``;
+  const notes = edited.length > 0 ? [warning] : [];
+  return { kind: 'continue', code: null, isRebuiltNext: false, notes };
+}
+
+/** A version needs a process that runs it: that of the running job for `update`, and otherwise the command's own. */
+function canStartVersion({ definition, earlier }: Facts, { verb }: Permissions): boolean {
+  if (definition === null || earlier === null) return false;
+  return verb === 'update' ? earlier.atWork !== null : isResting(earlier.view.state);
+}
+
+/** Continues the job with its state, unless its edited steps have made rows that a rebuild must replace. */
+export function decideInPlace(
+  facts: Facts,
+  permissions: Permissions,
+  earlier: EarlierJob,
+): Decision | NotInPlace {
+  const { scripts, edit, state } = facts;
+  const { verb, keepState } = permissions;
+  const { view, plan } = earlier;
+  if (scripts === undefined) return { kind: 'inspect', topic: 'scripts' };
+  const mayStartOver = verb === 'run' && plan.spec.savepoint === undefined && !view.isPending;
+  if (mayStartOver && scripts.hasLostSource) return { kind: 'start-over' };
+  const orStartOver = (misfit: Fault): NotInPlace =>
+    mayStartOver && hasNothingToLose(misfit, earlier, scripts)
+      ? { kind: 'start-over' } // (5)
+      : { kind: 'misfit', misfit };
+
+  if (edit === undefined) return { kind: 'inspect', topic: 'edit' };
+  if (edit.kind === 'misfit') return orStartOver(edit.misfit);
+  const hasOldRows = edit.code !== null && !(mayStartOver && scripts.hasMadeNothing);
+  const oldRows = judgeOldRows(facts, earlier, {
+    specs: [plan.spec, edit.code?.spec ?? plan.spec],
+    edited: hasOldRows
+      ? [...scripts.edited, ...(edit.code.hasOtherSettings ? ['a setting'] : [])]
+      : [],
+    isOutdated: hasOldRows && scripts.isOutdated,
+    isRunning: !isResting(view.state),
+    keepState,
+  });
+  if (oldRows.kind === 'inspect' || oldRows.kind === 'refuse') return oldRows;
+  const isDeferred = verb === 'update' && earlier.atWork === null;
+  if (oldRows.kind === 'rebuild' && !isDeferred)
+    return decideStepsRebuild(facts, permissions, earlier, oldRows.change);
+
+  if (state === undefined) return { kind: 'inspect', topic: 'state' };
+  if (state.kind === 'misfit') return orStartOver(state.misfit);
+  const isRebuiltNext = oldRows.kind === 'rebuild';
+  const notes = isRebuiltNext
+    ? [`${oldRows.change}, so the job is rebuilt when it resumes`]
+    : oldRows.warnings;
+  return { kind: 'continue', code: state.code, isRebuiltNext, notes };
+}
+
+function hasNothingToLose({ code }: Fault, { written }: EarlierJob, scripts: ScriptFacts): boolean {
+  if (code === 'SOURCE_SETTING_CHANGED') return !written.includes(true);
+  return code === 'UPDATE_UNSUPPORTED' && scripts.hasMadeNothing;
+}
+
+function decideStepsRebuild(
+  facts: Facts,
+  permissions: Permissions,
+  { view, plan }: EarlierJob,
+  change: string,
+): Decision {
+  if (view.state === 'finished' || view.state === 'stopped')
+    return decideRebuild(facts, permissions, { kind: 'rerun', reason: change });
+  const isBoundedUpdate = permissions.verb === 'update' && !isFollowed(plan);
+  if (isBoundedUpdate || !canStartVersion(facts, permissions))
+    return refuse(fault('EDIT_NEEDS_REBUILD', { name: view.name, change }));
+  return decideRebuild(facts, permissions, { kind: 'steps', change });
+}

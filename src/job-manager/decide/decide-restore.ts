@@ -1,0 +1,99 @@
+/**
+ * Decides whether a job that starts from a savepoint keeps the saved state. A restored query writes only the differences
+ * from that state, so its sinks must hold the results of the savepoint.
+ *
+ * 1. A table that another job has taken over is refused, before the restore discards any job.
+ * 2. Unless each sink is shown to hold those results, the restored job is rebuilt. If it cannot be, it is refused
+ *    without `--keep-state`, except for the differences that `savepoints/continued-tables.ts` allows.
+ * 3. Edited steps count as they do for any other command (`old-rows.ts`).
+ */
+import { sharedTargets } from '../../connectors/index.ts';
+import { type Fault, fault, present } from '../../core/index.ts';
+import { type JobPlan, type JobSpec, sinkSpecs } from '../../job/index.ts';
+import { listed } from '../runs/obstacles.ts';
+import { findingsOf } from '../runs/row-holders.ts';
+import { warningsOfEmptyQueries } from '../savepoints/empty-queries.ts';
+import type { RestoreFacts } from '../savepoints/restore.ts';
+import type { Permissions } from './command.ts';
+import type { Facts } from './facts.ts';
+import { findObstacles, judgeOldRows, type OldRows } from './old-rows.ts';
+import { type Decision, type Question, type Refusal, refuse, type StartPlan } from './plan.ts';
+import { obstaclesToReplacing } from './replaced-rows.ts';
+import { fitTables } from './table-shapes.ts';
+
+const OUTCOME = 'it gets only the rows that change, so others may be missing or outdated';
+
+export function decideRestore(facts: Facts, permissions: Permissions, start: StartPlan): Decision {
+  const { history, restore } = present(facts.accepted, 'a restore is decided once it is accepted');
+  const found = present(restore, 'an accepted restore has its facts');
+  const { spec, obstacles } = fitTables(start.spec);
+  obstacles.unshift(...takenTables(spec), ...sharedTargets({ id: '', spec }));
+  if (obstacles.length > 0) return refuse(...obstacles);
+
+  const oldRows = judgeSavedRows(facts, permissions, found);
+  if (oldRows.kind === 'inspect' || oldRows.kind === 'refuse') return oldRows;
+  if (oldRows.kind === 'rebuild') {
+    const own = sinkSpecs(found.saved).map(({ file }) => file);
+    const occupied = obstaclesToReplacing(spec, { own, history }, permissions);
+    if (occupied.length > 0) return refuse(...occupied);
+    const notes = [...start.notes, `${oldRows.change}, so the job is rebuilt`];
+    return { ...start, spec, isRebuiltNext: true, notes };
+  }
+  if (found.handoverProblem !== null) return refuse(mismatch(spec, found.handoverProblem));
+  const { warnings } = oldRows;
+  const ofQueries = warningsOfEmptyQueries(found.saved, spec, warnings);
+  return { ...start, spec, notes: [...start.notes, ...found.notes, ...ofQueries, ...warnings] };
+}
+
+/** 1. */
+function takenTables(spec: JobSpec): Fault[] {
+  const obstacles: Fault[] = [];
+  for (const sink of sinkSpecs(spec)) {
+    const { owner } = findingsOf(sink);
+    if (owner === undefined || sink.ownedBy === undefined || owner.id === sink.ownedBy) continue;
+    const problem = `the job ${owner.name} (${owner.id.slice(0, 8)}) has taken over ${sink.file}, so its rows no longer fit the savepoint; to return to earlier code, run or update that job with the code, without --from and --restart`;
+    obstacles.push(mismatch(spec, problem));
+  }
+  return obstacles;
+}
+
+function judgeSavedRows(
+  facts: Facts,
+  { keepState }: Permissions,
+  { plan, saved, differences, edited }: RestoreFacts,
+): OldRows | Question | Refusal {
+  const ofSinks = judgeSinks(facts, { plan, differences, keepState });
+  if (ofSinks.kind !== 'keep' || !saved.queries || !plan.spec.queries) return ofSinks;
+  const job = { plan, written: [], canBeSaved: false };
+  const ofSteps = judgeOldRows(facts, job, { specs: [saved, plan.spec], edited, keepState }); // (3)
+  if (ofSteps.kind !== 'keep') return ofSteps;
+  return { kind: 'keep', warnings: [...ofSinks.warnings, ...ofSteps.warnings] };
+}
+
+interface Sinks extends Pick<RestoreFacts, 'differences'>, Pick<Permissions, 'keepState'> {
+  readonly plan: JobPlan;
+}
+
+/** 2. */
+function judgeSinks(
+  facts: Facts,
+  { plan, differences, keepState }: Sinks,
+): OldRows | Question | Refusal {
+  if (differences.length === 0) return { kind: 'keep', warnings: [] };
+  const obstacles = keepState ? ['--keep-state is set'] : findObstacles(facts, plan);
+  if (!Array.isArray(obstacles)) return obstacles;
+  if (obstacles.length === 0) return { kind: 'rebuild', change: differences[0].change };
+  const warnings: string[] = [];
+  const refusals: Fault[] = [];
+  for (const { change, isAllowed } of differences) {
+    const cause = `${change}, and is not rebuilt, because ${listed(obstacles)}`;
+    const remedy = `give it the rows that belong to this savepoint, use a newer one, or pass --keep-state to accept that ${OUTCOME}`;
+    if (isAllowed || keepState) warnings.push(`warning: ${cause}; ${OUTCOME}`);
+    else refusals.push(mismatch(plan.spec, `${cause}; ${remedy}`));
+  }
+  return refusals.length > 0 ? refuse(...refusals) : { kind: 'keep', warnings };
+}
+
+function mismatch({ name }: JobSpec, problem: string): Fault {
+  return fault('SAVEPOINT_MISMATCH', { name, problem });
+}

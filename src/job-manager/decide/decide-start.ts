@@ -1,0 +1,132 @@
+/** Decides whether a new job may start, and what it does to the files, tables and topics that it writes. */
+import { canCatchUp, sharedTargets } from '../../connectors/index.ts';
+import { type Fault, fault } from '../../core/index.ts';
+import { type JobSpec, lookedUpSources, ownsRows, sinkSpecs } from '../../job/index.ts';
+import { destinationTaken, type Rival } from '../runs/known-jobs.ts';
+import { findingsOf } from '../runs/row-holders.ts';
+import { isQueried } from '../streams/limit-tasks.ts';
+import { judgeAddedRows, refusedRedelivery } from './added-rows.ts';
+import { isRestore, type Permissions } from './command.ts';
+import { decideRestore } from './decide-restore.ts';
+import type { AcceptedFacts, Facts, OpenedFacts, Role } from './facts.ts';
+import { type Decision, refuse, type StartPlan } from './plan.ts';
+import { judgePreviousRun } from './previous-run.ts';
+import { belongsToItsProcess } from './remedies.ts';
+import { obstaclesToReplacing, replacingSinks } from './replaced-rows.ts';
+import { fitTables, obstaclesInRetypedKeys } from './table-shapes.ts';
+
+/** @param found the obstacles that the caller has found, which a refusal lists first */
+export function decideStart(
+  facts: Facts,
+  permissions: Permissions,
+  role: Role,
+  found: readonly Fault[] = [],
+): Decision {
+  const { opened, accepted } = facts;
+  if (role.kind === 'rerun') {
+    if (accepted === undefined) return { kind: 'inspect', topic: 'accepted', role };
+    return startPlan(accepted, role, []);
+  }
+  const rivals = opened?.rivals ?? facts.rivals;
+  const mayDiscard = role.kind === 'run' && permissions.overwrite === true;
+  const obstacles = [...found, ...obstaclesInRivals(rivals, facts, { overwrite: mayDiscard })];
+  if (opened === undefined) return { kind: 'inspect', topic: 'opened', role, obstacles };
+
+  // The file of a rival exists because of it, which is one obstacle and not two.
+  if (obstacles.length === found.length) obstacles.push(...opened.refusals);
+  // Only its plan says whether a query replaces its earlier results.
+  const hasQuerySinks =
+    isQueried(opened.job) && sinkSpecs(opened.job.spec).some((sink) => sink.connector);
+  if (!hasQuerySinks && !isRestore(permissions, role))
+    obstacles.push(...refusedRedelivery(opened.job.spec, keptUrls(opened, role)));
+  const needsPlan = hasQuerySinks && opened.refusals.length === 0;
+  if (obstacles.length > 0 && !needsPlan) return refuse(...obstacles);
+  if (accepted === undefined) return { kind: 'inspect', topic: 'accepted', role, obstacles };
+
+  const plan = startPlan(accepted, role, rivals);
+  const decided = accepted.restore
+    ? decideRestore(facts, permissions, plan)
+    : decideSinks({ opened, accepted }, permissions, plan);
+  if (obstacles.length === 0 || decided.kind === 'inspect') return decided;
+  return refuse(...obstacles, ...(decided.kind === 'refuse' ? decided.obstacles : []));
+}
+
+function startPlan(
+  { spec, destinations, notes }: AcceptedFacts,
+  role: Role,
+  rivals: readonly Rival[],
+): StartPlan {
+  return {
+    kind: 'start',
+    role,
+    spec,
+    destinations,
+    rivals,
+    backups: [],
+    isRebuiltNext: false,
+    notes,
+  };
+}
+
+export function obstaclesInRivals(
+  rivals: readonly Rival[],
+  facts: Facts,
+  { overwrite }: Pick<Permissions, 'overwrite'>,
+): Fault[] {
+  const working = rivals.filter((rival) => belongsToItsProcess(rival, facts));
+  if (working.length > 0)
+    return working.map(({ name, job }) => fault('JOB_AT_WORK', { name, job: job.slice(0, 8) }));
+  return overwrite ? [] : rivals.map(destinationTaken);
+}
+
+/** The URLs that keep results of earlier runs. A version replaces all of them, or is refused for that reason. */
+function keptUrls({ delivered }: OpenedFacts, { kind, rebuilt }: Role): string[] {
+  if (kind === 'version') return [];
+  return delivered.filter((url) => !rebuilt?.sinks.some(({ file }) => file === url));
+}
+
+function decideSinks(
+  { opened, accepted }: { readonly opened: OpenedFacts; readonly accepted: AcceptedFacts },
+  permissions: Permissions,
+  plan: StartPlan,
+): Decision {
+  const { role } = plan;
+  const { history } = accepted;
+  const replacing = replacingSinks(accepted.spec, role, permissions);
+  const delivered = keptUrls(opened, role);
+  const added = judgeAddedRows(replacing, { role, history, delivered }, permissions);
+  const fitted = fitTables(added.spec);
+  const spec = withHeldQueries(fitted.spec);
+  const previous = judgePreviousRun({ ...plan, spec }, history.previous, {
+    ...permissions,
+    delivered: opened.delivered,
+  });
+  const own = [...opened.delivered, ...(role.rebuilt?.sinks.map(({ file }) => file) ?? [])];
+  const obstacles = [
+    ...sharedTargets({ id: '', spec }),
+    ...added.obstacles,
+    ...(role.rebuilt === null ? [] : obstaclesInRetypedKeys(spec, history.previous?.plan.spec)),
+    ...obstaclesToReplacing(spec, { own, history }, permissions),
+    ...fitted.obstacles,
+    ...previous.obstacles,
+  ];
+  if (obstacles.length > 0) return refuse(...obstacles);
+  const notes = [...previous.warnings, ...added.warnings, ...fitted.warnings, ...plan.notes];
+  return { ...plan, spec, backups: previous.backups, notes };
+}
+
+/**
+ * `spec`, whose queries hold their first results until their followed sources have been read once
+ * (`connectors/reread-source.ts`). That keeps the rows that they replace, and completes the tables of `lookup()`.
+ */
+function withHeldQueries(spec: JobSpec): JobSpec {
+  const isReplacing = sinkSpecs(spec).some((sink) => ownsRows(sink) && findingsOf(sink).hasRows);
+  const isHeld = isReplacing || spec.replaces !== undefined;
+  // The snapshot of a database table is waited for anyway.
+  const tables = lookedUpSources(spec).filter((i) => spec.sources[i].readBy === undefined);
+  if ((!isHeld && tables.length === 0) || spec.queries === undefined) return spec;
+  const sources = spec.sources.map((source, i) =>
+    canCatchUp(source) && (isHeld || tables.includes(i)) ? { ...source, isReread: true } : source,
+  );
+  return { ...spec, sources };
+}

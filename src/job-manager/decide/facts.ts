@@ -1,0 +1,140 @@
+/**
+ * What `decide` may know. The first facts are cheap and always present. The others load user code or contact other
+ * systems, so `decide` asks for each of them only when the plan depends on it.
+ */
+import type { Fault } from '../../core/index.ts';
+import type { JobPlan, JobSink, JobSpec, RebuiltJob } from '../../job/index.ts';
+import type { JobView } from '../../leader/index.ts';
+import type { OpenedJob } from '../resolve/resolve-job.ts';
+import type { AcceptedSinks } from '../runs/accept-sinks.ts';
+import type { Rival } from '../runs/known-jobs.ts';
+import type { InputFacts } from '../runs/obstacles.ts';
+import type { Version } from '../runs/script-versions.ts';
+import type { RestoreFacts } from '../savepoints/restore.ts';
+import type { CheckedCode, PlannedCode } from '../update/code-update.ts';
+
+export interface Facts {
+  /** The job as the command defines it. Null if an old release started it, and the command names no job file. */
+  readonly definition: JobSpec | null;
+  /** The job that the command continues or replaces. */
+  readonly earlier: EarlierJob | null;
+  /** The name under which this `rainstorm sql` command already runs, since it was resumed with other types. */
+  readonly otherName: string | null;
+  /** The id of a run of this definition that has ended without completing its output files. */
+  readonly unexported: string | null;
+  readonly rivals: readonly Rival[];
+  /** A local job belongs to the process that waits for it, and no other command may end it. */
+  readonly sparesWorking: boolean;
+  /** The version that `earlier` was building has been discarded. */
+  readonly isSuperseded?: true;
+  readonly scripts?: ScriptFacts;
+  readonly edit?: Fit<PlannedCode | null>;
+  readonly state?: Fit<CheckedCode | null>;
+  readonly input?: InputFacts;
+  readonly opened?: OpenedFacts;
+  readonly accepted?: AcceptedFacts;
+}
+
+export interface EarlierJob {
+  readonly view: JobView;
+  readonly plan: JobPlan;
+  /** Whether the command has the settings of the job. */
+  readonly isSame: boolean;
+  /** The first setting that differs, if the job has stored how it was written. */
+  readonly difference: string | null;
+  /** It waits for wider types, and the command differs from it in nothing but types. */
+  readonly needsTypes: boolean;
+  /** The new version that it is building. */
+  readonly building: JobView | null;
+  /** That version has the settings and scripts of the command. */
+  readonly isBuildingSame: boolean;
+  /** It or one of its versions, if that is not at rest. */
+  readonly atWork: JobView | null;
+  /** It has failed without a result. */
+  readonly leftNothing: boolean;
+  /** For each sink, whether it has results. */
+  readonly written: readonly boolean[];
+  /** The id of the savepoint from which it, or a job that it rebuilds, has started. */
+  readonly savepoint: string | undefined;
+  /** Whether a savepoint could be taken of it. */
+  readonly canBeSaved: boolean;
+}
+
+export interface ScriptFacts {
+  /** The digests of the scripts as they are now. */
+  readonly judged: Version;
+  /** The scripts and files that differ from those that the job last ran. */
+  readonly edited: readonly string[];
+  /** It has taken an edit or a savepoint, and awaits its rebuild. */
+  readonly isOutdated: boolean;
+  /** No stage has results or state. */
+  readonly hasMadeNothing: boolean;
+  /** It has failed without a result, and a source has other content now. */
+  readonly hasLostSource: boolean;
+  /** A discarded version may have taken one of its tables. */
+  readonly mayHaveLostTable: boolean;
+  /** It is a version that has taken over with only some of its tables. */
+  readonly isHalfSwitched: boolean;
+}
+
+/** Whether new code fits the stored job. `code` is null if the job continues with the code that it has. */
+export type Fit<Code> =
+  | { readonly kind: 'fits'; readonly code: Code }
+  | { readonly kind: 'misfit'; readonly misfit: Fault };
+
+/** How a new job relates to the earlier one. */
+export interface Role {
+  /** A `version` runs beside the earlier job until it has caught up. The others take its place at once. */
+  readonly kind: 'run' | 'version' | 'rerun';
+  /** What the new job needs to read the earlier one's input again; null if it only starts over. */
+  readonly rebuilt: RebuiltJob | null;
+  /** The unfinished work of the earlier job is discarded. */
+  readonly discardsWork: boolean;
+}
+
+/** A new job whose Python files have described themselves. None of its external systems has been contacted. */
+export interface OpenedFacts {
+  readonly job: OpenedJob;
+  readonly rivals: readonly Rival[];
+  /** What becomes of each output file, unless `refusals` has a reason against it. */
+  readonly destinations: AcceptedSinks;
+  readonly refusals: readonly Fault[];
+  /** The URLs to which earlier runs of its name have sent results. */
+  readonly delivered: readonly string[];
+}
+
+/** A new job whose queries are compiled, and whose sinks have what their checks have found. */
+export interface AcceptedFacts {
+  readonly spec: JobSpec;
+  readonly destinations: AcceptedSinks;
+  readonly notes: readonly string[];
+  readonly history: History;
+  readonly restore?: RestoreFacts;
+}
+
+/** What other jobs have done to the sinks of a new one. */
+export interface History {
+  /** The newest run of its name. */
+  readonly previous: PreviousRun | null;
+  /** All runs of its name, with their versions. */
+  readonly runs: readonly JobPlan[];
+  /** By URL, the name of a live job that writes there. */
+  readonly writers: ReadonlyMap<string, string>;
+  /** The jobs that have read the same input, and have added rows to one of its tables. */
+  readonly loads: readonly EarlierLoad[];
+}
+
+export interface PreviousRun {
+  readonly view: JobView;
+  readonly plan: JobPlan;
+  /** Which of its input a new run may not see, as the subject of a warning. */
+  readonly gone: string | null;
+  /** For each sink of the new job, its own sink there, if that has results. */
+  readonly sinks: readonly (JobSink | null)[];
+}
+
+export interface EarlierLoad {
+  readonly spec: JobSpec;
+  /** The URLs of its tables, without options. */
+  readonly tables: readonly string[];
+}

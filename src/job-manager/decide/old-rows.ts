@@ -1,0 +1,98 @@
+/**
+ * What an edit means for the rows that the Python steps around a query have made.
+ *
+ * 1. Any change of the job's scripts, arguments or variables counts, because a step may depend on all of them.
+ * 2. A job that holds such rows is rebuilt. With `--keep-state`, the rows stay.
+ * 3. If it cannot be rebuilt, a query keeps its rows as any stateful step does: each record is processed once, by the old
+ *    code or by the new. Released programs rely on that. With steps that pass changes, before or after a query, the edit is
+ *    refused instead, because they would have to retract rows that they have not made.
+ * 4. The digest of a query covers the text of its Python functions, but not what they import or read when they are called.
+ *    So a change of anything but a script counts for them, and is refused like an edit of the query.
+ */
+import { normalize } from 'node:path';
+import type { JobPlan, JobSpec } from '../../job/index.ts';
+import { isFollowed } from '../results/open-results.ts';
+import { listed, obstaclesToRebuild } from '../runs/obstacles.ts';
+import { keepsRows, queriesAfterSteps, sinksAfterSteps } from '../runs/row-holders.ts';
+import type { EarlierJob, Facts } from './facts.ts';
+import { type Question, type Refusal, refuse } from './plan.ts';
+import { refusedRebuild } from './remedies.ts';
+
+const RUNS_TO_ITS_END =
+  'a bounded job is not rebuilt while it runs; use --restart to recompute them';
+
+export interface Edit {
+  /** Both count, because the edit may add the first step or remove the last. */
+  readonly specs: readonly [before: JobSpec, now: JobSpec];
+  /** What has changed (1). Null if a savepoint does not say which code has made its rows. */
+  readonly edited: readonly string[] | null;
+  readonly keepState: boolean | undefined;
+  /** An earlier command has decided to rebuild the job, and has ended before it could. */
+  readonly isOutdated?: boolean;
+  readonly isRunning?: boolean;
+}
+
+export type OldRows =
+  | { readonly kind: 'keep'; readonly warnings: readonly string[] }
+  | { readonly kind: 'rebuild'; readonly change: string };
+
+type Job = Pick<EarlierJob, 'plan' | 'written' | 'canBeSaved'>;
+
+export function judgeOldRows(facts: Facts, job: Job, edit: Edit): OldRows | Question | Refusal {
+  const { specs, edited, keepState } = edit;
+  const { plan } = job;
+  const caller = edited === null ? undefined : callerIn(specs, edited);
+  const holder = holderIn(specs) ?? caller;
+  if (holder === undefined && edit.isOutdated && !keepState)
+    return { kind: 'rebuild', change: 'its sinks do not hold the results of its savepoint' };
+  if (holder === undefined || edited?.length === 0) return { kind: 'keep', warnings: [] };
+
+  const obstacles = keepState ? [] : findObstacles(facts, plan);
+  if (!Array.isArray(obstacles)) return obstacles;
+  if (edited === null) {
+    // Code that cannot be compared may be unchanged, so it is rebuilt if possible, but never refused.
+    const change = `the savepoint does not say which steps made the rows of ${holder}`;
+    if (!keepState && obstacles.length === 0) return { kind: 'rebuild', change };
+    return { kind: 'keep', warnings: [`warning: ${change}; those rows are kept`] };
+  }
+
+  const changed = `${edited.join(', ')} ${edited.length === 1 ? 'has' : 'have'} changed`;
+  const change = `${changed}, and ${holder} holds rows that the old steps made`;
+  const warning = `warning: ${changed}, but ${holder} keeps the rows that the old steps made`;
+  if (keepState) return { kind: 'keep', warnings: [warning] };
+  const mustRebuild = caller !== undefined || specs.some(passesChanges); // (3, 4)
+  if (mustRebuild && obstacles.length > 0)
+    return refuse(refusedRebuild({ kind: 'steps', change }, job, obstacles));
+  if (obstacles.length > 0)
+    return { kind: 'keep', warnings: [`${warning}, because ${listed(obstacles)}`] };
+  if (!mustRebuild && edit.isRunning && !isFollowed(plan))
+    return { kind: 'keep', warnings: [`${warning}, because ${RUNS_TO_ITS_END}`] };
+  return { kind: 'rebuild', change };
+}
+
+/** Why `plan` cannot be rebuilt. Its sources are contacted only if nothing else stands in the way, since they may be down. */
+export function findObstacles({ input }: Facts, plan: JobPlan): string[] | Question {
+  const obstacles = obstaclesToRebuild(plan, input ?? null);
+  if (input !== undefined || obstacles.length > 0) return obstacles;
+  return { kind: 'inspect', topic: 'input', of: plan };
+}
+
+function holderIn(specs: Edit['specs']): string | undefined {
+  const [query] = specs.flatMap(queriesAfterSteps);
+  return specs.flatMap(sinksAfterSteps).at(0) ?? (query && `the query ${query}`);
+}
+
+function passesChanges(spec: JobSpec): boolean {
+  const { queries = [] } = spec;
+  return sinksAfterSteps(spec).length > 0 || queries.some((query) => query.hasChangesFromSteps);
+}
+
+/** The query whose functions may depend on an edited file (4). */
+function callerIn(
+  [, { stages, queries }]: Edit['specs'],
+  edited: readonly string[],
+): string | undefined {
+  if (edited.every((name) => stages.some(({ run }) => normalize(run) === name))) return undefined;
+  const caller = queries?.find((query) => query.callsFunctions && keepsRows(query));
+  return caller && `the query ${caller.step}`;
+}

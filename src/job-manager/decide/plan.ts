@@ -1,0 +1,70 @@
+/** What `decide` answers: a plan, a refusal, or the need for another fact. */
+import type { Fault } from '../../core/index.ts';
+import type { JobPlan, JobSink, JobSpec } from '../../job/index.ts';
+import type { JobView } from '../../leader/index.ts';
+import type { AcceptedSinks } from '../runs/accept-sinks.ts';
+import type { CheckedCode } from '../update/code-update.ts';
+import type { Role } from './facts.ts';
+
+export type Decision = Plan | Refusal | Question | Supersede;
+
+export type Plan = StartPlan | ContinuePlan | FinishPlan;
+
+/** Submits a new job. */
+export interface StartPlan {
+  readonly kind: 'start';
+  readonly role: Role;
+  readonly spec: JobSpec;
+  readonly destinations: AcceptedSinks;
+  /** Unfinished jobs of other names that write one of its files, and are discarded. */
+  readonly rivals: readonly JobView[];
+  /** Files that are copied first, because their results may not be recomputed. */
+  readonly backups: readonly { readonly output: JobSink; readonly warning: string }[];
+  /** A restored job takes over the tables and slots of the saved one, and is then rebuilt. */
+  readonly isRebuiltNext: boolean;
+  readonly notes: readonly string[];
+}
+
+/** Keeps the earlier job, with its positions and state. */
+export interface ContinuePlan {
+  readonly kind: 'continue';
+  /** Null if the job keeps the code that it has stored. */
+  readonly code: CheckedCode | null;
+  /** The job stays at rest, and is rebuilt when it resumes. */
+  readonly isRebuiltNext: boolean;
+  /** Why a query that needs wider types is not rebuilt instead. */
+  readonly obstacle?: string;
+  readonly notes: readonly string[];
+}
+
+/** Completes what an earlier command has begun: the output files of an ended job, or a new version. */
+export interface FinishPlan {
+  readonly kind: 'finish-output' | 'finish-version';
+  readonly job: string;
+}
+
+export interface Refusal {
+  readonly kind: 'refuse';
+  /** At least one. Each names its remedies, and the first gives the exit code. */
+  readonly obstacles: readonly Fault[];
+}
+
+export type Question = {
+  readonly kind: 'inspect';
+  /** Those that are known already. The inspection only looks for further ones. */
+  readonly obstacles?: readonly Fault[];
+} & (
+  | { readonly topic: 'scripts' | 'edit' | 'state' }
+  | { readonly topic: 'input'; readonly of: JobPlan }
+  | { readonly topic: 'opened' | 'accepted'; readonly role: Role }
+);
+
+/** The version that is being built must end first, because it could switch while the new plan is made. */
+export interface Supersede {
+  readonly kind: 'supersede';
+  readonly job: string;
+}
+
+export function refuse(...obstacles: readonly Fault[]): Refusal {
+  return { kind: 'refuse', obstacles };
+}

@@ -1,0 +1,72 @@
+/**
+ * What a new run does to the results of the previous run of its name, where that is more than computing them again.
+ *
+ * 1. Results whose input is gone cannot be recomputed. A local file that has such results is copied before the new run
+ *    replaces it.
+ * 2. A run that reads the same input again and appends adds the same results again. Nothing can be taken back from a
+ *    URL, so `--restart` alone does not start such a run there.
+ */
+import { type Fault, fault } from '../../core/index.ts';
+import { isPipe, isUpsert, type JobSpec, readsNewFiles, sinkSpecs } from '../../job/index.ts';
+import { isListener } from '../runs/consumed-input.ts';
+import type { Permissions } from './command.ts';
+import type { PreviousRun } from './facts.ts';
+import type { StartPlan } from './plan.ts';
+
+interface Verdict {
+  readonly obstacles: Fault[];
+  readonly warnings: string[];
+  readonly backups: StartPlan['backups'][number][];
+}
+
+export function judgePreviousRun(
+  { spec, role, destinations }: StartPlan,
+  previous: PreviousRun | null,
+  { overwrite, delivered }: Permissions & { readonly delivered: readonly string[] },
+): Verdict {
+  const verdict: Verdict = { obstacles: [], warnings: [], backups: [] };
+  if (previous === null || role.kind === 'version') return verdict;
+  const { state } = previous.view;
+  const hasEnded = state === 'finished' || state === 'stopped';
+  const gone = role.rebuilt?.sources.length ? null : previous.gone; // a rebuild has found it all
+  const reread = rereadSource(previous, spec, role.discardsWork);
+  for (const [index, sink] of sinkSpecs(spec).entries()) {
+    const { file, connector, again } = sink;
+    const before = previous.sinks[index];
+    if (before === null || sink.replacesRows !== undefined) continue;
+    const stays = connector
+      ? delivered.includes(file)
+      : hasEnded && destinations[index].earlier.kind === 'append';
+    if (!stays && !connector && gone !== null) {
+      const warning = `warning: ${gone}, so this run replaces results in ${before.sink.file} that it may not recompute`;
+      verdict.backups.push({ output: before, warning }); // (1)
+    }
+    if (stays && isUpsert(sink) && gone !== null) {
+      verdict.warnings.push(
+        `warning: ${gone}, so this run overwrites the results in ${file} with ones that lack those records`,
+      );
+    }
+    const isDeclared = again === 'append' || again === 'new-files';
+    if (!stays || isUpsert(sink) || reread === null || (connector && !isDeclared)) continue;
+    const isUnasked = !hasEnded && state !== 'cancelled' && before.sink.again === again;
+    if (isUnasked && !overwrite)
+      verdict.obstacles.push(fault('RESTART_SENDS_AGAIN', { name: spec.name, url: file })); // (2)
+    const remedy = connector ? '' : '; --overwrite replaces them instead';
+    verdict.warnings.push(
+      `warning: this run reads ${reread} again, so results that the previous run wrote to ${file} are added a second time${remedy}`,
+    );
+  }
+  return verdict;
+}
+
+/** A source whose records the new run processes a second time. */
+function rereadSource({ view, plan }: PreviousRun, spec: JobSpec, restart: boolean): string | null {
+  const hasEnded = view.state === 'finished' || view.state === 'stopped';
+  if (readsNewFiles(spec) && hasEnded) return null;
+  // After a finished run, `again: append` is the user's statement that the files have new content.
+  const reread = plan.spec.sources.filter(
+    ({ follow }) => view.state !== 'finished' || restart || follow,
+  );
+  const same = spec.sources.find(({ file }) => reread.some((source) => source.file === file));
+  return same === undefined || isPipe(same.file) || isListener(same.file) ? null : same.file;
+}

@@ -1,0 +1,52 @@
+/**
+ * Whether the results of a query fit a table that exists already.
+ *
+ * A job that replaces the rows also changes the key and the columns of a table that RainStorm created. Any other table
+ * must fit the results. If a view uses a column that has to go or change its type, a new version is refused. Any other
+ * job gets a warning, since earlier releases ran it.
+ */
+import { type Fault, fault } from '../../core/index.ts';
+import { isUpsert, type JobSpec, ownsRows, sinkSpecs, withSinks } from '../../job/index.ts';
+import { findingsOf } from '../runs/row-holders.ts';
+
+/** `spec`, whose sinks say how their tables change. */
+export function fitTables(spec: JobSpec): {
+  spec: JobSpec;
+  obstacles: Fault[];
+  warnings: string[];
+} {
+  const obstacles: Fault[] = [];
+  const warnings: string[] = [];
+  const sinks = sinkSpecs(spec).map((sink) => {
+    const url = sink.file;
+    const { misfit, viewProblems = [] } = findingsOf(sink);
+    const isReplaced = ownsRows(sink) && spec.savepoint === undefined;
+    for (const problem of isReplaced ? viewProblems : []) {
+      if (spec.replaces === undefined) warnings.push(`warning: in ${url}, ${problem}`);
+      else obstacles.push(fault('TABLE_MISFIT', { url, problem }));
+    }
+    if (isReplaced && misfit?.reshapedTo) return { ...sink, reshapedTo: misfit.reshapedTo };
+    const problem = misfit?.ofKey ?? (isReplaced ? misfit?.ofColumns : undefined);
+    if (problem !== undefined) obstacles.push(fault('TABLE_MISFIT', { url, problem }));
+    return sink;
+  });
+  return { spec: withSinks(spec, sinks), obstacles, warnings };
+}
+
+/** A rebuild that only upserts finds the rows of `old` by their keys. Only an integer is sure to stay the same key in a wider type. */
+export function obstaclesInRetypedKeys(spec: JobSpec, old: JobSpec = spec): Fault[] {
+  const obstacles: Fault[] = [];
+  for (const sink of sinkSpecs(spec)) {
+    const before = sinkSpecs(old).find(({ file }) => file === sink.file);
+    if (!before || !isUpsert(sink) || ownsRows(sink) || !findingsOf(sink).hasRows) continue;
+    const oldTypes = new Map(findingsOf(before).declared);
+    const newTypes = new Map(findingsOf(sink).declared);
+    for (const key of sink.keyBy.map(String)) {
+      const [was, is] = [oldTypes.get(key), newTypes.get(key)];
+      if (was === undefined || was === is || /^u?int\d/.test(was)) continue;
+      const problem = `the key ${key} would change from ${was} to ${is}, so the earlier rows could stay beside the new ones; empty the table, and run the same command again`;
+      obstacles.push(fault('TABLE_MISFIT', { url: sink.file, problem }));
+    }
+  }
+  return obstacles;
+}

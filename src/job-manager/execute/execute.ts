@@ -1,0 +1,31 @@
+/** Carries out a plan. Every decision has been made, so nothing here looks at a flag to choose what happens. */
+import type { Submitted } from '../../api/index.ts';
+import { isResting } from '../../leader/index.ts';
+import type { Command } from '../decide/command.ts';
+import type { Facts } from '../decide/facts.ts';
+import type { Plan } from '../decide/plan.ts';
+import { removePackage } from '../package/job-package.ts';
+import { continueJob } from './continue-job.ts';
+import type { ExecuteOptions } from './options.ts';
+import { startJob } from './start-job.ts';
+
+export async function execute(
+  options: ExecuteOptions,
+  plan: Plan,
+  { command, facts }: { readonly command: Command; readonly facts: Facts },
+): Promise<Submitted> {
+  switch (plan.kind) {
+    case 'start':
+      return startJob(options, plan, { id: command.id, facts });
+    case 'continue':
+      return continueJob(options, plan, { command, facts });
+    case 'finish-output':
+      return { kind: 'ended', job: plan.job }; // the command writes the files itself
+    case 'finish-version': {
+      await removePackage(options.fs, command.id);
+      const atWork = facts.earlier !== null && !isResting(facts.earlier.view.state);
+      if (atWork) await options.leader.resume(plan.job);
+      return { kind: 'resumed', job: plan.job, from: [], atWork };
+    }
+  }
+}

@@ -1,0 +1,157 @@
+/** Finds the job that a command continues or replaces, and gathers the first facts. */
+import { startsWithSnapshot } from '../../connectors/index.ts';
+import { isLive } from '../../control/index.ts';
+import { lengthOf } from '../../hydfs/index.ts';
+import {
+  INLINE_QUERY,
+  type JobSpec,
+  widerTypesFileName,
+  withSettings,
+} from '../../job/index.ts';
+import { isResting, type JobView, wasReplaced } from '../../leader/index.ts';
+import type { Command } from '../decide/command.ts';
+import type { EarlierJob, Facts } from '../decide/facts.ts';
+import { awaitedTypes } from '../runs/awaited-types.ts';
+import { isSameJob } from '../runs/known-jobs.ts';
+import {
+  declaredTypes,
+  differInTypes,
+  isNamedByCommand,
+  namedSavepoint,
+  writtenSinks,
+} from '../runs/rebuild.ts';
+import { editedScripts } from '../runs/script-versions.ts';
+import { obstacle as savepointObstacle } from '../savepoints/saved-frames.ts';
+import { differingSetting, readWritten } from '../update/written-job.ts';
+import type { InspectOptions } from './options.ts';
+
+type Options = Pick<InspectOptions, 'fs' | 'known' | 'leader' | 'sparesWorking'>;
+
+export async function firstFacts(options: Options, command: Command): Promise<Facts> {
+  const { fs, known, sparesWorking = false } = options;
+  if (command.verb === 'run' && command.spec !== undefined) {
+    const { spec } = command;
+    const earlier = await jobOfRun(options, command, spec);
+    return {
+      definition: spec,
+      earlier,
+      otherName: otherNameOf(options, spec),
+      unexported: earlier === null ? await known.endedButNotExported(spec) : null,
+      rivals: known.rivals(spec).filter(({ job }) => job !== earlier?.view.job),
+      sparesWorking,
+    };
+  }
+  const named = known.find(command.job ?? '');
+  const isVersion = command.verb === 'update' && (named.isPending || wasReplaced(named));
+  const view = isVersion ? known.find(named.name) : named;
+  const written = command.spec ?? (await readWritten(fs, view))?.spec;
+  const definition = written ? withSettings(written, command.settings ?? null) : null;
+  const earlier = await describe(options, view, { command, definition });
+  return { definition, earlier, otherName: null, unexported: null, rivals: [], sparesWorking };
+}
+
+async function jobOfRun(
+  options: Options,
+  command: Command,
+  spec: JobSpec,
+): Promise<EarlierJob | null> {
+  const asked = { command, definition: spec };
+  const unfinished = options.known.unfinished(spec);
+  const own = unfinished && (await describe(options, unfinished, asked));
+  // The command that started a version also resumes it.
+  const mayResume = !command.restart && !command.keepState;
+  if (mayResume && own?.building && own.isBuildingSame && isResting(own.view.state))
+    return { ...(await describe(options, own.building, asked)), atWork: own.atWork };
+  const narrow = await narrowJob(options, spec);
+  if (narrow !== null) return { ...(await describe(options, narrow, asked)), needsTypes: true };
+  if (own === null || command.overwrite) return own;
+  return { ...own, needsTypes: await declaresMigration(options, own, spec) };
+}
+
+async function describe(
+  { fs, known }: Options,
+  view: JobView,
+  { command, definition }: { readonly command: Command; readonly definition: JobSpec | null },
+): Promise<EarlierJob> {
+  const plan = known.planOf(view.job);
+  const versions = known.pending(view.job);
+  const building = versions.find(({ state }) => isLive(state)) ?? null;
+  const isSame = definition === null || isSameJob(view, definition);
+  const written = isSame ? null : await readWritten(fs, view);
+  const hasSameScripts = async ({ job }: JobView): Promise<boolean> => {
+    const brought = { spec: known.planOf(job).spec, manifest: command.manifest };
+    return (await editedScripts(fs, job, brought)).length === 0;
+  };
+  const mayBeSame = building !== null && building.state !== 'cancelling' && definition !== null;
+  return {
+    view,
+    plan,
+    isSame,
+    difference:
+      written &&
+      differingSetting({ ...written.spec, retentionMs: definition?.retentionMs }, definition),
+    needsTypes: false,
+    building,
+    isBuildingSame:
+      mayBeSame && isSameJob(building, definition) && (await hasSameScripts(building)),
+    atWork: [view, ...versions].find(({ state }) => !isResting(state)) ?? null,
+    leftNothing: await known.leftNothing(view),
+    written: await writtenSinks(fs, plan),
+    savepoint: await namedSavepoint(fs, plan),
+    canBeSaved: savepointObstacle(plan, null, true) === null,
+  };
+}
+
+/** The stage of `rainstorm sql` is named after its command too. With other types, it keeps the name that its job has. */
+export async function withStoredStageName({ fs, known }: Options, spec: JobSpec): Promise<JobSpec> {
+  const before = spec.stages[0]?.run === INLINE_QUERY ? known.unfinished(spec) : null;
+  const written = before && (await readWritten(fs, before));
+  if (written === null || !differInTypes(written.spec, spec)) return spec;
+  const stages = spec.stages.map((stage, i) => ({ ...stage, name: written.spec.stages[i].name }));
+  return { ...spec, stages };
+}
+
+/** The job that needs wider types, and that `spec` continues. `rainstorm sql` gives it another name with other types. */
+export async function narrowJob(options: Options, spec: JobSpec): Promise<JobView | null> {
+  const { fs, known, leader } = options;
+  const own = known.unfinished(spec);
+  for (const view of own === null ? leader.jobs() : [own]) {
+    if (view.state !== 'failed' || (await lengthOf(fs, widerTypesFileName(view.job))) === null)
+      continue;
+    if ((await awaitedTypes(fs, known.planOf(view.job), view)) === null) continue;
+    const written = await readWritten(fs, view);
+    if (isSameJob(view, spec) || (written !== null && differInTypes(written.spec, spec)))
+      return view;
+  }
+  return null;
+}
+
+/** Whether `spec` declares more types for the database tables of a resting job, after a migration that it has not seen yet. */
+async function declaresMigration(
+  { fs }: Options,
+  job: EarlierJob,
+  spec: JobSpec,
+): Promise<boolean> {
+  const { queries, sources } = job.plan.spec;
+  if (job.isSame || job.leftNothing || !isResting(job.view.state)) return false;
+  if (queries === undefined || !sources.some(startsWithSnapshot)) return false;
+  const written = await readWritten(fs, job.view);
+  if (written === null || !differInTypes(written.spec, spec)) return false;
+  const declared = declaredTypes(spec);
+  return Object.keys(declaredTypes(written.spec)).every((column) =>
+    Object.hasOwn(declared, column),
+  );
+}
+
+/** A job that was resumed with other types has kept its name, which the same command does not give it. */
+function otherNameOf({ known, leader }: Options, spec: JobSpec): string | null {
+  if (!isNamedByCommand(spec) || known.unfinished(spec) !== null) return null;
+  for (const { name, state } of leader.jobs()) {
+    if (state === 'finished') continue;
+    const stages = spec.stages.map((stage) => ({ ...stage, name }));
+    const renamed = { ...spec, name, stages };
+    const view = isNamedByCommand(renamed) ? known.unfinished(renamed) : null;
+    if (view !== null && isSameJob(view, renamed)) return name;
+  }
+  return null;
+}

@@ -1,0 +1,167 @@
+/** How the code that a command brings compares with the earlier job, and whether it fits that job's stages and state. */
+import { fault, isFault, present } from '../../core/index.ts';
+import { type JobPlan, type JobSpec, nextCode } from '../../job/index.ts';
+import { isResting } from '../../leader/index.ts';
+import type { Command } from '../decide/command.ts';
+import type { EarlierJob, Facts, Fit, ScriptFacts } from '../decide/facts.ts';
+import { checkMended, checkOperators } from '../package/check-operators.ts';
+import { checkClient } from '../package/client-versions.ts';
+import { adoptPackage } from '../package/job-package.ts';
+import { changedSetting, mayChange } from '../resolve/changed-settings.ts';
+import { checkSources } from '../resolve/checks.ts';
+import { refuseDeletedOutput } from '../resume/deleted-output.ts';
+import { hasLostSource } from '../resume/source-changes.ts';
+import {
+  currentVersion,
+  editedScripts,
+  hasMadeNothing,
+  isOutdated,
+} from '../runs/script-versions.ts';
+import { checkQueries } from '../update/check-state.ts';
+import {
+  type CheckedCode,
+  checkUpdate,
+  type PlannedCode,
+  planCode,
+  planUpdate,
+} from '../update/code-update.ts';
+import { readWritten } from '../update/written-job.ts';
+import { isHalfSwitched, switchProgress } from '../versions/switch-progress.ts';
+import type { InspectOptions } from './options.ts';
+
+/** The last is what a query gets that names a column which its table did not have when the job started. */
+const MISFITS = ['UPDATE_UNSUPPORTED', 'SOURCE_SETTING_CHANGED', 'GRAPH_UNSUPPORTED'] as const;
+
+export async function inspectScripts(
+  { fs, known }: InspectOptions,
+  { verb, manifest, client }: Command,
+  { view, plan }: EarlierJob,
+): Promise<ScriptFacts> {
+  const { id, spec } = plan;
+  if (verb === 'run') checkClient(client, spec);
+  const judged = await currentVersion(fs, id, { spec, manifest });
+  const progress = await Promise.all(
+    known.pending(id).map(({ job }) => switchProgress(fs, known.planOf(job))),
+  );
+  const mayStartOver = verb === 'run' && spec.savepoint === undefined;
+  return {
+    judged,
+    edited: await editedScripts(fs, id, { spec, manifest, judged }),
+    isOutdated: await isOutdated(fs, id),
+    hasMadeNothing: await hasMadeNothing(fs, plan),
+    hasLostSource: mayStartOver && (await hasLostSource(fs, view, plan)),
+    mayHaveLostTable: progress.some((switched) => switched !== 'none'),
+    isHalfSwitched: await isHalfSwitched(fs, plan),
+  };
+}
+
+/** Loads the code, and plans it against the stored stages. */
+export function inspectEdit(
+  options: InspectOptions,
+  command: Command,
+  facts: Facts,
+): Promise<Fit<PlannedCode | null>> {
+  const { plan } = present(facts.earlier, 'an edit has a job');
+  const { edited } = present(facts.scripts, 'scripts are compared before they are loaded');
+  if (command.verb === 'retry') return codeOfRetry(options, command, { plan, edited });
+  if (command.verb === 'run') return fitOf(codeOfRun(options, command, facts));
+  // A request that is repeated, because its answer was lost, changes nothing.
+  if (plan.spec.code?.id === command.id) return Promise.resolve({ kind: 'fits', code: null });
+  return fitOf(planUpdate(options, options.known.record(plan.id), changeOf(command)));
+}
+
+/** Loads the stored state into the new code. */
+export async function inspectState(
+  options: InspectOptions,
+  { verb, dropState }: Command,
+  { earlier, edit }: Facts,
+): Promise<Fit<CheckedCode | null>> {
+  const { plan } = present(earlier, 'a state has a job');
+  const record = options.known.record(plan.id);
+  const planned = edit?.kind === 'fits' && verb !== 'retry' ? edit.code : null;
+  if (verb === 'run') await refuseDeletedOutput(options.fs, plan, record);
+  if (planned === null) return { kind: 'fits', code: null };
+  return fitOf(checkUpdate(options, record, { planned, dropState }));
+}
+
+/** The planner and the operators report a misfit wherever they find it. Here it becomes a fact. */
+async function fitOf<Code>(planning: Promise<Code>): Promise<Fit<Code>> {
+  try {
+    return { kind: 'fits', code: await planning };
+  } catch (error) {
+    if (!isFault(error) || !MISFITS.some((code) => code === error.code)) throw error;
+    return { kind: 'misfit', misfit: error };
+  }
+}
+
+function changeOf({ id, spec, settings, manifest, dropState }: Command) {
+  return { id, spec, settings, manifest, dropState };
+}
+
+async function codeOfRun(
+  options: InspectOptions,
+  command: Command,
+  facts: Facts,
+): Promise<PlannedCode | null> {
+  const { fs, known } = options;
+  const { view, plan, isSame } = present(facts.earlier, 'a resumed run has a job');
+  const written = present(facts.definition, 'a run has a definition');
+  const isAtRest = isResting(view.state);
+  if (isAtRest) {
+    const staged = await stage(options, command, { id: plan.id, spec: written });
+    if (command.manifest !== undefined) await checkOperators(options.operators, staged);
+    const changed = await changedSetting(plan, staged.spec, options);
+    const job = plan.id.slice(0, 8);
+    if (changed !== null)
+      throw fault('SOURCE_SETTING_CHANGED', { name: written.name, job, ...changed });
+  }
+  await checkSources(withUnloggedSources(plan.spec, written), fs);
+  if (!isAtRest) return null;
+
+  // Nodes of an earlier release may still run the jobs that they started, so those keep their spec.
+  const isEdited = facts.scripts?.edited.length !== 0 && (await readWritten(fs, view)) !== null;
+  const hasParts = plan.spec.stages.some(({ part }) => part !== undefined);
+  if (!(isEdited && hasParts) && isSame && command.dropState === undefined) return null;
+  return planUpdate(options, known.record(plan.id), {
+    ...changeOf(command),
+    spec: isSame ? undefined : written, // only its types can differ
+    hasSameParsing: !plan.spec.sources.some(mayChange),
+  });
+}
+
+/** `stored` with the sources that it still has to read, as the command names them. */
+function withUnloggedSources(stored: JobSpec, written: JobSpec): JobSpec {
+  const sources = stored.sources.map((source, i) =>
+    source.declaredBy === undefined ? written.sources[i] : { ...source, pattern: 'auto' as const },
+  );
+  return { ...stored, sources: sources.filter((_, i) => stored.sources[i].reload === undefined) };
+}
+
+/** A retry keeps the stored spec. Its code is planned only to see which steps are around the queries. */
+async function codeOfRetry(
+  options: InspectOptions,
+  command: Command,
+  { plan, edited }: { readonly plan: JobPlan; readonly edited: readonly string[] },
+): Promise<Fit<PlannedCode | null>> {
+  const staged = { ...plan, ...(await stage(options, command, plan)) };
+  await checkMended(options.operators, staged);
+  await checkQueries(options, staged);
+  if (plan.spec.queries === undefined || edited.length === 0) return { kind: 'fits', code: null };
+  const written = await readWritten(options.fs, options.known.find(plan.id));
+  const newCode = { code: staged.spec.code, written, hasSameParsing: true };
+  const fit = await fitOf(planCode(options, staged, newCode));
+  if (fit.kind === 'misfit' && fit.misfit.code !== 'UPDATE_UNSUPPORTED') return fit;
+  const { spec } = fit.kind === 'fits' ? fit.code : plan; // a retry ignores other sources and sinks
+  return { kind: 'fits', code: { spec, written: null, hasOtherSettings: false, notes: [] } };
+}
+
+/** `job` with the uploaded files, which are staged under a code id that its tasks do not use. */
+async function stage(
+  { fs }: InspectOptions,
+  { id, manifest }: Command,
+  job: Pick<JobPlan, 'id' | 'spec'>,
+): Promise<Pick<JobPlan, 'id' | 'spec'>> {
+  if (manifest === undefined) return job;
+  await adoptPackage(fs, job.id, { from: id, manifest, code: id });
+  return { id: job.id, spec: { ...job.spec, code: nextCode(job.spec.code, id) } };
+}

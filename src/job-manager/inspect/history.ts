@@ -1,0 +1,86 @@
+/** What the jobs of this data directory or cluster have done to the sinks of a new job. */
+import { resolve } from 'node:path';
+import type { FileSystem } from '../../hydfs/index.ts';
+import {
+  isPipe,
+  type JobPlan,
+  type JobSink,
+  type JobSpec,
+  sinksOf,
+  urlScheme,
+} from '../../job/index.ts';
+import type { EarlierLoad, History, PreviousRun } from '../decide/facts.ts';
+import { deliveredUrls } from '../resolve/external-systems.ts';
+import { outputLength } from '../results/markers.ts';
+import { isFollowed } from '../results/open-results.ts';
+import { sinkWithFileOf } from '../runs/accept-destination.ts';
+import { consumedInput, isListener, positionOf } from '../runs/consumed-input.ts';
+import { goneInput } from '../runs/gone-input.ts';
+import { addsToTable, findingsOf, withoutOptions } from '../runs/row-holders.ts';
+import type { InspectOptions } from './options.ts';
+
+type Job = Pick<JobPlan, 'id' | 'spec'>;
+
+export const NO_HISTORY: History = { previous: null, runs: [], writers: new Map(), loads: [] };
+
+export async function inspectHistory(options: InspectOptions, job: Job): Promise<History> {
+  const { known } = options;
+  const runs = known
+    .named(job.spec.name)
+    .flatMap((view) => [view, ...known.pending(view.job)])
+    .map((view) => known.planOf(view.job));
+  const writers = new Map<string, string>();
+  for (const { sink } of sinksOf(job)) {
+    const name = sink.connector && known.writerOf(sink.file);
+    if (name !== undefined) writers.set(sink.file, name);
+  }
+  const previous = await previousRun(options, job);
+  return { previous, runs, writers, loads: await earlierLoads(options, job) };
+}
+
+async function previousRun({ fs, known }: InspectOptions, job: Job): Promise<PreviousRun | null> {
+  const view = known.named(job.spec.name).at(0);
+  if (view === undefined) return null;
+  const plan = known.planOf(view.job);
+  const sinks: (JobSink | null)[] = [];
+  for (const output of sinksOf(job)) {
+    const before = isPipe(output.sink.file) ? null : sinkWithFileOf(plan, output);
+    sinks.push(before !== null && (await outputLength(fs, before)) ? before : null);
+  }
+  // A version and a restored job continue the input, so nothing of it is lost to them.
+  const startsOver = job.spec.replaces === undefined && job.spec.savepoint === undefined;
+  return { view, plan, sinks, gone: startsOver ? await goneInput(fs, plan) : null };
+}
+
+async function earlierLoads({ fs, known }: InspectOptions, job: Job): Promise<EarlierLoad[]> {
+  const { spec } = job;
+  const filled = sinksOf(job)
+    .filter((output) => addsToTable(output) && findingsOf(output.sink).hasRows)
+    .map(({ sink }) => withoutOptions(sink.file));
+  const isFleeting = spec.sources.some(({ file }) => isPipe(file) || isListener(file));
+  if (filled.length === 0 || isFleeting) return [];
+  const loads: EarlierLoad[] = [];
+  for (const earlier of known.plans()) {
+    if (!readsAllOf(spec, earlier.spec) && !readsAllOf(earlier.spec, spec)) continue;
+    const tables = (await deliveredUrls(fs, earlier)).map(withoutOptions);
+    if (!tables.some((table) => filled.includes(table))) continue;
+    if (await hasSameInput(fs, earlier, spec)) loads.push({ spec: earlier.spec, tables });
+  }
+  return loads;
+}
+
+/** A file may have been replaced, and a database table may have got the next day's rows, so names do not decide this. */
+async function hasSameInput(fs: FileSystem, earlier: JobPlan, spec: JobSpec): Promise<boolean> {
+  if (earlier.spec.name === spec.name && isFollowed(earlier)) return true;
+  if (spec.sources.some(({ file }) => urlScheme(file))) return false;
+  const hasLogs = (await positionOf(fs, earlier, 0)) !== null;
+  return hasLogs && (await consumedInput(fs, earlier)).gone.length === 0;
+}
+
+/** An edit may add or remove a join. Two loads that only join the same table each have a source of their own. */
+function readsAllOf(spec: JobSpec, other: JobSpec): boolean {
+  const namesOf = ({ sources, baseDir }: JobSpec): string[] =>
+    sources.map(({ file }) => (urlScheme(file) ? file : resolve(baseDir, file)));
+  const own = new Set(namesOf(spec));
+  return namesOf(other).every((name) => own.has(name));
+}

@@ -1,0 +1,60 @@
+/** Whether the sources of a job still have all that it has read. */
+import {
+  boundSink,
+  canRebuildFrom,
+  connectorPosition,
+  knowsLosses,
+  lostRecords,
+} from '../../connectors/index.ts';
+import {
+  type JobPlan,
+  namesTable,
+  ownsRows,
+  type RebuiltJob,
+  sinkSpecs,
+  sinksOf,
+} from '../../job/index.ts';
+import { connectorHost } from '../resolve/external-systems.ts';
+import { isFollowed } from '../results/open-results.ts';
+import { positionOf } from '../runs/consumed-input.ts';
+import type { InputFacts } from '../runs/obstacles.ts';
+import { inheritanceOf, writtenSinks } from '../runs/rebuild.ts';
+import type { InspectOptions } from './options.ts';
+
+/** @param needsTypes a bounded job that only needs wider types reads its files as they are now, so they are not compared */
+export async function inspectInput(
+  options: InspectOptions,
+  plan: JobPlan,
+  needsTypes: boolean,
+): Promise<InputFacts> {
+  const { fs, known } = options;
+  const lost = new Map<string, string>();
+  for (const [index, source] of isFollowed(plan) ? plan.spec.sources.entries() : []) {
+    if (canRebuildFrom(plan, index) || !knowsLosses(source)) continue;
+    const position = connectorPosition(await positionOf(fs, plan, index));
+    const loss = await lostRecords({ plan, index, fs, position }, connectorHost(options, plan.id));
+    if (loss !== null) lost.set(source.file, loss);
+  }
+  const inherited = await inheritanceOf(fs, plan, isFollowed(plan) || !needsTypes);
+  const discarded = known.pending(plan.id).map(({ job }) => known.planOf(job));
+  const rebuiltByVersion = inheritedByVersion(inherited.rebuilt, plan, discarded);
+  return { ...inherited, rebuiltByVersion, lost, written: await writtenSinks(fs, plan) };
+}
+
+/** What a new version of `old` inherits. A discarded version may have taken a table just before, so it counts as an owner. */
+function inheritedByVersion(
+  rebuilt: RebuiltJob,
+  old: JobPlan,
+  discarded: readonly JobPlan[],
+): RebuiltJob {
+  const sinks = rebuilt.sinks.map(({ owners, ...sink }) => {
+    const later = discarded.flatMap(({ id, spec }) => [
+      ...(sinkSpecs(spec).find(({ file }) => file === sink.file)?.previousOwners ?? []),
+      id,
+    ]);
+    return owners === undefined ? sink : { ...sink, owners: [...new Set([...owners, ...later])] };
+  });
+  // A change of a table's owner would not stop the sinks that only add rows to it.
+  const adding = sinksOf(old).filter(({ sink }) => namesTable(sink.file) && !ownsRows(sink));
+  return { ...rebuilt, sinks, writers: adding.flatMap((output) => boundSink(output)?.id ?? []) };
+}

@@ -1,0 +1,40 @@
+/** Answers the questions of `decide`. */
+import { present } from '../../core/index.ts';
+import type { Command } from '../decide/command.ts';
+import type { Facts } from '../decide/facts.ts';
+import type { Question } from '../decide/plan.ts';
+import { inspectEdit, inspectScripts, inspectState } from './edit.ts';
+import { inspectInput } from './input.ts';
+import { acceptNewJob, openNewJob } from './new-job.ts';
+import type { InspectOptions } from './options.ts';
+
+/** `facts` with the answer to `question`. */
+export async function inspect(
+  options: InspectOptions,
+  question: Question,
+  { command, facts }: { readonly command: Command; readonly facts: Facts },
+): Promise<Facts> {
+  switch (question.topic) {
+    case 'scripts': {
+      const earlier = present(facts.earlier, 'scripts are compared with those of a job');
+      return { ...facts, scripts: await inspectScripts(options, command, earlier) };
+    }
+    case 'edit':
+      return { ...facts, edit: await inspectEdit(options, command, facts) };
+    case 'state':
+      return { ...facts, state: await inspectState(options, command, facts) };
+    case 'input': {
+      const needsTypes = facts.earlier?.needsTypes === true;
+      return { ...facts, input: await inspectInput(options, question.of, needsTypes) };
+    }
+    case 'opened':
+      return {
+        ...facts,
+        opened: await openNewJob(options, { command, facts, role: question.role }),
+      };
+    case 'accepted': {
+      const accepted = await acceptNewJob(options, { command, facts, role: question.role });
+      return { ...facts, accepted };
+    }
+  }
+}

@@ -1,0 +1,202 @@
+/** Prepares a new job in its own files: it is opened, and then accepted. Nothing runs yet. */
+import { makePipedFiles, resolveInputLists, SeenFiles, storeSeen } from '../../connectors/index.ts';
+import { fault, present } from '../../core/index.ts';
+import { isPipe, type JobSpec, nextCode, withPythonApi } from '../../job/index.ts';
+import { seenBefore, warningsOfNewFiles } from '../accept/new-files.ts';
+import { checkUploads, copyUploads, requireInputs } from '../accept/uploaded-inputs.ts';
+import { type Command, isRestore } from '../decide/command.ts';
+import type { AcceptedFacts, Facts, OpenedFacts, Role } from '../decide/facts.ts';
+import { checkOperators } from '../package/check-operators.ts';
+import { checkClient, withDataFormat } from '../package/client-versions.ts';
+import { adoptPackage, copyPackage } from '../package/job-package.ts';
+import { checkSpec } from '../resolve/check-spec.ts';
+import { checkSources } from '../resolve/checks.ts';
+import { deliveredUrls } from '../resolve/external-systems.ts';
+import { type OpenedJob, openJob, resolveJob } from '../resolve/resolve-job.ts';
+import { acceptRerun, copyInputs } from '../retry/rerun.ts';
+import { acceptSinks, fitSinks } from '../runs/accept-sinks.ts';
+import { withFirstFiles } from '../runs/consumed-input.ts';
+import { inheritInput, withoutPredecessors } from '../runs/rebuild.ts';
+import { storeScripts } from '../runs/script-versions.ts';
+import { Restore } from '../savepoints/restore.ts';
+import { refusePartialTables } from '../streams/lookup-tables.ts';
+import { storedFacts } from '../streams/plan-streams.ts';
+import { withCompleteFiles } from '../streams/query-sources.ts';
+import { checkQueries } from '../update/check-state.ts';
+import { describedVersion } from '../update/loaded-code.ts';
+import { storeWritten, writtenOf } from '../update/written-job.ts';
+import { inspectHistory, NO_HISTORY } from './history.ts';
+import type { InspectOptions } from './options.ts';
+
+export interface NewJob {
+  readonly command: Command;
+  readonly facts: Facts;
+  readonly role: Role;
+}
+
+type Accepted = Omit<AcceptedFacts, 'history'>;
+
+/** @throws SOURCE_MISSING, UPLOADS_WANTED, STDIN_IN_CLUSTER, OPERATOR_NOT_FOUND, ... */
+export async function openNewJob(options: InspectOptions, next: NewJob): Promise<OpenedFacts> {
+  const { fs, known, leader } = options;
+  const { command, facts, role } = next;
+  const { id, overwrite = false, ownOnly } = command;
+  const definition = present(facts.definition, 'a new job has a definition');
+  const client = role.kind === 'version' ? undefined : command.client;
+  const written = await inherit(options, next);
+  if (role.kind !== 'version') {
+    await requireInputs(fs, written, client);
+    await checkUploads(fs, written);
+    await checkSources(written, fs);
+  }
+  if (command.manifest) await adoptPackage(fs, id, { from: id, manifest: command.manifest });
+  const opened = await openJob(id, written, options);
+  const hasOwnSources = opened.spec.sources !== written.sources;
+  if (hasOwnSources || role.kind === 'version') await requireInputs(fs, opened.spec, client);
+  const spec = withDataFormat(opened.spec, leader.nodes(), client);
+  if (spec.names === 'hydfs' && spec.sources.some(({ file }) => isPipe(file))) {
+    throw fault('STDIN_IN_CLUSTER', {
+      create: 'rainstorm fs create NAME',
+      append: 'rainstorm fs append NAME',
+    });
+  }
+  if (hasOwnSources) await checkSources(spec, fs);
+  const found = { job: { ...opened, spec }, rivals: known.rivals(spec) };
+  if (isRestore(command, role)) return { ...found, destinations: [], refusals: [], delivered: [] };
+  const permissions = { spec: definition, overwrite, restart: role.discardsWork };
+  const own = role.kind === 'version' ? permissions : { ...permissions, ownOnly };
+  return {
+    ...found,
+    ...(await acceptSinks(fs, known, { id, spec }, own)),
+    delivered: await deliveredUrls(fs, known.newest(spec.name)),
+  };
+}
+
+/** Gives the new job what it takes from the earlier one, and returns it as it is written. */
+async function inherit(
+  { fs, known, leader, operators }: InspectOptions,
+  { command, facts, role }: NewJob,
+): Promise<JobSpec> {
+  const { id, manifest, uploads, filesOf } = command;
+  const definition = present(facts.definition, 'a new job has a definition');
+  const written = { ...definition, ...(uploads && { uploads }) };
+  if (facts.earlier === null) return written;
+  const { plan: old, needsTypes } = facts.earlier;
+  const isVersion = role.kind === 'version';
+  if (isVersion && old.spec.names === 'hydfs')
+    leader.requireFeature('job-versions', 'build a new version');
+  // The inspection of an edit has moved the uploaded files to the earlier job.
+  if (manifest !== undefined && (facts.edit !== undefined || role.rebuilt !== null))
+    await copyPackage(fs, id, { from: filesOf ?? old.id, manifest });
+  if (role.rebuilt === null) return written;
+
+  // A discarded version may have asked for wider types.
+  const latest = isVersion ? known.pending(old.id).at(-1) : undefined;
+  const plan = latest === undefined ? old : known.planOf(latest.job);
+  await inheritInput(fs, id, { plan, rebuilt: role.rebuilt });
+  if (needsTypes && !isVersion) return written; // the command brings its own input and environment
+  const environment = operators.environmentOf?.(old.id);
+  if (environment !== undefined) await operators.runIn?.(id, environment);
+  const { uploads: copied } = await copyUploads(fs, old.spec, id);
+  const rebuilding = { ...definition, ...(copied && { uploads: copied }) };
+  if (!isVersion) return rebuilding;
+  const code = nextCode(old.spec.code && { ...old.spec.code, dropped: undefined }, id);
+  return { ...rebuilding, code, replaces: old.id };
+}
+
+/** Compiles the job's queries, checks its external systems, and decides what it leaves to be detected. */
+export async function acceptNewJob(options: InspectOptions, next: NewJob): Promise<AcceptedFacts> {
+  if (next.role.kind === 'rerun')
+    return { ...(await acceptRepeat(options, next)), history: NO_HISTORY };
+  const { fs, clock } = options;
+  const { command, facts, role } = next;
+  const { id, manifest } = command;
+  const opened = present(facts.opened, 'a job is opened before it is accepted');
+  const { job } = opened;
+  const written = writtenOf(job); // it may throw, so it precedes the steps that must be awaited
+  const scripts = describedVersion(job, clock).then((judged) =>
+    storeScripts(fs, id, { spec: job.spec, manifest, judged }),
+  );
+  const accepting = isRestore(command, role)
+    ? scripts.then(() => acceptRestored(options, command, job)) // it compares them
+    : acceptFresh(options, next, opened);
+  const steps = [accepting, scripts, storeWritten(fs, id, written)] as const;
+  await Promise.allSettled(steps); // the files of a refused job are removed, so none may be written later
+  const [accepted] = await Promise.all(steps);
+  await checkUploads(fs, accepted.spec);
+  const spec = withPythonApi(accepted.spec);
+  return { ...accepted, spec, history: await inspectHistory(options, { id, spec }) };
+}
+
+async function acceptFresh(
+  options: InspectOptions,
+  { command, facts, role }: NewJob,
+  opened: OpenedFacts,
+): Promise<Accepted> {
+  const { fs } = options;
+  const { id, overwrite = false } = command;
+  const client = role.kind === 'version' ? undefined : command.client;
+  const job = await withCompleteFiles(opened.job, fs);
+  const spec = role.rebuilt
+    ? await withFirstFiles(fs, { id, spec: job.spec }, role.rebuilt)
+    : job.spec;
+  await makePipedFiles(fs, id, spec);
+  const seen = await seenBefore(options, facts.definition ?? spec, overwrite);
+  if (seen !== null) await storeSeen(fs, id, seen);
+  const listed = await resolveInputLists(fs, id, spec, seen && new SeenFiles(seen));
+  if (seen !== null) await refusePartialTables({ id, spec: listed.spec }, job.streams, fs);
+  const stdinBytes = client?.stdinBytes;
+  const resolved = await resolveJob(id, { ...job, stdinBytes }, listed.spec.sources, options);
+  checkClient(client, resolved.spec);
+  const notes = [...warningsOfNewFiles(job), ...listed.notes, ...resolved.notes];
+  return { ...(await fitSinks(fs, { id, spec: resolved.spec }, opened.destinations)), notes };
+}
+
+/** @throws SAVEPOINT_UNREADABLE, SAVEPOINT_MISMATCH, SAVEPOINT_SOURCE_DIFFERS, ... */
+async function acceptRestored(
+  options: InspectOptions,
+  { id, overwrite = false, dropState }: Command,
+  job: OpenedJob,
+): Promise<Accepted> {
+  const { fs } = options;
+  const restore = await Restore.open(options, { id, spec: job.spec });
+  try {
+    const accepted = await restore.acceptSinks(overwrite);
+    const continued = { ...job, spec: await restore.storeSourceFiles() };
+    const { spec: read } = await withCompleteFiles(continued, fs, restore.saved.spec);
+    const listed = await resolveInputLists(fs, id, read, null);
+    const inherited = { ...storedFacts(restore.saved.spec), replicated: [] };
+    const resolved = await resolveJob(id, { ...job, inherited }, listed.spec.sources, options);
+    const fitted = await fitSinks(fs, { id, spec: restore.adapt(resolved.spec) }, accepted);
+    checkSpec(fitted.spec, options.specBytesMax);
+    return {
+      ...fitted,
+      notes: resolved.notes,
+      restore: await restore.seed(fitted.spec, dropState),
+    };
+  } finally {
+    await restore.close();
+  }
+}
+
+/** A new run over the same inputs, with the stored spec of the earlier job. @throws RETRY_REFUSED */
+async function acceptRepeat(
+  options: InspectOptions,
+  { command, facts }: NewJob,
+): Promise<Accepted> {
+  const { fs, operators } = options;
+  const { id, manifest } = command;
+  const { view, plan } = present(facts.earlier, 'a rerun has a job to repeat');
+  await checkSources(plan.spec, fs);
+  const destinations = await acceptRerun({ fs, view, plan });
+  await copyInputs(fs, plan, id);
+  const spec = await copyUploads(fs, withoutPredecessors(plan.spec), id);
+  if (manifest !== undefined) {
+    await copyPackage(fs, id, { from: plan.id, manifest });
+    await adoptPackage(fs, id, { from: id, manifest });
+  }
+  await checkOperators(operators, { id, spec: plan.spec });
+  await checkQueries(options, { ...plan, id });
+  await storeScripts(fs, id, { spec: plan.spec, manifest });
+  return { spec, destinations, notes: [] };
+}
