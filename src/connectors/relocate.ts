@@ -47,28 +47,40 @@ export async function restoredPosition(
   return file === undefined ? position : { ...position, identity: files[file].identity };
 }
 
-/** A file that the source has read, and that a new job would miss or find changed. The source is not a followed log. */
+/**
+ * A file that the source has read, and that a new job would miss or find changed. The source is not a followed log.
+ * @param comparesAll also compares what lies beyond `position`, which trails the reading even at the end of a job
+ */
 export async function changedFile(
   options: RelocateOptions,
   position: SourcePosition | null,
+  comparesAll = false,
 ): Promise<string | null> {
   const { plan, index, fs } = options;
   const source = plan.spec.sources[index];
   if (position === null) return null;
-  if (source.pattern !== true)
-    return (await unlessLost(relocateFile(options, position as TextPosition))) ? null : source.file;
+  if (source.pattern !== true) {
+    const place = position as TextPosition;
+    const isSame = comparesAll
+      ? openInput(sourceLocation(plan, index), fs).then((input) => beginsWith(input, place.identity))
+      : relocateFile(options, place);
+    return (await unlessLost<unknown>(isSame)) ? null : source.file;
+  }
   const listed = (await unlessLost(listFiles(plan.spec, source, fs))) ?? [];
   const names = new Set(listed.length === 0 ? [] : await tableFiles(plan.spec, source, listed, fs));
   for (const { name, identity } of await readInputList(plan, index, fs)) {
     const input = names.has(name) && (await openInput(fileLocation(plan.spec, name), fs));
-    if (!input) return name;
-    const isSame = await closingAfter(
-      () => input.close(),
-      async () => (await input.identity()).size >= identity.size && hasContent(input, identity),
-    );
-    if (!isSame) return name;
+    if (!input || !(await beginsWith(input, identity))) return name;
   }
   return null;
+}
+
+/** Closes `input`. */
+function beginsWith(input: SourceInput, known: SourceIdentity): Promise<boolean> {
+  return closingAfter(
+    () => input.close(),
+    async () => (await input.identity()).size >= known.size && hasContent(input, known),
+  );
 }
 
 function unlessLost<T>(found: Promise<T>): Promise<T | null> {

@@ -156,7 +156,6 @@ test('a slow submission leaves its job alone once another leader has accepted it
   t.deepEqual(await fs.list('jobs/'), [
     `jobs/${id}/package`,
     `jobs/${id}/wal/0-0`,
-    `jobs/${id}/written`,
   ]);
   t.deepEqual(await jobs.submit(late), { kind: 'new', job: id });
 });

@@ -74,7 +74,7 @@ async function hasSameInput(fs: FileSystem, earlier: JobPlan, spec: JobSpec): Pr
   if (earlier.spec.name === spec.name && isFollowed(earlier)) return true;
   if (spec.sources.some(({ file }) => urlScheme(file))) return false;
   const hasLogs = (await positionOf(fs, earlier, 0)) !== null;
-  return hasLogs && (await consumedInput(fs, earlier)).gone.length === 0;
+  return hasLogs && (await consumedInput(fs, earlier, { comparesAll: true })).gone.length === 0;
 }
 
 /** An edit may add or remove a join. Two loads that only join the same table each have a source of their own. */

@@ -35,6 +35,7 @@ type Sources = RebuiltJob['sources'];
 export async function consumedInput(
   fs: FileSystem,
   plan: JobPlan,
+  { comparesAll = false } = {},
 ): Promise<{ readonly sources: Sources; readonly gone: readonly string[] }> {
   const gone: string[] = [];
   const sources: Sources[number][] = [];
@@ -44,7 +45,7 @@ export async function consumedInput(
       if (reload !== undefined) continue;
       const { routes } = new SourceRoutes(plan, index, []);
       const options = { plan, index, fs, kernels, routes };
-      const found = connector === undefined && !isPipe(file) ? await locateFiles(options) : [];
+      const found = connector === undefined && !isPipe(file) ? await locateFiles(options, comparesAll) : [];
       if (typeof found === 'string') gone.push(found);
       else if (follow) sources.push({ file, logs: found });
     }
@@ -97,10 +98,11 @@ export async function withFirstFiles(
 /** The logs of a source, if it follows any, or the name of a file that has lost records. */
 async function locateFiles(
   options: RelocateOptions & { plan: JobPlan },
+  comparesAll: boolean,
 ): Promise<ConsumedLog[] | string> {
   const { fs, plan, index } = options;
   if (isFollowedLog(plan, index)) return locateLogs(options, await consumedLogs(fs, plan, index));
-  return (await changedFile(options, await positionOf(fs, plan, index))) ?? [];
+  return (await changedFile(options, await positionOf(fs, plan, index), comparesAll)) ?? [];
 }
 
 export async function positionOf(
