@@ -62,7 +62,9 @@ export async function changedFile(
   if (source.pattern !== true) {
     const place = position as TextPosition;
     const isSame = comparesAll
-      ? openInput(sourceLocation(plan, index), fs).then((input) => beginsWith(input, place.identity))
+      ? openInput(sourceLocation(plan, index), fs).then((input) =>
+          beginsWith(input, place.identity),
+        )
       : relocateFile(options, place);
     return (await unlessLost<unknown>(isSame)) ? null : source.file;
   }

@@ -60,7 +60,7 @@ export function isUpsert({ keep }: Pick<SinkSpec, 'keep'>): boolean {
   return keep === 'last';
 }
 
-/** As `SinkSpec.replacesRows`: `--overwrite` allows the job to delete any number of rows. */
+/** As `SinkSpec.replacesRows`: the job may delete any number of rows. */
 export const ALL_ROWS = Number.MAX_SAFE_INTEGER;
 
 /** Whether the sink holds only the results of its job, which begins by emptying it. */

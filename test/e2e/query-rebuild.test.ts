@@ -168,14 +168,14 @@ test.serial('a bounded query writes its new table again with wider types', async
   t.is(select(place, counts), "'10' 100000 '2.50' 1 'free' 1");
 });
 
-test.serial('a rebuild keeps the rows that were added after --overwrite', async (t) => {
+test.serial('a rebuild keeps the rows that were added after --replace-rows', async (t) => {
   const place = new Place(t);
   const log = place.write('in.csv', 'k,v\n1,1\n');
   place.write(
     'q.sql',
     "COPY (SELECT k, v AS total FROM 'in.csv') TO 'sqlite:r.db/t' (keep 'last', key (k))",
   );
-  const running = start(t, place, ['run', 'q.sql', '--follow', '--overwrite']);
+  const running = start(t, place, ['run', 'q.sql', '--follow', '--replace-rows']);
   await untilTotals(place, '1 1');
   await sqlite(place.path('r.db'), 'INSERT INTO t VALUES (9, 9)');
   appendFileSync(log, '2,x\n');

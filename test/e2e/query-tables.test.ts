@@ -81,7 +81,7 @@ test.serial('an edited query is refused by its table, and another load is not', 
   ];
   await place.done(t, load("'monday.csv' JOIN 'paid.csv' USING (channel)"));
   const edited = load("'./monday.csv' WHERE country = 'DE'");
-  t.regex(await messages(start(t, place, edited)), /^2 .*pass --overwrite to replace the rows/);
+  t.regex(await messages(start(t, place, edited)), /^2 .*again=append.*pass --replace-rows/);
   await place.done(t, load("'tuesday.csv' JOIN 'paid.csv' USING (channel)"));
   t.is(await sql('SELECT * FROM t'), '5 5');
   await place.done(t, [...edited, '--overwrite']);

@@ -157,22 +157,25 @@ test.serial('the refusal of an occupied table names the job that writes it', asy
   t.regex(stderr.replace(/\s+/g, ' '), /is not empty.*the job q writes it/);
 });
 
-test.serial('--overwrite lets an edit replace a table to which the job only adds', async (t) => {
-  const rows = (where: string) =>
-    `COPY (SELECT price FROM 'in.csv' WHERE ${where}) TO 'sqlite:shop.db/t'`;
-  const job = new EditedQuery(t, rows("country = 'DE'"));
-  job.start();
-  await job.shows('20 5');
-  t.regex(await job.update(rows('price > 10')), /^2 .*unless you pass --overwrite/);
-  t.regex(await job.update(rows('price > 10'), '--overwrite'), /^0 /);
-  t.is(job.rows(), '20 35');
-  add(job, 'DE,1,1\nIT,1,40');
-  await job.shows('20 35 40');
-  t.regex(await job.update(rows('price > 90')), /^2 .*unless you pass --overwrite/);
-  t.is(job.rows(), '20 35 40');
-  t.regex(await job.update(rows('price > 90'), '--overwrite'), /^0 /);
-  t.is(job.rows(), '');
-});
+test.serial(
+  '--overwrite or --replace-rows lets an edit replace a table to which the job only adds',
+  async (t) => {
+    const rows = (where: string) =>
+      `COPY (SELECT price FROM 'in.csv' WHERE ${where}) TO 'sqlite:shop.db/t'`;
+    const job = new EditedQuery(t, rows("country = 'DE'"));
+    job.start();
+    await job.shows('20 5');
+    t.regex(await job.update(rows('price > 10')), /^2 .*unless you pass --replace-rows/);
+    t.regex(await job.update(rows('price > 10'), '--overwrite'), /^0 /);
+    t.is(job.rows(), '20 35');
+    add(job, 'DE,1,1\nIT,1,40');
+    await job.shows('20 35 40');
+    t.regex(await job.update(rows('price > 90')), /^2 .*unless you pass --replace-rows/);
+    t.is(job.rows(), '20 35 40');
+    t.regex(await job.update(rows('price > 90'), '--replace-rows'), /^0 /);
+    t.is(job.rows(), '');
+  },
+);
 
 test.serial('a savepoint from before a new version is refused, and the job stays', async (t) => {
   const job = new EditedQuery(t, REVENUE);
@@ -268,5 +271,5 @@ test.serial('a refused edit names each table that does not fit', async (t) => {
   appendFileSync(job.place.path('in.csv'), 'IT,2,1\n');
   job.start();
   await job.shows('1|2 2|2', 'u');
-  t.regex(await job.update(both('m')), /^2 .*shop.db\/t .*view of_t.*shop.db\/u, .*view of_u/);
+  t.regex(await job.update(both('m')), /^2 .*shop.db\/t .*view of_t.*shop.db\/u .*view of_u/);
 });

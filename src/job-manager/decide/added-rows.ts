@@ -64,8 +64,9 @@ function judgeTable(output: JobSink, earlier: Earlier, overwrite: boolean): Verd
   const url = sink.file;
   const { hasRows, owner, hasProgress, misfit } = findingsOf(sink);
   const ambiguous = { kind: 'refuse', obstacle: fault('OVERWRITE_AMBIGUOUS', { url }) } as const;
-  // An empty table has nothing to lose, and only a job that replaces its rows may change its columns.
-  if (overwrite && !hasRows && misfit?.reshapedTo !== undefined) return { kind: 'replace' };
+  // Only a job that replaces the rows may reshape a table. No release could keep rows under another key.
+  const hasNothingToKeep = !hasRows || misfit?.ofKey !== undefined;
+  if (overwrite && hasNothingToKeep && misfit?.reshapedTo) return { kind: 'replace' };
 
   if (isUpsert(sink)) {
     if (!overwrite || !hasRows) return { kind: 'add' };

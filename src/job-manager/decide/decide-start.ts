@@ -39,8 +39,7 @@ export function decideStart(
     isQueried(opened.job) && sinkSpecs(opened.job.spec).some((sink) => sink.connector);
   if (!hasQuerySinks && !isRestore(permissions, role))
     obstacles.push(...refusedRedelivery(opened.job.spec, keptUrls(opened, role)));
-  const needsPlan = hasQuerySinks && opened.refusals.length === 0;
-  if (obstacles.length > 0 && !needsPlan) return refuse(...obstacles);
+  if (obstacles.length > 0 && !hasQuerySinks) return refuse(...obstacles);
   if (accepted === undefined) return { kind: 'inspect', topic: 'accepted', role, obstacles };
 
   const plan = startPlan(accepted, role, rivals);

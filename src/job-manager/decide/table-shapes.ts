@@ -27,7 +27,12 @@ export function fitTables(spec: JobSpec): {
     }
     if (isReplaced && misfit?.reshapedTo) return { ...sink, reshapedTo: misfit.reshapedTo };
     const problem = misfit?.ofKey ?? (isReplaced ? misfit?.ofColumns : undefined);
-    if (problem !== undefined) obstacles.push(fault('TABLE_MISFIT', { url, problem }));
+    const mayReshape = misfit?.reshapedTo !== undefined && spec.savepoint === undefined;
+    const remedy = mayReshape
+      ? ', or pass --replace-rows to delete its rows and change its key'
+      : '';
+    if (problem !== undefined)
+      obstacles.push(fault('TABLE_MISFIT', { url, problem: problem + remedy }));
     return sink;
   });
   return { spec: withSinks(spec, sinks), obstacles, warnings };

@@ -2,12 +2,7 @@
 import { startsWithSnapshot } from '../../connectors/index.ts';
 import { isLive } from '../../control/index.ts';
 import { lengthOf } from '../../hydfs/index.ts';
-import {
-  INLINE_QUERY,
-  type JobSpec,
-  widerTypesFileName,
-  withSettings,
-} from '../../job/index.ts';
+import { INLINE_QUERY, type JobSpec, widerTypesFileName, withSettings } from '../../job/index.ts';
 import { isResting, type JobView, wasReplaced } from '../../leader/index.ts';
 import type { Command } from '../decide/command.ts';
 import type { EarlierJob, Facts } from '../decide/facts.ts';

@@ -33,7 +33,7 @@ type SinkPermissions = Pick<SubmitRequest, 'spec' | 'overwrite' | 'restart' | 'o
 /** In the order of `sinksOf`. */
 export type AcceptedSinks = readonly AcceptedDestination[];
 
-/** Changes nothing. The destinations are complete only if there is no refusal. */
+/** Changes nothing. A refused sink gets a destination too, so that the job's other checks can run. */
 export async function acceptSinks(
   fs: FileSystem,
   known: KnownJobs,
@@ -69,6 +69,7 @@ export async function acceptSinks(
       destinations.push(await acceptDestination({ fs, output, again, dropped, finished, left }));
     } catch (error) {
       if (!isFault(error) || error.domain !== 'user') throw error;
+      destinations.push({ earlier: { kind: 'replace' }, table: null, remove: null, left });
       refusals.push(isDeclared || ownOnly ? withoutAgain(error) : error);
     }
   }

@@ -45,7 +45,8 @@ export async function consumedInput(
       if (reload !== undefined) continue;
       const { routes } = new SourceRoutes(plan, index, []);
       const options = { plan, index, fs, kernels, routes };
-      const found = connector === undefined && !isPipe(file) ? await locateFiles(options, comparesAll) : [];
+      const found =
+        connector === undefined && !isPipe(file) ? await locateFiles(options, comparesAll) : [];
       if (typeof found === 'string') gone.push(found);
       else if (follow) sources.push({ file, logs: found });
     }

@@ -1,5 +1,5 @@
 /**
- * Keeps a process from running an edit that `old-rows.ts` has not judged. A local job runs its scripts where they are,
+ * Keeps a process from running an edit that `decide/old-rows.ts` has not judged. A local job runs its scripts where they are,
  * so each new process loads whatever was last saved there.
  *
  *   jobs/<id>/admitted = *( version LF )     ; as in `runs/script-versions.ts`

@@ -185,7 +185,7 @@ for (const kind of ['postgres', 'sqlite'] as const) {
               .all()
               .map((row) => Object.values(row).join('|'));
       const run = (select: string, url = to) =>
-        db.place.start(['sql', select.replace('@', "'sales.csv'"), '--to', url, '--overwrite'])
+        db.place.start(['sql', select.replace('@', "'sales.csv'"), '--to', url, '--replace-rows'])
           .ended;
       const keyed = (key: string) => `${to}${to.includes('?') ? '&' : '?'}keep=last&keyBy=${key}`;
       db.place.write('sales.csv', 'shop,n\n1,5\n2,7\n');
