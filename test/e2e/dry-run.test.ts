@@ -77,7 +77,7 @@ test.serial('update --dry-run and plan show the edit of a running job @long', as
     views: [{ action: 'rebuild' }],
     sinks: [{ action: 'replace', rowsDeleted: 2 }],
   });
-  const { stdout } = await place.done(t, ['plan', 'q.sql', '--follow']);
+  const { stdout } = await place.run(['plan', 'q.sql', '--follow']);
   t.regex(stdout, /q is running. `rainstorm update` would build a new version.*delete 2 rows/s);
   t.like(await dryRun(place, ...RUN), { code: 3, obstacles: [{ code: 'JOB_NAME_AT_WORK' }] });
   t.deepEqual(await jobs(place), before);

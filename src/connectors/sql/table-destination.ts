@@ -12,7 +12,7 @@
  * 7. A mirror, like the table of a changing query, rejects nothing: the job fails instead. A mirror's constraints are
  *    deferred, as those of its source may be.
  * 8. A job that rebuilds a bounded query deletes that query's rows in its first transaction, if the table has no others.
- *    With `--overwrite`, a query deletes any rows in the same way.
+ *    With `--replace-rows`, a query deletes any rows in the same way.
  * 9. A large batch is one transaction too, into which its parts are read from the output log. It begins only when the log
  *    has all of them, so it never waits for a source. After a crash it starts again.
  * 10. The transaction that replaces the rows also changes the key and the columns, if the table is the sink's own.
