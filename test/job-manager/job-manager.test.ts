@@ -153,10 +153,7 @@ test('a slow submission leaves its job alone once another leader has accepted it
   await fs.create(`jobs/${id}/wal/0-0`);
   resolved.resolve(command);
   await t.throwsAsync(submitted, { code: 'CONTROL_UNAVAILABLE' });
-  t.deepEqual(await fs.list('jobs/'), [
-    `jobs/${id}/package`,
-    `jobs/${id}/wal/0-0`,
-  ]);
+  t.deepEqual(await fs.list('jobs/'), [`jobs/${id}/package`, `jobs/${id}/wal/0-0`]);
   t.deepEqual(await jobs.submit(late), { kind: 'new', job: id });
 });
 
