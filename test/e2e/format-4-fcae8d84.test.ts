@@ -63,6 +63,15 @@ for (const [name, job] of Object.entries(JOBS)) {
   });
 }
 
+test.serial('stored jobs that have only a reason get their causes', async (t) => {
+  const causes = { narrow: 'task-failed', 'functions-savepoint': 'savepoint' };
+  for (const [name, kind] of Object.entries(causes)) {
+    const { dir } = await ARCHIVES.local.extractJob(t, name);
+    const ask = asking(t, (words) => command(dir, words));
+    t.like(JSON.parse(await ask('jobs', '--json')), [{ cause: { kind } }], name);
+  }
+});
+
 test.serial('a stored job still owns its table, and an edit gives it another key', async (t) => {
   const { place, ask } = await resume(t, 'owned');
   place.write('rival.sql', EDITED);
