@@ -156,6 +156,8 @@ export interface UpdateRequest extends Pick<SubmitRequest, 'replaceRows' | 'dryR
   readonly rebuild?: true | undefined;
   /** build no new version, even if a table then has rows of the old steps */
   readonly keepState?: true | undefined;
+  /** keep the delivered results, and apply the edited queries to the rest of the input */
+  readonly fromNow?: true | undefined;
 }
 
 export interface Updated {
@@ -288,6 +290,7 @@ const updateRequest = z.strictObject({
   replaceRows: z.literal(true).optional(),
   dryRun: z.literal(true).optional(),
   rebuild: z.literal(true).optional(),
+  fromNow: z.literal(true).optional(),
   keepState: z.literal(true).optional(),
 });
 

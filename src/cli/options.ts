@@ -49,6 +49,7 @@ export const options = {
   ),
   dropState: texts('--drop-state STEP', 'discard the stored state of a step; may be repeated'),
   rebuild: flag('--rebuild', 'compute the results of a query again, in a new version'),
+  fromNow: flag('--from-now', 'keep the delivered results, and apply an edited query from now on'),
   keepState: flag('--keep-state', 'do not rebuild an edited job; rows of the old steps stay'),
   now: flag('--now', 'cancel immediately, without finishing in-flight records'),
   stop: flag('--stop', 'end the job at the savepoint, so that a restored job repeats nothing'),

@@ -15,7 +15,12 @@ export const stageFaults = {
   UPDATE_UNSUPPORTED: {
     domain: 'user',
     exit: 2,
-    says: 'the job {name} cannot continue with this change, because {change}; undo it,{orMove} or start over with `rainstorm run --restart`{needs}',
+    says: 'the job {name} cannot continue with this change, because {change}; {orFromNow}undo it,{orMove} or start over with `rainstorm run --restart`{needs}',
+  },
+  FROM_NOW_REFUSED: {
+    domain: 'user',
+    exit: 2,
+    says: 'the job {name} cannot be edited from now on; resolve the following, and run the command again:{obstacles}',
   },
   EDIT_NEEDS_REBUILD: {
     domain: 'user',

@@ -38,6 +38,7 @@ const CLUSTER_FEATURES = [
   'file-replacement',
   'job-versions',
   'job-causes',
+  'edits-from-now',
 ] as const;
 
 export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];

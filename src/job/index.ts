@@ -253,6 +253,7 @@ export {
   type StoredQuery,
 } from './queries.ts';
 export { queryBefore } from './query-before.ts';
+export { type EditChange, type EditObstacle, type QueryEdit, queryEdit } from './query-edits.ts';
 export {
   isAwaitedTable,
   lookedUpFields,

@@ -94,6 +94,8 @@ export const compiledQuery = z.strictObject({
   isScript: z.literal(true).optional(),
   /** It reads `now()` on followed input, so its sources report how far they have been read. */
   hasClock: z.literal(true).optional(),
+  /** It has been edited with `update --from-now`, so only nodes that know this field can restore its state. */
+  isEdited: z.literal(true).optional(),
   /** It has no plan yet, and may turn out to retract results. */
   mayChange: z.literal(true).optional(),
 });

@@ -43,6 +43,7 @@ export const groups = {
     operations: 'job lifecycle, dead-letter queue, scaling and disk space',
     'running-again': 'what a repeated command does to state, files and tables',
     'code-changes': 'updating a running job; savepoints',
+    'edit-from-now': 'edit a query whose old input is gone',
     production: 'what to decide before a job runs unattended',
     upgrading: 'new releases, and programs that they read differently',
     clusters: 'deployment, fault tolerance, security and upgrades; Spark',

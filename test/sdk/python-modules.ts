@@ -7,7 +7,7 @@ import { Turns } from '../crash/turns.ts';
 import { testUnless } from '../helpers/skip.ts';
 
 /** The modules that have no short half. Others that are slow mark their long half with `halves.py`. */
-export const LONG_MODULES = ['graph/test_graph_coverage.py'];
+export const LONG_MODULES = ['graph/test_graph_coverage.py', 'query/test_query_edits_property.py'];
 
 const folder = import.meta.dirname;
 const operators = join(folder, '../../operators');

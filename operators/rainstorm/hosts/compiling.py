@@ -41,6 +41,7 @@ from ..sql.api import (
 )
 from .folders import add_filename, add_logged_columns, add_partitions, unite_schemas, unknown_name, warnings_of_missing
 from .lookup_tables import add_lookup_facts, lookups_of
+from .query_edits import as_next_revision, is_same_edit, with_earlier_columns
 from .sink_types import apply_sink_types, keep_sink_types
 from .source_tables import apply_registered_types, row_types, source_tables
 from .timed_changes import add_order_facts, timed_changes
@@ -76,6 +77,10 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
             if stored and _has_tables(node, stored):
                 schemas, fresh = [replace(one) for one in stored.schemas], []
                 keep_sink_types(graph, node, schemas)
+                if 'edit' in head:
+                    _add_later_fields(graph, node, schemas, head['sources'], samples)
+            elif stored and 'edit' in head:
+                raise SqlError(f'{name} would read other tables.')
             else:
                 fresh = [_NewTable(graph, node, table, head['sources'], samples) for table in node.tables]
                 schemas = [one.schema for one in fresh]
@@ -94,7 +99,8 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
             is_unedited = head.get('digests', {}).get(name) == node.digest
             if stored and head.get('digests', {}).get(name) == node.digest_with({}, types_of_unguessed(node, stored)):
                 stored.untyped = node.untyped_digest  # which earlier releases did not store
-            if stored and is_unedited and stored.has_schemas(schemas):
+            dropped = head.get('edit', {}).get('dropped', ())
+            if stored and is_unedited and stored.has_schemas(schemas) and not dropped:
                 bindings[node] = stored
                 continue
             bindings[node] = Binding(schemas, _compile(node, schemas, fresh), node.untyped_digest)
@@ -102,8 +108,10 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 bindings[node].sinks = sinks
             _check_clock(graph, node, bindings[node], head['sources'])
             _check_idle(node, bindings[node])
-            if stored and stored.has_schemas(schemas) and _converts_later(node, stored, bindings[node]):
+            if stored and not dropped and stored.has_schemas(schemas) and _converts_later(node, stored, bindings[node]):
                 bindings[node], digests[node] = stored, head['digests'][name]
+            elif stored and ('edit' in head or is_same_edit(stored, bindings[node])):
+                bindings[node] = as_next_revision(stored, bindings[node], head['digests'][name], dropped)
     except SqlError as error:
         message = node.as_written(str(error))
         return {'queries': [], 'error': message, **({'unknown': name} if (name := unknown_name(error)) else {})}
@@ -128,14 +136,15 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 **({'hasChangesFromSteps': True} if _has_changes_from_steps(graph, node, binding, head) else {}),
                 **({'callsFunctions': True} if node.python_functions else {}),
                 **({'tableClocks': clocks} if (clocks := _table_clocks(graph, node, binding)) else {}),
-                'projections': _projections(graph, node, binding),
-                **source_tables(graph, node, binding, head['sources']),
+                'projections': _projections(graph, node, with_earlier_columns(binding)),
+                **source_tables(graph, node, with_earlier_columns(binding), head['sources']),
                 **lookups_of(graph, node, binding),
                 **timed_changes(graph, node, binding.schemas),
                 'plan': binding.plan and summary_of(binding.plan, _output_names(graph, node)),
                 'partitioning': _partitioning(graph, node, binding),
                 **({'upserts': topics} if (topics := _upserts(graph, node)) else {}),
                 **({'hasClock': True} if _has_moving_clock(node, binding) else {}),
+                **({'isEdited': True} if binding.revision else {}),
                 **({'isScript': True} if node.is_script else {}),
                 **({'mayChange': True} if binding.plan is None and _may_change(node, binding) else {}),
             }
@@ -149,6 +158,15 @@ def _has_tables(node: Query, stored: Binding) -> bool:
     return len(stored.schemas) == len(node.tables) and all(
         schema.form == table.form for table, schema in zip(node.tables, stored.schemas) if isinstance(table.origin, Map)
     )
+
+
+def _add_later_fields(graph: Graph, node: Query, schemas: list[Schema], sources: Head, samples: bytes) -> None:
+    """The engine samples the sources again if an edit names a field that the first samples lacked."""
+    for table, schema in zip(node.tables, schemas):
+        if schema.columns and schema.is_inferred and 'sample' in sources.get(graph.names[table.origin], {}):
+            found = _NewTable(graph, node, table, sources, samples).schema.columns or {}
+            named = (name for name in found if name not in schema.columns and name.lower() in node.text.lower())
+            schema.widen({name: found[name] for name in named})
 
 
 class _NewTable:
@@ -211,6 +229,8 @@ def _partitioning(graph: Graph, node: Query, binding: Binding) -> Head:
     others = [one for one in graph.nodes if one not in before]
     if binding.plan is None:
         return {'obstacle': 'the columns of its tables are unknown until rows arrive'}
+    if binding.revision:
+        return {'obstacle': 'it has been edited with --from-now'}
     if sum(isinstance(one, Query) for one in graph.nodes) > 1:
         return {'obstacle': 'its file has another query'}
     if any(not one.inputs or not {node, *others}.issuperset(one.inputs) for one in others):

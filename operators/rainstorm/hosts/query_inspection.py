@@ -7,9 +7,8 @@ import re
 from itertools import zip_longest
 
 from ..graph.fusion import FusedQuery
-from ..graph.nodes import Sink
 from ..runtime.query.binding import tables_of
-from ..runtime.query.results import output_operators
+from ..runtime.query.results import output_names
 from ..sql.api import MERGE, RESULT, describe_views, uncompiled_views
 
 TYPE_CHECKING = False
@@ -25,12 +24,13 @@ class QueryInspection:
     """Serves all tasks of one query, so that it is compiled once."""
 
     def __init__(self, query: QueryOperator) -> None:
-        node, binding, names = query.node, query.state.binding, _output_names(query)
+        node, binding, names = query.node, query.state.binding, output_names(query)
         if binding.plan is None:
             self._views = uncompiled_views(node.text, names)
         else:
             tables = tables_of(node, binding.schemas)
-            self._views = describe_views(node.text, tables, node.python_functions, binding.plan, names)
+            plan = binding.handover.plan if binding.handover else binding.plan
+            self._views = describe_views(node.text, tables, node.python_functions, plan, names)
         if isinstance(node, FusedQuery):
             _name_after_members(self._views, node)
 
@@ -63,14 +63,6 @@ class QueryInspection:
                     members = {'view': view.name, 'operator': title, 'store': store.title}
                     head = json.dumps(members, separators=(',', ':'))
                     yield from query.state.view.inspector().lines(store, f'{head[1:-1]},', key)
-
-
-def _output_names(query: QueryOperator) -> list[str]:
-    """An output goes by the name of its sink. The result of a lone SELECT goes by that of the step."""
-    graph, operators = query.context.graph, output_operators(query)
-    readers = (graph.consumers[operators[n].node] for n in sorted(operators))
-    sinks = [next((one for one, _ in own if isinstance(one, Sink) and one.path), None) for own in readers]
-    return [query.name if sink is None else graph.names[sink] for sink in sinks]
 
 
 def _name_after_members(views: Sequence[ShownView], node: FusedQuery) -> None:

@@ -204,7 +204,9 @@ class Worker(Planning):
             self.finish_restore()
             self._migration.check_inputs()
             check_fields(self.built.operators)
-        self.connection.write('checked')
+        edited = (query.edits for query in self.built.queries if head.get('reportsEdits'))
+        reports = [edits.report() for edits in edited if edits and edits.is_pending]
+        self.connection.write('checked', b'', **({'edits': reports} if reports else {}))
 
     def on_stored(self, head: Head, data: bytes) -> None:
         from .stored import StoredState
@@ -261,6 +263,10 @@ class Worker(Planning):
         self.done, self.runner.has_short_numbers = self.runner.done, head.get('shortNumbers', False)
         self._locate(head)
         self.context.generation = head.get('generation', 0)
+        if self.built.queries:
+            self.done = lambda: int(monotonic())  # copying their state takes as long as DuckDB needs
+            self.runner.apply_edits()
+            self.done = self.runner.done
         gate = self._await_turn and self._run_ahead(index, head, data, self._await_turn)
         self.runner.notify(index, notice or {}, False)
         if gate:

@@ -301,6 +301,13 @@ class Runner:
             if index in inlet.producers:
                 inlet.advance(inlet.producers.index(index), FOREVER)
 
+    def apply_edits(self) -> None:
+        """Let the queries that were edited from now on switch to their new plans."""
+        for query in self.built.queries:
+            if query.edits and query.edits.is_pending:
+                self._prepare(self.context.input)
+                query.edits.apply()
+
     def catch_up(self) -> None:
         """Let the queries stop waiting for the inputs that are other stages."""
         for origin in self.context.inputs:
@@ -349,6 +356,7 @@ class Runner:
                     self.end_input(index)
 
     def finish(self) -> None:
+        self.apply_edits()
         for index in range(len(self.context.inputs)):
             self.end_input(index)
         for entry in self.built.entries.values():

@@ -32,6 +32,8 @@ from .duckdb.locate import LIBRARY_VARIABLE
 from .duckdb.python_calls import Declared, PythonFunction
 from .duckdb.text import default_alias
 from .duckdb.types import DECIMAL_DIGITS_MAX
+from .edit.handover import Handover
+from .edit.transition import AT_POSITION, DROPPED, KEEP_STATE, UNDO, Edit, Obstacle, Transition, plan_transition
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
 from .parts.part_plans import KEYED, MERGE, READ
 from .parts.part_view import PartView
@@ -62,6 +64,7 @@ from .run.view_input import Absorbed
 
 __all__ = [
     'ALL_PLACES',
+    'AT_POSITION',
     'BYTES',
     'CHANGES',
     'COMMAS',
@@ -71,10 +74,12 @@ __all__ = [
     'CSV_OBJECTS',
     'DECIMAL_DIGITS_MAX',
     'DOUBLE',
+    'DROPPED',
     'FEWER_PLACES',
     'FILENAME',
     'GROUP_FILES',
     'JSON_LINES',
+    'KEEP_STATE',
     'KEYED',
     'LABELS_REQUEST',
     'LIBRARY_VARIABLE',
@@ -94,19 +99,23 @@ __all__ = [
     'SKIP',
     'SLOTS',
     'TEXT_BYTES',
+    'UNDO',
     'Absorbed',
     'ColumnBlocks',
     'Csv',
     'Declared',
+    'Edit',
     'FirstValues',
     'Format',
     'Guesses',
+    'Handover',
     'Input',
     'LibraryError',
     'Lines',
     'MalformedError',
     'Meaning',
     'NarrowTypes',
+    'Obstacle',
     'Operator',
     'PartView',
     'Plan',
@@ -120,6 +129,7 @@ __all__ = [
     'Split',
     'SqlError',
     'Table',
+    'Transition',
     'View',
     'ambiguous_columns',
     'are_maps',
@@ -154,6 +164,7 @@ __all__ = [
     'outline_of',
     'parse_line',
     'parse_sql_type',
+    'plan_transition',
     'rounds_given',
     'sql_type',
     'uncompiled_views',

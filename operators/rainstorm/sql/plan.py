@@ -260,6 +260,14 @@ class Partitioning:
     stores: list[str]
 
 
+@dataclass(frozen=True)
+class Closing:
+    """A key column that the watermark closes. `bounds` and `peaks` are the expressions of its `Floor`."""
+
+    bounds: list[str]
+    peaks: list[str]
+
+
 @dataclass
 class Output:
     """One of several outputs (`compile/outputs.py`). The members that `Plan` has too mean the same."""
@@ -327,6 +335,10 @@ class Plan:
     has_clock: bool = False
     # None for UTC.
     time_zone: str | None = None
+    # These two are not stored, because an edit needs them only of the plan that it has just compiled: the key columns
+    # of the stores of windows and sessions, and the stores whose input is never retracted.
+    closings: dict[str, list[Closing]] = field(default_factory=dict, compare=False)
+    insert_only: list[str] = field(default_factory=list, compare=False)
 
     def each_output(self) -> list[Plan]:
         """For each output, a plan that describes its results as if they were the only ones. It cannot run."""
@@ -397,6 +409,7 @@ class Plan:
     def to_json(self) -> dict[str, Any]:
         # Columns are listed as pairs, because JavaScript reorders the names of an object that look like numbers.
         data = asdict(self)
+        del data['closings'], data['insert_only']
         for name in _OPTIONAL_OF_PLANS:
             if not data[name]:  # earlier releases refuse an unknown member
                 del data[name]

@@ -32,6 +32,8 @@ const RUN_AGAIN = /(?:\.?; fix that and|; then|, and) run the (?:job|same comman
 async function update(line: CommandLine, io: Io): Promise<ExitCode> {
   if (line.flags.rebuild && line.flags.keepState)
     throw fault('USAGE', { problem: 'pass either --rebuild or --keep-state' });
+  if (line.flags.rebuild && line.flags.fromNow)
+    throw fault('USAGE', { problem: 'pass either --rebuild or --from-now' });
   const [, word] = line.words;
   const isFile = /\.(?:py|sql|ya?ml|json)$/.test(word) && existsSync(resolve(io.cwd, word));
   const own = isFile ? await readSpec(line, io) : null;
@@ -143,7 +145,16 @@ async function send(service: Service, { job }: JobView, change: Change): Promise
   const isOnlyScript = isScript(line.words[1]);
   if (file !== null && isOnlyScript) checkScript(stored, file);
   const given = file === null || isOnlyScript ? null : isCluster ? clusterSpec(file) : file;
-  const { dropState = [], quiet, overwrite, replaceRows, rebuild, keepState, dryRun } = line.flags;
+  const {
+    dropState = [],
+    quiet,
+    overwrite,
+    replaceRows,
+    rebuild,
+    keepState,
+    fromNow,
+    dryRun,
+  } = line.flags;
   const settings = given === null ? settingsOf(line.flags) : null;
   const request = {
     job,
@@ -156,6 +167,7 @@ async function send(service: Service, { job }: JobView, change: Change): Promise
     ...(dryRun && { dryRun }),
     ...(rebuild && { rebuild }),
     ...(keepState && { keepState }),
+    ...(fromNow && { fromNow }),
   };
   if (!isCluster || stored.code?.id === id) return service.update(request);
   if ((await service.jobs()).some((view) => view.job === id)) return service.update(request); // its files are in use
@@ -213,6 +225,8 @@ running. Then the job pauses at a commit boundary and continues with the new cod
 lost or repeated. An edited query that needs other state is built beside the old one, and takes over
 its tables once it has caught up; with --replace-rows, also tables to which it only adds rows.
 So is any edit of a job with Python steps before a query, or between one and its table.
+With --from-now, the delivered results stay, and the edited query applies only to the rest of the
+input. Use it when that input cannot be read again; see \`rainstorm help edit-from-now\`.
 
 JOB is a name or an id, or the file that started the job. With a job file, changes
 to \`run\`, \`args\`, \`env\`, \`files\` and \`requirements\` are applied too. --args replaces the
@@ -220,6 +234,7 @@ arguments, and --env adds or replaces a variable. See \`rainstorm help code-chan
   flags: [
     ...REACH_FLAGS,
     'dropState',
+    'fromNow',
     'rebuild',
     'keepState',
     'overwrite',

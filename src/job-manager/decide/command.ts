@@ -11,7 +11,7 @@ export type Verb = 'run' | 'update' | 'retry' | 'rebuild' | 'rerun';
 
 export interface Permissions
   extends Partial<Pick<SubmitRequest, 'restart' | 'savepoint'>>,
-    Pick<UpdateRequest, 'replaceRows' | 'dropState' | 'keepState' | 'rebuild'> {
+    Pick<UpdateRequest, 'replaceRows' | 'dropState' | 'keepState' | 'rebuild' | 'fromNow'> {
   readonly verb: Verb;
   readonly overwrite?: boolean | undefined;
   /** Why a `rerun` is needed. */

@@ -39,7 +39,7 @@ export function decideEdit(facts: Facts, permissions: Permissions, earlier: Earl
       return decideRebuild(facts, permissions, { kind: 'asked' }); // (3, 4)
     if (scripts.isHalfSwitched) {
       const change = 'its last version has switched only some of its tables';
-      const remedies = { orMove: RUN_AGAIN, needs: restartNeeds(earlier) };
+      const remedies = { orFromNow: '', orMove: RUN_AGAIN, needs: restartNeeds(earlier) };
       return refuse(fault('UPDATE_UNSUPPORTED', { name: view.name, change, ...remedies }));
     }
   }

@@ -6,12 +6,14 @@
  *   run, only other types         rebuild the job, or convert its state           here
  *   run, other settings           refuse, unless the job may be discarded         here
  *   update, retry                 as a run with the same settings                 decide-edit.ts
+ *   update --from-now             continue the job with its edited queries        decide-from-now.ts
  */
 import { type Fault, fault, present } from '../../core/index.ts';
 import { isFollowed } from '../results/open-results.ts';
 import { listed, obstaclesToNewRun } from '../runs/obstacles.ts';
 import type { Permissions } from './command.ts';
 import { decideEdit, decideInPlace } from './decide-edit.ts';
+import { decideFromNow, withAdviceFromNow } from './decide-from-now.ts';
 import { decideRebuild } from './decide-rebuild.ts';
 import { decideStart, obstaclesInRivals } from './decide-start.ts';
 import type { EarlierJob, Facts, Role } from './facts.ts';
@@ -19,6 +21,11 @@ import { type Decision, refuse } from './plan.ts';
 import { belongsToItsProcess, restartNeeds } from './remedies.ts';
 
 export function decide(facts: Facts, permissions: Permissions): Decision {
+  const decision = decideVerb(facts, permissions);
+  return decision.kind === 'refuse' ? withAdviceFromNow(decision, facts, permissions) : decision;
+}
+
+function decideVerb(facts: Facts, permissions: Permissions): Decision {
   if (permissions.verb === 'run') return decideRun(facts, permissions);
   const earlier = present(facts.earlier, 'only a run may lack an earlier job');
   switch (permissions.verb) {
@@ -107,6 +114,7 @@ function decideWiderTypes(facts: Facts, permissions: Permissions, earlier: Earli
 function decideUpdate(facts: Facts, permissions: Permissions, earlier: EarlierJob): Decision {
   const { building, plan, atWork } = earlier;
   const { dropState = [], keepState, rebuild } = permissions;
+  if (permissions.fromNow) return decideFromNow(facts, permissions, earlier);
   if (building !== null && earlier.isBuildingSame && dropState.length === 0 && !keepState)
     return { kind: 'finish-version', job: building.job };
   if (!rebuild) return decideEdit(facts, permissions, earlier);

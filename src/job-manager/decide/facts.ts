@@ -12,6 +12,7 @@ import type { InputFacts } from '../runs/obstacles.ts';
 import type { Version } from '../runs/script-versions.ts';
 import type { RestoreFacts } from '../savepoints/restore.ts';
 import type { CheckedCode, PlannedCode } from '../update/code-update.ts';
+import type { FromNowEdit } from '../update/from-now.ts';
 
 export interface Facts {
   /** The job as the command defines it. Null if an old release started it, and the command names no job file. */
@@ -30,6 +31,7 @@ export interface Facts {
   readonly scripts?: ScriptFacts;
   readonly edit?: Fit<PlannedCode | null>;
   readonly state?: Fit<CheckedCode | null>;
+  readonly fromNow?: FromNowEdit;
   readonly input?: InputFacts;
   readonly opened?: OpenedFacts;
   readonly accepted?: AcceptedFacts;

@@ -88,7 +88,7 @@ function passesChanges(spec: JobSpec): boolean {
 }
 
 /** The query whose functions may depend on an edited file (4). */
-function callerIn(
+export function callerIn(
   [, { stages, queries }]: Edit['specs'],
   edited: readonly string[],
 ): string | undefined {

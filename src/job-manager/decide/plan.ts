@@ -4,6 +4,7 @@ import type { JobPlan, JobSink, JobSpec } from '../../job/index.ts';
 import type { JobView } from '../../leader/index.ts';
 import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { CheckedCode } from '../update/code-update.ts';
+import type { EditedPart } from '../update/from-now.ts';
 import type { Role } from './facts.ts';
 
 export type Decision = Plan | Refusal | Question | Supersede;
@@ -30,6 +31,8 @@ export interface ContinuePlan {
   readonly kind: 'continue';
   /** Null if the job keeps the code that it has stored. */
   readonly code: CheckedCode | null;
+  /** For an edit from now on: how each view and output continues. */
+  readonly parts?: readonly EditedPart[];
   /** The job stays at rest, and is rebuilt when it resumes. */
   readonly isRebuiltNext: boolean;
   /** Why a query that needs wider types is not rebuilt instead. */
@@ -54,7 +57,7 @@ export type Question = {
   /** Those that are known already. The inspection only looks for further ones. */
   readonly obstacles?: readonly Fault[];
 } & (
-  | { readonly topic: 'scripts' | 'edit' | 'state' }
+  | { readonly topic: 'scripts' | 'edit' | 'state' | 'fromNow' }
   | { readonly topic: 'input'; readonly of: JobPlan }
   | { readonly topic: 'opened' | 'accepted'; readonly role: Role }
 );

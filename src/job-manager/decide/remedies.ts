@@ -42,6 +42,7 @@ export function refusedEdit(
   return fault('UPDATE_UNSUPPORTED', {
     name: job.plan.spec.name,
     change: `${change}${noVersion}`,
+    orFromNow: '',
     orMove: isResting ? RUN_AGAIN : ofSavepoint,
     needs: restartNeeds(job),
   });

@@ -38,7 +38,9 @@ export async function continueJob(
   }
   if (plan.code !== null)
     await applyUpdate(options, known.record(job), plan.code, plan.isRebuiltNext ? null : judged);
-  const notes = [...(plan.code?.notes ?? []), ...plan.notes];
+  const outputs = (plan.parts ?? []).filter(({ kind }) => kind === 'output');
+  const ofOutputs = outputs.map(({ name, detail }) => `${name}: ${detail}`);
+  const notes = [...ofOutputs, ...(plan.code?.notes ?? []), ...plan.notes];
 
   if (verb === 'run') {
     const note = isAtRest ? await noteOnScripts(fs, stored, brought) : null;

@@ -75,13 +75,19 @@ async function effectsOf(options: InspectOptions, plan: Plan, context: Context):
   }
   const resuming = isResting(view.state) ? 'resume' : 'attach';
   const before = statefulNames(stored.spec);
+  const edited = (plan.parts ?? []).map(({ kind, name, action, detail }): Effect => {
+    return { kind, name, action: action === 'state-dropped' ? 'drop-state' : action, text: detail };
+  });
+  const others = [...statefulNames(spec)]
+    .filter(([, kind]) => edited.length === 0 || kind === 'step')
+    .map(([name, kind]) => {
+      if (dropState.includes(name)) return viewEffect(kind, name, 'drop-state');
+      return viewEffect(kind, name, before.has(name) ? 'keep-state' : 'start-empty');
+    });
   return {
     action: verb === 'run' ? resuming : 'update',
     sources: spec.sources.map((source) => sourceEffect(source, 'continue')),
-    views: [...statefulNames(spec)].map(([name, kind]) => {
-      if (dropState.includes(name)) return viewEffect(kind, name, 'drop-state');
-      return viewEffect(kind, name, before.has(name) ? 'keep-state' : 'start-empty');
-    }),
+    views: [...edited, ...others],
     sinks,
     notes: [...(plan.code?.notes ?? []), ...plan.notes],
   };

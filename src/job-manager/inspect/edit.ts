@@ -25,6 +25,7 @@ import {
   planCode,
   planUpdate,
 } from '../update/code-update.ts';
+import { type FromNowEdit, inspectFromNow } from '../update/from-now.ts';
 import { readWritten } from '../update/written-job.ts';
 import { isHalfSwitched, switchProgress } from '../versions/switch-progress.ts';
 import type { InspectOptions } from './options.ts';
@@ -82,6 +83,25 @@ export async function inspectState(
   if (verb === 'run') await refuseDeletedOutput(options.fs, plan, record);
   if (planned === null) return { kind: 'fits', code: null };
   return fitOf(checkUpdate(options, record, { planned, dropState }));
+}
+
+/** What `--from-now` would do. A command without that flag asks only for advice, and must not fail for it. */
+export async function inspectEditFromNow(
+  options: InspectOptions,
+  command: Command,
+  { earlier }: Facts,
+): Promise<FromNowEdit> {
+  const record = options.known.record(present(earlier, 'an edit has a job').plan.id);
+  const change = changeOf(command);
+  if (command.fromNow)
+    return inspectFromNow(options, record, { ...change, keepState: command.keepState });
+  try {
+    const spec = command.verb === 'run' ? undefined : change.spec;
+    return await inspectFromNow(options, record, { ...change, spec });
+  } catch (error) {
+    if (!isFault(error) || error.domain === 'internal') throw error;
+    return { parts: [], obstacles: [{ problem: error.message, remedy: '' }], code: null };
+  }
 }
 
 /** The planner and the operators report a misfit wherever they find it. Here it becomes a fact. */

@@ -3,7 +3,7 @@ import { present } from '../../core/index.ts';
 import type { Command } from '../decide/command.ts';
 import type { Facts } from '../decide/facts.ts';
 import type { Question } from '../decide/plan.ts';
-import { inspectEdit, inspectScripts, inspectState } from './edit.ts';
+import { inspectEdit, inspectEditFromNow, inspectScripts, inspectState } from './edit.ts';
 import { inspectInput } from './input.ts';
 import { acceptNewJob, openNewJob } from './new-job.ts';
 import type { InspectOptions } from './options.ts';
@@ -23,6 +23,8 @@ export async function inspect(
       return { ...facts, edit: await inspectEdit(options, command, facts) };
     case 'state':
       return { ...facts, state: await inspectState(options, command, facts) };
+    case 'fromNow':
+      return { ...facts, fromNow: await inspectEditFromNow(options, command, facts) };
     case 'input': {
       const needsTypes = facts.earlier?.needsTypes === true;
       return { ...facts, input: await inspectInput(options, question.of, needsTypes) };

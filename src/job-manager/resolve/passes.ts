@@ -40,6 +40,7 @@ import { readColumns } from './read-columns.ts';
 import { notesOnMirrors } from './resolve-mirror.ts';
 import { resolveParquetSinks } from './resolve-parquet.ts';
 import {
+  type EditFacts,
   sinkTypesOf,
   withDetectedFormats,
   withoutResultShapes,
@@ -74,6 +75,7 @@ export interface Resolving {
   readonly facts: InputFacts;
   readonly clock: Clock;
   readonly input?: InputAccess;
+  readonly edit?: EditFacts | undefined;
 }
 
 type Draft = PlannedJob & { readonly headersOf?: HeadersOf; readonly sinkTypes?: FieldTypes };
@@ -196,8 +198,14 @@ async function resolveQueries(draft: Draft & Resolving): Promise<Draft> {
 }
 
 async function compileQueries(draft: Draft & Resolving): Promise<Partial<Draft>> {
-  const { job, facts, clock, input, sinkTypes } = draft;
-  const options = { clock, stored: facts.queries, sinkTypes, ...(input && { sampled: input }) };
+  const { job, facts, clock, input, sinkTypes, edit } = draft;
+  const options = {
+    clock,
+    stored: facts.queries,
+    sinkTypes,
+    edit,
+    ...(input && { sampled: input }),
+  };
   const spec = await withQueries(draft.spec, job, options);
   const warnings = (spec.queries ?? []).flatMap(({ plan }) => plan?.warnings ?? []);
   return { spec, notes: warnings.map((text) => `warning: ${text}`) };

@@ -12,6 +12,7 @@ import {
   type QueryResults,
   readWiderTypes,
   type SinkSpec,
+  type SourceSpec,
   SQL_VERSION,
   type StoredQuery,
   sinkSpecs,
@@ -90,6 +91,14 @@ async function ignoresEncoding(
   });
 }
 
+/** For `update --from-now`. The job's `sources` are sampled again if a query names a field that is unknown so far. */
+export interface EditFacts {
+  /** The views and outputs whose state is dropped. */
+  readonly dropped: readonly string[];
+  readonly sources: readonly SourceSpec[];
+  readonly input: QueryInput;
+}
+
 export interface CompileOptions {
   readonly clock: Clock;
   /** Those of the job that this one continues. They keep their columns, and their plans unless edited. */
@@ -97,13 +106,14 @@ export interface CompileOptions {
   /** Without it, no source is read. */
   readonly sampled?: QueryInput;
   readonly sinkTypes?: FieldTypes | undefined;
+  readonly edit?: EditFacts | undefined;
 }
 
 /** `spec`, whose streams are planned, with its queries. @throws GRAPH_UNSUPPORTED, OPERATOR_START_FAILED */
 export async function withQueries(
   planned: JobSpec,
   { written, streams, commands }: DescribedJob,
-  { clock, stored = [], sampled, sinkTypes }: CompileOptions,
+  { clock, stored = [], sampled, sinkTypes, edit }: CompileOptions,
 ): Promise<JobSpec> {
   const queries: StoredQuery[] = [];
   let spec = planned;
@@ -118,8 +128,8 @@ export async function withQueries(
     const bindings = Object.fromEntries(kept.map(({ step, binding }) => [step, binding]));
     const digests = Object.fromEntries(kept.map(({ step, digest }) => [step, digest]));
     const wider = sampled && kept.length === 0 ? await readWiderTypes(sampled.fs, sampled.id) : [];
-    const compile = () => {
-      const { sources, data } = facts.frame();
+    const compile = (known = facts) => {
+      const { sources, data } = known.frame();
       const request = {
         sources,
         stored: bindings,
@@ -129,12 +139,19 @@ export async function withQueries(
         wider,
         sinks: sinksByOutput(planned, of),
         ...(sinkTypes && { sinkTypes }),
+        ...(edit && { edit: { dropped: edit.dropped } }),
       };
       return compileQueries(commands[i], clock, request, data);
     };
     let answer = await compile();
     while (answer.unknown && kept.length === 0 && (await facts.search(answer.unknown)))
       answer = await compile();
+    if (answer.unknown && edit && !edit.sources.some(({ file }) => isPipe(file))) {
+      const resampled = await QueryFacts.of({ ...spec, sources: edit.sources }, of, edit.input);
+      answer = await compile(resampled);
+      while (answer.unknown && (await resampled.search(answer.unknown)))
+        answer = await compile(resampled);
+    }
     if (answer.error !== undefined) {
       // The client then stores more of stdin, and submits the job again.
       const late = answer.unknown && facts.hasPipedJson && { lateField: answer.unknown };

@@ -3,6 +3,7 @@ import { type Clock, closingAfter, Fault, fault, isFault } from '../../core/inde
 import {
   type JobPlan,
   type JobSpec,
+  type QueryEdit,
   queriesOf,
   stageSpecOf,
   type TaskRef,
@@ -27,6 +28,8 @@ export interface StateQuestion {
   readonly plan: JobPlan;
   readonly tasks: readonly TaskRef[];
   readonly stateOf: (task: TaskRef) => AsyncIterable<Uint8Array> | Uint8Array[];
+  /** Whether to return how the queries that were edited from now on would continue. */
+  readonly reportsEdits?: boolean;
 }
 
 /**
@@ -35,8 +38,9 @@ export interface StateQuestion {
  */
 export async function checkState(
   { operators, clock, spillFolder }: CheckStateOptions,
-  { plan, tasks, stateOf }: StateQuestion,
-): Promise<void> {
+  { plan, tasks, stateOf, reportsEdits }: StateQuestion,
+): Promise<QueryEdit[]> {
+  const edits: QueryEdit[] = [];
   for (const stage of new Set(tasks.map((task) => task.stage).filter((each) => each > 0))) {
     const command = await operators.of(plan, stage);
     if (command.protocol !== 'batch') continue;
@@ -50,27 +54,29 @@ export async function checkState(
       () => process.close(),
       async () => {
         for (const task of tasks.filter((each) => each.stage === stage)) {
-          await untilUntrimmed(() =>
-            process.check(open, spec.logsState ? stateOf(task) : []),
+          const found = await untilUntrimmed(() =>
+            process.check(open, spec.logsState ? stateOf(task) : [], reportsEdits),
           ).catch((error: unknown) => {
             throw withoutOwnAdvice(error, plan.spec);
           });
+          edits.push(...found);
         }
       },
     );
   }
+  return edits;
 }
 
 /**
  * Whether the code still has the queries that the job compiled when it was accepted.
  * @throws as `StateCheck.check`
  */
-export function checkQueries(options: CheckStateOptions, plan: JobPlan): Promise<void> {
+export async function checkQueries(options: CheckStateOptions, plan: JobPlan): Promise<void> {
   const tasks = plan.tasks.filter(
     ({ stage, index }) =>
       stage > 0 && index === 0 && queriesOf(plan.spec, stageSpecOf(plan, stage)).length > 0,
   );
-  return checkState(options, { plan, tasks, stateOf: () => [] });
+  await checkState(options, { plan, tasks, stateOf: () => [] });
 }
 
 /** A refusal must not advise dropping the state of a step that this very change drops. */
@@ -80,7 +86,7 @@ function withoutOwnAdvice(error: unknown, { code }: JobSpec): unknown {
   return isDropped ? new Fault(error.code, { ...error.parameters, orDrop: '' }) : error;
 }
 
-async function untilUntrimmed(check: () => Promise<void>): Promise<void> {
+async function untilUntrimmed<T>(check: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await check();

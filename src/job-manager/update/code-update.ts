@@ -40,7 +40,7 @@ import { withCompleteFiles } from '../streams/query-sources.ts';
 import { type CheckStateOptions, checkDropped, checkState } from './check-state.ts';
 import { admitCode, isStale } from './loaded-code.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
-import { codeOf, replan, unsupportedChange } from './replan.ts';
+import { codeOf, type Replanned, type Replanning, replan, unsupportedChange } from './replan.ts';
 import { differingSetting, readWritten, storeWritten, type WrittenJob } from './written-job.ts';
 
 export interface CodeUpdateOptions extends CheckStateOptions {
@@ -132,7 +132,7 @@ export async function applyUpdate(
   failpoint('update.decided');
 }
 
-interface NewCode {
+interface NewCode extends Pick<Replanning, 'edit'> {
   readonly hasSameParsing?: boolean | undefined;
   readonly code: JobSpec['code'];
   readonly written: WrittenJob | null;
@@ -142,13 +142,13 @@ interface NewCode {
 export async function planCode(
   options: CodeUpdateOptions,
   { id, spec: stored }: Pick<JobPlan, 'id' | 'spec'>,
-  { code, written, hasSameParsing }: NewCode,
-): Promise<{ readonly spec: JobSpec; readonly warnings: readonly string[] }> {
+  { code, written, hasSameParsing, edit }: NewCode,
+): Promise<Replanned & { readonly warnings: readonly string[] }> {
   const withCode = (spec: JobSpec): JobSpec => ({ ...spec, ...(code && { code }) });
   const load = (spec: JobSpec) => loadOperators(options, { id, spec: withCode(spec) });
   if (written === null) {
     await load(stored);
-    return { spec: withCode(stored), warnings: [] };
+    return { spec: withCode(stored), canLoadState: true, misfits: [], warnings: [] };
   }
   const opened = await withDefaultArguments(written.spec, async (each) => {
     const describe = async () => describeJob(each, await load(each), options.clock);
@@ -158,10 +158,14 @@ export async function planCode(
   const described = await withCompleteFiles(opened, options.fs, stored);
   const parsing = hasSameParsing === true ? null : written.parsing;
   const { baseDir, files, requirements, envFrom } = written.spec;
-  const { envFrom: _, ...planned } = await replan(stored, described, parsing, options.clock);
+  const replanned = await replan(stored, described, { parsing, clock: options.clock, edit });
+  const [misfit] = replanned.misfits;
+  if (misfit !== undefined && !edit) throw unsupportedChange(stored, misfit, replanned);
+  const { envFrom: _, ...planned } = replanned.spec;
   return {
+    ...replanned,
     spec: withCode({ ...planned, baseDir, files, requirements, ...(envFrom && { envFrom }) }),
-    warnings: warningsOfFixedTables(stored, described.spec, described.streams),
+    warnings: misfit ? [] : warningsOfFixedTables(stored, described.spec, described.streams),
   };
 }
 
@@ -173,10 +177,10 @@ function hasOtherSettings(before: WrittenJob | null, now: WrittenJob | null): bo
 }
 
 /** The written job after the change; `before` itself if no job file was given, or an unchanged one. */
-function nextWritten(
+export function nextWritten(
   stored: JobSpec,
   before: WrittenJob | null,
-  { spec, settings }: CodeChange,
+  { spec, settings }: Pick<CodeChange, 'spec' | 'settings'>,
 ): WrittenJob | null {
   if (spec === undefined && settings === undefined) return before;
   if (before === null) {

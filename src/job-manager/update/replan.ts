@@ -8,6 +8,7 @@ import { type Clock, fault } from '../../core/index.ts';
 import {
   canonicalJson,
   inputsOf,
+  type JobSink,
   type JobSpec,
   type SinkSpec,
   type SourceSpec,
@@ -17,6 +18,7 @@ import {
 } from '../../job/index.ts';
 import { changedFiles } from '../resolve/changed-settings.ts';
 import { runPasses } from '../resolve/passes.ts';
+import type { EditFacts } from '../resolve/resolve-queries.ts';
 import { ambiguousColumns, keepsRecords } from '../resolve/source-types.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { oneTask } from '../streams/part-settings.ts';
@@ -36,28 +38,45 @@ const OR_MOVE =
 export function unsupportedChange(
   { name, queries }: JobSpec,
   change: string,
-  { queriesFit = false } = {},
+  { queriesFit = false }: Pick<Replanned, 'queriesFit'> = {},
 ): Error {
   const orMove = change !== CHANGED_QUERY && (queries === undefined || queriesFit) ? OR_MOVE : '';
-  return fault('UPDATE_UNSUPPORTED', { name, change, orMove, needs: '' });
+  return fault('UPDATE_UNSUPPORTED', { name, change, orFromNow: '', orMove, needs: '' });
 }
 
-/**
- * @param parsing how the old code opened the sources; null if that has been compared already
- * @throws UPDATE_UNSUPPORTED, and what planning a new job throws
- */
+export interface Replanning {
+  /** How the old code opened the sources; null if that has been compared already. */
+  readonly parsing: WrittenJob['parsing'] | null;
+  readonly clock: Clock;
+  /** For `update --from-now`, under which the queries may change. */
+  readonly edit?: EditFacts | undefined;
+}
+
+export interface Replanned {
+  /** The stored spec, if the new code has other sources, stages or queries, and so cannot even load its state. */
+  readonly spec: JobSpec;
+  readonly canLoadState: boolean;
+  /** The changes with which the job cannot continue, each as a clause. */
+  readonly misfits: readonly string[];
+  /** Whether a savepoint could still move the state of its queries. */
+  readonly queriesFit?: boolean;
+}
+
+/** @throws what planning a new job throws */
 export async function replan(
   stored: JobSpec,
   job: DescribedJob,
-  parsing: WrittenJob['parsing'] | null,
-  clock: Clock,
-): Promise<JobSpec> {
-  const refuse = (change: string | null): void => {
-    if (change !== null) throw unsupportedChange(stored, change);
-  };
+  { parsing, clock, edit }: Replanning,
+): Promise<Replanned> {
+  const unfit = (misfit: string): Replanned => ({
+    spec: stored,
+    canLoadState: false,
+    misfits: [misfit],
+  });
   const moved = changedFiles(stored, job.spec);
-  refuse(moved && `${moved.setting} were ${moved.before} and are now ${moved.now}`);
-  refuse(parsing && changedParsing(stored, parsing, writtenOf(job).parsing));
+  if (moved) return unfit(`${moved.setting} were ${moved.before} and are now ${moved.now}`);
+  const ofParsing = parsing && changedParsing(stored, parsing, writtenOf(job).parsing);
+  if (ofParsing) return unfit(ofParsing);
   const facts = {
     sources: job.spec.sources.map((each, i) => ({ ...each, pattern: stored.sources[i].pattern })),
     ...storedFacts(stored),
@@ -65,41 +84,48 @@ export async function replan(
     dataFormat: stored.dataFormat,
   };
   const written = keepingOneTask(job.written, stored);
-  const { spec: planned } = await runPasses({ job: { ...job, written }, facts, clock });
-  refuse(changedQuery(stored, planned));
+  const { spec: planned } = await runPasses({ job: { ...job, written }, facts, clock, edit });
+  const ofQueries = edit ? changedQueryNames(stored, planned) : changedQuery(stored, planned);
+  if (ofQueries !== null) return unfit(ofQueries);
   const plannedSinks = sinkSpecs(planned);
   const ofStages = changedStages(stored, planned);
-  if (ofStages !== null) {
-    const queriesFit = sinkSpecs(stored).length === plannedSinks.length;
-    throw unsupportedChange(stored, ofStages, { queriesFit });
-  }
-  for (const [i, sink] of sinkSpecs(stored).entries()) refuse(changedSink(sink, plannedSinks[i]));
-  const sources = stored.sources.map((before, i): SourceSpec => {
-    const { splits, reload } = planned.sources[i];
-    if (before.reload === undefined && reload?.everyMs !== undefined)
-      refuse(`${before.file} is read only once, and would now be reloaded`);
-    const source = before.reload === undefined ? before : { ...before, reload: reload ?? {} };
-    if (splits === undefined) return source;
-    if (source.splits === undefined) refuse(`${source.file} would now be read for event time`);
-    return { ...source, splits };
-  });
-  const stages = stored.stages.map((stage, i) => withSteps(stage, planned.stages[i]));
-  const updated = {
+  if (ofStages !== null)
+    return { ...unfit(ofStages), queriesFit: sinkSpecs(stored).length === plannedSinks.length };
+  const spec = {
     ...stored,
-    sources,
-    stages,
+    sources: stored.sources.map((source, i) => withReading(source, planned.sources[i])),
+    stages: stored.stages.map((stage, i) => withSteps(stage, planned.stages[i])),
     ...(planned.queries && { queries: planned.queries }),
   };
-  for (const output of sinksOf({ id: '', spec: updated })) {
-    const { file, sourceTypes, keepsRecords: kept } = output.sink;
-    const [column] =
-      kept && !sources.every(({ typed }) => typed) ? ambiguousColumns(sourceTypes) : [];
-    if (column === undefined || keepsRecords(output, bundledOf(updated, job.commands))) continue;
-    refuse(
-      `a step could now replace '${column}', which ${file} takes for the source's bytes or duration`,
-    );
-  }
-  return updated;
+  // `edited-sinks.ts` judges the columns of an edited query.
+  const compared = (sink: SinkSpec): SinkSpec => (edit ? { ...sink, header: undefined } : sink);
+  const misfits = [
+    ...sinkSpecs(stored).map((sink, i) => changedSink(compared(sink), plannedSinks[i])),
+    ...stored.sources.map((source, i) => changedReading(source, planned.sources[i])),
+    ...sinksOf({ id: '', spec }).map((output) => replacedColumn(output, job)),
+  ];
+  return { spec, canLoadState: true, misfits: misfits.filter((misfit) => misfit !== null) };
+}
+
+function changedReading(before: SourceSpec, { splits, reload }: SourceSpec): string | null {
+  if (before.reload === undefined && reload?.everyMs !== undefined)
+    return `${before.file} is read only once, and would now be reloaded`;
+  const gainsTime = splits !== undefined && before.splits === undefined;
+  return gainsTime ? `${before.file} would now be read for event time` : null;
+}
+
+function withReading(before: SourceSpec, { splits, reload }: SourceSpec): SourceSpec {
+  const source = before.reload === undefined ? before : { ...before, reload: reload ?? {} };
+  return splits === undefined ? source : { ...source, splits };
+}
+
+function replacedColumn(output: JobSink, { commands }: DescribedJob): string | null {
+  const { spec } = output;
+  const { file, sourceTypes, keepsRecords: kept } = output.sink;
+  const [column] =
+    kept && !spec.sources.every(({ typed }) => typed) ? ambiguousColumns(sourceTypes) : [];
+  if (column === undefined || keepsRecords(output, bundledOf(spec, commands))) return null;
+  return `a step could now replace '${column}', which ${file} takes for the source's bytes or duration`;
 }
 
 /** A file that had to run in one process stays there, even if it could now use several. */
@@ -136,6 +162,13 @@ function changedQuery(
     queries.map(({ step, plan, digest }) => `${step} ${plan?.fingerprint ?? digest}`).join(),
   );
   return was === is ? null : CHANGED_QUERY;
+}
+
+function changedQueryNames(stored: JobSpec, planned: JobSpec): string | null {
+  const [before, now] = [stored, planned].map(({ queries = [] }) =>
+    queries.map(({ step }) => step).join(', '),
+  );
+  return before === now ? null : `its queries were ${before} and would now be ${now || 'none'}`;
 }
 
 function changedStages(stored: JobSpec, planned: JobSpec): string | null {

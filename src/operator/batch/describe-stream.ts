@@ -51,6 +51,8 @@ interface CompileRequest extends QuerySteps {
   readonly wider?: readonly object[];
   /** See `sinksByOutput`. */
   readonly sinks?: Readonly<Record<string, readonly object[]>>;
+  /** For `update --from-now`: the views and outputs whose state is dropped. */
+  readonly edit?: { readonly dropped: readonly string[] };
   /** See `TableFindings`. */
   readonly sinkTypes?: Readonly<Record<string, string>>;
 }

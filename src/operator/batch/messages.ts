@@ -1,6 +1,6 @@
 /** What a process of the Python package says, checked: it runs code of users. */
 import { z } from 'zod';
-import { declaredLayout } from '../../job/index.ts';
+import { declaredLayout, queryEdit } from '../../job/index.ts';
 import type { Refusal } from '../protocol.ts';
 import { compiledMessage, describedMessage, plannedMessage, streamMessage } from './description.ts';
 
@@ -133,7 +133,7 @@ const message = z.discriminatedUnion('kind', [
   refused,
   rollback,
   z.object({ kind: z.literal('measured'), short: z.boolean() }),
-  z.object({ kind: z.literal('checked') }),
+  z.object({ kind: z.literal('checked'), edits: z.array(queryEdit).optional() }),
   alive,
   ended,
 ]);

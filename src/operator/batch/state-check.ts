@@ -1,5 +1,6 @@
 /** Has a Python file load stored state as a task would, without processing anything. */
 import { type Clock, fault } from '../../core/index.ts';
+import type { QueryEdit } from '../../job/index.ts';
 import { operatorName } from '../command/resolve-operator.ts';
 import { REFUSAL_FAULTS, supervisorFault } from '../supervisor-faults.ts';
 import type { OperatorCommand } from '../types.ts';
@@ -26,12 +27,14 @@ export class StateCheck {
   /**
    * Checks one task. The process keeps nothing of the previous one.
    * @param open the members of the task's `open` frame
+   * @param reportsEdits whether to return what the queries that were edited from now on would do with this state
    * @throws OPERATOR_STATE_INCOMPATIBLE and the other faults with which the task would fail
    */
   async check(
     open: object,
     state: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-  ): Promise<void> {
+    reportsEdits = false,
+  ): Promise<readonly QueryEdit[]> {
     await this.#ask({ open });
     let entries: Uint8Array[] = [];
     let bytes = 0;
@@ -42,21 +45,22 @@ export class StateCheck {
       await this.#ask({}, entries);
       [entries, bytes] = [[], 0];
     }
-    await this.#ask({ last: true }, entries);
+    return this.#ask({ last: true, ...(reportsEdits && { reportsEdits }) }, entries);
   }
 
   close(): Promise<void> {
     return this.#process.kill();
   }
 
-  async #ask(members: object, entries: readonly Uint8Array[] = []): Promise<void> {
+  async #ask(members: object, entries: readonly Uint8Array[] = []): Promise<readonly QueryEdit[]> {
     const command = this.#command;
     const late = this.#clock.timer(ANSWER_MS, () => void this.#process.kill());
     try {
       const frame = { kind: 'check', ...members, sizes: entries.map(({ length }) => length) };
       const { head } = await this.#process.request(frame, Buffer.concat(entries));
       const message = readMessage(head);
-      if (message.kind !== 'refused') return;
+      if (message.kind === 'checked') return message.edits ?? [];
+      if (message.kind !== 'refused') return [];
       const { cause, ...refusal } = refusalOf(message);
       throw supervisorFault(REFUSAL_FAULTS[cause], refusal, { command, stderr: '' });
     } catch (error) {

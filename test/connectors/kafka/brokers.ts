@@ -9,9 +9,9 @@ export class Brokers {
   readonly all: readonly Broker[];
   readonly client: Client;
 
-  static async start(count: number): Promise<Brokers> {
+  static async start(count: number, settings: readonly string[] = []): Promise<Brokers> {
     if (whyNoKafka !== null) throw new Error(whyNoKafka);
-    const brokers = new Brokers(await freePorts(count));
+    const brokers = new Brokers(await freePorts(count), settings);
     try {
       await Promise.all(brokers.all.map((broker) => broker.start()));
       return brokers;
@@ -21,7 +21,7 @@ export class Brokers {
     }
   }
 
-  private constructor(ports: readonly number[]) {
+  private constructor(ports: readonly number[], settings: readonly string[]) {
     const majority = (ports.length + 1) / 2;
     const shared = [
       `controller.quorum.voters=${ports.map((port, i) => `${i + 1}@127.0.0.1:${port + 1}`)}`,
@@ -32,6 +32,7 @@ export class Brokers {
       // Spreads the coordinators over the brokers.
       'transaction.state.log.num.partitions=3',
       'leader.imbalance.check.interval.seconds=5',
+      ...settings,
     ];
     this.all = ports.map(
       (port, i) => new Broker(join(this.dir, `${i}`), port, [...shared, `node.id=${i + 1}`]),

@@ -11,4 +11,5 @@ import './job-cases.ts';
 import './savepoint-cases.ts';
 import './clock-cases.ts';
 import './time-cases.ts';
+import './from-now-cases.ts';
 import '../contract/kafka-cases.ts';

@@ -10,7 +10,7 @@ import json
 import re
 import zlib
 from base64 import b64decode, b64encode
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from typing import NamedTuple
 
 from ...formats.data_types import format_type, parse_type
@@ -28,6 +28,7 @@ from ...sql.api import (
     PATH_SEPARATOR,
     REQUEST,
     SKIP,
+    Handover,
     Meaning,
     Plan,
     Spelling,
@@ -224,6 +225,13 @@ class Schema:
             self.empty = [path for path in self.empty if path in self.doubts] + empty
             self.doubts.update(dict.fromkeys(empty, ''))
 
+    def extended_by(self, edited: Schema) -> Schema:
+        """A copy with what the job has decided for an edited query: the types of its sink, and further columns."""
+        schema = replace(self, copied=edited.copied)
+        if self.columns is not None:
+            schema.widen({name: kind for name, kind in (edited.columns or {}).items() if name not in self.columns})
+        return schema
+
     def spelling(self, declared: Spelling) -> Spelling:
         return {**declared, 'ambiguous': self.ambiguous} if self.ambiguous else declared
 
@@ -246,14 +254,33 @@ def _doubts_of(column: str, doubts: Mapping[str, str]) -> dict[str, str]:
     return {path: example for path, example in doubts.items() if column_of_path(path) == column}
 
 
+@dataclass(frozen=True)
+class Origin:
+    """What a job keeps of the earlier revisions of a query (`edits.py`).
+
+    Attributes:
+        binding: The encoded one with which the log began.
+        signature: That of all its entries.
+        dropped: By the name of a view or an output, the last revision that has dropped its state.
+        columns: By table, the columns that any of them has read, with their types.
+    """
+
+    binding: str
+    signature: str
+    dropped: dict[str, int]
+    columns: dict[str, dict[str, str]]
+
+
 @dataclass
 class Binding:
     """A schema for each table, and the plan once all are known.
 
     Attributes:
         untyped: The query's `untyped_digest`.
-        generation: How often its state has been converted to wider types.
+        generation: How often its state has been converted to wider types or another plan.
         sinks: What the engine has said about the sinks, for a plan that is compiled later (`result_form.py`).
+        revision: How often the query has been edited while it ran. The job's binding then has an `origin`.
+        handover: While earlier revisions finish their windows. `plan` is then the one that it has combined.
     """
 
     schemas: list[Schema]
@@ -261,11 +288,28 @@ class Binding:
     untyped: str = ''
     generation: int = 0
     sinks: Mapping[str, Any] | None = None
+    revision: int = 0
+    origin: Origin | None = None
+    handover: Handover | None = None
 
     @property
     def keeps_rows(self) -> bool:
         """Whether its job gives plain rows where it could give changes. One release always did, and stored no sinks."""
         return self.sinks is None if self.plan is None else has_final_rows(self.plan)
+
+    def signature(self, digest: str) -> str:
+        """That of its state. `digest` is the query's."""
+        if self.origin is not None:
+            return self.origin.signature
+        return f'the query {self.plan.fingerprint if self.plan else digest}'
+
+    def with_handover(self, handover: Handover) -> Binding:
+        return replace(self, plan=handover.combined(), handover=None if handover.is_over else handover)
+
+    def with_plan(self, plan: Plan) -> Binding:
+        """The next generation, in which the query itself has this plan. Raises SqlError."""
+        handover = replace(self.handover, plan=plan) if self.handover else Handover(plan)
+        return replace(self, generation=self.generation + 1).with_handover(handover)
 
     def has_schemas(self, schemas: Sequence[Schema]) -> bool:
         """The order of the columns counts, because it is that of `SELECT *`."""
@@ -283,6 +327,10 @@ class Binding:
         data = {**vars(self), 'schemas': schemas, 'plan': self.plan and self.plan.to_json(), 'guesses': guesses}
         if self.sinks is None:
             del data['sinks']
+        data.update(origin=self.origin and vars(self.origin), handover=self.handover and self.handover.to_json())
+        for name in ('revision', 'origin', 'handover'):  # a query that was never edited is stored as it always was
+            if not data[name]:
+                del data[name]
         if any(copied):
             data['copied'] = copied
         return b64encode(zlib.compress(json.dumps(data).encode())).decode()
@@ -298,9 +346,13 @@ class Binding:
             schema.choices = schema.choices and {name: Choice(*other) for name, other in schema.choices.items()}
         for schema, copied in zip(schemas, data.get('copied', ())):
             schema.copied = copied
-        others = {name: data[name] for name in ('untyped', 'generation', 'sinks') if name in data}
+        others = {name: data[name] for name in ('untyped', 'generation', 'sinks', 'revision') if name in data}
         if 'guesses' not in data and not data['plan']:
             others['sinks'] = {}  # that release gave changes
+        if 'origin' in data:
+            others['origin'] = Origin(**data['origin'])
+        if 'handover' in data:
+            others['handover'] = Handover.from_json(data['handover'])
         plan = data['plan'] and Plan.from_json(data['plan'])
         if plan and 'guesses' not in data:
             _distrust_numbers(schemas, plan)

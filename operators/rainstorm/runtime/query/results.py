@@ -11,6 +11,7 @@ from ...formats.exact_json import JSON_NULL
 from ...formats.typed_results import TypedResults, UnrepresentableError
 from ...formats.values import Digits, JsonWriter
 from ...graph.graph import reachable
+from ...graph.nodes import Sink
 from ...graph.query import OPTIONS, Query, QueryOutput
 from ...graph.time import Timed
 from ...sql.api import find_tables
@@ -42,6 +43,14 @@ def _decode_digits(line: str) -> Any:
 def output_operators(query: Operator) -> dict[int, Operator]:
     """By the number of each output, the operator whose consumers get its results."""
     return {one.node.position: one for one, _ in query.outputs if isinstance(one.node, QueryOutput)} or {0: query}
+
+
+def output_names(query: QueryOperator) -> list[str]:
+    """An output goes by the name of its sink. The result of a lone SELECT goes by that of the step."""
+    graph, operators = query.context.graph, output_operators(query)
+    readers = (graph.consumers[operators[n].node] for n in sorted(operators))
+    sinks = [next((one for one, _ in own if isinstance(one, Sink) and one.path), None) for own in readers]
+    return [query.name if sink is None else graph.names[sink] for sink in sinks]
 
 
 def keeps_arrays(query: Operator) -> bool:

@@ -7,7 +7,7 @@ import weakref
 from time import monotonic
 
 from ...sql.api import PartView, column_of_path, watchable_columns
-from ...state.store import IncompatibleJobError, StepState
+from ...state.store import IncompatibleJobError, IncompatibleStateError, StepState
 from ..query_state import ViewChange
 from .binding import Binding
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 # The table that stands for the view. Its `binding` begins an empty view, and each `piece` is restored into that.
 # Moved state has `rows` and `positions`, and `removed` lists slots whose rows are deleted.
-# `widened` is a binding to whose types the view is converted.
+# `widened` is a binding to whose types the view is converted. With `origins`, it has another plan (`edits.py`).
 VIEW = 'view'
 # DuckDB cannot spill what a single statement needs at once.
 MEMORY_BYTES_MIN = 256 * 1024 * 1024
@@ -36,6 +36,7 @@ class ViewState(StepState):
         self.binding = binding
         self._threads = threads
         self.role: str | None = None
+        self.newest_revision = 0  # that of the job's binding
         self.functions: Sequence[PythonFunction] = ()
         self._view: PartView | None = None
         self._packages: PinnedPackages | None = None
@@ -83,10 +84,24 @@ class ViewState(StepState):
         self._become(wider)
         return True
 
-    def _become(self, wider: Binding) -> None:
+    def replace_plan(self, binding: Binding, origins: Mapping[str, str]) -> None:
+        """Continue with another plan, whose stores in `origins` get the rows of these stores of the present one."""
+        if self.store.is_logged:
+            values = {**self._view_changes(), 'widened': binding.encode(), 'origins': dict(origins)}
+            self._conversions.append(ViewChange(values))
+        self._become(binding, origins)
+
+    def begin_with(self, binding: Binding) -> None:
+        """Replace the binding of a query that has no view yet."""
+        self.binding, self._is_binding_logged = binding, False
+
+    def _become(self, wider: Binding, origins: Mapping[str, str] | None = None) -> None:
         narrower, close = self.view, self._close_view
         self.binding, self._view = wider, None
-        self.view.take_over(narrower)
+        if origins is None:
+            self.view.take_over(narrower)
+        else:
+            self.view.take_stores(narrower, origins)
         if narrower is not self._snapshot_view:
             close()
 
@@ -191,15 +206,22 @@ class ViewState(StepState):
 
     def _apply_to_view(self, values: Mapping[str, Any]) -> None:
         if 'binding' in values:
-            logged = Binding.decode(values['binding'])
+            logged = self._decoded(values['binding'])
             if self.binding.plan is None or logged.generation > self.binding.generation:
                 self.binding, self._is_binding_logged = logged, True
         if 'piece' in values:
             self.view.restore(values['piece'])
         if not self._is_repeated(values):
             self._apply_moved(values)
-        if 'widened' in values and (wider := Binding.decode(values['widened'])).generation > self.binding.generation:
-            self._become(wider)
+        if 'widened' in values and (wider := self._decoded(values['widened'])).generation > self.binding.generation:
+            self._become(wider, values.get('origins'))
+
+    def _decoded(self, text: str) -> Binding:
+        """All revisions of a query share a signature, so the first one could otherwise load a later one's state."""
+        binding = Binding.decode(text)
+        if binding.revision > self.newest_revision:
+            raise IncompatibleStateError(self.name, 'it was stored by a later edit of the query')
+        return binding
 
     def _is_repeated(self, values: Mapping[str, Any]) -> bool:
         """A new process may get the last piece of a move both from the log and from the engine.

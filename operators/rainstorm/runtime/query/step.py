@@ -29,12 +29,13 @@ from .versions import Versions
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Collection, Mapping
     from typing import Any
 
     from ...sql.api import Guesses
     from ..context import Context, Input
     from .applied import AppliedResults
+    from .edits import Edits
     from .empty_columns import EmptyColumns
 
 # How long results may be postponed while batches keep coming.
@@ -64,11 +65,23 @@ class QueryOperator(QueryTables):
         self.flushes = 0  # of this process
         self._rests_until = self._yields_until = 0.0  # when the next flush is due, without and with a backlog
         self._is_behind = False  # at the last call of `settle`
+        self.edits: Edits | None = None  # if the job has been edited from now on
+        if self._stored_binding.revision:
+            from . import edits
+
+            self.edits = edits.Edits(self, self._stored_binding)
+
+    def _fixed_columns(self, side: int) -> Collection[str]:
+        return self.edits.fixed_columns(side) if self.edits else ()
+
+    def forget_results(self) -> None:
+        """Call this when the columns of the results change, or their types."""
+        self._results = None
 
     def _widening(self) -> EmptyColumns:
         from .empty_columns import EmptyColumns
 
-        self._results = None  # it has the types of the results
+        self.forget_results()
         consumers = (one for output in output_operators(self).values() for one, _ in output.outputs)
         has_upserts = any(isinstance(one, LineSink) and not isinstance(one.key, str) for one in consumers)
         return EmptyColumns(self.context, self.node, self.state, has_upserts or bool(self.applied))
@@ -207,22 +220,35 @@ class QueryOperator(QueryTables):
             return not self._held.data
         return not (self.has_parts or self._is_in_transaction or self.state.view.has_changed)
 
-    def flush(self) -> None:
+    def can_flush_early(self, within_transaction: bool) -> bool:
+        """Whether the rows of an earlier process can be flushed before this one has caught up (1), (6)."""
+        has_begun = 'has flushed' in self.state.task.data or not (self._loading or self.node.tables[1:])
+        is_waiting = self.backlogs.behind or (self._task('open') and not within_transaction)
+        return has_begun and not is_waiting and not (self.state.view.has_changed and not self.state.view.needs_flush)
+
+    def flush(self, in_parts: bool = True) -> None:
         began = self._input_time()
         self.flushes += 1
         self._versions.apply_held()
         with refusing():
-            self._flush_view()
+            while self.edits and (limit := self.edits.next_limit()) is not None:
+                self.state.view.flush_until(limit)
+                self._drain()
+                self.edits.retire()
+            self._flush_view(in_parts)
         if not self.has_parts:
             self._drain()
+            if self.edits and not self._has_ended:
+                self.edits.retire()
+                self.edits.apply()
         own, plan = self._input_time() - began, self.state.binding.plan
         self.context.flush_seconds += own
         now, seconds = began, own * sum(isinstance(one, Query) for one in self.context.graph.nodes)
         longer = min(BACKLOG_REST_FACTOR * seconds, BACKLOG_REST_SECONDS_MAX) if plan and not plan.append_only else 0
         self._pending_since, self._rests_until, self._yields_until = None, now + seconds, now + max(seconds, longer)
 
-    def _flush_view(self) -> None:
-        self.state.flush(self.context.commits_parts)
+    def _flush_view(self, in_parts: bool = True) -> None:
+        self.state.flush(in_parts and self.context.commits_parts)
         if late := self.state.view.take_late_changes():
             self.context.late[self.node] += late
 
@@ -230,11 +256,15 @@ class QueryOperator(QueryTables):
         """Emit the next part of a large flush, or the rest if no later commit can take it. True once it is over."""
         if self.has_parts and not self.context.commits_parts:
             self.state.view.stop_logging_flush()
-            while self.has_parts:
-                self._drain()
+            self.drain_parts()
         elif self.has_parts and not self.state.view.is_logging_flush:
             self._drain()
         return not self.has_parts
+
+    def drain_parts(self) -> None:
+        """Emit the rest of a large flush that has been logged."""
+        while self.has_parts:
+            self._drain()
 
     def _drain(self) -> None:
         binding = self.state.binding

@@ -54,7 +54,7 @@ from .type_choices import compile_sampled
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
+    from collections.abc import Callable, Collection, Iterator, Mapping
     from typing import Any, TypeVar
 
     from ..._pieces import Piece
@@ -105,10 +105,12 @@ class QueryTables(StatefulOperator):
                 self._recompile(binding, is_stored=bool(stored))
         for table, schema in zip(node.tables, binding.schemas):
             table.is_log = schema.is_log
-        signature = f'the query {binding.plan.fingerprint if binding.plan else stored.get("digest", node.digest)}'
-        self.state = ViewState(context.store, self.state.name, signature, binding, stored.get('threads', 1))
+        signature = binding.signature(stored.get('digest', node.digest))
+        self._stored_binding = binding
+        first = binding if binding.origin is None else Binding.decode(binding.origin.binding)
+        self.state = ViewState(context.store, self.state.name, signature, first, stored.get('threads', 1))
         self.state.role, context.store.steps[self.state.name] = self.role, self.state
-        self.state.functions = node.python_functions
+        self.state.functions, self.state.newest_revision = node.python_functions, binding.revision
         self._held = self.state.table('held')  # (1)
         self._queues: dict[int, Queue] = {}  # (2)
         self._split: Split | None = None  # see `absorbing`
@@ -399,6 +401,7 @@ class QueryTables(StatefulOperator):
             while True:
                 schema, schemas = self.state.binding.schemas[side], self.state.binding.schemas
                 guessed = guessed_columns(self.node, self.node.tables[side], schema)
+                guessed.difference_update(self._fixed_columns(side))
                 may_grow = bool(schema.guessed) and schema.schema_id is None
                 is_open = may_grow and self.context.can_rebuild and not any(one.followed for one in schemas)
                 empty = self.state.empty_paths(side, guessed)
@@ -413,6 +416,10 @@ class QueryTables(StatefulOperator):
 
     def _widening(self) -> EmptyColumns:
         """What gives the query wider types, as far as the readers of its results allow."""
+        raise NotImplementedError
+
+    def _fixed_columns(self, side: int) -> Collection[str]:
+        """Those that must keep their types for now, although these were guessed."""
         raise NotImplementedError
 
     def _is_satisfied(self, side: int) -> bool:

@@ -53,10 +53,11 @@ class Widening:
         """Call this if the job has been resumed with other declared types (3)."""
         binding = self._state.binding
         assert binding.plan is not None
-        plan = compile_final(self._node, binding.schemas, binding.plan)
+        wider = binding.with_plan(compile_final(self._node, binding.schemas, binding.plan))
+        plan = wider.plan
+        assert plan is not None
         if [one.columns for one in plan.inputs] == [one.columns for one in binding.plan.inputs]:
             return
-        wider = replace(binding, plan=plan, generation=binding.generation + 1)
         sent = self._sent_results(plan)
         if not (self._is_convertible(wider, only_numbers=False) and self._state.convert(wider)):
             raise UnsupportedError(
@@ -159,7 +160,7 @@ class Widening:
             if all(kind in COMMA_KINDS and kind != COMMAS for kind in columns.values()):
                 raise UnsupportedError(str(error)) from None  # no other type would help
             raise
-        return replace(binding, schemas=schemas, plan=plan, generation=binding.generation + 1)
+        return replace(binding, schemas=schemas).with_plan(plan)
 
     def _keeps_results(self, wider: Binding) -> bool:
         """A bounded query that has written 10 is rebuilt if it would now write 10.0 (1)."""

@@ -25,7 +25,7 @@ from ..duckdb.text import (
     with_keys_of,
 )
 from ..duckdb.types import variants_of
-from ..plan import START, TIME, Input, Operator, Statement, StoreLayout
+from ..plan import START, TIME, Closing, Input, Operator, Statement, StoreLayout
 from .cast_keys import keeps_distinct, with_cast_keys
 from .event_time import BEFORE, NOW
 from .notes import Label, Notes, StoreNote
@@ -110,6 +110,8 @@ class Builder:
         # The stores that a flush both fills and empties.
         self.scratch: list[str] = []
         self.late_counts: dict[str, str] = {}  # as in `Plan`
+        self.closings: dict[str, list[Closing]] = {}  # likewise
+        self.insert_only: list[str] = []  # likewise
         self.stamps = Stamps(inputs, self.late_counts)
         # The key of each store of the operator that was described last.
         self._store_keys: dict[str, Sequence[str]] = {}
@@ -249,6 +251,7 @@ class Builder:
         layout = StoreLayout(name, types, merging, dead, bool(key) and dead is None)
         self.database.run(layout.creation)
         self.stores.append(layout)
+        self.insert_only += [name] * relation.append_only
         store = Store(layout.name, merge or (lambda rows: rows))
         for term in relation.terms:
             self.insert(store, term, names, key)
@@ -437,6 +440,7 @@ class Builder:
             return f'({" OR ".join(floor.exceeds(f"c{n}", when) for n, floor in floors.items())})'
 
         store = self.store(relation, key, merge=operator.merge, dead=closed(BEFORE), is_hashed=False)
+        self.closings[store.name] = [floor.closing for floor in floors.values()]
         rows = _body_rows(operator, relation, store, f'{store.all} WHERE {closed(NOW)} AND NOT {closed(BEFORE)}')
         query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(rows)})'
         return Relation((Term(query, frozenset({TIME}), is_costly=True),), tuple(operator.labels), True, floors=floors)

@@ -348,6 +348,8 @@ class _Compiler(BoundQuery):
             outputs=outputs,
             may_repeat_nulls=whole.may_repeat_nulls,
             late_counts=builder.late_counts,
+            closings=builder.closings,
+            insert_only=builder.insert_only,
             has_clock=self.has_clock,
             time_zone=None if self.database.time_zone == UTC else self.database.time_zone,
         )

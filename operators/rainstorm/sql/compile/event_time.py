@@ -15,11 +15,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 
 from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, columns_in, function_name
 from ..duckdb.text import parameter
 from ..duckdb.types import INTEGERS
+from ..plan import Closing
 from ..script.window_bounds import RISING
 from .time_zones import has_local_days, may_fall_in_zone
 
@@ -39,9 +40,17 @@ class Floor:
 
     Each bound is the number of an input and an expression of its `WATERMARK`, which is in microseconds. The bound is
     infinitely low until the input has a watermark, and infinitely high once it has ended.
+
+    No row is above the greatest of `peaks`, if `WATERMARK` is the highest event time so far. There are none if that is
+    not known.
     """
 
     bounds: tuple[tuple[int, str], ...]
+    peaks: tuple[str, ...] = field(default=(), compare=False)
+
+    @property
+    def closing(self) -> Closing:
+        return Closing([bound for _, bound in self.bounds], list(self.peaks))
 
     def exceeds(self, value: str, when: str) -> str:
         """A condition that is never null."""
@@ -56,8 +65,14 @@ class Floor:
         before, after = re.split(r'\bc\d+\b', rising)
         return Floor(tuple((table, f'{before}({bound}){after}') for table, bound in self.bounds))
 
+    def computed(self, rising: str) -> Floor:
+        """As `mapped`, for a column that has the value of that expression, and so has peaks too."""
+        before, after = re.split(r'\bc\d+\b', rising)
+        return replace(self.mapped(rising), peaks=tuple(f'{before}({peak}){after}' for peak in self.peaks))
+
     def lowered_to(self, other: Floor) -> Floor:
-        return Floor(tuple(dict.fromkeys(self.bounds + other.bounds)))
+        peaks = self.peaks + other.peaks if self.peaks and other.peaks else ()
+        return Floor(tuple(dict.fromkeys(self.bounds + other.bounds)), tuple(dict.fromkeys(peaks)))
 
 
 def floor_of(syntax: Syntax, expression: Tree, floors: Mapping[int, Floor]) -> Floor | None:
@@ -72,7 +87,7 @@ def floor_of(syntax: Syntax, expression: Tree, floors: Mapping[int, Floor]) -> F
     if step is None or inner is None:
         return None
     sample = inner.bounds[0][1].replace(WATERMARK, '0::BIGINT')
-    return None if may_fall_in_zone(syntax, step[1], sample) else inner.mapped(step[1])
+    return None if may_fall_in_zone(syntax, step[1], sample) else inner.computed(step[1])
 
 
 def rising_step(syntax: Syntax, expression: Tree) -> tuple[Tree, str] | None:

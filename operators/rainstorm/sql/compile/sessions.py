@@ -122,7 +122,10 @@ def _when_closed(builder: Builder, spec: _Sessions) -> Relation:
     shown = [rows.labels[n] for n in spec.key]
     builder.describe('session', 'emits each session once, when the watermark has passed it', shown, _STATE)
     held = builder.store(replace(rows, append_only=False), spec.key_names)
-    closed = f'{_extents(builder, spec, held, floor).new} AND w < 0'
+    extents = _extents(builder, spec, held, floor)
+    builder.closings[extents.name] = [floor.closing]
+    builder.insert_only.append(held.name)  # it retracts only its own rows
+    closed = f'{extents.new} AND w < 0'
     first, last = columns(2, rows.width)
     theirs = [f'key{n}' for n in range(len(spec.key))]
     matches = [*map('{} IS NOT DISTINCT FROM {}'.format, spec.key_names, theirs), f'c{spec.time} >= {first}']

@@ -19,6 +19,7 @@ For the first form with `FROM e, range(5) r(i)`, passed(start, now) is:
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import reduce
 
 from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, columns_in, function_name, replaced, walk
@@ -60,20 +61,32 @@ def _domain(syntax: Syntax, expression: Tree, domains: Mapping[int, str]) -> str
 def _floor(syntax: Syntax, expression: Tree, relation: Relation) -> Floor | None:
     if not relation.floors:
         return None
+    floor = _extreme(syntax, expression, relation, is_least=True)
+    has_choices = any(is_unnest(node) or column_index(node) in relation.domains for node in walk(expression))
+    if floor is None or not has_choices:
+        return floor
+    greatest = _extreme(syntax, expression, relation, is_least=False)
+    return replace(floor, peaks=greatest.peaks if greatest else ())
+
+
+def _extreme(syntax: Syntax, expression: Tree, relation: Relation, is_least: bool) -> Floor | None:
+    """The floor of the earliest window of a row, or of the latest."""
     if is_unnest(expression) and len(arguments(expression)) == 1:
-        floors = [_floor(syntax, one, relation) for one in _least_items(syntax, arguments(expression)[0])]
+        items = _extreme_items(syntax, arguments(expression)[0], is_least)
+        floors = [_extreme(syntax, one, relation, is_least) for one in items]
         return reduce(Floor.lowered_to, filter(None, floors)) if floors and all(floors) else None
     if sum(column_index(one) in relation.domains for one in walk(expression)) == 1:
-        expression = replaced(expression, lambda one: _at_lowest_offset(syntax, one, relation.domains))
+        expression = replaced(expression, lambda one: _at_extreme_offset(syntax, one, relation.domains, is_least))
     return floor_of(syntax, expression, relation.floors)
 
 
-def _least_items(syntax: Syntax, items: Tree) -> list[Tree]:
-    """Expressions of which one is the least item of a list; none if that is not known."""
+def _extreme_items(syntax: Syntax, items: Tree, is_least: bool) -> list[Tree]:
+    """Expressions of which one is the least item of a list, or at least its greatest; none if that is not known."""
     if items['class'] == 'CAST':
         target = syntax.text({**items, 'child': column(0)})
         kind = target.removeprefix('CAST(c0 AS ').removesuffix(')').strip().removesuffix('[]')
-        casts = (f'SELECT CAST({syntax.text(one)} AS {kind})' for one in _least_items(syntax, items['child']))
+        inner = _extreme_items(syntax, items['child'], is_least)
+        casts = (f'SELECT CAST({syntax.text(one)} AS {kind})' for one in inner)
         return [syntax.parse(one)['select_list'][0] for one in casts]
     name, given = function_name(items), arguments(items)
     if name == 'list_value':
@@ -81,11 +94,11 @@ def _least_items(syntax: Syntax, items: Tree) -> list[Tree]:
     if name not in ('range', 'generate_series') or len(given) < 2 or columns_in(given[2:]):
         return []
     step = syntax.text(given[2]) if given[2:] else '1'
-    return given[:1] if syntax.evaluate(f'{step} > {step} * 0') == 'true' else []
+    return [given[0 if is_least else 1]] if syntax.evaluate(f'{step} > {step} * 0') == 'true' else []
 
 
-def _at_lowest_offset(syntax: Syntax, node: Tree, domains: Mapping[int, str]) -> Tree | None:
-    """`time - offset` or `time + offset` with the constant offset that makes it least."""
+def _at_extreme_offset(syntax: Syntax, node: Tree, domains: Mapping[int, str], is_least: bool) -> Tree | None:
+    """`time - offset` or `time + offset` with the constant offset that makes it least, or greatest."""
     name, given = function_name(node), arguments(node)
     if name not in ('+', '-') or len(given) != 2 or not columns_in(given[0]):
         return None
@@ -94,10 +107,11 @@ def _at_lowest_offset(syntax: Syntax, node: Tree, domains: Mapping[int, str]) ->
         return None
     offsets = f'FROM ({domain}) AS t(x)'
     is_uneven = "x IS NULL OR regexp_matches(x::VARCHAR, 'year|month')"
-    least = syntax.evaluate(f'SELECT {"min" if name == "+" else "max"}(x) {offsets} HAVING NOT bool_or({is_uneven})')
-    if least is None:
+    function = 'min' if (name == '+') == is_least else 'max'
+    extreme = syntax.evaluate(f'SELECT {function}(x) {offsets} HAVING NOT bool_or({is_uneven})')
+    if extreme is None:
         return None
     kind = syntax.evaluate(f'SELECT any_value(typeof(x)) {offsets}')
-    (constant,) = syntax.parse(f'SELECT {literal(least)}::{kind}')['select_list']
+    (constant,) = syntax.parse(f'SELECT {literal(extreme)}::{kind}')['select_list']
     time, offset = node['arguments']
     return {**node, 'arguments': [time, {**offset, 'expression': constant}]}

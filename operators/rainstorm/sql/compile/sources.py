@@ -62,7 +62,8 @@ def source(builder: Builder, table: int, is_static: bool) -> Relation:
 
 def _watermark(table: int, time_type: str) -> Floor:
     bound = _TIME_OF_MICROSECONDS[time_type].format(WATERMARK)
-    return Floor(((table, f'{bound}::{to_duck(parse_type(time_type))}'),))
+    typed = f'{bound}::{to_duck(parse_type(time_type))}'
+    return Floor(((table, typed),), peaks=(typed,))
 
 
 def time_type_of(duck_type: str) -> str | None:

@@ -16,7 +16,8 @@ from ..plan import RESULT, TIME, Plan, StoreLayout
 from ..read.results import changed_keys_query
 from ..run.failures import reported
 from ..run.state import TableProgress
-from ..run.view import PART_BYTES, View
+from ..run.switching import SwitchingView
+from ..run.view import PART_BYTES
 from .part_plans import ARRIVED, KEYED, MERGE, READ, ROUNDS, Outbox, part_plan
 
 # A message counts its rows in 16 bits.
@@ -37,7 +38,7 @@ class Block:
     data: bytes
 
 
-class PartView(View):
+class PartView(SwitchingView):
     """Runs the part `role` of a plan, or without a role the whole plan. The other arguments are those of `View`."""
 
     def __init__(self, plan: Plan, role: str | None, *arguments: Any, **options: Any) -> None:

@@ -34,12 +34,12 @@ def copy_state(old: State, new: State, database: Database, plan: Plan) -> None:
     new.continue_from(old.progress)
 
 
-def copy_rows(old: State, new: State, name: str) -> None:
-    """Adds the rows of a store that are still needed to the one of the same name in `new`."""
+def copy_rows(old: State, new: State, name: str, target: str | None = None) -> None:
+    """Adds the rows of a store that are still needed to `target` in `new`, or to the store of the same name."""
     store, values = old.stores[name], old.progress.parameters()
     for start in range(0, 0 if old.is_spent(name, old.progress) else store.count, _ROWS_AT_ONCE):
         if data := store.export(f'rowid >= {start} AND rowid < {start + _ROWS_AT_ONCE}', values):
-            new.stores[name].load(memoryview(data))
+            new.stores[target or name].load(memoryview(data))
 
 
 def _hashes(plan: Plan) -> dict[str, str]:

@@ -1,0 +1,279 @@
+"""Applies `rainstorm update --from-now` to a running query. `sql/README.md` describes the method.
+
+1. The job stores the edited query, and the binding with which its log began. The task restores its state with the
+   bindings in its log, and switches before it takes the next batch. The switch is part of that batch's commit.
+2. The engine's check and the task make the same decision, each on the state that it has restored.
+3. Rows that only the running plan can process are flushed first. If that must wait, so does the switch.
+4. While an earlier version runs, the columns that it reads keep their types, because it cannot be compiled again.
+"""
+
+from __future__ import annotations
+
+from dataclasses import asdict, replace
+
+from ...graph.fusion import FusedQuery
+from ...graph.graph import reachable
+from ...graph.query import Query
+from ...sql.api import (
+    AT_POSITION,
+    DROPPED,
+    KEEP_STATE,
+    UNDO,
+    Edit,
+    Handover,
+    Obstacle,
+    describe_views,
+    plan_transition,
+)
+from ..chunk import END, NEVER
+from ..clock import Clock, newest_in
+from ..context import UnsupportedError
+from .binding import compile_final, tables_of
+from .results import output_names, output_operators
+from .sink_keys import TABLE_PREFIX
+from .tables import refusing
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Collection, Sequence
+    from typing import Any
+
+    from ...sql.api import Plan, ShownView, Transition
+    from ..operator import Operator
+    from .binding import Binding
+    from .step import QueryOperator
+
+
+class Edits:
+    """`edited` is the binding that the job has stored."""
+
+    def __init__(self, query: QueryOperator, edited: Binding) -> None:
+        self._query, self._state, self._edited = query, query.state, edited
+        self._is_postponed = False  # (3)
+
+    @property
+    def is_pending(self) -> bool:
+        return self._state.binding.revision < self._edited.revision
+
+    def fixed_columns(self, side: int) -> Collection[str]:
+        """(4)"""
+        binding = self._state.binding
+        if self.is_pending:
+            return self._query.columns(side)
+        if binding.handover is None or not binding.handover.reads:
+            return ()
+        table = self._sides(binding.handover.plan).index(side)
+        return [column.name for column in binding.handover.reads[table]]
+
+    def _sides(self, plan: Plan) -> list[int]:
+        """For each table of a plan, its number among the inputs of the query."""
+        names = [table.name for table in self._query.node.tables]
+        return [names.index(spec.name) for spec in plan.inputs]
+
+    def report(self) -> dict[str, Any]:
+        """What `apply` would do now, for the `checked` frame."""
+        query, names = self._query, output_names(self._query)
+        report: dict[str, Any] = {'step': query.name, 'views': [], 'obstacles': []}
+        if self._state.binding.plan is None:
+            started = {'action': AT_POSITION, 'detail': 'the query has not begun', 'added': [], 'removed': []}
+            return {**report, 'outputs': [{'name': name, **started, 'retyped': []} for name in names]}
+        with refusing():
+            binding = self._compiled()
+            views = self._views(binding)
+            transition = self._decide(binding, views)
+        written = [view for view in views if view.kind == 'view' and not isinstance(query.node, FusedQuery)]
+        report['views'] = [_view_change(view, views, transition) for view in written]
+        obstacles = [*transition.obstacles, *self._obstacles_around(transition)]
+        return {**report, 'outputs': [*map(asdict, transition.outputs)], 'obstacles': [*map(asdict, obstacles)]}
+
+    def apply(self) -> None:
+        """Call this before each batch, and after each flush."""
+        state, query = self._state, self._query
+        if not self.is_pending or (self._is_postponed and (state.view.has_changed or query.has_parts)):
+            return
+        with refusing():
+            if not state.has_view:
+                state.begin_with(self._compiled() if state.binding.plan else self._revised())
+                return
+            query.drain_parts()
+            binding = self._compiled()
+            transition = self._decide(binding, self._views(binding) if self._dropped else [])
+            _refuse(query.name, transition.obstacles)
+            if state.view.has_new_rows(transition.needs_flush):  # (3)
+                self._is_postponed = True
+                if query.can_flush_early(within_transaction=transition.reloads):
+                    query.flush(in_parts=False)  # which calls this method again
+                elif transition.reloads:
+                    _refuse(query.name, [_WAITING_FOR_TABLE])
+                return
+            self._switch(binding, transition)
+
+    def _revised(self) -> Binding:
+        """The running binding, which may know wider types than the job does, under the number of the edit."""
+        running = self._state.binding
+        schemas = [own.extended_by(edited) for own, edited in zip(running.schemas, self._edited.schemas)]
+        revised = replace(running, schemas=schemas, untyped=self._edited.untyped, revision=self._edited.revision)
+        return replace(revised, generation=running.generation + 1, handover=None)
+
+    def _compiled(self) -> Binding:
+        """The plan has the rules of the job's, for which the engine has prepared the sinks."""
+        revised = self._revised()
+        like = self._edited.plan or revised.plan
+        return replace(revised, plan=compile_final(self._query.node, revised.schemas, like))
+
+    @property
+    def _dropped(self) -> list[str]:
+        """The names after --drop-state in the edits that have not been applied."""
+        assert self._edited.origin is not None
+        applied = self._state.binding.revision
+        return [name for name, revision in self._edited.origin.dropped.items() if revision > applied]
+
+    def _views(self, binding: Binding) -> list[ShownView]:
+        node, names = self._query.node, output_names(self._query)
+        assert binding.plan is not None
+        return describe_views(node.text, tables_of(node, binding.schemas), node.python_functions, binding.plan, names)
+
+    def _decide(self, binding: Binding, views: Sequence[ShownView]) -> Transition:
+        running, names, dropped = self._state.binding, output_names(self._query), self._dropped
+        assert running.plan is not None and binding.plan is not None
+        named_views = [view for view in views if view.kind == 'view' and view.name in dropped]
+        outputs = [view for view in views if view.kind == 'output']
+        sides = self._sides(binding.plan)
+        edit = Edit(
+            running.handover or Handover(running.plan),
+            binding.plan,
+            names,
+            followed=[binding.schemas[side].followed for side in sides],
+            newest=[self._newest(table, side) for table, side in enumerate(sides)],
+            named=[number for number, name in enumerate(names) if name in dropped],
+            covered=[number for number, view in enumerate(outputs) if _reads_any(view, named_views, views)],
+            named_stores=[store for view in named_views for store in _stores_of(view)],
+        )
+        return plan_transition(edit)
+
+    def _newest(self, table: int, side: int) -> int | None:
+        """The highest event time that has reached a table, or a clock before it."""
+        own, upstream = self._state.view.newest_time(table), self._query.upstream.get(side)
+        times = [NEVER if own is None else own]
+        for clock in (one for one in _operators_before(upstream) if isinstance(one, Clock)):
+            times += [clock.state.task.data.get('closed', NEVER), *map(newest_in, clock.splits.data.values())]
+        return max(times) if max(times) > -END // 2 else None
+
+    def _obstacles_around(self, transition: Transition) -> list[Obstacle]:
+        """Those that lie in the steps after the query, and in how its tables arrive."""
+        query, graph, operators = self._query, self._query.context.graph, output_operators(self._query)
+        obstacles = []
+        for number, change in enumerate(transition.outputs):
+            later = reachable([operators[number].node], lambda node: [one for one, _ in graph.consumers[node]])
+            readers = [node for node in later if isinstance(node, Query) and node is not query.node]
+            if readers and change.action != KEEP_STATE:
+                reader = graph.names[readers[0]]
+                problem = f'the query {reader} reads the results of {change.name}, which the edit changes'
+                obstacles.append(Obstacle(problem, f'make the change in {reader}, or {UNDO}'))
+        if transition.reloads and not query.can_flush_early(within_transaction=True):
+            obstacles.append(_WAITING_FOR_TABLE)
+        return obstacles
+
+    def _switch(self, binding: Binding, transition: Transition) -> None:
+        state, task, running = self._state, self._state.task, self._state.binding.plan
+        assert running is not None
+        state.replace_plan(binding.with_handover(transition.handover), transition.origins)
+        state.view.fill_constants(transition.origins)
+        self._query.forget_results()
+        self._is_postponed = False
+        if 'probes' in task.data and running.functions != transition.handover.plan.functions:
+            task.delete('probes')
+        if transition.reloads:
+            task.put('complete versions', {})
+        for side in range(len(binding.schemas)):  # their first values will be stored as text (4)
+            state.note_absorbed(side, state.empty_paths(side, self.fixed_columns(side)), has_values=True)
+        for number, change in enumerate(transition.outputs):
+            if change.action == DROPPED:
+                self._forget_keys(number)
+
+    def _forget_keys(self, output: int) -> None:
+        """The results of a dropped output replace those that its sinks hold."""
+        state, names = self._state, self._query.context.graph.names
+        sinks = [names[sink.node] for sink, _ in output_operators(self._query)[output].outputs]
+        for name, table in list(state.tables.items()):
+            if any(str(name).startswith(f'{TABLE_PREFIX}{sink} by ') for sink in sinks):
+                table.clear()
+        if counts := state.task.data.get('null keys'):
+            state.task.put('null keys', {key: count for key, count in counts.items() if key[0] != output})
+
+    def next_limit(self) -> int | None:
+        """The lowest watermark that has been reached, and at which an earlier version has finished its windows."""
+        handover, view = self._state.binding.handover, self._state.view
+        windowed = [version for version in handover.versions if not version.session] if handover else []
+        return min((one.until for one in windowed if view.has_reached(one.tables, one.until)), default=None)
+
+    def retire(self) -> None:
+        """Call this once the results of a flush have left. It removes the versions that have finished."""
+        binding, view = self._state.binding, self._state.view
+        if (handover := binding.handover) is None:
+            return
+        assert binding.plan is not None
+        due = [span for span in handover.spans if view.has_reached(span.tables, span.due, is_flushed=True)]
+        spans = [span for span in due if not view.has_rows(span.awaited_query(binding.plan))]
+        versions = [
+            version
+            for version in handover.versions
+            if view.has_reached(version.tables, version.until, is_flushed=True)
+            if not version.session or any(span.emitted == version.session for span in spans)
+        ]
+        if versions or spans:
+            rest = handover.without(versions, spans)
+            shorter = replace(binding, generation=binding.generation + 1).with_handover(rest)
+            self._state.replace_plan(shorter, _same_stores(shorter.plan))
+            self._query.forget_results()
+
+
+_WAITING_FOR_TABLE = Obstacle(
+    'a file in lookup() would be read again with other columns, while rows may be waiting for a lookup table',
+    'keep the columns of that file, or wait for the first results if the job has just started',
+)
+
+
+def _refuse(name: str, obstacles: Sequence[Obstacle]) -> None:
+    """The state may have changed since the engine checked the edit."""
+    for obstacle in obstacles:
+        raise UnsupportedError(
+            f'{name} cannot switch to its edited query, because {obstacle.problem}; {obstacle.remedy}, '
+            'and run `rainstorm update --from-now` again'
+        )
+
+
+def _same_stores(plan: Plan | None) -> dict[str, str]:
+    assert plan is not None
+    return {store.name: store.name for store in plan.stores[:-1]}
+
+
+def _operators_before(last: Operator | None) -> list[Operator]:
+    """Up to another query, whose results have times of their own."""
+    found = [last] if last else []
+    for operator in found:
+        if not isinstance(operator, Clock) and not isinstance(operator.node, Query):
+            found += [earlier for earlier in operator.upstream.values() if earlier not in found]
+    return found
+
+
+def _stores_of(view: ShownView) -> list[str]:
+    operators = (operator for operator in view.operators if not operator.name.startswith(('table ', 'lookup ')))
+    return [store.name for operator in operators for store in operator.stores]
+
+
+def _reads_any(reader: ShownView, wanted: Sequence[ShownView], views: Sequence[ShownView]) -> bool:
+    read = (view for view in views if view.kind == 'view' and view.name in reader.reads and view is not reader)
+    return any(view in wanted or _reads_any(view, wanted, views) for view in read)
+
+
+def _view_change(view: ShownView, views: Sequence[ShownView], transition: Transition) -> dict[str, str]:
+    """A view whose state is not carried shares the fate of the outputs that read it."""
+    stores = _stores_of(view)
+    outputs = zip((one for one in views if one.kind == 'output'), transition.outputs)
+    changed = [change for one, change in outputs if change.action != KEEP_STATE and _reads_any(one, [view], views)]
+    if not changed or (stores and all(store in transition.origins for store in stores)):
+        return {'name': view.name, 'action': KEEP_STATE, 'detail': 'it is unchanged' if stores else 'it has no state'}
+    if not stores:
+        return {'name': view.name, 'action': AT_POSITION, 'detail': 'it has no state'}
+    return {'name': view.name, 'action': changed[0].action, 'detail': changed[0].detail}

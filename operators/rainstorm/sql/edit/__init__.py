@@ -1,0 +1,1 @@
+"""Continues a running query with another plan, without reading its input again."""

@@ -1,0 +1,255 @@
+"""What is left of earlier plans while they finish their windows, and the one plan that runs it beside the edited query.
+
+1. An output has at most one earlier version with windows. Its later version stores rows, but emits nothing yet.
+2. An output may have several versions with sessions. Each emits the sessions that begin in a `Span` of its own.
+3. An earlier version reads those stores of the edited plan that it has in common with it.
+4. An output keeps the columns of its earlier versions until they have finished. Other versions leave them null.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, replace
+from typing import Any
+
+from ..duckdb.errors import SqlError
+from ..duckdb.text import as_columns, columns, commas, parameter
+from ..meaning import Meaning
+from ..plan import RESULT, Input, Output, Plan, Statement, StoreLayout
+from .store_graph import StoreGraph, Writer, output_store, with_stores, writers_of
+
+
+@dataclass(frozen=True)
+class OldColumn:
+    """A column of a table or an output. `place` is its position in the rows that a version writes."""
+
+    name: str
+    type: str
+    meaning: Mapping[str, Any] | None = None
+    is_inferred: bool = False
+    place: int = 0
+    stored_as: str = ''
+
+
+@dataclass(frozen=True)
+class Version:
+    """An earlier version of an output. Its writers name `store`, and its event time is in the column `time`.
+
+    It has finished once `tables` have reached the watermark `until`, and its `session`, if it has one, is over.
+    """
+
+    store: str
+    output: int
+    columns: Sequence[OldColumn]
+    time: int | None
+    until: int
+    tables: Sequence[int]
+    session: str = ''
+
+
+@dataclass(frozen=True)
+class Span:
+    """The sessions of the store `emitted` that count: those whose start, in microseconds, is in (after, until].
+
+    None of them can begin once `tables` have reached the watermark `due`.
+    """
+
+    held: str
+    extents: str
+    emitted: str
+    after: int | None
+    until: int | None
+    due: int
+    tables: Sequence[int]
+
+    def contains(self, start: str) -> str:
+        limits = [(self.after, '>'), (self.until, '<=')]
+        return ' AND '.join(f'epoch_us({start}) {sign} {limit}' for limit, sign in limits if limit is not None)
+
+    def awaited_query(self, plan: Plan) -> str:
+        """A query for the open sessions that must close before the span can be forgotten."""
+        layout = next(store for store in plan.stores if store.name == self.extents)
+        assert layout.merge is not None
+        awaited = self if self.until is not None else replace(self, after=None, until=self.after)
+        merged = layout.merge.replace(parameter('rows'), f'SELECT * EXCLUDE (step) FROM {self.extents}')
+        return f'FROM ({merged}) WHERE {awaited.contains(f"c{len(layout.types) - 2}")}'
+
+
+@dataclass(frozen=True)
+class Handover:
+    """`plan` is the edited query alone. `reads` has, for each table, the columns that the earlier versions read."""
+
+    plan: Plan
+    versions: Sequence[Version] = ()
+    spans: Sequence[Span] = ()
+    stores: Sequence[StoreLayout] = ()
+    writers: Sequence[Writer] = ()
+    reads: Sequence[Sequence[OldColumn]] = ()
+    needs_order: bool = False
+    functions: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def is_over(self) -> bool:
+        return not (self.versions or self.spans)
+
+    def graph(self) -> StoreGraph:
+        return StoreGraph.of(self.plan, self.stores, self.writers)
+
+    def without(self, versions: Collection[Version], spans: Collection[Span] = ()) -> Handover:
+        """Also without the stores that only those versions need."""
+        graph, own = self.graph(), [store.name for store in self.plan.stores]
+        kept = [version for version in self.versions if version not in versions]
+        needed = {name for version in kept for name in (version.store, *graph.upstream(version.store, own))}
+        return replace(
+            self,
+            versions=kept,
+            spans=[span for span in self.spans if span not in spans and span.emitted in (*needed, *own)],
+            stores=[store for store in self.stores if store.name in needed],
+            writers=[writer for writer in self.writers if writer.store in needed],
+            reads=self.reads if kept else (),
+        )
+
+    def combined(self) -> Plan:
+        """The plan that runs. Raises SqlError if the edited query has another type for a column in `reads`."""
+        if self.is_over:
+            return self.plan
+        layout = _ResultLayout(self.plan, self.versions)
+        inputs = [_with_columns(spec, read) for spec, read in zip(self.plan.inputs, self.reads or self._no_reads)]
+        silent = {output_store(version.output) for version in self.versions if not version.session}  # (1)
+        statements = []
+        for writer in (*writers_of(self.plan), *self.writers):
+            if writer.store in silent:
+                continue
+            store, query = layout.written(writer.store, self._within_spans(writer))
+            if writer.table is None:
+                statements.append(Statement(store, query, list(writer.causes)))
+            else:
+                inputs[writer.table].inserts.append((store, _reading(query, writer, inputs[writer.table])))
+        return replace(
+            layout.plan,
+            inputs=inputs,
+            stores=[*self.plan.stores[:-1], *self.stores, layout.plan.stores[-1]],
+            statements=statements,
+            needs_order=self.plan.needs_order or self.needs_order,
+            functions={**self.functions, **self.plan.functions},
+            partitioning=None,
+            obstacle='an earlier version is finishing its windows',
+        )
+
+    @property
+    def _no_reads(self) -> list[list[OldColumn]]:
+        return [[] for _ in self.plan.inputs]
+
+    def _within_spans(self, writer: Writer) -> str:
+        """(2). The rows of every session are still freed."""
+        layouts = {store.name: store for store in (*self.plan.stores, *self.stores)}
+        filtered = {}
+        for span in self.spans:
+            if writer.store != span.held:
+                start = f'c{len(layouts[span.held].types)}'
+                filtered[span.emitted] = f'(FROM {span.emitted} WHERE {span.contains(start)})'
+        return with_stores(writer.query, lambda name: filtered.get(name, name))
+
+    def to_json(self) -> dict[str, Any]:
+        return {**asdict(replace(self, plan=None)), 'plan': self.plan.to_json()}  # type: ignore[arg-type]
+
+    @staticmethod
+    def from_json(data: Mapping[str, Any]) -> Handover:
+        def old_columns(listed: Sequence[Mapping[str, Any]]) -> list[OldColumn]:
+            return [OldColumn(**column) for column in listed]
+
+        return Handover(
+            Plan.from_json(data['plan']),
+            [Version(**{**version, 'columns': old_columns(version['columns'])}) for version in data['versions']],
+            [Span(**span) for span in data['spans']],
+            [StoreLayout(**store) for store in data['stores']],
+            [Writer(**writer) for writer in data['writers']],
+            [old_columns(read) for read in data['reads']],
+            data['needs_order'],
+            data['functions'],
+        )
+
+
+def _with_columns(spec: Input, read: Sequence[OldColumn]) -> Input:
+    """The input without its insertions, and with further columns after its own."""
+    wider = replace(spec, columns=dict(spec.columns), inferred=list(spec.inferred), inserts=[])
+    wider.meanings = dict(spec.meanings)
+    for column in read:
+        if column.is_inferred and column.name not in wider.columns:
+            wider.inferred.append(column.name)
+        if wider.columns.setdefault(column.name, column.type) != column.type:
+            raise SqlError(f'the type of {column.name} cannot change until the earlier query has finished its windows')
+        if column.meaning is not None:
+            wider.meanings.setdefault(column.name, Meaning.from_json(column.meaning))
+    return wider
+
+
+def _reading(query: str, writer: Writer, spec: Input) -> str:
+    """An insertion that finds its columns where the batch of `spec` has them."""
+    names, batch = list(spec.columns), parameter(f'batch{writer.table}')
+    if names[: len(writer.columns)] == list(writer.columns):
+        return query
+    moved = as_columns(f'c{names.index(name)}' for name in writer.columns)
+    others = f'* EXCLUDE ({commas(columns(len(names)))})'
+    return query.replace(batch, f'(SELECT {commas(moved, others)} FROM (SELECT *, 0 AS one FROM {batch}))')
+
+
+class _ResultLayout:
+    """The result's store with the columns that only earlier versions have (4). They precede the hidden ones."""
+
+    def __init__(self, plan: Plan, versions: Sequence[Version]) -> None:
+        self._versions = {version.store: version for version in versions}
+        self._is_tagged, self._shown = bool(plan.outputs), len(plan.columns)
+        whole = Output(list(plan.columns), list(range(len(plan.stores[-1].types))), None, True, '', plan.time)
+        outputs = plan.outputs or [whole]
+        extra: dict[tuple[int, str], OldColumn] = {}
+        for version in versions:
+            missing = (column for column in version.columns if column.name not in outputs[version.output].names)
+            extra.update(((version.output, column.name), column) for column in missing)
+        self._added = [column.stored_as for column in extra.values()]
+        self._types = list(plan.stores[-1].types)
+        self._types[self._shown : self._shown] = self._added
+        self._outputs = [self._extended(output, number, list(extra)) for number, output in enumerate(outputs)]
+        named = {f'{number}.{name}' if plan.outputs else name: column for (number, name), column in extra.items()}
+        meanings = {name: Meaning.from_json(column.meaning) for name, column in named.items() if column.meaning}
+        self.plan = replace(
+            plan,
+            columns={**plan.columns, **{name: column.type for name, column in named.items()}},
+            meanings={**plan.meanings, **meanings},
+            stores=[replace(plan.stores[-1], types=self._types)],
+            outputs=self._outputs if plan.outputs else [],
+            time=plan.time if plan.outputs else self._outputs[0].time,
+        )
+
+    def _extended(self, output: Output, number: int, extra: Sequence[tuple[int, str]]) -> Output:
+        width = len(output.names)
+        own = {name: self._shown + offset for offset, (owner, name) in enumerate(extra) if owner == number}
+        hidden = [position + len(extra) for position in output.positions[width:]]
+        time = output.time if output.time is None or output.time < width else output.time + len(own)
+        positions = [*output.positions[:width], *own.values(), *hidden]
+        return replace(output, names=[*output.names, *own], positions=positions, time=time)
+
+    def written(self, store: str, query: str) -> tuple[str, str]:
+        """The store and the query of a writer in the combined plan."""
+        if store in self._versions:
+            values = self._values_of(self._versions[store])
+        elif store not in map(output_store, range(len(self._outputs))):
+            return store, query
+        elif self._added:
+            values = columns(len(self._types) - len(self._added))
+            values[self._shown : self._shown] = [f'NULL::{kind}' for kind in self._added]
+        else:
+            return RESULT, query
+        return RESULT, f'SELECT 0::UBIGINT AS h, {commas(as_columns(values))}, w FROM ({query})'
+
+    def _values_of(self, version: Version) -> list[str]:
+        output, values = self._outputs[version.output], [f'NULL::{kind}' for kind in self._types]
+        if output.time is not None and output.time >= len(output.names) and version.time is not None:
+            position = output.positions[output.time]
+            values[position] = f'TRY_CAST(c{version.time} AS {self._types[position]})'
+        for column in version.columns:
+            position = output.positions[output.names.index(column.name)]
+            values[position] = f'c{column.place}::{self._types[position]}'
+        if self._is_tagged:
+            values[-1] = f'{version.output}::INTEGER'
+        return values

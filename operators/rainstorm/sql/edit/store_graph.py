@@ -1,0 +1,137 @@
+"""A plan as a graph of stores. Everything is read from its statements, so it works for the plans of every release."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from ..compile.event_time import BEFORE, NOW, WATERMARK
+from ..duckdb.text import parameter
+from ..plan import CLOCK, RESULT, START, TIME, Plan, StoreLayout
+
+# Quoted text comes first, so that a user's string is never taken for the name of a store.
+_READ = re.compile(r"""'[^']*'|"[^"]*"|(?<=FROM )((?:store|earlier)\d+)\b""")
+_BOUND = re.compile(r'coalesce\(c\d+ < (.*?), false\)\)(?= AND \(\0|\) OR \(\(\0|\)\)$)', re.DOTALL)
+_ANY_WATERMARK = re.compile(parameter(rf'{BEFORE}\.watermark\d+'))
+_GAP = re.compile(r'to_microseconds\((\d+)\) <= c\d+, true\) AS opens')
+_SESSION_TIME = re.compile(r'min\((c\d+)\), max\(')
+
+
+def output_store(number: int) -> str:
+    """Stands for the rows that one output adds to the result's store."""
+    return f'output{number}'
+
+
+def with_stores(query: str, change: Callable[[str], str]) -> str:
+    """The query with `change(name)` in place of each store that it reads."""
+    return _READ.sub(lambda found: change(found[1]) if found[1] else found[0], query)
+
+
+@dataclass(frozen=True)
+class Writer:
+    """A statement, or with `table` an insertion, whose batch has these `columns`."""
+
+    store: str
+    query: str
+    causes: Sequence[str] = ()
+    table: int | None = None
+    columns: Sequence[str] = ()
+
+    @property
+    def reads(self) -> list[str]:
+        return list(dict.fromkeys(name for name in _READ.findall(self.query) if name))
+
+    @property
+    def follows(self) -> list[str]:
+        """The stores whose changes it passes on. It only looks up rows in the others."""
+        is_timed = not {START, TIME, CLOCK}.isdisjoint(self.causes)
+        return [name for name in self.reads if is_timed or name in self.causes]
+
+    def renamed(self, names: Mapping[str, str]) -> Writer:
+        query = with_stores(self.query, lambda name: names.get(name, name))
+        causes = [names.get(cause, cause) for cause in self.causes]
+        return replace(self, store=names.get(self.store, self.store), query=query, causes=causes)
+
+
+def writers_of(plan: Plan) -> list[Writer]:
+    """In the order of the plan. Those of the result's store write to an `output_store`."""
+    writers = []
+    for table, spec in enumerate(plan.inputs):
+        writers += [Writer(store, query, (), table, list(spec.columns)) for store, query in spec.inserts]
+    writers += [Writer(statement.store, statement.query, statement.causes) for statement in plan.statements]
+    tag = re.compile(rf'(\d+)::INTEGER AS c{len(plan.stores[-1].types) - 1}, w FROM ')
+    for position, writer in enumerate(writers):
+        if writer.store == RESULT:
+            number = int(tag.findall(writer.query)[0]) if plan.outputs else 0
+            writers[position] = replace(writer, store=output_store(number))
+    return writers
+
+
+@dataclass(frozen=True)
+class Session:
+    """The stores of `compile/sessions.py`. `time` is a column of `held`, and `gap` is in microseconds."""
+
+    held: str
+    extents: str
+    emitted: str
+    time: str
+    gap: int
+
+
+@dataclass
+class StoreGraph:
+    stores: dict[str, StoreLayout]
+    writers: list[Writer]
+    _by_store: dict[str, list[Writer]] = field(init=False, default_factory=dict)
+
+    def __post_init__(self) -> None:
+        for writer in self.writers:
+            self._by_store.setdefault(writer.store, []).append(writer)
+
+    @staticmethod
+    def of(plan: Plan, stores: Sequence[StoreLayout] = (), writers: Sequence[Writer] = ()) -> StoreGraph:
+        """The graph of a plan, with further stores and writers."""
+        layouts = {layout.name: layout for layout in (*plan.stores[:-1], *stores)}
+        return StoreGraph(layouts, [*writers_of(plan), *writers])
+
+    def writers_to(self, store: str) -> list[Writer]:
+        return self._by_store.get(store, [])
+
+    def upstream(self, store: str, stops_at: Iterable[str] = (), only_followed: bool = False) -> set[str]:
+        """The stores on which the rows of one depend, apart from `stops_at` and what only those read."""
+        found: set[str] = set()
+        waiting, stops = [store], set(stops_at)
+        while waiting:
+            for writer in self.writers_to(waiting.pop()):
+                further = set(writer.follows if only_followed else writer.reads) - found - stops
+                found |= further
+                waiting += further
+        return found
+
+    def tables(self, store: str, only_followed: bool = False) -> set[int]:
+        """The numbers of the tables on which the rows of a store depend."""
+        names = {store, *self.upstream(store, only_followed=only_followed)}
+        return {writer.table for name in names for writer in self.writers_to(name) if writer.table is not None}
+
+    def is_transient(self, store: str) -> bool:
+        """Whether each of its rows dies in its flush."""
+        return self.stores[store].dead == 'true'
+
+    def window_bounds(self, store: str) -> list[str]:
+        """For a store whose keys are emitted once and then freed: the floors of its key, in terms of `WATERMARK`."""
+        dead = self.stores[store].dead or ''
+        closing = f'FROM {store} WHERE {dead.replace(f"{BEFORE}.", f"{NOW}.")} AND NOT {dead}'
+        if not dead or not any(closing in writer.query for writer in self.writers):
+            return []
+        return [_ANY_WATERMARK.sub(WATERMARK, bound) for bound in _BOUND.findall(dead)]
+
+    def sessions(self, among: Iterable[str]) -> list[Session]:
+        found = []
+        for extents in sorted(among):
+            if gap := _GAP.search(self.stores[extents].merge or ''):
+                summary = self.writers_to(extents)[0]
+                (held,) = summary.reads
+                (emitted,) = self.writers_to(held)[-1].reads
+                found.append(Session(held, extents, emitted, _SESSION_TIME.findall(summary.query)[0], int(gap[1])))
+        return found

@@ -1,0 +1,251 @@
+"""Decides how each output of a running query continues under an edited plan. It changes nothing.
+
+    the output's signature is the same        keep its state
+    it has the same state, or none            switch at the present position
+    only its windows or sessions differ       the running version finishes those that may hold earlier rows
+    anything else                             an obstacle, unless the user has dropped its state
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+
+from ..._time import iso
+from ...formats.data_types import parse_type
+from ..compile.limits import deep_recursion
+from ..duckdb.database import UTC, Database
+from ..duckdb.syntax import Syntax
+from ..plan import Plan
+from ..read.wider_types import common_type, is_number
+from .handover import Handover
+from .kept_stores import KeptStores
+from .old_versions import Inexact, OldVersions
+from .store_graph import output_store
+
+KEEP_STATE, AT_POSITION, BY_WINDOWS, DROPPED = 'keep-state', 'switch-at-position', 'windows-switch', 'state-dropped'
+UNDO = 'undo that part of the edit'
+
+
+@dataclass(frozen=True)
+class Edit:
+    """The lists have an entry for each table or output.
+
+    Attributes:
+        newest: The highest event time that the table has had, in microseconds.
+        named: The outputs whose state the user has dropped.
+        covered: The outputs that read a view whose state the user has dropped, and `named_stores` has that state.
+    """
+
+    running: Handover
+    plan: Plan
+    outputs: Sequence[str]
+    followed: Sequence[bool]
+    newest: Sequence[int | None]
+    named: Collection[int] = ()
+    covered: Collection[int] = ()
+    named_stores: Collection[str] = ()
+
+
+@dataclass(frozen=True)
+class Obstacle:
+    problem: str
+    remedy: str
+
+
+@dataclass(frozen=True)
+class OutputChange:
+    """`retyped` leaves out the numbers that only become wider."""
+
+    name: str
+    action: str
+    detail: str
+    added: Sequence[str] = ()
+    removed: Sequence[str] = ()
+    retyped: Sequence[str] = ()
+
+
+@dataclass
+class Transition:
+    """With `obstacles`, the rest is incomplete.
+
+    Attributes:
+        origins: For each store of the combined plan that starts with rows, its name in the running plan.
+        needs_flush: The stores of the running plan whose new rows would be lost.
+        reloads: Whether the files in `lookup()` must arrive again.
+    """
+
+    handover: Handover
+    outputs: list[OutputChange] = field(default_factory=list)
+    obstacles: list[Obstacle] = field(default_factory=list)
+    origins: dict[str, str] = field(default_factory=dict)
+    needs_flush: set[str] = field(default_factory=set)
+    reloads: bool = False
+
+
+@deep_recursion()
+def plan_transition(edit: Edit) -> Transition:
+    if obstacles := _obstacles_in_shape(edit.running.plan, edit.plan):
+        return Transition(edit.running, obstacles=obstacles)
+    with closing(Database(time_zone=edit.plan.time_zone or UTC)) as database:
+        return _Decision(Syntax(database), edit).transition()
+
+
+def _obstacles_in_shape(old: Plan, new: Plan) -> list[Obstacle]:
+    problems = []
+    before, after = ([spec.name for spec in plan.inputs] for plan in (old, new))
+    if before != after:
+        problems.append(f'the query read {", ".join(before)}, and would now read {", ".join(after)}')
+    if len(old.each_output()) != len(new.each_output()):
+        problems.append('the query would have another number of outputs')
+    if old.time_zone != new.time_zone:
+        problems.append('the query would have another time zone')
+    return [Obstacle(problem, UNDO) for problem in problems]
+
+
+class _Decision:
+    def __init__(self, syntax: Syntax, edit: Edit) -> None:
+        self._edit, self._stores = edit, KeptStores(syntax, edit.running, edit.plan)
+        self._versions = OldVersions(syntax, edit.running, edit.plan, self._stores, edit.newest)
+        self._obstacles: list[Obstacle] = []
+        self._described = list(zip(edit.running.plan.each_output(), edit.plan.each_output()))
+
+    def transition(self) -> Transition:
+        edit, stores = self._edit, self._stores
+        self._check_tables()
+        stores.drop(edit.named_stores)
+        for number in range(len(edit.outputs)):
+            if number in edit.named or (number in edit.covered and self._is_changed(number)):
+                self._drop_output(number)
+        outputs = [self._output(number) for number in range(len(edit.outputs))]
+        handover, origins = self._versions.handover()
+        self._check_old_versions(handover)
+        carried = set(origins.values())
+        reloaded = {store for store in stores.old.stores if stores.reloads and stores.is_reloaded(stores.old, store)}
+        # Each reader must get a waiting row exactly once, which only a store of the edited plan guarantees.
+        shared = carried.intersection(stores.carried.values())
+        needs_flush = {store for store in stores.old.stores if stores.old.is_transient(store)} - shared
+        origins = {store: origin for store, origin in origins.items() if origin not in reloaded}
+        obstacles = list(dict.fromkeys(self._obstacles))
+        return Transition(handover, outputs, obstacles, origins, needs_flush, stores.reloads)
+
+    def _refuse(self, problem: str, remedy: str = UNDO) -> None:
+        self._obstacles.append(Obstacle(problem, remedy))
+
+    def _check_tables(self) -> None:
+        stores = self._stores
+        for table, (old, new) in enumerate(zip(self._edit.running.plan.inputs, self._edit.plan.inputs)):
+            if stores.old_signatures.of_event_time(table) != stores.new_signatures.of_event_time(table):
+                problem = f'the rows of {new.name} would get another event time, or pass another filter before timed()'
+                self._refuse(problem, 'keep what precedes timed() as it was, and filter after it')
+            elif (old.late is None) != (new.late is None):
+                self._refuse(f'the idle time of {new.name} would be added or removed')
+            if (old.changing, old.is_versioned) != (new.changing, new.is_versioned):
+                self._refuse(f'the records of {new.name} would be read as another kind of table')
+
+    def _is_changed(self, number: int) -> bool:
+        stores = self._stores
+        is_rewritten = stores.old_signatures.of_output(number) != stores.new_signatures.of_output(number)
+        return is_rewritten or any(stores.differences(number))
+
+    def _drop_output(self, number: int) -> None:
+        """A changed output keeps what it can. One that is not changed has been named to start it again."""
+        stores, store = self._stores, output_store(number)
+        _, gained = stores.differences(number)
+        if not self._is_changed(number):
+            stores.drop(stores.state_of(stores.new, store))
+        stores.drop(name for name in gained if name not in stores.origins)
+        if not self._described[number][1].append_only:
+            stores.drop([store])
+
+    def _output(self, number: int) -> OutputChange:
+        edit, stores, name = self._edit, self._stores, self._edit.outputs[number]
+        is_changed = self._is_changed(number)
+        has_lost_state = not stores.dropped.isdisjoint(stores.new.upstream(output_store(number)))
+        self._check_lookups(number)
+        if not (is_changed or has_lost_state):
+            return OutputChange(name, KEEP_STATE, self._versions.keep(number) or 'it is unchanged')
+        old, new = self._described[number]
+        added = [column for column in new.columns if column not in old.columns]
+        removed = [column for column in old.columns if column not in new.columns]
+        retyped = [column for column, kind in old.columns.items() if not _widens(kind, new.columns.get(column, kind))]
+        action, detail = DROPPED, 'it starts empty, so its results count only the rows from now on'
+        is_permitted = number in edit.named or number in edit.covered
+        if not self._can_restart(number):
+            detail = 'it cannot start from now'
+        elif has_lost_state and not is_permitted:
+            self._refuse(f'{name} shares state that --drop-state would drop', f'add --drop-state {name}')
+        elif not (has_lost_state or number in edit.named):
+            try:
+                action, detail = self._exactly(number)
+            except Inexact as reason:
+                if not is_permitted:
+                    remedy = f'pass --drop-state {name} to compute it from the rows that arrive from now on'
+                    self._refuse(f'{name} {reason}', remedy)
+        return OutputChange(name, action, detail, added, removed, retyped)
+
+    def _exactly(self, number: int) -> tuple[str, str]:
+        """Raises Inexact."""
+        old, new = self._described[number]
+        if not (old.append_only and new.append_only):
+            raise Inexact('is a result over all earlier rows, and the edit changes it')
+        if not any(self._stores.differences(number)):
+            pending = self._versions.keep(number)
+            return (BY_WINDOWS, pending) if pending else (AT_POSITION, 'the new query takes over at the next row')
+        pending = self._versions.finish(number)
+        return (BY_WINDOWS, pending) if pending else (AT_POSITION, 'no window is open, so the new query takes over')
+
+    def _can_restart(self, number: int) -> bool:
+        """Whether the rows from now on are enough to give a changed output a meaning."""
+        edit, name, count = self._edit, self._edit.outputs[number], len(self._obstacles)
+        old, new = self._described[number]
+        if old.append_only != new.append_only:
+            self._refuse(f'{name} would switch between plain rows and results that change')
+        elif old.key != new.key and (new.is_maintained or not new.append_only):
+            self._refuse(f'the rows of {name} would be identified by other columns')
+        tables = sorted(self._stores.new.tables(output_store(number), only_followed=True))
+        for spec in (edit.plan.inputs[table] for table in tables):
+            if spec.changing or spec.is_versioned:
+                problem = f'{name} depends on the present rows of {spec.name}, which may still be updated or deleted'
+                self._refuse(problem, 'run `rainstorm update` without --from-now to build a new version')
+        if not any(edit.followed[table] for table in tables):
+            self._refuse(f'{name} reads no followed source, so the edit would have no effect on it')
+        return len(self._obstacles) == count
+
+    def _check_lookups(self, number: int) -> None:
+        """A table that is not sent again must keep its stores."""
+        edit, stores, store = self._edit, self._stores, output_store(number)
+        looked_up = stores.looked_up(number)
+        for name in sorted(stores.new.upstream(store).difference(stores.carried)):
+            tables = sorted(stores.new.tables(name))
+            has_ended = not any(edit.followed[table] for table in tables)
+            if tables and (name in looked_up or has_ended) and not stores.is_reloaded(stores.new, name):
+                listed = ', '.join(edit.plan.inputs[table].name for table in tables)
+                problem = f'the job has stored only the rows and columns of {listed} that the running query needs'
+                self._refuse(problem, f'read {listed} with the same columns, filter and join key as before')
+        for table in sorted(stores.new.tables(store, only_followed=True)) if stores.reloads else ():
+            if edit.plan.inputs[table].is_versioned:
+                self._refuse(f'{edit.plan.inputs[table].name} is also read outside lookup(), so its columns must stay')
+
+    def _check_old_versions(self, handover: Handover) -> None:
+        edit = self._edit
+        names = ' '.join(dict.fromkeys(f'--drop-state {edit.outputs[one.output]}' for one in handover.versions))
+        remedy = f'{UNDO}, or pass {names} to give up the open windows'
+        for spec, read in zip(edit.plan.inputs, handover.reads):
+            for column in (column for column in read if spec.columns.get(column.name, column.type) != column.type):
+                self._refuse(f'the open windows need {column.name} of {spec.name} as {column.type}', remedy)
+        for function, code in handover.functions.items():
+            if edit.plan.functions.get(function) != code:
+                problem = f'the open windows need the function {function} as it was'
+                self._refuse(problem, f'keep {function}, and give the new function another name')
+        for version in handover.versions:
+            kinds = self._described[version.output][1].columns
+            for column in (one for one in version.columns if not _widens(one.type, kinds.get(one.name, one.type))):
+                problem = f'{edit.outputs[version.output]}.{column.name} is {column.type} until {iso(version.until)}'
+                self._refuse(f'{problem}, and would be {kinds[column.name]}', 'cast it, or give it another name')
+
+
+def _widens(old: str, new: str) -> bool:
+    narrow, wide = parse_type(old), parse_type(new)
+    return old == new or (is_number(narrow) and is_number(wide) and common_type(narrow, wide) == wide)

@@ -1,0 +1,74 @@
+"""What a view does when its query is edited while it runs (`../edit`)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+
+from ..duckdb.text import bind
+from ..plan import RESULT, START, TIME
+from .failures import reported
+from .recasting import copy_rows
+from .view import View
+
+
+class SwitchingView(View):
+    def take_stores(self, other: SwitchingView, origins: Mapping[str, str]) -> None:
+        """Continues from the checkpoint that was just taken of a view of another plan. This one must be new.
+
+        `origins` has, for each store that starts with rows, its name in the other view.
+        """
+        progress = other._state.progress.copy()
+        assert not progress.unreleased, 'results must leave under the plan that made them'
+        with reported():
+            for store, origin in origins.items():
+                copy_rows(other._state, self._state, origin, store)
+        filled = [store for store, origin in origins.items() if origin in progress.causes]
+        progress.causes = [*(cause for cause in progress.causes if cause not in other._state.stores), *filled]
+        self._state.continue_from(progress)
+
+    def fill_constants(self, carried: Collection[str]) -> None:
+        """Gives the other stores the rows that come from no table, as the first flush would."""
+        progress = self._state.progress
+        for statement in self._plan.statements if START not in progress.causes else ():
+            if statement.causes == [START] and statement.store not in (RESULT, *carried):
+                with reported():
+                    self._insert(statement.store, bind(statement.query, progress.parameters()))
+
+    def has_new_rows(self, stores: Collection[str]) -> bool:
+        """Whether results, or rows in one of these stores, are waiting for a flush."""
+        progress = self._state.progress
+        return progress.unreleased > 0 or any(cause in stores for cause in progress.causes)
+
+    def has_rows(self, query: str) -> bool:
+        with reported():
+            return bool(self._database.rows(f'SELECT 1::BIGINT FROM ({query}) LIMIT 1'))
+
+    def newest_time(self, table: int) -> int | None:
+        """The highest event time that the view knows of. It does not see those of a table with a clock of its own."""
+        progress = self._state.progress.tables[table]
+        return max((time for time in (progress.highest, progress.watermark) if time is not None), default=None)
+
+    def has_reached(self, tables: Sequence[int], time: int, is_flushed: bool = False) -> bool:
+        """Whether the watermarks of all these tables have reached a time, now or in the last flush."""
+        for progress in (self._state.progress.tables[table] for table in tables):
+            watermark = progress.flushed_watermark if is_flushed else progress.watermark
+            has_ended = progress.had_ended if is_flushed else progress.has_ended
+            if not has_ended and (watermark is None or watermark < time):
+                return False
+        return True
+
+    def flush_until(self, limit: int) -> None:
+        """Flushes as if no watermark had passed `limit` yet. The next flush closes the later windows."""
+        held = []
+        for spec, table in zip(self._plan.inputs, self._state.progress.tables):
+            is_beyond = table.has_ended or (table.watermark is not None and table.watermark > limit)
+            is_held = spec.is_timed and not spec.keeps_late and spec.name not in self._plan.waits_for
+            if is_held and is_beyond and not table.had_ended:
+                held.append((table, table.watermark, table.has_ended))
+                flushed = limit if table.flushed_watermark is None else table.flushed_watermark
+                table.watermark, table.has_ended = max(limit, flushed), False
+        self._state.cause(TIME)
+        self.flush()
+        for table, watermark, has_ended in held:
+            table.watermark, table.has_ended = watermark, has_ended
+            self._state.cause(TIME)

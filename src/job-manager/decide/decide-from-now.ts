@@ -1,0 +1,80 @@
+/** Decides `update --from-now`, which never builds a new version, and recommends it where no version can be built. */
+import { Fault, fault } from '../../core/index.ts';
+import type { EditObstacle } from '../../job/index.ts';
+import { isResting } from '../../leader/index.ts';
+import { isFollowed } from '../results/open-results.ts';
+import type { Permissions } from './command.ts';
+import type { EarlierJob, Facts, ScriptFacts } from './facts.ts';
+import { callerIn } from './old-rows.ts';
+import { type Decision, type Refusal, refuse } from './plan.ts';
+import { RUN_AGAIN } from './remedies.ts';
+
+export function decideFromNow(
+  facts: Facts,
+  permissions: Permissions,
+  earlier: EarlierJob,
+): Decision {
+  const { scripts, fromNow } = facts;
+  const { job, name } = earlier.view;
+  if (earlier.building !== null && !facts.isSuperseded) return { kind: 'supersede', job };
+  if (scripts === undefined) return { kind: 'inspect', topic: 'scripts' };
+  const known = obstaclesInScripts(scripts, permissions, earlier);
+  if (fromNow === undefined) {
+    const obstacles = known.length > 0 ? [refusal(name, known)] : [];
+    return { kind: 'inspect', topic: 'fromNow', obstacles };
+  }
+  const obstacles = [...known, ...fromNow.obstacles];
+  if (obstacles.length > 0) return refuse(refusal(name, obstacles));
+  const { code, parts } = fromNow;
+  return { kind: 'continue', code, parts, isRebuiltNext: false, notes: [] };
+}
+
+/** `refused`, with `--from-now` as its first remedy if that would work. */
+export function withAdviceFromNow(
+  refused: Refusal,
+  facts: Facts,
+  permissions: Permissions,
+): Decision {
+  const { earlier, scripts, fromNow } = facts;
+  const { verb, dropState = [] } = permissions;
+  const [first, ...others] = refused.obstacles;
+  if (earlier === null || scripts === undefined) return refused;
+  const { view, plan } = earlier;
+  const isEdit = verb === 'update' || (verb === 'run' && isResting(view.state) && earlier.isSame);
+  const hasNoVersion = first.code === 'UPDATE_UNSUPPORTED' && first.parameters.orMove !== RUN_AGAIN;
+  const isCandidate = plan.spec.queries !== undefined && isFollowed(plan) && !view.isPending;
+  if (!isEdit || !hasNoVersion || !isCandidate || dropState.length > 0) return refused;
+  if (obstaclesInScripts(scripts, { verb }, earlier).length > 0) return refused;
+  if (fromNow === undefined) return { kind: 'inspect', topic: 'fromNow' };
+  if (fromNow.code === null) return refused;
+  const orFromNow = `apply it to new input only with \`rainstorm update ${view.name} --from-now\`, `;
+  return refuse(new Fault(first.code, { ...first.parameters, orFromNow }, first.cause), ...others);
+}
+
+function obstaclesInScripts(
+  { mayHaveLostTable, isHalfSwitched, isOutdated, edited }: ScriptFacts,
+  { keepState }: Permissions,
+  { plan }: EarlierJob,
+): EditObstacle[] {
+  const obstacles: EditObstacle[] = [];
+  if (mayHaveLostTable || isHalfSwitched) {
+    const remedy = 'run `rainstorm update` without --from-now to complete that version';
+    obstacles.push({ problem: 'a new version has begun to take over its tables', remedy });
+  }
+  if (keepState) return obstacles;
+  if (isOutdated) {
+    const remedy = 'resume it first, or add --keep-state to keep its rows as they are';
+    obstacles.push({ problem: 'it is waiting to be rebuilt after an earlier edit', remedy });
+  }
+  const caller = callerIn([plan.spec, plan.spec], edited);
+  if (caller !== undefined) {
+    const problem = `the Python functions of ${caller} may depend on an edited file, and its state holds their old results`;
+    obstacles.push({ problem, remedy: 'if they give the same results, add --keep-state' });
+  }
+  return obstacles;
+}
+
+function refusal(name: string, obstacles: readonly EditObstacle[]): Fault {
+  const lines = obstacles.map(({ problem, remedy }) => `\n- ${problem}; ${remedy}`);
+  return fault('FROM_NOW_REFUSED', { name, obstacles: lines.join('') });
+}

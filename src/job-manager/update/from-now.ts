@@ -1,0 +1,199 @@
+/**
+ * Edits the queries of a followed job without reading its input again (`update --from-now`).
+ *
+ * 1. It is an update in place, so the job keeps its id, its positions and the logs of its sinks.
+ * 2. The Python package decides how each output continues, on a copy of the job's state (`runtime/query/edits.py`).
+ *    This file adds what only the engine knows: whether the stages and sinks can take the edit.
+ * 3. The task switches in its first commit under the new spec, so a crash leaves it before or after the switch.
+ */
+import { type JobRecord, taskKey } from '../../control/index.ts';
+import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
+import {
+  decodeJobSpec,
+  type EditChange,
+  type EditObstacle,
+  inputLogFileName,
+  type JobPlan,
+  type JobSpec,
+  nextCode,
+  planJob,
+  type QueryEdit,
+  queriesOf,
+  stageSpecOf,
+} from '../../job/index.ts';
+import { checkUpdatable } from '../../leader/index.ts';
+import { storedState } from '../../worker/index.ts';
+import { adoptPackage } from '../package/job-package.ts';
+import { checkSpec } from '../resolve/check-spec.ts';
+import { connectorHost } from '../resolve/external-systems.ts';
+import { queriesAfterSteps, sinksAfterSteps } from '../runs/row-holders.ts';
+import { checkState, statefulSteps } from './check-state.ts';
+import {
+  type CheckedCode,
+  type CodeChange,
+  type CodeUpdateOptions,
+  nextWritten,
+  planCode,
+} from './code-update.ts';
+import { obstaclesInSinks } from './edited-sinks.ts';
+import { checkTables, withNextGeneration } from './reload-tables.ts';
+import { readWritten } from './written-job.ts';
+
+export interface EditedPart extends EditChange {
+  readonly kind: 'view' | 'output';
+}
+
+export interface FromNowEdit {
+  readonly parts: readonly EditedPart[];
+  readonly obstacles: readonly EditObstacle[];
+  /** Null if there are obstacles, or if the job has taken this very request already. */
+  readonly code: CheckedCode | null;
+}
+
+type Change = Pick<CodeChange, 'id' | 'manifest' | 'dropState' | 'keepState' | 'spec' | 'settings'>;
+
+const AS_NEW_JOB = 'undo that part of the edit, or run the edited file as a job of its own';
+const WITHOUT_FLAG = 'run `rainstorm update` without --from-now';
+
+/**
+ * Finds out what `--from-now` would do. It stages the uploaded files, and changes nothing else.
+ * @throws what any update throws for code that does not load or compile, or whose steps do not fit their state
+ */
+export async function inspectFromNow(
+  options: CodeUpdateOptions,
+  record: JobRecord,
+  change: Change,
+): Promise<FromNowEdit> {
+  const { fs } = options;
+  const { job } = record;
+  const { id, manifest, dropState = [] } = change;
+  const stored = decodeJobSpec(record.spec);
+  if (stored.code?.id === id) return { parts: [], obstacles: [], code: null };
+  checkUpdatable(record);
+  if (stored.names === 'hydfs') options.leader.requireFeature('edits-from-now', 'use --from-now');
+  const ofJob = await obstaclesInJob(fs, planJob(job, stored), change);
+  if (ofJob.length > 0) return { parts: [], obstacles: ofJob, code: null };
+
+  const steps = statefulSteps(stored).map(({ name }) => name);
+  const droppedSteps = dropState.filter((name) => steps.includes(name));
+  const dropped = dropState.filter((name) => !steps.includes(name));
+  const before = await readWritten(fs, record);
+  const written = nextWritten(stored, before, change);
+  if (manifest !== undefined) await adoptPackage(fs, job, { from: id, manifest, code: id });
+  const host = connectorHost(options, job);
+  const edit = { dropped, sources: stored.sources, input: { id: job, fs, host } };
+  const newCode = { code: nextCode(stored.code, id, droppedSteps), written, edit };
+  const planned = await planCode(options, { id: job, spec: stored }, newCode);
+  const misfits = planned.misfits.map((problem) => ({ problem, remedy: AS_NEW_JOB }));
+  if (!planned.canLoadState) return { parts: [], obstacles: misfits, code: null };
+
+  const ofTables = await checkTables(options, planJob(job, planned.spec), record);
+  const spec = withNextGeneration(planned.spec);
+  checkSpec(spec, options.specBytesMax);
+  const edits = await loadState(options, planJob(job, spec), record);
+  const parts = edits.flatMap(partsOf);
+  const obstacles = [
+    ...misfits,
+    ...edits.flatMap((query) => query.obstacles),
+    ...(await obstaclesInSinks({ id: job, spec, fs }, host, edits)),
+    ...unknownNames(dropped, [...parts.map(({ name }) => name), ...steps]),
+  ];
+  const notes = [
+    ...droppedSteps.map((step) => `the state of ${step} is dropped`),
+    ...planned.warnings,
+    ...ofTables,
+    ...warningsOfSteps(spec),
+  ];
+  const rewritten = written === before ? null : written;
+  const code: CheckedCode = {
+    spec,
+    written: rewritten,
+    hasOtherSettings: false,
+    notes,
+    isChecked: true,
+  };
+  return { parts, obstacles, code: obstacles.length === 0 ? code : null };
+}
+
+/** Those that no edit of the files could avoid. */
+async function obstaclesInJob(
+  fs: FileSystem,
+  plan: JobPlan,
+  { keepState }: Change,
+): Promise<EditObstacle[]> {
+  const { spec } = plan;
+  if (spec.queries === undefined) return [{ problem: 'it has no query', remedy: WITHOUT_FLAG }];
+  const obstacles: EditObstacle[] = [];
+  if (!spec.sources.some(({ follow }) => follow))
+    obstacles.push({ problem: 'it follows no source', remedy: 'run it again with --restart' });
+  const stages = spec.stages.filter((stage) => queriesOf(spec, stage).length > 0);
+  if (stages.some(({ part }) => part?.plan.parallel)) {
+    obstacles.push({
+      problem: 'its query is partitioned among several tasks',
+      remedy:
+        'first move it to one task with `rainstorm savepoint` and `rainstorm run --from` without --tasks or --autoscale',
+    });
+  }
+  for (const task of plan.tasks.filter(({ stage }) => stage > 0)) {
+    const stage = stageSpecOf(plan, task.stage);
+    if (!stages.includes(stage) || !(await lengthOf(fs, inputLogFileName(task)))) continue;
+    obstacles.push({
+      problem: `${stage.name} keeps state in its own variables, so it would replay its earlier input through the edited query`,
+      remedy: 'keep that state in an aggregate or in process(), and start the job again',
+    });
+  }
+  const hasChangesFromSteps = spec.queries.some((query) => query.hasChangesFromSteps);
+  if (!keepState && (hasChangesFromSteps || sinksAfterSteps(spec).length > 0)) {
+    obstacles.push({
+      problem:
+        'its Python steps pass on updates and deletes, and edited steps could not retract the rows of the old ones',
+      remedy: 'if those steps are unchanged, add --keep-state',
+    });
+  }
+  return obstacles;
+}
+
+function loadState(
+  options: CodeUpdateOptions,
+  plan: JobPlan,
+  record: JobRecord,
+): Promise<QueryEdit[]> {
+  const tasks = plan.tasks.filter(
+    ({ stage, index }) => !record.tasks.get(taskKey(stage, index))?.done,
+  );
+  return checkState(options, {
+    plan,
+    tasks,
+    stateOf: (task) => storedState(options.fs, task),
+    reportsEdits: true,
+  });
+}
+
+function partsOf({ views, outputs }: QueryEdit): EditedPart[] {
+  return [
+    ...views.map((view) => ({ kind: 'view' as const, ...view })),
+    ...outputs.map(({ name, action, detail }) => ({
+      kind: 'output' as const,
+      name,
+      action,
+      detail,
+    })),
+  ];
+}
+
+function unknownNames(dropped: readonly string[], known: readonly string[]): EditObstacle[] {
+  return dropped
+    .filter((name) => !known.includes(name))
+    .map((name) => ({
+      problem: `--drop-state ${name} names no view, output or stateful step`,
+      remedy: `name one of ${[...new Set(known)].join(', ')}`,
+    }));
+}
+
+/** The engine cannot tell whether a step has changed along with the query in its file. */
+function warningsOfSteps(spec: JobSpec): string[] {
+  return queriesAfterSteps(spec).map(
+    (step) =>
+      `warning: if the steps before the query ${step} have changed, its state and its open windows keep the rows that the old steps made`,
+  );
+}

@@ -1,0 +1,24 @@
+/** How a query continues after `update --from-now`, as the Python package reports it (`runtime/query/edits.py`). */
+import { z } from 'zod';
+
+const names = z.array(z.string()).readonly();
+
+const change = z.strictObject({
+  name: z.string(),
+  action: z.enum(['keep-state', 'switch-at-position', 'windows-switch', 'state-dropped']),
+  detail: z.string(),
+});
+
+const editObstacle = z.strictObject({ problem: z.string(), remedy: z.string() });
+
+export const queryEdit = z.strictObject({
+  step: z.string(),
+  views: z.array(change).readonly(),
+  /** With the names of the columns that change. A number that only becomes wider is not `retyped`. */
+  outputs: z.array(change.extend({ added: names, removed: names, retyped: names })).readonly(),
+  obstacles: z.array(editObstacle).readonly(),
+});
+
+export type QueryEdit = z.output<typeof queryEdit>;
+export type EditChange = z.output<typeof change>;
+export type EditObstacle = z.output<typeof editObstacle>;
