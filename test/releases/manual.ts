@@ -1,0 +1,76 @@
+/** Turns the examples of a release's manual into programs, one for each page. */
+import { execFileSync } from 'node:child_process';
+import { basename, dirname } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { projectRoot } from '../helpers/processes.ts';
+import { stepsOf } from '../manual/examples.ts';
+import { type Program, splitLines } from './program.ts';
+import { EXAMPLE_DATABASE } from './services.ts';
+
+const PAGES = ['README.md', 'operators/examples/README.md'];
+const MANUAL = 'src/manual/';
+const GRAMMAR = /^```abnf$/gm;
+/** A reader may skip this step of the tutorial, so the tutorial runs with and without it. */
+const POSTGRES_STEP = /^## Follow PostgreSQL\n[\s\S]*?(?=^## )/m;
+
+/**
+ * The programs of the manual of `release`. A page that `stored` already has joins that program. Releases without
+ * `src/manual` have no sessions to extract; their examples are completed in `programs/readme`.
+ */
+export function manualPrograms(release: string, stored: readonly Program[]): Program[] {
+  const paths = git('ls-tree', '--name-only', release, MANUAL, ...PAGES).split('\n');
+  if (!paths.some((path) => path.startsWith(MANUAL))) return [];
+  const pages = paths.filter((path) => path.endsWith('.md'));
+  const programs = pages.flatMap((path) =>
+    programsOfPage(release, path, git('show', `${release}:${path}`)),
+  );
+  return programs.map(
+    (program) => stored.find((candidate) => haveSameSteps(candidate, program)) ?? program,
+  );
+}
+
+export function programsOfPage(release: string, path: string, markdown: string): Program[] {
+  const isNestedReadme = basename(path) === 'README.md' && dirname(path) !== '.';
+  const topic = basename(isNestedReadme ? dirname(path) : path, '.md').toLowerCase();
+  const name = `manual/${topic}-${release}`;
+  const variants = new Map([[name, markdown.replace(POSTGRES_STEP, '')]]);
+  if (POSTGRES_STEP.test(markdown)) variants.set(`${name}-postgres`, markdown);
+  const programs = [...variants].map(([variant, text]) => ({
+    name: variant,
+    description: [`The examples of ${path}.`],
+    releases: [release],
+    needs: needsOf(text),
+    steps: programSteps(release, text),
+  }));
+  return programs.filter(({ steps }) => steps.length > 0);
+}
+
+/** Each command starts with the output that the page shows, which a `# live` command waits for. */
+function programSteps(release: string, markdown: string): Program['steps'] {
+  const steps = stepsOf(markdown.replace(GRAMMAR, '```text'));
+  const used = steps.slice(0, steps.findLastIndex(({ kind }) => kind === 'command') + 1);
+  return used.map((step) => {
+    if (step.kind === 'file') return step;
+    const shown = { code: 0, stdout: splitLines(step.expected) };
+    return { kind: 'command', line: step.line, outcomes: new Map([[release, shown]]) };
+  });
+}
+
+function needsOf(markdown: string): string[] {
+  const commands = markdown.split('\n').filter((line) => line.startsWith('$ '));
+  const needs = [];
+  if (commands.some((line) => line.includes(EXAMPLE_DATABASE))) needs.push('postgres');
+  if (commands.some((line) => line.startsWith('$ export KAFKA='))) needs.push('kafka');
+  if (/^(?:from|import) deltalake\b/m.test(markdown)) needs.push('table-formats');
+  return needs;
+}
+
+function haveSameSteps(first: Program, second: Program): boolean {
+  const textOf = ({ steps }: Program) =>
+    steps.map((step) => (step.kind === 'file' ? [step.name, step.text] : step.line));
+  return isDeepStrictEqual(textOf(first), textOf(second));
+}
+
+function git(...args: string[]): string {
+  return execFileSync('git', args, { cwd: projectRoot, encoding: 'utf8' });
+}
