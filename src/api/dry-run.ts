@@ -41,7 +41,7 @@ export interface Effect {
   /** For programs; `text` says the same to people. */
   readonly action: string;
   readonly text: string;
-  /** Of an external sink, as counted now; null if its rows cannot be counted. */
+  /** Of a sink, as counted now; null where rows cannot be counted, as in a file or a topic. */
   readonly rowsDeleted?: number | null;
   readonly rowsKept?: number | null;
 }

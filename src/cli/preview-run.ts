@@ -11,7 +11,7 @@ import { type ClusterRun, submitJob } from './cluster-submit.ts';
 import type { CommandLine } from './command-line.ts';
 import { targetOf } from './commands/reach.ts';
 import type { Io } from './io.ts';
-import { copyNames, withCopiedSink } from './local-copy.ts';
+import { copyNames, LocalCopy, withCopiedSink } from './local-copy.ts';
 import { LocalRun } from './local-run.ts';
 import { withSourcePaths } from './source-paths.ts';
 
@@ -49,9 +49,14 @@ async function askDirectory(run: Run, dir: string): Promise<Submitted> {
 }
 
 async function askCluster(run: ClusterRun): Promise<Submitted> {
-  const spec = clusterSpec(withCopiedSink(run.spec, copyNames(run.spec, run.flags)));
+  const { io, flags } = run;
+  const names = copyNames(run.spec, flags);
+  const spec = clusterSpec(withCopiedSink(run.spec, names));
   const reached = await reachNode(run.target);
   try {
+    // The client itself refuses to overwrite its local copy of the results.
+    const copy = names && new LocalCopy({ ...names, io, fetch: '' });
+    await copy?.prepare(reached.service, flags.overwrite);
     return await submitJob(reached, spec, run);
   } finally {
     reached.close();

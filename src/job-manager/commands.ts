@@ -19,7 +19,7 @@ import { assert, combinedFault, isFault, randomId } from '../core/index.ts';
 import { checkControlLog } from '../job/index.ts';
 import { discarded, isResting } from '../leader/index.ts';
 import { confirmLeadership, removeUnused, unlessRefused } from './accept/unless-refused.ts';
-import type { Command } from './decide/command.ts';
+import type { Command, Context } from './decide/command.ts';
 import { decide } from './decide/decide.ts';
 import type { Facts } from './decide/facts.ts';
 import { type Plan, type Refusal, refuse, type Supersede } from './decide/plan.ts';
@@ -40,9 +40,7 @@ const SUPERSEDED = discarded('the job was edited again');
 
 type Options = ExecuteOptions & MovedJobOptions;
 
-interface Decided {
-  readonly command: Command;
-  readonly facts: Facts;
+interface Decided extends Context {
   readonly decision: Plan | Refusal | Supersede;
 }
 

@@ -1,6 +1,7 @@
 /** A dry run says what the real command then does, and changes nothing itself. */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import test from 'ava';
+import { until } from '../helpers/poll.ts';
 import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
 import type { Place } from './helpers/place.ts';
 
@@ -132,5 +133,67 @@ test.serial(
     );
     await place.done(t, ['run', 'q.sql', '--restart', '--replace-rows']);
     t.is(job.rows(), '20 35 5');
+  },
+);
+
+test.serial(
+  'a dry run shows the deletion that an interrupted job has yet to make @long',
+  async (t) => {
+    const job = new EditedQuery(t, copy('true', 't'));
+    const { place } = job;
+    job.database.exec(`CREATE TABLE t (price INTEGER); INSERT INTO t VALUES (1);
+    CREATE TRIGGER kept BEFORE DELETE ON t BEGIN SELECT missing(); END`);
+    const words = ['run', 'q.sql', '--replace-rows'];
+    t.is((await place.run(words)).code, 1);
+    job.database.exec('DROP TRIGGER kept');
+    t.like(await dryRun(place, ...words), {
+      action: 'resume',
+      sinks: [{ action: 'replace', rowsDeleted: 1 }],
+    });
+    await place.done(t, words);
+    t.is(job.rows(), '20 35 5');
+  },
+);
+
+test.serial('a dry run of --restart shows that the output file is replaced @long', async (t) => {
+  const job = new EditedQuery(t, `${copy('true', 't')}COPY (FROM 'in.csv') TO 'out.jsonl';`);
+  const { place } = job;
+  job.start();
+  const read = () => readFileSync(place.path('out.jsonl'), 'utf8');
+  await until(() => existsSync(place.path('out.jsonl')) && read() !== '', { what: 'results' });
+  await job.shows('20 35 5');
+  await job.suspend();
+  t.like(await dryRun(place, ...RUN, '--restart', '--replace-rows'), {
+    sinks: [{ action: 'replace' }, { kind: 'file', action: 'replace' }],
+  });
+});
+
+test.serial(
+  'an edited step rebuilds an appended table once the advice is followed @long',
+  async (t) => {
+    const job = new EditedQuery(t, '');
+    const { place } = job;
+    const write = (factor: number) =>
+      place.write(
+        'q.py',
+        `import rainstorm
+prices = rainstorm.csv('in.csv', follow=True)
+@prices.transform
+def scaled(row):
+    return {'price': int(row['price']) * ${factor}}
+rows = rainstorm.sql('SELECT DISTINCT price FROM p', p=prices, types={'price': 'BIGINT'})
+rows.to('sqlite:shop.db/t')
+rainstorm.run()
+`,
+      );
+    write(1);
+    job.start(['run', 'q.py']);
+    await job.shows('20 35 5');
+    write(10);
+    const { action, notes } = await dryRun(place, 'update', 'q');
+    t.is(action, 'update');
+    t.regex(notes.join(), /keeps the rows that the old steps made.*unless you pass --replace-rows/);
+    await place.done(t, ['update', 'q', '--replace-rows']);
+    t.is(job.rows(), '200 350 50');
   },
 );

@@ -81,9 +81,11 @@ export async function checkOwner(
   const isOwner = restored === undefined ? id === ownId(context) : restored === jobId(context);
   if (isOwner || (mayInherit && context.spec.previousOwners?.includes(id))) return;
   await table.query('ROLLBACK');
+  const { apply, isMaintained } = context.spec;
+  const options = apply || isMaintained ? TAKE_BACK : '--restart --replace-rows, without --from';
   throw failed(
     context,
-    `the job ${name} (${(restored ?? id).slice(0, 8)}) has taken over this table; write to another table, or take it back with ${TAKE_BACK}`,
+    `the job ${name} (${(restored ?? id).slice(0, 8)}) has taken over this table; write to another table, or take it back with ${options}`,
   );
 }
 

@@ -25,7 +25,13 @@ import {
   withSinks,
 } from '../../job/index.ts';
 import { isNamedByCommand } from '../runs/rebuild.ts';
-import { addsToTable, findingsOf, isQueryTable, withoutOptions } from '../runs/row-holders.ts';
+import {
+  addsToTable,
+  findingsOf,
+  isAppendedTo,
+  isQueryTable,
+  withoutOptions,
+} from '../runs/row-holders.ts';
 import type { Permissions } from './command.ts';
 import type { History, Role } from './facts.ts';
 
@@ -63,10 +69,12 @@ function judgeTable(output: JobSink, earlier: Earlier, overwrite: boolean): Verd
   const { sink } = output;
   const url = sink.file;
   const { hasRows, owner, hasProgress, misfit } = findingsOf(sink);
+  const deletion = `--overwrite deletes the rows that ${url} has now`;
   const ambiguous = { kind: 'refuse', obstacle: fault('OVERWRITE_AMBIGUOUS', { url }) } as const;
   // Only a job that replaces the rows may reshape a table. No release could keep rows under another key.
-  const hasNothingToKeep = !hasRows || misfit?.ofKey !== undefined;
-  if (overwrite && hasNothingToKeep && misfit?.reshapedTo) return { kind: 'replace' };
+  if (overwrite && misfit?.reshapedTo && !hasRows) return { kind: 'replace' };
+  if (overwrite && misfit?.reshapedTo && misfit.ofKey)
+    return { kind: 'replace', warning: deletion };
 
   if (isUpsert(sink)) {
     if (!overwrite || !hasRows) return { kind: 'add' };
@@ -87,8 +95,7 @@ function judgeTable(output: JobSink, earlier: Earlier, overwrite: boolean): Verd
     return { kind: 'add', warning };
   }
   // No job has ever written this database, so this is no recurring load, and added totals would count twice.
-  if (!hasProgress && isAggregation(output))
-    return { kind: 'replace', warning: `--overwrite deletes the rows that ${url} has now` };
+  if (!hasProgress && isAggregation(output)) return { kind: 'replace', warning: deletion };
   return ambiguous;
 }
 
@@ -124,8 +131,8 @@ export function refusedRedelivery(spec: JobSpec, delivered: readonly string[]): 
   const obstacles: Fault[] = [];
   for (const output of sinksOf({ id: '', spec })) {
     const { sink } = output;
-    const isDeclared = sink.again === 'append' || sink.again === 'new-files';
-    const isIntended = isDeclared || isUpsert(sink) || ownsRows(sink) || isQueryTable(output);
+    const isIntended =
+      isAppendedTo(sink) || isUpsert(sink) || ownsRows(sink) || isQueryTable(output);
     if (delivered.includes(sink.file) && !isIntended)
       obstacles.push(fault('DESTINATION_DELIVERED', { name: spec.name, url: sink.file }));
   }

@@ -1,7 +1,7 @@
 /** What a command asks for: a definition of the job, and what it may do to earlier state and results. */
 import type { SubmitRequest, UpdateRequest } from '../../api/index.ts';
 import type { JobSpec } from '../../job/index.ts';
-import type { Role } from './facts.ts';
+import type { Facts, Role } from './facts.ts';
 
 /**
  * Users give the first three. The engine itself asks to `rebuild` a query that needs wider types or was restored onto
@@ -37,4 +37,10 @@ export interface Command
 /** A job that rebuilds a restored one reads all input, although the command still names the savepoint. */
 export function isRestore({ savepoint }: Permissions, { rebuilt }: Role): boolean {
   return savepoint !== undefined && rebuilt === null;
+}
+
+/** A command, and what is known about it so far. */
+export interface Context {
+  readonly command: Command;
+  readonly facts: Facts;
 }

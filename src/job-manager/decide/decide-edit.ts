@@ -13,15 +13,18 @@ import { isFollowed } from '../results/open-results.ts';
 import type { Permissions } from './command.ts';
 import { decideRebuild } from './decide-rebuild.ts';
 import { decideStart } from './decide-start.ts';
-import type { EarlierJob, Facts, ScriptFacts } from './facts.ts';
+import type { EarlierJob, Facts, Role, ScriptFacts } from './facts.ts';
 import { judgeOldRows } from './old-rows.ts';
 import { type Decision, refuse } from './plan.ts';
 import { RUN_AGAIN, refusedEdit, restartNeeds } from './remedies.ts';
+import { replacingSinks } from './replaced-rows.ts';
 
 /** Why the job cannot continue in place. The caller decides what happens instead. */
 type NotInPlace =
   | { readonly kind: 'misfit'; readonly misfit: Fault }
   | { readonly kind: 'start-over' };
+
+const START_OVER: Role = { kind: 'run', rebuilt: null, discardsWork: true };
 
 export function decideEdit(facts: Facts, permissions: Permissions, earlier: EarlierJob): Decision {
   const { verb, keepState } = permissions;
@@ -45,8 +48,7 @@ export function decideEdit(facts: Facts, permissions: Permissions, earlier: Earl
   }
 
   const inPlace = decideInPlace(facts, permissions, earlier);
-  if (inPlace.kind === 'start-over')
-    return decideStart(facts, permissions, { kind: 'run', rebuilt: null, discardsWork: true });
+  if (inPlace.kind === 'start-over') return decideStart(facts, permissions, START_OVER);
   if (inPlace.kind !== 'misfit') return inPlace;
   const { misfit } = inPlace;
   if (!mayReplace) return refuse(misfit);
@@ -101,15 +103,21 @@ export function decideInPlace(
   if (edit === undefined) return { kind: 'inspect', topic: 'edit' };
   if (edit.kind === 'misfit') return orStartOver(edit.misfit);
   const hasOldRows = edit.code !== null && !(mayStartOver && scripts.hasMadeNothing);
-  const oldRows = judgeOldRows(facts, earlier, {
-    specs: [plan.spec, edit.code?.spec ?? plan.spec],
-    edited: hasOldRows
-      ? [...scripts.edited, ...(edit.code.hasOtherSettings ? ['a setting'] : [])]
-      : [],
-    isOutdated: hasOldRows && scripts.isOutdated,
-    isRunning: !isResting(view.state),
-    keepState,
-  });
+  // With `--replace-rows`, a new version can replace even a table to which the job only adds.
+  const spec = isFollowed(plan) ? replacingSinks(plan.spec, START_OVER, permissions) : plan.spec;
+  const oldRows = judgeOldRows(
+    facts,
+    { ...earlier, plan: { ...plan, spec } },
+    {
+      specs: [plan.spec, edit.code?.spec ?? plan.spec],
+      edited: hasOldRows
+        ? [...scripts.edited, ...(edit.code.hasOtherSettings ? ['a setting'] : [])]
+        : [],
+      isOutdated: hasOldRows && scripts.isOutdated,
+      isRunning: !isResting(view.state),
+      keepState,
+    },
+  );
   if (oldRows.kind === 'inspect' || oldRows.kind === 'refuse') return oldRows;
   const isDeferred = verb === 'update' && earlier.atWork === null;
   if (oldRows.kind === 'rebuild' && !isDeferred)

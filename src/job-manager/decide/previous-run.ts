@@ -9,6 +9,7 @@
 import { type Fault, fault } from '../../core/index.ts';
 import { isPipe, isUpsert, type JobSpec, readsNewFiles, sinkSpecs } from '../../job/index.ts';
 import { isListener } from '../runs/consumed-input.ts';
+import { isAppendedTo } from '../runs/row-holders.ts';
 import type { Permissions } from './command.ts';
 import type { PreviousRun } from './facts.ts';
 import type { StartPlan } from './plan.ts';
@@ -46,8 +47,7 @@ export function judgePreviousRun(
         `warning: ${gone}, so this run overwrites the results in ${file} with ones that lack those records`,
       );
     }
-    const isDeclared = again === 'append' || again === 'new-files';
-    if (!stays || isUpsert(sink) || reread === null || (connector && !isDeclared)) continue;
+    if (!stays || isUpsert(sink) || reread === null || (connector && !isAppendedTo(sink))) continue;
     const isUnasked = !hasEnded && state !== 'cancelled' && before.sink.again === again;
     if (isUnasked && !overwrite)
       verdict.obstacles.push(fault('RESTART_SENDS_AGAIN', { name: spec.name, url: file })); // (2)

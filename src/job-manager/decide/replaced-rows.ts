@@ -2,14 +2,17 @@
  * Which sinks a new job empties before its first results, and whether it may.
  *
  * 1. A changing query and a mirror maintain all rows of their sink. They need consent if another job has filled it.
- * 2. Any other query replaces the rows of its table with `--replace-rows`. For a new version, `--overwrite` means the same.
+ * 2. Any other query replaces the rows of its table with `--replace-rows`. For a new version, `--overwrite` means the same,
+ *    but not in a `run` that upserts, whose command may always have had that flag (`added-rows.ts`).
  * 3. A rebuild replaces what the rebuilt job has written, and no more: `--replace-rows` empties a table only once.
  */
 import { boundSink, type TableFindings } from '../../connectors/index.ts';
 import { type Fault, fault } from '../../core/index.ts';
 import {
   ALL_ROWS,
+  isUpsert,
   type JobPlan,
+  type JobSink,
   type JobSpec,
   namesTable,
   ownsRows,
@@ -18,13 +21,7 @@ import {
   sinksOf,
   withSinks,
 } from '../../job/index.ts';
-import {
-  addsToTable,
-  findingsOf,
-  isQueryTable,
-  maintainsRows,
-  withSwitchedFiles,
-} from '../runs/row-holders.ts';
+import { addsToTable, findingsOf, maintainsRows, withSwitchedFiles } from '../runs/row-holders.ts';
 import type { Permissions } from './command.ts';
 import type { History, Role } from './facts.ts';
 
@@ -34,14 +31,15 @@ type Owner = NonNullable<TableFindings['owner']>;
 export function replacingSinks(
   spec: JobSpec,
   { kind, rebuilt }: Role,
-  { replaceRows, overwrite }: Permissions,
+  { verb, replaceRows, overwrite }: Permissions,
 ): JobSpec {
   const isVersion = kind === 'version';
-  const isAsked = isVersion ? replaceRows || overwrite : replaceRows && rebuilt === null; // (2, 3)
   const writers = isVersion ? (rebuilt?.writers ?? []) : [];
   const sinks = sinksOf({ id: '', spec }).map((output): SinkSpec => {
     const { sink } = output;
     const { rows, owners } = rebuilt?.sinks.find(({ file }) => file === sink.file) ?? {};
+    const isOverwritten = overwrite && (verb === 'update' || !isUpsert(sink));
+    const isAsked = isVersion ? replaceRows || isOverwritten : replaceRows && rebuilt === null; // (2, 3)
     const replacesAll = addsToTable(output) && (isAsked || (isVersion && owners !== undefined));
     const replacesRows = replacesAll ? ALL_ROWS : rows;
     return {
@@ -71,11 +69,8 @@ export function obstaclesToReplacing(
   { overwrite, replaceRows }: Permissions,
 ): Fault[] {
   const outputs = sinksOf({ id: '', spec });
-  const isReplacing = outputs.some((output) => ownsRows(output.sink) || isQueryTable(output));
-  const declared = outputs.filter(
-    ({ sink }) => sink.again === 'append' || sink.again === 'new-files',
-  );
-  if (replaceRows && (!isReplacing || declared.length === outputs.length)) {
+  const canReplace = (output: JobSink): boolean => ownsRows(output.sink) || addsToTable(output);
+  if (replaceRows && !outputs.some(canReplace)) {
     const problem =
       '--replace-rows applies only to a table that a query writes directly, and without again=append; leave it out, or use --overwrite to replace an output file';
     return [fault('USAGE', { problem })];

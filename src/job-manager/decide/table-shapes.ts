@@ -7,7 +7,7 @@
  */
 import { type Fault, fault } from '../../core/index.ts';
 import { isUpsert, type JobSpec, ownsRows, sinkSpecs, withSinks } from '../../job/index.ts';
-import { findingsOf } from '../runs/row-holders.ts';
+import { findingsOf, isAppendedTo } from '../runs/row-holders.ts';
 
 /** `spec`, whose sinks say how their tables change. */
 export function fitTables(spec: JobSpec): {
@@ -27,7 +27,7 @@ export function fitTables(spec: JobSpec): {
     }
     if (isReplaced && misfit?.reshapedTo) return { ...sink, reshapedTo: misfit.reshapedTo };
     const problem = misfit?.ofKey ?? (isReplaced ? misfit?.ofColumns : undefined);
-    const mayReshape = misfit?.reshapedTo !== undefined && spec.savepoint === undefined;
+    const mayReshape = misfit?.reshapedTo && spec.savepoint === undefined && !isAppendedTo(sink);
     const remedy = mayReshape
       ? ', or pass --replace-rows to delete its rows and change its key'
       : '';

@@ -2,7 +2,7 @@
 import type { Submitted } from '../../api/index.ts';
 import { present } from '../../core/index.ts';
 import { isResting } from '../../leader/index.ts';
-import type { Command } from '../decide/command.ts';
+import type { Context } from '../decide/command.ts';
 import type { Facts } from '../decide/facts.ts';
 import type { ContinuePlan } from '../decide/plan.ts';
 import { adoptPackage, removePackage } from '../package/job-package.ts';
@@ -14,11 +14,6 @@ import { admitCode } from '../update/loaded-code.ts';
 import { reloadChangedTables } from '../update/reload-tables.ts';
 import type { ExecuteOptions } from './options.ts';
 import { forgetOthers } from './start-job.ts';
-
-interface Context {
-  readonly command: Command;
-  readonly facts: Facts;
-}
 
 export async function continueJob(
   options: ExecuteOptions,

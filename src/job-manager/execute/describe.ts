@@ -1,32 +1,30 @@
 /** Says what a decision would do to each source, view and sink, for a dry run. */
 import type { DryRun, Effect } from '../../api/index.ts';
 import { canRebuildFrom, countRows, startsWithSnapshot } from '../../connectors/index.ts';
-import { present } from '../../core/index.ts';
+import { isFault, present } from '../../core/index.ts';
 import {
   isPipe,
   isUpsert,
+  type JobPlan,
   type JobSink,
   type JobSpec,
   namesTable,
   ownsRows,
   readsNewFiles,
+  type SinkSpec,
   type SourceSpec,
   sinkSpecs,
   sinksOf,
 } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
-import type { Command } from '../decide/command.ts';
-import type { Facts } from '../decide/facts.ts';
+import { readDelivery } from '../../worker/index.ts';
+import type { Context } from '../decide/command.ts';
 import type { Plan, Refusal, StartPlan } from '../decide/plan.ts';
 import type { InspectOptions } from '../inspect/options.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
+import type { AcceptedDestination } from '../runs/accept-destination.ts';
 import { findingsOf, keepsRows } from '../runs/row-holders.ts';
 import { statefulSteps } from '../update/check-state.ts';
-
-interface Context {
-  readonly command: Command;
-  readonly facts: Facts;
-}
 
 type Effects = Pick<DryRun, 'action' | 'sources' | 'views' | 'sinks' | 'notes'>;
 
@@ -41,14 +39,6 @@ export async function describeDecision(
   const name = present(definition?.name ?? earlier?.view.name, 'a command names a job');
   const found = earlier?.view ?? options.known.named(name).at(0);
   const job = found === undefined ? null : { id: found.job, state: found.state };
-  if (decision.kind === 'refuse') {
-    const obstacles = decision.obstacles.map(({ code, message, exit }) => ({
-      code,
-      message,
-      exit,
-    }));
-    return { name, job, action: 'refuse', ...NO_EFFECTS, discards: [], obstacles };
-  }
   const isStart = decision.kind === 'start';
   const discarded = [
     ...(isStart ? decision.rivals : []),
@@ -56,23 +46,30 @@ export async function describeDecision(
     ...(isSuperseded && earlier?.building ? [earlier.building] : []),
   ];
   const discards = discarded.map((view) => ({ id: view.job, name: view.name, state: view.state }));
+  if (decision.kind === 'refuse') {
+    const obstacles = decision.obstacles.map(({ code, message, exit }) => ({
+      code,
+      message,
+      exit,
+    }));
+    return { name, job, action: 'refuse', ...NO_EFFECTS, discards, obstacles };
+  }
   const effects = await effectsOf(options, decision, context);
   return { name, job, ...effects, discards, obstacles: [] };
 }
 
 async function effectsOf(options: InspectOptions, plan: Plan, context: Context): Promise<Effects> {
   if (plan.kind === 'start') return effectsOfStart(options, plan, context);
-  if (plan.kind !== 'continue') return { action: plan.kind, ...NO_EFFECTS };
+  if (plan.kind !== 'continue') {
+    const finished = options.known.planOf(plan.job);
+    const sinks = plan.kind === 'finish-version' ? await continuedSinks(options, finished) : [];
+    return { action: plan.kind, ...NO_EFFECTS, sinks };
+  }
   const { verb, dropState = [] } = context.command;
   const { view, plan: stored } = present(context.facts.earlier, 'a continued job exists');
   const spec = plan.code?.spec ?? stored.spec;
-  const sinks: Effect[] = [];
-  for (const output of sinksOf({ id: stored.id, spec })) {
-    const rows = await countRows(output, connectorHost(options, stored.id));
-    const kept = rows === null ? 'its results' : rowsText(rows);
-    const effect = sinkEffect(output, 'continue', `keep ${kept}, and continue writing`);
-    sinks.push({ ...effect, rowsDeleted: 0, rowsKept: rows });
-  }
+  const { isRebuiltNext } = plan;
+  const sinks = await continuedSinks(options, { id: stored.id, spec }, isRebuiltNext);
   const resuming = isResting(view.state) ? 'resume' : 'attach';
   const before = statefulNames(stored.spec);
   const edited = (plan.parts ?? []).map(({ kind, name, action, detail }): Effect => {
@@ -81,16 +78,41 @@ async function effectsOf(options: InspectOptions, plan: Plan, context: Context):
   const others = [...statefulNames(spec)]
     .filter(([, kind]) => edited.length === 0 || kind === 'step')
     .map(([name, kind]) => {
+      if (isRebuiltNext) return viewEffect(kind, name, 'rebuild');
       if (dropState.includes(name)) return viewEffect(kind, name, 'drop-state');
       return viewEffect(kind, name, before.has(name) ? 'keep-state' : 'start-empty');
     });
   return {
     action: verb === 'run' ? resuming : 'update',
-    sources: spec.sources.map((source) => sourceEffect(source, 'continue')),
+    sources: spec.sources.map((source) =>
+      sourceEffect(source, isRebuiltNext ? 'read-again' : 'continue'),
+    ),
     views: [...edited, ...others],
     sinks,
     notes: [...(plan.code?.notes ?? []), ...plan.notes],
   };
+}
+
+/** A job that was interrupted before its first transaction still has to replace the rows that it found. */
+async function continuedSinks(
+  options: InspectOptions,
+  job: Pick<JobPlan, 'id' | 'spec'>,
+  isRebuiltNext = false,
+): Promise<Effect[]> {
+  const effects: Effect[] = [];
+  for (const output of sinksOf(job)) {
+    const { sink } = output;
+    const rows = await rowsIn(options, output);
+    const isExternal = sink.connector !== undefined;
+    const isFirst = isExternal && (await readDelivery(options.fs, output)).delivered === 0;
+    const isDue = isRebuiltNext || (isFirst && job.spec.savepoint === undefined);
+    if (isDue && (!isExternal || replacesRows(sink))) effects.push(replacedEffect(output, rows));
+    else {
+      const text = `keep ${rowsText(rows)}, and continue writing`;
+      effects.push({ ...sinkEffect(output, 'continue', text), rowsDeleted: 0, rowsKept: rows });
+    }
+  }
+  return effects;
 }
 
 async function effectsOfStart(
@@ -116,7 +138,9 @@ async function effectsOfStart(
   });
   const sinks: Effect[] = [];
   for (const [index, output] of sinksOf(job).entries()) {
-    if (output.sink.connector === undefined) sinks.push(fileEffect(output, plan, index));
+    const hasResults = isRebuild || Boolean(facts.accepted?.history.previous?.sinks[index]);
+    if (output.sink.connector === undefined)
+      sinks.push(fileEffect(output, plan.destinations[index], hasResults));
     else sinks.push(await externalEffect(options, output, saved !== undefined));
   }
   const before = role.kind === 'version' && facts.earlier ? sinksOf(facts.earlier.plan) : [];
@@ -171,15 +195,16 @@ function statefulNames(spec: JobSpec): Map<string, 'view' | 'step'> {
   return names;
 }
 
-function fileEffect(output: JobSink, { destinations, role }: StartPlan, index: number): Effect {
+/** @param hasResults the earlier job has written the file, although it may not have completed it */
+function fileEffect(
+  output: JobSink,
+  { earlier }: AcceptedDestination,
+  hasResults: boolean,
+): Effect {
   if (isPipe(output.sink.file)) return sinkEffect(output, 'write', 'print the results');
-  const { kind } = destinations[index].earlier;
-  if (kind === 'replace' || role.rebuilt !== null)
-    return sinkEffect(output, 'replace', 'replace its content with the new results');
-  if (kind === 'none') return sinkEffect(output, 'create', 'write it from the beginning');
-  if (isUpsert(output.sink))
-    return sinkEffect(output, 'upsert', 'keep its rows, and update them by key');
-  return sinkEffect(output, 'append', 'keep its content, and append the new results');
+  if (earlier.kind === 'none' && !hasResults) return sinkEffect(output, 'create', 'create it');
+  if (earlier.kind !== 'append') return replacedEffect(output, null);
+  return keptEffect(output, null);
 }
 
 async function externalEffect(
@@ -187,20 +212,39 @@ async function externalEffect(
   output: JobSink,
   isRestored: boolean,
 ): Promise<Effect> {
-  const { sink } = output;
-  if (findingsOf(sink).isNew)
+  if (findingsOf(output.sink).isNew)
     return { ...sinkEffect(output, 'create', 'create it'), rowsDeleted: 0, rowsKept: 0 };
-  const rows = await countRows(output, connectorHost(options, output.id));
-  const held = rows === null ? 'what it holds' : rowsText(rows);
-  if (!isRestored && (ownsRows(sink) || sink.replacesRows !== undefined)) {
-    const columns = sink.reshapedTo ? `, change its columns to ${sink.reshapedTo.join(', ')}` : '';
-    const text = `delete ${held}${columns}, and write the new results`;
-    return { ...sinkEffect(output, 'replace', text), rowsDeleted: rows, rowsKept: 0 };
-  }
-  const effect = isUpsert(sink)
-    ? sinkEffect(output, 'upsert', `keep ${held}, and update them by key`)
-    : sinkEffect(output, 'append', `keep ${held}, and add the new results`);
+  const rows = await rowsIn(options, output);
+  const isReplaced = !isRestored && replacesRows(output.sink);
+  return isReplaced ? replacedEffect(output, rows) : keptEffect(output, rows);
+}
+
+function replacesRows(sink: SinkSpec): boolean {
+  return ownsRows(sink) || sink.replacesRows !== undefined;
+}
+
+function replacedEffect(output: JobSink, rows: number | null): Effect {
+  const { reshapedTo } = output.sink;
+  const columns = reshapedTo ? `, change its columns to ${reshapedTo.join(', ')}` : '';
+  const text = `delete ${rowsText(rows)}${columns}, and write the new results`;
+  return { ...sinkEffect(output, 'replace', text), rowsDeleted: rows, rowsKept: 0 };
+}
+
+function keptEffect(output: JobSink, rows: number | null): Effect {
+  const effect = isUpsert(output.sink)
+    ? sinkEffect(output, 'upsert', `keep ${rowsText(rows)}, and upsert the new results by key`)
+    : sinkEffect(output, 'append', `keep ${rowsText(rows)}, and add the new results`);
   return { ...effect, rowsDeleted: 0, rowsKept: rows };
+}
+
+/** Null if the rows cannot be counted. A job resumes while its sink is down, so that is no obstacle. */
+async function rowsIn(options: InspectOptions, output: JobSink): Promise<number | null> {
+  try {
+    return await countRows(output, connectorHost(options, output.id));
+  } catch (error) {
+    if (isFault(error) && error.domain === 'environment') return null;
+    throw error;
+  }
 }
 
 function sinkEffect({ sink }: JobSink, action: string, text: string): Effect {
@@ -211,6 +255,7 @@ function sinkEffect({ sink }: JobSink, action: string, text: string): Effect {
   return { kind, name: file, action, text };
 }
 
-function rowsText(rows: number): string {
+function rowsText(rows: number | null): string {
+  if (rows === null) return 'what it holds';
   return `${rows.toLocaleString('en-US')} ${rows === 1 ? 'row' : 'rows'}`;
 }

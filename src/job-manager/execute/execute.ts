@@ -1,8 +1,7 @@
 /** Carries out a plan. Every decision has been made, so nothing here looks at a flag to choose what happens. */
 import type { Submitted } from '../../api/index.ts';
 import { isResting } from '../../leader/index.ts';
-import type { Command } from '../decide/command.ts';
-import type { Facts } from '../decide/facts.ts';
+import type { Context } from '../decide/command.ts';
 import type { Plan } from '../decide/plan.ts';
 import { removePackage } from '../package/job-package.ts';
 import { continueJob } from './continue-job.ts';
@@ -12,7 +11,7 @@ import { startJob } from './start-job.ts';
 export async function execute(
   options: ExecuteOptions,
   plan: Plan,
-  { command, facts }: { readonly command: Command; readonly facts: Facts },
+  { command, facts }: Context,
 ): Promise<Submitted> {
   switch (plan.kind) {
     case 'start':

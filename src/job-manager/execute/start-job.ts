@@ -16,7 +16,7 @@ import {
 } from '../../job/index.ts';
 import { isResting, type JobView, STARTED_OVER } from '../../leader/index.ts';
 import { errorCode } from '../../storage/index.ts';
-import { confirmLeadership } from '../accept/unless-refused.ts';
+import { confirmLeadership, unlessRefused } from '../accept/unless-refused.ts';
 import type { EarlierJob, Facts } from '../decide/facts.ts';
 import type { StartPlan } from '../decide/plan.ts';
 import { inheritDelivered } from '../resolve/external-systems.ts';
@@ -35,9 +35,12 @@ export async function startJob(
   const { spec, role } = plan;
   const job = { id, spec };
   const old = role.kind === 'version' ? present(facts.earlier, 'a version has a job') : null;
-  const warnings = old === null ? await makeRoom(options, plan, facts.earlier) : [];
-  await confirmLeadership(options);
-  if (old !== null) checkUnchanged(options, old.view);
+  const warnings = await unlessRefused(options, id, async () => {
+    const ofRoom = old === null ? await makeRoom(options, plan, facts.earlier) : [];
+    await confirmLeadership(options);
+    if (old !== null) checkUnchanged(options, old.view);
+    return ofRoom;
+  });
   if (plan.isRebuiltNext) await markOutdated(fs, planJob(id, spec));
   operators.startProcesses?.(job);
   await prepareSinks(fs, job, plan.destinations);

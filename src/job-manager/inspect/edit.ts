@@ -1,12 +1,12 @@
 /** How the code that a command brings compares with the earlier job, and whether it fits that job's stages and state. */
 import { fault, isFault, present } from '../../core/index.ts';
-import { type JobPlan, type JobSpec, nextCode } from '../../job/index.ts';
+import { canonicalJson, type JobPlan, type JobSpec, nextCode } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
 import type { Command } from '../decide/command.ts';
 import type { EarlierJob, Facts, Fit, ScriptFacts } from '../decide/facts.ts';
 import { checkMended, checkOperators } from '../package/check-operators.ts';
 import { checkClient } from '../package/client-versions.ts';
-import { adoptPackage } from '../package/job-package.ts';
+import { adoptPackage, readManifest } from '../package/job-package.ts';
 import { changedSetting, mayChange } from '../resolve/changed-settings.ts';
 import { checkSources } from '../resolve/checks.ts';
 import { refuseDeletedOutput } from '../resume/deleted-output.ts';
@@ -177,11 +177,15 @@ async function codeOfRetry(
 
 /** `job` with the uploaded files, which are staged under a code id that its tasks do not use. */
 async function stage(
-  { fs }: InspectOptions,
+  { fs, known }: InspectOptions,
   { id, manifest }: Command,
   job: Pick<JobPlan, 'id' | 'spec'>,
 ): Promise<Pick<JobPlan, 'id' | 'spec'>> {
   if (manifest === undefined) return job;
+  const { code } = known.planOf(job.id).spec;
+  // The list of a job's manifests has a limited size, so unchanged files add no entry to it.
+  if (canonicalJson(await readManifest(fs, job.id, code?.id)) === canonicalJson(manifest))
+    return { id: job.id, spec: { ...job.spec, ...(code && { code }) } };
   await adoptPackage(fs, job.id, { from: id, manifest, code: id });
   return { id: job.id, spec: { ...job.spec, code: nextCode(job.spec.code, id) } };
 }

@@ -1,6 +1,6 @@
 /** Answers the questions of `decide`. */
 import { present } from '../../core/index.ts';
-import type { Command } from '../decide/command.ts';
+import type { Context } from '../decide/command.ts';
 import type { Facts } from '../decide/facts.ts';
 import type { Question } from '../decide/plan.ts';
 import { inspectEdit, inspectEditFromNow, inspectScripts, inspectState } from './edit.ts';
@@ -12,7 +12,7 @@ import type { InspectOptions } from './options.ts';
 export async function inspect(
   options: InspectOptions,
   question: Question,
-  { command, facts }: { readonly command: Command; readonly facts: Facts },
+  { command, facts }: Context,
 ): Promise<Facts> {
   switch (question.topic) {
     case 'scripts': {

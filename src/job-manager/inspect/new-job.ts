@@ -4,8 +4,8 @@ import { fault, present } from '../../core/index.ts';
 import { isPipe, type JobSpec, nextCode, withPythonApi } from '../../job/index.ts';
 import { seenBefore, warningsOfNewFiles } from '../accept/new-files.ts';
 import { checkUploads, copyUploads, requireInputs } from '../accept/uploaded-inputs.ts';
-import { type Command, isRestore } from '../decide/command.ts';
-import type { AcceptedFacts, Facts, OpenedFacts, Role } from '../decide/facts.ts';
+import { type Command, type Context, isRestore } from '../decide/command.ts';
+import type { AcceptedFacts, OpenedFacts, Role } from '../decide/facts.ts';
 import { checkOperators } from '../package/check-operators.ts';
 import { checkClient, withDataFormat } from '../package/client-versions.ts';
 import { adoptPackage, copyPackage } from '../package/job-package.ts';
@@ -28,9 +28,7 @@ import { storeWritten, writtenOf } from '../update/written-job.ts';
 import { inspectHistory, NO_HISTORY } from './history.ts';
 import type { InspectOptions } from './options.ts';
 
-export interface NewJob {
-  readonly command: Command;
-  readonly facts: Facts;
+export interface NewJob extends Context {
   readonly role: Role;
 }
 

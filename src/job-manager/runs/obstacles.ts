@@ -19,7 +19,7 @@ import {
   sinkSpecs,
 } from '../../job/index.ts';
 import { isFollowed } from '../results/open-results.ts';
-import { sinksWithoutPlan, withSwitchedFiles } from './row-holders.ts';
+import { isAppendedTo, sinksWithoutPlan, withSwitchedFiles } from './row-holders.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
 
@@ -137,8 +137,7 @@ function obstacleInSink(sink: SinkSpec): string | null {
   if (connector !== undefined && !namesTable(file))
     return `the results in ${file} cannot be replaced at once, as those in a table can`;
   if (ownsRows(sink) && again !== 'new-files') return null;
-  const isDeclared = again === 'append' || again === 'new-files';
-  if (namesTable(file) && !isDeclared)
+  if (namesTable(file) && !isAppendedTo(sink))
     return `results are only added to ${file}, unless you pass --replace-rows to replace all of its rows`;
   return `results are only added to ${file}, so the new ones cannot replace them`;
 }

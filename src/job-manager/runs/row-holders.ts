@@ -82,9 +82,12 @@ export function isQueryTable(output: JobSink): boolean {
 
 /** Whether a query adds its rows to a table, and the user has not said that it should. */
 export function addsToTable(output: JobSink): boolean {
-  const { again } = output.sink;
-  const isDeclared = again === 'append' || again === 'new-files';
-  return isQueryTable(output) && !ownsRows(output.sink) && !isDeclared;
+  return isQueryTable(output) && !ownsRows(output.sink) && !isAppendedTo(output.sink);
+}
+
+/** Whether the user has said that each run adds its results to the earlier ones. */
+export function isAppendedTo({ again }: SinkSpec): boolean {
+  return again === 'append' || again === 'new-files';
 }
 
 /** Whether the job owns the sink's rows even without `--replace-rows`. */
