@@ -197,3 +197,16 @@ rainstorm.run()
     t.is(job.rows(), '200 350 50');
   },
 );
+
+test.serial('a job needs no consent for its own table under another URL @long', async (t) => {
+  const job = new EditedQuery(t, REVENUE);
+  job.start();
+  await job.shows('DE|25 FR|35');
+  job.place.write('q.sql', COUNTS);
+  const { code, stderr } = await job.place.run(['state', 'q', 'sql']);
+  t.not(code, 0);
+  t.regex(stderr, /undo the change, or apply it with `rainstorm update q`/);
+  t.regex(await job.update(COUNTS.replace('shop.db', './shop.db')), /^0 /);
+  await job.shows('DE|2 FR|1');
+  t.is((await job.place.run(['state', 'q', 'sql'])).code, 0);
+});

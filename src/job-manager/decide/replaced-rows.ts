@@ -81,6 +81,9 @@ export function obstaclesToReplacing(
   for (const output of outputs.filter(({ sink }) => maintainsRows(sink))) {
     const { file: url, connector } = output.sink;
     if (!boundSink(output)?.side.hasRows?.(connector?.checked)) continue;
+    // The same table may have another URL now, such as one with another user.
+    const found = findingsOf(output.sink).owner;
+    if (found !== undefined && history.runs.some(({ id }) => id === jobOf(found))) continue;
     const owner = own.includes(url) ? takerOf(output.sink, history.runs) : writerOf(url, history);
     if (owner !== null) obstacles.push(fault('MIRROR_OCCUPIED', { url, owner }));
   }

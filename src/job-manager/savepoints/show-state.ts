@@ -114,7 +114,8 @@ async function* loadedTasks(
   { plan, step: { kind, stages } }: { readonly plan: JobPlan; readonly step: Step },
   refused: Refused,
 ): AsyncGenerator<StateProcess> {
-  const process = await StateProcess.start(options, { plan, stage: stages[0] }, refused);
+  const remedy = `apply it with \`rainstorm update ${plan.spec.name}\``;
+  const process = await StateProcess.start(options, { plan, stage: stages[0] }, refused, remedy);
   try {
     await process.request(beginningOf(plan, stages[0]));
     for (const task of stages.flatMap((stage) => tasksOf(plan, stage))) {

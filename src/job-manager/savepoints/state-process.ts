@@ -18,20 +18,30 @@ export interface StateChunk {
 export class StateProcess {
   readonly #process: FunctionProcess;
   readonly #refused: (problem: string) => Error;
+  readonly #remedy: string;
 
-  private constructor(process: FunctionProcess, refused: (problem: string) => Error) {
+  private constructor(
+    process: FunctionProcess,
+    refused: (problem: string) => Error,
+    remedy: string,
+  ) {
+    this.#remedy = remedy;
     this.#process = process;
     this.#refused = refused;
   }
 
-  /** @param refused makes the error for a problem that the process reports */
+  /**
+   * @param refused makes the error for a problem that the process reports
+   * @param remedy what else than undoing the edit helps if the state does not fit the code
+   */
   static async start(
     { operators, clock }: StateProcessOptions,
     { plan, stage }: { readonly plan: JobPlan; readonly stage: number },
     refused: (problem: string) => Error,
+    remedy = 'run the job without --from',
   ): Promise<StateProcess> {
     const command = await operators.of(plan, stage);
-    return new StateProcess(new FunctionProcess({ command, clock, log: null }), refused);
+    return new StateProcess(new FunctionProcess({ command, clock, log: null }), refused, remedy);
   }
 
   async request(head: object, data: Uint8Array = new Uint8Array(0)): Promise<StateChunk> {
@@ -47,7 +57,7 @@ export class StateProcess {
     if (kind !== 'stored')
       throw this.#refused(
         typeof step === 'string'
-          ? `the state of ${step} does not fit the code: ${reason}; undo the change, or run the job without --from`
+          ? `the state of ${step} does not fit the code: ${reason}; undo the change, or ${this.#remedy}`
           : String(reason),
       );
     return answer;
