@@ -21,9 +21,8 @@ try {
     ...{ client, dir, edits, retention, random: seededRandom(seed), log: console.log },
     url: (topic) => brokers.url(topic),
     async beforeEdit(topic, offset) {
-      const kept = await client.call<unknown[]>('consume', topic);
-      if (kept.length < 2 * offset) afterLoss += 1;
-      console.log(`the topic has ${kept.length} of its ${2 * offset} messages`);
+      const readable = await client.call<unknown[]>('consume', topic);
+      if (readable.length < 2 * offset) afterLoss += 1;
     },
   });
   ok(afterLoss > edits / 2, 'retention has deleted too little');
