@@ -138,3 +138,16 @@ for (const kind of ['sql', 'py']) {
       t.regex(await shop.run('q', LOAD, sink, '--replace-rows'), /^2 .*applies only to a table/);
   });
 }
+
+test.serial('a table that rejects every result keeps its rows @long', async (t) => {
+  const shop = new Shop(t, 'sql');
+  shop.database.exec(
+    "CREATE TABLE t (day TEXT CHECK (day < 'c'), n); INSERT INTO t VALUES ('a', 9)",
+  );
+  shop.export('c', 'd');
+  t.regex(await shop.run('q', LOAD, TO, '--replace-rows'), /^1 .*rejected every result.*--restart/);
+  t.is(shop.days(), 'a');
+  shop.export('b', 'd');
+  t.regex(await shop.run('q', LOAD, TO, '--replace-rows', '--restart'), /^0 /);
+  t.is(shop.days(), 'b');
+});

@@ -18,6 +18,8 @@ export interface ReadableTable {
   readonly name: string;
   readonly progress: string | null;
   readonly columns: readonly string[];
+  /** The user may not see all of its rows. */
+  readonly hidesRows?: boolean;
   query(sql: string, values?: string[]): Promise<readonly Record<string, unknown>[]>;
   digest(columns: readonly string[]): Promise<string>;
 }
@@ -82,7 +84,7 @@ async function compare(table: ReadableTable, saved: SavedContents): Promise<Cont
 }
 
 async function countOf(table: ReadableTable): Promise<{ readonly rows: number | null }> {
-  if (table.columns.length === 0) return { rows: null };
+  if (table.columns.length === 0 || table.hidesRows) return { rows: null };
   const [{ count }] = await table.query(`SELECT count(*) AS count FROM ${table.name}`);
   return { rows: Number(count) };
 }

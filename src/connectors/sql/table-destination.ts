@@ -12,16 +12,17 @@
  * 7. A mirror, like the table of a changing query, rejects nothing: the job fails instead. A mirror's constraints are
  *    deferred, as those of its source may be.
  * 8. A job that rebuilds a bounded query deletes that query's rows in its first transaction, if the table has no others.
- *    With `--replace-rows`, a query deletes any rows in the same way.
+ *    With `--replace-rows`, a query deletes any rows in the same way, but fails if the table rejects all of its results.
  * 9. A large batch is one transaction too, into which its parts are read from the output log. It begins only when the log
  *    has all of them, so it never waits for a source. After a crash it starts again.
  * 10. The transaction that replaces the rows also changes the key and the columns, if the table is the sink's own.
  *     The first transaction of a query ends by adding the columns that no result has brought.
  * 11. A job does not write to a table that another has taken over (`table-owner.ts`).
  */
-import { ownsRows, type SinkSpec } from '../../job/index.ts';
+import { ALL_ROWS, ownsRows, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { BatchLimits, DeliveryBatch, Destination, Rejection } from '../destination.ts';
+import { failed } from '../external/errors.ts';
 import { changeRejected } from '../external/mirror-errors.ts';
 import { RowRejected } from '../types/row.ts';
 import {
@@ -89,6 +90,13 @@ class TableDestination implements Destination {
     const { context, rejectsNothing } = this.#writer;
     if (rejectsNothing) throw changeRejected(context, batch, rejections); // (7)
     const [{ index, reason }] = rejections;
+    const isReplacing = batch.from === 0 && context.spec.replacesRows === ALL_ROWS;
+    if (isReplacing && index !== null && rejections.length === (await countOf(batch))) {
+      const problem = `it has rejected every result (${reason}), so its rows were not replaced`;
+      const remedy =
+        'make the table accept them and run the job again, or correct them and add --restart';
+      throw failed(context, `${problem}; ${remedy}`); // (8)
+    }
     if (batch.parts !== undefined && index === null) throw largeRejected(context, reason);
     return rejections;
   }
@@ -153,4 +161,11 @@ class TableDestination implements Destination {
     await this.#table.locks?.takeNeeded();
     await this.#writer.prepare(batch);
   }
+}
+
+async function countOf(batch: DeliveryBatch): Promise<number> {
+  if (batch.parts === undefined) return batch.block?.count ?? batch.records.length;
+  let count = 0;
+  for await (const block of batch.parts()) count += block.count;
+  return count;
 }

@@ -354,3 +354,27 @@ changes('post').to(url('history'))`);
     );
   },
 );
+
+testSchema(
+  'guarded',
+  'a policy that keeps rows fails the job that replaces them',
+  async (t, db) => {
+    await db.sql(`CREATE ROLE clerk LOGIN PASSWORD '${PASSWORD}'; GRANT ALL ON SCHEMA guarded TO clerk;
+    CREATE TABLE totals (n bigint); INSERT INTO totals VALUES (9); GRANT ALL ON totals TO clerk;
+    ALTER TABLE totals ENABLE ROW LEVEL SECURITY;
+    CREATE POLICY reads ON totals FOR SELECT USING (true);
+    CREATE POLICY adds ON totals FOR INSERT WITH CHECK (true)`);
+    db.place.write('in.csv', 'n\n1\n');
+    const url = db.url('totals').replace('//test@', '//clerk@');
+    const words = ['sql', "FROM 'in.csv'", '--to', url, '--replace-rows'];
+    const { stdout } = await db.place.run([...words, '--dry-run', '--json']);
+    t.like(JSON.parse(stdout).sinks, [{ action: 'replace', rowsDeleted: null }]);
+    const { code, stderr } = await db.place.run(words);
+    t.is(code, 1);
+    t.regex(stderr.replace(/\s+/g, ' '), /row-level security has kept .*add a policy for DELETE/);
+    t.deepEqual(await db.sql('TABLE totals'), ['9']);
+    await db.sql('CREATE POLICY removes ON totals FOR DELETE USING (true)');
+    await db.place.done(t, words);
+    t.deepEqual(await db.sql('TABLE totals'), ['1']);
+  },
+);

@@ -1,7 +1,7 @@
 /** Deletes rows, and changes their keys. As in `upsert.ts`, parameters have no casts. */
 import { quoteName } from '../../sql/statements.ts';
 import { RowRejected } from '../../types/row.ts';
-import type { TableColumn, TableDefinition } from '../client/catalog.ts';
+import { holds, type TableColumn, type TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { checkInheritedRows } from './inherited-rows.ts';
 import { PARAMETERS_MAX, parameters, rowsOf, typedNulls, type Values } from './upsert.ts';
@@ -95,10 +95,18 @@ export async function moveRow(
   await connection.query(`UPDATE ${rowsOf(table)} SET ${next} WHERE ${isOld}`, values);
 }
 
-/** TRUNCATE would block readers, and show an empty table to those with an older snapshot. */
+/**
+ * TRUNCATE would block readers, and show an empty table to those with an older snapshot.
+ * @throws RowRejected if a policy has kept rows, which PostgreSQL does without an error
+ */
 export async function deleteAll(connection: Connection, table: TableDefinition): Promise<void> {
   await checkInheritedRows(connection, table);
   await runUnlimited(connection, `DELETE FROM ${rowsOf(table)}`);
+  const mayKeepRows =
+    "row_security_active($1::oid) AND has_any_column_privilege($1::oid, 'SELECT')";
+  if (!(await holds(connection, mayKeepRows, [table.oid]))) return;
+  if (await holds(connection, `EXISTS (SELECT FROM ${rowsOf(table)})`))
+    throw new RowRejected('row-level security has kept some of its rows; add a policy for DELETE');
 }
 
 /** For statements whose time depends on the size of a table. */

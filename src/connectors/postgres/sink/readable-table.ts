@@ -5,7 +5,7 @@ import { nameList } from '../../sql/statements.ts';
 import type { ReadableTable } from '../../sql/table-contents.ts';
 import { PROGRESS_TABLE } from '../../sql/table-settings.ts';
 import { parseAddress, quoteTable } from '../client/address.ts';
-import { describeTable } from '../client/catalog.ts';
+import { describeTable, holds } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
 import type { ConnectionOptions } from '../client/connection-options.ts';
 
@@ -35,6 +35,7 @@ export async function readingTable<T>(
       name,
       progress: progress && quoteTable(progress),
       columns: columns.map(({ attname }) => attname),
+      hidesRows: await holds(connection, 'row_security_active($1::oid)', [table.oid]),
       query: (sql, values) => connection.query(sql, values),
       digest: (names) => digestOf(connection, name, names),
     });
