@@ -139,13 +139,16 @@ for (const kind of ['sql', 'py']) {
   });
 }
 
-test.serial('a table that rejects every result keeps its rows @long', async (t) => {
+test.serial('a table keeps its rows if no result can replace them @long', async (t) => {
   const shop = new Shop(t, 'sql');
   shop.database.exec(
     "CREATE TABLE t (day TEXT CHECK (day < 'c'), n); INSERT INTO t VALUES ('a', 9)",
   );
   shop.export('c', 'd');
   t.regex(await shop.run('q', LOAD, TO, '--replace-rows'), /^1 .*rejected every result.*--restart/);
+  t.is(shop.days(), 'a');
+  const unreadable = `SELECT day::INTEGER AS day, n ${LOAD}`;
+  t.regex(await shop.run('p', unreadable, TO, '--replace-rows'), /^1 .*nothing got through/);
   t.is(shop.days(), 'a');
   shop.export('b', 'd');
   t.regex(await shop.run('q', LOAD, TO, '--replace-rows', '--restart'), /^0 /);

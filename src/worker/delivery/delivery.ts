@@ -47,6 +47,7 @@ export class Delivery {
   readonly #rehearsal: Rehearsal;
   /** How often the pending batch has timed out. */
   #timeouts = 0;
+  #keepsRows = false;
 
   constructor(options: DeliveryOptions) {
     const { output, bound, limits, epoch, deliveryLog, fs, host, signal } = options;
@@ -71,6 +72,11 @@ export class Delivery {
     } finally {
       await this.driver.close();
     }
+  }
+
+  /** Keeps a job that ends without any result from emptying the table whose rows it was to replace. */
+  keepRowsUnlessReplaced(): void {
+    this.#keepsRows = this.#options.output.sink.replacesRows !== undefined;
   }
 
   async #deliverThroughOutages(): Promise<void> {
@@ -120,6 +126,7 @@ export class Delivery {
         this.#outage.end();
       },
     });
+    if (this.#keepsRows && log.state.delivered === 0) return;
     await destination.confirm?.(log.state.delivered);
   }
 

@@ -24,6 +24,7 @@ import {
   readRetries,
   retriesFileName,
   sinkAt,
+  sinksOf,
   tasksOf,
   writerEndFileName,
 } from '../../job/index.ts';
@@ -91,8 +92,11 @@ export class ExternalSink implements TaskSink {
     return { delivered: results - rejected + skipped.length, rejected };
   }
 
-  end(): boolean {
+  end({ dead = 0 }: { readonly dead?: number }): boolean {
     if (this.#end === 'ahead') {
+      // A job that has dead letters and no result fails (`leader/only-failed.ts`).
+      const { plan } = this.#context;
+      if (dead > 0 && sinksOf(plan).length === 1) this.#delivery?.keepRowsUnlessReplaced();
       this.#end = 'begun';
       this.#own(this.#finish());
     }

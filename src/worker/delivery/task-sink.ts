@@ -22,7 +22,7 @@ export interface TaskSink {
    * Call it once the task's last result is in the output log. True when the task may finish;
    * `progressed` is called when that changes.
    */
-  end(): boolean;
+  end(counts: { readonly dead?: number }): boolean;
   /** The same for a pause, which delivers what the output log has, for as long as the pause may take. */
   pause(): boolean;
   close(): Promise<void>;

@@ -408,7 +408,8 @@ export class StageTask implements Task {
     if (phase.kind === 'running' && takes && worked && isOver) {
       if (!this.#markers?.hasParts && !this.#close(phase.live)) this.#end(phase.live);
     } else if (phase.kind === 'ending') {
-      if (!this.#endsGiven || !outputs.isFlushed || this.#external?.end() === false) return;
+      if (!this.#endsGiven || !outputs.isFlushed || this.#external?.end(this.counts) === false)
+        return;
       this.#life.enter({ kind: 'finished', counts: this.counts });
     } else if (this.#pause !== 'none' && worked && outputs.isFlushed) {
       if (this.#external?.pause() !== false) this.#life.drained();
