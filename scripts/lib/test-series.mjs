@@ -16,7 +16,7 @@ const NAMES = {
   'connectors/http': 'proxy sources webhook',
   'connectors/kafka': 'kafka time-recipes',
   'connectors/parquet': 'jobs query-values stored-groups',
-  'connectors/postgres': `json-nulls postgres-commits postgres-jobs postgres-locks postgres-lookups postgres-migrations
+  'connectors/postgres': `json-nulls postgres-advice postgres-commits postgres-jobs postgres-locks postgres-lookups postgres-migrations
     postgres-mirror postgres-rebuild postgres-restores postgres-result-tables
     postgres-switch postgres-time postgres-versions`,
   'connectors/s3': 's3-jobs',

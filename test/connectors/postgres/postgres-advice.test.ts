@@ -43,7 +43,7 @@ async function jobOver(t: ExecutionContext, name: string, sink = '') {
 
 const BY_SEAT = "(keep 'last', key (seat))";
 
-serialTest('after a column is renamed, the corrected query needs no --restart @long', async (t) => {
+serialTest('after a column is renamed, the corrected query needs no --restart', async (t) => {
   const job = await jobOver(t, 'renamed');
   const said = await job.failsAfter('ALTER TABLE renamed RENAME seat TO place');
   t.regex(said, /dropped or renamed; correct the query, and run the job again/);
@@ -51,7 +51,7 @@ serialTest('after a column is renamed, the corrected query needs no --restart @l
   await job.shows(job.start('SELECT id, place AS seat FROM @'), '1|10', '2|20', '3|30');
 });
 
-serialTest('after a duplicate key, corrected data needs --restart @long', async (t) => {
+serialTest('after a duplicate key, corrected data needs --restart', async (t) => {
   const job = await jobOver(t, 'corrected', BY_SEAT);
   const said = await job.failsAfter('INSERT INTO corrected VALUES (3, 20)');
   t.regex(said, /If you correct the data, you also need --restart/);
@@ -59,7 +59,7 @@ serialTest('after a duplicate key, corrected data needs --restart @long', async 
   await job.shows(job.start('SELECT id, seat FROM @', '--restart'), '1|10', '2|20', '3|30');
 });
 
-serialTest('after a duplicate key, the same command runs an edited query @long', async (t) => {
+serialTest('after a duplicate key, the same command runs an edited query', async (t) => {
   const job = await jobOver(t, 'edited', BY_SEAT);
   const said = await job.failsAfter('INSERT INTO edited VALUES (3, 20)');
   t.regex(said, /the query needs DISTINCT ON; fix that and run the same command again/);
