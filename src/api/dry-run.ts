@@ -13,6 +13,7 @@ export interface DryRun {
     | 'update'
     | 'rebuild'
     | 'new-version'
+    | 'finish-stop'
     | 'finish-output'
     | 'finish-version'
     | 'refuse';

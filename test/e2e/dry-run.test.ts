@@ -210,3 +210,18 @@ test.serial('a job needs no consent for its own table under another URL @long', 
   await job.shows('DE|2 FR|1');
   t.is((await job.place.run(['state', 'q', 'sql'])).code, 0);
 });
+
+test.serial('a dry run says that a job whose stop has failed would end @long', async (t) => {
+  const job = new EditedQuery(t, REVENUE);
+  const { place } = job;
+  job.start();
+  await job.shows('DE|25 FR|35');
+  await job.suspend();
+  place.write('q.sql', COUNTS);
+  t.is((await place.run(['stop', 'q'])).code, 1);
+  place.write('q.sql', REVENUE);
+  t.like(await dryRun(place, ...RUN), { action: 'finish-stop', sources: [{ action: 'stop' }] });
+  const { code, stderr } = await place.run(RUN);
+  t.is(code, 0);
+  t.regex(stderr, /was being stopped, so it reads no more input/);
+});

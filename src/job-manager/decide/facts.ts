@@ -52,6 +52,8 @@ export interface EarlierJob {
   readonly isBuildingSame: boolean;
   /** It or one of its versions, if that is not at rest. */
   readonly atWork: JobView | null;
+  /** It was interrupted while it was being stopped, and will complete that stop when it resumes. */
+  readonly isDraining: boolean;
   /** It has failed without a result. */
   readonly leftNothing: boolean;
   /** For each sink, whether it has results. */

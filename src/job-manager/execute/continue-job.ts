@@ -64,7 +64,9 @@ async function resume(
   const { job, name } = view;
   const atWork = !isResting(view.state);
   const notes = [...(await notesOnGrowth(fs, plan)), ...ofCode];
-  if (!atWork && !known.record(job).draining)
+  if (!atWork && known.record(job).draining)
+    notes.push(`warning: ${name} was being stopped, so it reads no more input, and then ends`);
+  else if (!atWork)
     notes.push(...(await reloadChangedTables(options, known.planOf(job), known.record(job))));
   const from = await resumePoints(fs, plan, known.record(job).tasks);
   const hasResumedForRetry = !atWork && (await letters.complete(job));

@@ -66,11 +66,17 @@ async function effectsOf(options: InspectOptions, plan: Plan, context: Context):
     return { action: plan.kind, ...NO_EFFECTS, sinks };
   }
   const { verb, dropState = [] } = context.command;
-  const { view, plan: stored } = present(context.facts.earlier, 'a continued job exists');
+  const {
+    view,
+    plan: stored,
+    isDraining,
+  } = present(context.facts.earlier, 'a continued job exists');
   const spec = plan.code?.spec ?? stored.spec;
   const { isRebuiltNext } = plan;
   const sinks = await continuedSinks(options, { id: stored.id, spec }, isRebuiltNext);
-  const resuming = isResting(view.state) ? 'resume' : 'attach';
+  const continuing = isResting(view.state) ? 'resume' : 'attach';
+  const resuming = isDraining ? 'finish-stop' : continuing;
+  const reading = isRebuiltNext ? 'read-again' : 'continue';
   const before = statefulNames(stored.spec);
   const edited = (plan.parts ?? []).map(({ kind, name, action, detail }): Effect => {
     return { kind, name, action: action === 'state-dropped' ? 'drop-state' : action, text: detail };
@@ -84,9 +90,7 @@ async function effectsOf(options: InspectOptions, plan: Plan, context: Context):
     });
   return {
     action: verb === 'run' ? resuming : 'update',
-    sources: spec.sources.map((source) =>
-      sourceEffect(source, isRebuiltNext ? 'read-again' : 'continue'),
-    ),
+    sources: spec.sources.map((source) => sourceEffect(source, isDraining ? 'stop' : reading)),
     views: [...edited, ...others],
     sinks,
     notes: [...(plan.code?.notes ?? []), ...plan.notes],
@@ -157,6 +161,7 @@ async function effectsOfStart(
 const SOURCE_TEXTS = {
   continue: 'continue at its stored position',
   restore: 'continue at its position in the savepoint',
+  stop: 'read no more, and lose its position when the job ends',
   read: 'read from the beginning',
   'read-again': 'read again from the beginning',
   'read-new': 'read only what no earlier run has read',

@@ -90,6 +90,7 @@ async function describe(
     isBuildingSame:
       mayBeSame && isSameJob(building, definition) && (await hasSameScripts(building)),
     atWork: [view, ...versions].find(({ state }) => !isResting(state)) ?? null,
+    isDraining: known.record(view.job).draining,
     leftNothing: await known.leftNothing(view),
     written: await writtenSinks(fs, plan),
     savepoint: await namedSavepoint(fs, plan),
