@@ -28,7 +28,9 @@ test.before(async () => {
   await server.sql(`CREATE SEQUENCE gate; GRANT SELECT ON gate TO public;
     CREATE FUNCTION pass() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
       WHILE NOT (SELECT is_called FROM gate) LOOP PERFORM pg_sleep(0.05); END LOOP; RETURN true; END $$;
-    CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pass(); RETURN new; END'`);
+    CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pass(); RETURN new; END';
+    CREATE ROLE owner; CREATE USER member PASSWORD '${PASSWORD}' IN ROLE owner;
+    ALTER ROLE member SET role = owner`);
 });
 test.after.always(() => server.remove());
 
@@ -80,8 +82,41 @@ class Task {
   }
 }
 
-const urlThrough = (relay: Relay, table = 't'): string =>
-  `postgres://test@127.0.0.1:${relay.port}/postgres/${table}`;
+const urlThrough = (relay: Relay, table = 't', user = 'test'): string =>
+  `postgres://${user}@127.0.0.1:${relay.port}/postgres/${table}`;
+
+async function relayToPooler(t: ExecutionContext, ...settings: string[]): Promise<Relay> {
+  await server.replacePooler(...settings);
+  return Relay.start(t, Number(new URL(server.pooledUrl('t')).port));
+}
+
+/** Cuts off one connection, and expects its request to time out exactly at the limit. */
+async function expectTimeout(
+  t: ExecutionContext,
+  task: Task,
+  relay: Relay,
+  {
+    user = 'test',
+    request = (connection: Connection): Promise<unknown> => connection.query('SELECT 1'),
+  } = {},
+): Promise<void> {
+  const connection = await task.connect(t, urlThrough(relay, 't', user));
+  await connection.query('SELECT 1');
+  const first = relay.links.length - 1;
+  const link = relay.links[first];
+  link.isCut = true;
+  const failure = t.throwsAsync(request(connection));
+  await until(() => link.isWaiting, { what: 'the request' });
+  for (let probe = 1; probe < SILENCE_MS_MAX / PROBE_AFTER_MS; probe++) {
+    task.clock.advance(PROBE_AFTER_MS);
+    await until(() => relay.links[first + probe]?.isClosed, { what: 'a probe to end' });
+  }
+  t.false(connection.isLost);
+  task.clock.advance(PROBE_AFTER_MS);
+  t.true(connection.isLost);
+  t.is(asRetryable(await failure)?.kind, 'timeout');
+  t.is(task.clock.pending, 0);
+}
 
 for (const [table, trigger] of Object.entries({
   copy: 'TRIGGER slow BEFORE INSERT ON copy',
@@ -115,16 +150,6 @@ withServer('a source waits for the transactions that delay its slot @long', asyn
   t.regex(String(task.shown.findLast(Boolean)), /once all open transactions have ended/);
 });
 
-withServer(
-  'a slow statement completes through a pooler @long',
-  async (t, task) => {
-    await server.startPooler();
-    const connection = await task.connect(t, server.pooledUrl('t'));
-    t.deepEqual(await task.outlast(connection.query('SELECT pass()')), [{ pass: 't' }]);
-  },
-  poolerMissing,
-);
-
 withServer('a slow statement completes if the server allows no probe @long', async (t, task) => {
   await server.sql(`CREATE USER single PASSWORD '${PASSWORD}' CONNECTION LIMIT 1`);
   const connection = await task.connect(t, server.directUrl('t', 'single'));
@@ -144,27 +169,15 @@ withServer('a stall of this process is not blamed on the server', async (t, task
   t.deepEqual(await answer, [{ pass: 't' }]);
 });
 
-for (const [name, request] of Object.entries({
-  'a query': (connection: Connection) => connection.query('SELECT 1'),
-  'a snapshot': (connection: Connection) => connection.copyOut('COPY (SELECT 1) TO STDOUT').take(),
+for (const [name, settings] of Object.entries({
+  'a query': {},
+  'a query of a login with a default role': { user: 'member' },
+  'a snapshot': {
+    request: (connection: Connection) => connection.copyOut('COPY (SELECT 1) TO STDOUT').take(),
+  },
 })) {
   withServer(`${name} times out if only its own connection is cut off`, async (t, task) => {
-    const relay = await Relay.start(t, server.port);
-    const connection = await task.connect(t, urlThrough(relay));
-    await connection.query('SELECT 1');
-    const [link] = relay.links;
-    link.isCut = true;
-    const failure = t.throwsAsync(request(connection));
-    await until(() => link.isWaiting, { what: 'the request' });
-    for (let probe = 1; probe < SILENCE_MS_MAX / PROBE_AFTER_MS; probe++) {
-      task.clock.advance(PROBE_AFTER_MS);
-      await until(() => relay.links[probe]?.isClosed, { what: 'a probe to end' });
-    }
-    t.false(connection.isLost);
-    task.clock.advance(PROBE_AFTER_MS);
-    t.true(connection.isLost);
-    t.is(asRetryable(await failure)?.kind, 'timeout');
-    t.is(task.clock.pending, 0);
+    await expectTimeout(t, task, await Relay.start(t, server.port), settings);
   });
 }
 
@@ -217,3 +230,78 @@ withServer('a quiet table is followed until its stream is cut off @long', async 
   await until(() => pass(PROBE_AFTER_MS / 2).then(() => stream.isClosed), { what: 'the end' });
   t.regex((await failure).message, /no answer within 60 s/);
 });
+
+// The remaining tests replace the pooler.
+function withPooler(title: string, body: (t: ExecutionContext, task: Task) => Promise<void>): void {
+  withServer(title, body, poolerMissing);
+}
+
+const ADDS_HOST = 'application_name_add_host=1';
+
+function withoutTag(chunk: Buffer): Buffer {
+  const tag = /(?<=application_name\0rainstorm)[^\0]*/;
+  const text = chunk.toString('latin1').replace(tag, (found) => '_'.repeat(found.length));
+  return Buffer.from(text, 'latin1');
+}
+
+for (const [name, { settings = [], rewrite }] of Object.entries<{
+  settings?: string[];
+  rewrite?: Relay['rewrite'];
+}>({
+  'keeps the names of sessions @long': {},
+  'appends to the names of sessions': { settings: [ADDS_HOST] },
+  'replaces the names of sessions @long': { rewrite: withoutTag },
+})) {
+  withPooler(`slow is told from cut off behind a pooler that ${name}`, async (t, task) => {
+    const relay = await relayToPooler(t, ...settings);
+    if (rewrite !== undefined) relay.rewrite = rewrite;
+    const user = 'member'; // psql's sessions have no tag either
+    const connection = await task.connect(t, urlThrough(relay, 't', user));
+    t.deepEqual(await task.outlast(connection.query('SELECT pass()')), [{ pass: 't' }]);
+    await expectTimeout(t, task, relay, { user });
+  });
+}
+
+withPooler('a slow statement completes if the pooler allows no probe @long', async (t, task) => {
+  await server.replacePooler('max_client_conn=1');
+  const connection = await task.connect(t, server.pooledUrl('t'));
+  t.deepEqual(await task.outlast(connection.query('SELECT pass()')), [{ pass: 't' }]);
+});
+
+withPooler('a pooler that queues probes is waited for until it falls silent', async (t, task) => {
+  const relay = await relayToPooler(t, 'default_pool_size=1');
+  const connection = await task.connect(t, urlThrough(relay));
+  const failure = t.throwsAsync(connection.query('SELECT pass()'));
+  t.teardown(openGate);
+  await untilSession("wait_event = 'PgSleep'");
+  for (let probe = 1; task.clock.now() <= 2 * SILENCE_MS_MAX; probe++) {
+    task.clock.advance(PROBE_AFTER_MS);
+    await until(() => relay.links[probe]?.hasAsked, { what: 'a queued probe' });
+    task.clock.advance(PROBE_AFTER_MS);
+    await until(() => task.shown.length === probe, { what: 'a sign of life' });
+  }
+  t.false(connection.isLost);
+
+  relay.cutAll();
+  task.clock.advance(SILENCE_MS_MAX);
+  t.true(connection.isLost);
+  t.regex((await failure).message, /no answer within 60 s/);
+});
+
+withPooler(
+  'an older session is ended despite a default role and a longer name',
+  async (t, task) => {
+    await server.replacePooler(ADDS_HOST);
+    const url = server.pooledUrl('t', 'member');
+    const context = { ...contextFor(t, { url, env, task }, null), options };
+    const [older, newer, newest] = await Promise.all(
+      [1, 2, 10].map((epoch) => Connection.open(context, { epoch })),
+    );
+    await Promise.all([older.query('BEGIN'), newest.query('BEGIN')]);
+    await newer.endOlderSessions();
+    await until(() => older.isLost, { what: 'the end of the older session' });
+    for (const connection of [newer, newest]) {
+      t.deepEqual(await connection.query('SELECT current_user'), [{ current_user: 'owner' }]);
+    }
+  },
+);

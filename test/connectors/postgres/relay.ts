@@ -7,6 +7,8 @@ export interface Link {
   isCut: boolean;
   isClosed: boolean;
   isReplication: boolean;
+  /** The client has sent a question about other sessions. */
+  hasAsked: boolean;
   /** The client has sent something since the server last did. */
   isWaiting: boolean;
   /** Chunks that the server has sent. */
@@ -17,6 +19,8 @@ export class Relay {
   /** In the order of their arrival. */
   readonly links: Link[] = [];
   port = 0;
+  /** Changes what clients send. */
+  rewrite = (chunk: Buffer): Buffer => chunk;
   #isDown = false;
 
   static async start(t: ExecutionContext, serverPort: number): Promise<Relay> {
@@ -35,14 +39,15 @@ export class Relay {
   }
 
   #forward(client: Socket, serverPort: number): void {
-    const flags = { isClosed: false, isReplication: false, isWaiting: false };
+    const flags = { isClosed: false, isReplication: false, hasAsked: false, isWaiting: false };
     const link: Link = { ...flags, isCut: this.#isDown, answers: 0 };
     this.links.push(link);
     const server = connect(serverPort, '127.0.0.1');
     client.on('data', (chunk: Buffer) => {
       link.isReplication ||= chunk.includes('START_REPLICATION');
+      link.hasAsked ||= chunk.includes('pg_stat_activity');
       link.isWaiting = true;
-      if (!link.isCut) server.write(chunk);
+      if (!link.isCut) server.write(this.rewrite(chunk));
     });
     server.on('data', (chunk: Buffer) => {
       link.isWaiting = false;

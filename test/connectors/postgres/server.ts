@@ -59,6 +59,13 @@ export class PostgresServer {
     await this.#pooling;
   }
 
+  /** Replaces PgBouncer with one on another port that has these settings, such as `default_pool_size=1`. */
+  async replacePooler(...settings: string[]): Promise<void> {
+    this.#poolPort = await freePort();
+    this.#pooling = run(SCRIPT, ['pool', String(this.#poolPort), this.dir, ...settings]);
+    await this.#pooling;
+  }
+
   /** Like a crash. */
   async stop(): Promise<void> {
     this.#pooling = null;

@@ -101,9 +101,9 @@ export function applicationName({ id, options }: PostgresContext, epoch: number)
   return `${printable} ${shortId(id)} ${epoch}`;
 }
 
-/** Matches every `applicationName` of this source or sink, and captures the epoch. */
+/** Matches every `applicationName` of this source or sink, and captures the epoch. A pooler may append an address. */
 export function applicationPattern({ id }: PostgresContext): string {
-  return ` (?:${id}|${shortId(id)}) ([0-9]+)$`;
+  return ` (?:${id}|${shortId(id)}) ([0-9]+)(?: |$)`;
 }
 
 function shortId(id: string): string {

@@ -7,24 +7,17 @@ import { type Fault, fault } from '../../../core/index.ts';
 import { timedOut, unavailable } from '../../external/errors.ts';
 import { loadLibrary } from '../../external/library.ts';
 import { Authentication } from './authentication.ts';
-import { applicationName, applicationPattern, type Login } from './client-config.ts';
+import { applicationName, type Login } from './client-config.ts';
 import { connectToAny } from './connect.ts';
 import { faultOf, serverError } from './connection-errors.ts';
 import type { PostgresContext } from './connection-options.ts';
 import { joinCopyData } from './copy-joiner.ts';
 import { Inbox } from './inbox.ts';
-import { SILENCE_MS_MAX, SilenceWatch } from './silence-watch.ts';
-import { classOf } from './sqlstate.ts';
+import { endSessionsSql, isWorkingSql } from './other-sessions.ts';
+import { PROBE_AFTER_MS, SILENCE_MS_MAX, SilenceWatch } from './silence-watch.ts';
 
 export { serverError } from './connection-errors.ts';
 
-/**
- * Whether the session with the process id $1 is doing anything but waiting for its client. $2 is the id of the
- * session that asks. A pooler makes up both ids, and then only the name identifies a session.
- */
-const IS_WORKING = `SELECT EXISTS (SELECT FROM pg_stat_activity
-  WHERE application_name = current_setting('application_name') AND pid <> pg_backend_pid()
-    AND (pid = $1 OR pg_backend_pid() <> $2) AND wait_event_type IS DISTINCT FROM 'Client') AS working`;
 const BUSY = 'the server is still running a statement';
 /** The events with which pg reports a server's first answer. */
 const FIRST_ANSWERS = [
@@ -102,7 +95,7 @@ export class Connection {
   }
 
   /**
-   * Calls are run in order. Several statements are allowed without `values`, and return no rows.
+   * Calls are run in order. Several statements are allowed without `values`, and return the rows of the last.
    * @param busyReason is shown if the statement takes long
    */
   query<Row = Record<string, string>>(
@@ -111,9 +104,9 @@ export class Connection {
     busyReason = BUSY,
   ): Promise<Row[]> {
     const run = async () => {
-      const { rows = [] } = await this.#client.query(sql, [...values]);
+      const results = [await this.#client.query(sql, [...values])].flat();
       this.#hasAnswered = true;
-      return rows;
+      return results[results.length - 1].rows;
     };
     const result = this.#queue.then(() => this.#request(run, this.#watchStatement(busyReason)));
     this.#queue = Promise.allSettled([result]);
@@ -171,16 +164,9 @@ export class Connection {
   /**
    * Terminates the other sessions of this source or sink, up to this epoch or, without one, all of
    * them. A paused process would otherwise keep its locks and its replication slot indefinitely.
-   * An idle session has neither, and may be a pooler's, which is about to serve another client.
    */
   async endOlderSessions(): Promise<void> {
-    await this.query(
-      `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-       WHERE pid <> pg_backend_pid() AND usename = session_user
-         AND (state IS DISTINCT FROM 'idle' OR backend_type = 'walsender')
-         AND substring(application_name FROM $1)::numeric <= $2`,
-      [applicationPattern(this.#context), this.#epoch ?? Number.MAX_SAFE_INTEGER],
-    );
+    await this.query(endSessionsSql(this.#context, this.#epoch ?? Number.MAX_SAFE_INTEGER));
   }
 
   /** Pending calls fail, and the server rolls back an open transaction. */
@@ -246,10 +232,11 @@ export class Connection {
       traffic = stream.bytesRead + this.#piecesSent;
       return traffic > before || stream.isPaused(); // a reader that is behind keeps the server waiting
     };
-    const silence = `no answer within ${SILENCE_MS_MAX / 1000} s, and no sign that the server is working on it`;
+    const limitMs = this.#isProbe ? PROBE_AFTER_MS : SILENCE_MS_MAX;
+    const silence = `no answer within ${limitMs / 1000} s, and no sign that the server is working on it`;
     return new SilenceWatch({
       clock,
-      limitMs: SILENCE_MS_MAX,
+      limitMs,
       hasTraffic,
       ...(!this.#isProbe && { probe: (signal) => this.#probe(signal) }),
       onBusy: (isBusy) => waitsFor?.(isBusy ? fault('CONNECTOR_WAITING', { url, reason }) : null),
@@ -257,21 +244,26 @@ export class Connection {
     });
   }
 
-  /** Asks on a second connection whether this session is working. */
+  /**
+   * Asks on a second connection whether this session may be working. It may if the login gets an answer, unless the
+   * server then finds the session idle or gone. A full server or pooler refuses the login or queues the question,
+   * and is not lost. TCP's keepalive then has to find a broken connection, and a pooler a lost server.
+   */
   async #probe(signal: AbortSignal): Promise<boolean> {
     // A name may have several addresses, and only this server knows the session.
     const host = this.#wire.stream.remoteAddress ?? this.#login.config.host;
     const login = { ...this.#login, config: { ...this.#login.config, host } };
     const options = { epoch: this.#epoch ?? 0, isProbe: true };
     const probe = new Connection({ ...this.#context, signal }, login, options);
+    let isLoggedIn = false;
     try {
       await probe.#connect();
-      const [{ working }] = await probe.query(IS_WORKING, [this.#processId, probe.#processId]);
+      isLoggedIn = true;
+      const processIds = { watched: this.#processId, asking: probe.#processId };
+      const [{ working }] = await probe.query(isWorkingSql(this.#context, processIds));
       return working === 't';
     } catch (error) {
-      // A server that refuses another session is up. TCP's keepalive then has to find a broken connection.
-      const refusal = serverError(error);
-      return refusal !== null && classOf(refusal) !== 'disconnected';
+      return isLoggedIn || serverError(error) !== null;
     } finally {
       probe.close();
     }

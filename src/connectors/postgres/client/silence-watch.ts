@@ -18,9 +18,9 @@ export interface WatchOptions {
   readonly limitMs: number;
   /** Whether there has been traffic since the last call. */
   readonly hasTraffic?: () => boolean;
-  /** Resolves with whether the session is working, and never rejects. */
+  /** Resolves with whether the session may be working, and never rejects. */
   readonly probe?: (signal: AbortSignal) => Promise<boolean>;
-  /** Gets true when a probe has found the session working, and false when that wait is over. */
+  /** Gets true when a probe has found a sign of life, and false when that wait is over. */
   readonly onBusy?: (isBusy: boolean) => void;
   readonly onSilent: () => void;
 }
