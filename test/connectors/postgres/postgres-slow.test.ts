@@ -198,6 +198,22 @@ withServer('a server that falls silent during a statement is given up', async (t
   t.like(asRetryable(await refusal), { kind: 'unavailable', reason: 'no answer within 30 s' });
 });
 
+withServer('a proxy that accepts connections without a server is no sign of life', async (t, task) => {
+  const relay = await Relay.start(t, server.port);
+  const connection = await task.connect(t, urlThrough(relay));
+  relay.cutAll();
+  const failure = t.throwsAsync(connection.query('SELECT 1'));
+  await until(() => relay.links[0].isWaiting, { what: 'the request' });
+  task.clock.advance(PROBE_AFTER_MS);
+  await until(() => relay.links[1]?.isWaiting, { what: 'the login of a probe' });
+  task.clock.advance(SILENCE_MS_MAX / 2);
+  await until(() => relay.links[2]?.isWaiting, { what: 'a ping' });
+  task.clock.advance(SILENCE_MS_MAX / 2 - PROBE_AFTER_MS);
+  t.true(connection.isLost);
+  t.regex((await failure).message, /no answer within 60 s/);
+  await until(() => relay.links.every((link) => link.isClosed), { what: 'the end of the ping' });
+});
+
 withServer('a quiet table is followed until its stream is cut off @long', async (t, task) => {
   await server.sql(`CREATE TABLE quiet (id int PRIMARY KEY); ${insert('quiet', 1, 1)}`);
   const relay = await Relay.start(t, server.port);
@@ -286,6 +302,23 @@ withPooler('a pooler that queues probes is waited for until it falls silent', as
   task.clock.advance(SILENCE_MS_MAX);
   t.true(connection.isLost);
   t.regex((await failure).message, /no answer within 60 s/);
+});
+
+withPooler('a slow statement completes if the pooler queues logins @long', async (t, task) => {
+  // The pooler needs a server connection to look up this user's password.
+  const relay = await relayToPooler(t, 'max_db_connections=1');
+  const connection = await task.connect(t, urlThrough(relay, 't', 'member'));
+  const answer = connection.query('SELECT pass()');
+  await untilSession("wait_event = 'PgSleep'");
+  for (let probe = 1; task.clock.now() <= SILENCE_MS_MAX; probe++) {
+    task.clock.advance(PROBE_AFTER_MS);
+    const login = 2 * probe - 1; // a ping follows each
+    await until(() => relay.links[login]?.isWaiting, { what: 'a queued login' });
+    task.clock.advance(SILENCE_MS_MAX / 2);
+    await until(() => task.shown.length === probe, { what: 'a sign of life' });
+  }
+  await openGate();
+  t.deepEqual(await answer, [{ pass: 't' }]);
 });
 
 withPooler(

@@ -14,10 +14,13 @@ import type { PostgresContext } from './connection-options.ts';
 import { joinCopyData } from './copy-joiner.ts';
 import { Inbox } from './inbox.ts';
 import { endSessionsSql, isWorkingSql } from './other-sessions.ts';
+import { ping } from './ping.ts';
 import { PROBE_AFTER_MS, SILENCE_MS_MAX, SilenceWatch } from './silence-watch.ts';
 
 export { serverError } from './connection-errors.ts';
 
+/** Leaves time for a ping within the limit on silence, whatever `connect_timeout` is. */
+const PROBE_LOGIN_MS = SILENCE_MS_MAX / 2;
 const BUSY = 'the server is still running a statement';
 /** The events with which pg reports a server's first answer. */
 const FIRST_ANSWERS = [
@@ -245,14 +248,15 @@ export class Connection {
   }
 
   /**
-   * Asks on a second connection whether this session may be working. It may if the login gets an answer, unless the
-   * server then finds the session idle or gone. A full server or pooler refuses the login or queues the question,
+   * Asks on a second connection whether this session may be working. It may if anything answers, unless the server
+   * finds the session idle or gone. A full server or pooler refuses the login, or queues the login or the question,
    * and is not lost. TCP's keepalive then has to find a broken connection, and a pooler a lost server.
    */
   async #probe(signal: AbortSignal): Promise<boolean> {
     // A name may have several addresses, and only this server knows the session.
     const host = this.#wire.stream.remoteAddress ?? this.#login.config.host;
-    const login = { ...this.#login, config: { ...this.#login.config, host } };
+    const config = { ...this.#login.config, host };
+    const login = { ...this.#login, config, timeoutMs: PROBE_LOGIN_MS };
     const options = { epoch: this.#epoch ?? 0, isProbe: true };
     const probe = new Connection({ ...this.#context, signal }, login, options);
     let isLoggedIn = false;
@@ -263,7 +267,7 @@ export class Connection {
       const [{ working }] = await probe.query(isWorkingSql(this.#context, processIds));
       return working === 't';
     } catch (error) {
-      return isLoggedIn || serverError(error) !== null;
+      return isLoggedIn || serverError(error) !== null || (await ping(config, signal));
     } finally {
       probe.close();
     }
