@@ -198,21 +198,24 @@ withServer('a server that falls silent during a statement is given up', async (t
   t.like(asRetryable(await refusal), { kind: 'unavailable', reason: 'no answer within 30 s' });
 });
 
-withServer('a proxy that accepts connections without a server is no sign of life', async (t, task) => {
-  const relay = await Relay.start(t, server.port);
-  const connection = await task.connect(t, urlThrough(relay));
-  relay.cutAll();
-  const failure = t.throwsAsync(connection.query('SELECT 1'));
-  await until(() => relay.links[0].isWaiting, { what: 'the request' });
-  task.clock.advance(PROBE_AFTER_MS);
-  await until(() => relay.links[1]?.isWaiting, { what: 'the login of a probe' });
-  task.clock.advance(SILENCE_MS_MAX / 2);
-  await until(() => relay.links[2]?.isWaiting, { what: 'a ping' });
-  task.clock.advance(SILENCE_MS_MAX / 2 - PROBE_AFTER_MS);
-  t.true(connection.isLost);
-  t.regex((await failure).message, /no answer within 60 s/);
-  await until(() => relay.links.every((link) => link.isClosed), { what: 'the end of the ping' });
-});
+withServer(
+  'a proxy that accepts connections without a server is no sign of life',
+  async (t, task) => {
+    const relay = await Relay.start(t, server.port);
+    const connection = await task.connect(t, urlThrough(relay));
+    relay.cutAll();
+    const failure = t.throwsAsync(connection.query('SELECT 1'));
+    await until(() => relay.links[0].isWaiting, { what: 'the request' });
+    task.clock.advance(PROBE_AFTER_MS);
+    await until(() => relay.links[1]?.isWaiting, { what: 'the login of a probe' });
+    task.clock.advance(SILENCE_MS_MAX / 2);
+    await until(() => relay.links[2]?.isWaiting, { what: 'a ping' });
+    task.clock.advance(SILENCE_MS_MAX / 2 - PROBE_AFTER_MS);
+    t.true(connection.isLost);
+    t.regex((await failure).message, /no answer within 60 s/);
+    await until(() => relay.links.every((link) => link.isClosed), { what: 'the end of the ping' });
+  },
+);
 
 withServer('a quiet table is followed until its stream is cut off @long', async (t, task) => {
   await server.sql(`CREATE TABLE quiet (id int PRIMARY KEY); ${insert('quiet', 1, 1)}`);
