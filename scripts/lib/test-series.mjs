@@ -23,7 +23,7 @@ const NAMES = {
   'connectors/sqlite': 'sqlite-sink',
   crash: `csv-kills daily-kills failpoints faults folder-kills followed-folder own-state-kills
     planted random-kills results rotation split-kills stream-kills table-kills`,
-  e2e: `after-run container csv-output deletions destinations elastic failed-calls failures folders
+  e2e: `after-run container csv-output deletions destinations earlier-warnings elastic failed-calls failures folders
     follow format-1-long format-2-long format-3-long format-4-fcae8d84 format-4-long format-4-plans full-disk graphs
     grouped held-queries limits lookup-tables new-files operators own-state pipes python-graphs query-over query-parts
     query-columns query-from-now query-lookups query-rebuild query-rollbacks query-script query-sinks query-step query-step-edits query-tables query-versions random-graphs
@@ -31,6 +31,7 @@ const NAMES = {
     two-machines update`,
   manual: 'lake-recipe',
   node: 'guest-files',
+  outcomes: 'reworded',
   page: 'browser charts-browser dashboard views-browser',
   'old-formats': 'planted',
   provision: 'bare-hosts faults portable shared-disk up',

@@ -4,7 +4,7 @@ import test from 'ava';
 import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
 
-test.serial('a resumed job marks the warnings of an earlier run @long', async (t) => {
+test.serial('a resumed job marks the warnings of an earlier run', async (t) => {
   const place = new Place(t);
   const logs = {
     first: place.write('a.jsonl', '{"id":1}\n'),

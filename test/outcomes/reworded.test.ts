@@ -14,7 +14,7 @@ const REWORDINGS = [
   },
 ];
 
-test('rewording why a job has ended changes no outcome @long', async (t) => {
+test('rewording why a job has ended changes no outcome', async (t) => {
   const workshop = new Workshop();
   t.teardown(() => workshop.close());
   const { command } = await workshop.build(REWORDINGS);
