@@ -6,7 +6,7 @@ import type { Command } from '../decide/command.ts';
 import type { EarlierJob, Facts, Fit, ScriptFacts } from '../decide/facts.ts';
 import { checkMended, checkOperators } from '../package/check-operators.ts';
 import { checkClient } from '../package/client-versions.ts';
-import { adoptPackage, readManifest } from '../package/job-package.ts';
+import { adoptPackage, copyPackage, readManifest } from '../package/job-package.ts';
 import { changedSetting, mayChange } from '../resolve/changed-settings.ts';
 import { checkSources } from '../resolve/checks.ts';
 import { refuseDeletedOutput } from '../resume/deleted-output.ts';
@@ -184,8 +184,10 @@ async function stage(
   if (manifest === undefined) return job;
   const { code } = known.planOf(job.id).spec;
   // The list of a job's manifests has a limited size, so unchanged files add no entry to it.
-  if (canonicalJson(await readManifest(fs, job.id, code?.id)) === canonicalJson(manifest))
+  if (canonicalJson(await readManifest(fs, job.id, code?.id)) === canonicalJson(manifest)) {
+    await copyPackage(fs, job.id, { from: id, manifest }); // this repairs damaged files
     return { id: job.id, spec: { ...job.spec, ...(code && { code }) } };
+  }
   await adoptPackage(fs, job.id, { from: id, manifest, code: id });
   return { id: job.id, spec: { ...job.spec, code: nextCode(job.spec.code, id) } };
 }
