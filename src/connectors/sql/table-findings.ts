@@ -13,6 +13,8 @@ export interface TableFindings {
   /** Of a query: the table does not exist yet. */
   readonly isNew?: boolean;
   readonly misfit?: Misfit;
+  /** Of a query: the table's `NOT NULL` columns, if it has any. */
+  readonly notNull?: readonly NotNullColumn[];
   /** Of a query: the names and types of the columns that RainStorm's own table gets even if there are no results. */
   readonly declared?: readonly (readonly [string, string])[];
   /** Of a query and a user's table: the types in which copied values arrive as written: `string`, `json` or `digits`. */
@@ -23,6 +25,12 @@ export interface TableFindings {
   readonly cascades?: readonly ForeignKey[];
   /** Its id, if a foreign key refers to it. */
   readonly parentId?: string;
+}
+
+export interface NotNullColumn {
+  readonly name: string;
+  /** The database fills it if a row omits it. */
+  readonly hasDefault: boolean;
 }
 
 /** How a table differs from the results of a query. Whether that matters depends on whether the job replaces its rows. */
@@ -42,6 +50,7 @@ export interface TableShape {
   readonly wouldCascade: boolean;
   /** Those that have no default and are not generated. Any others are the user's. */
   readonly plainColumns: readonly string[];
+  readonly notNull: readonly NotNullColumn[];
   /** Whether the key that RainStorm gave the table, or its lack of one, is that of the results. */
   readonly hasSameKey: boolean;
   /** Why the table cannot take upserts by the key of the results. */
@@ -54,9 +63,10 @@ export interface TableShape {
 }
 
 export function findingsOf(sink: SinkSpec, table: TableShape): TableFindings {
-  const { id, wouldCascade, children, parents } = table;
+  const { id, wouldCascade, children, parents, notNull } = table;
   const cascades = parents.filter((key) => key.actsOnDelete || key.updatedColumns.length > 0);
   return {
+    ...(sink.resultColumns !== undefined && notNull.length > 0 && { notNull }),
     ...(wouldCascade ? { misfit: { ofColumns: KEYLESS_CASCADE } } : misfitOf(sink, table)),
     ...(cascades.length > 0 && { cascades }),
     ...(children.length > 0 && { parentId: id }),

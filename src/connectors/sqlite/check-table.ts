@@ -3,7 +3,13 @@ import type { SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
 import { nameList } from '../sql/statements.ts';
-import { findingsOf, isSameSet, neededTypes, type TableFindings } from '../sql/table-findings.ts';
+import {
+  findingsOf,
+  isSameSet,
+  type NotNullColumn,
+  neededTypes,
+  type TableFindings,
+} from '../sql/table-findings.ts';
 import { findOwner } from '../sql/table-owner.ts';
 import { keyColumns } from '../sql/table-settings.ts';
 import type { SqliteTable } from './sqlite-table.ts';
@@ -18,10 +24,9 @@ export async function checkTable(
   await table.describe();
   if (!table.exists) return {};
   const [{ spec }, keys] = [context, keyColumns(context)];
-  const columns = await table.query(
-    'SELECT name, type, hidden, dflt_value FROM pragma_table_xinfo($1) WHERE hidden <> 1',
-    [table.id],
-  );
+  const columns = await table.query('SELECT * FROM pragma_table_xinfo($1) WHERE hidden <> 1', [
+    table.id,
+  ]);
   const names = columns.filter(({ hidden }) => hidden === 0).map(({ name }) => String(name));
   const has = (one: string): boolean =>
     columns.some(({ name }) => folded(String(name)) === folded(one));
@@ -43,6 +48,7 @@ export async function checkTable(
     wouldCascade: keys.length === 0 && (await table.isReferredTo('actsOnDelete')),
     isOwn,
     plainColumns: names,
+    notNull: notNullColumns(columns),
     hasSameKey: isSameSet(await declaredKey(table), keys.map(folded)),
     keyProblem,
     children: await table.children(),
@@ -72,4 +78,14 @@ export async function checkTable(
     hasRows: (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0,
     ...findings,
   };
+}
+
+/** @param columns rows of `pragma_table_xinfo` */
+function notNullColumns(columns: readonly Record<string, unknown>[]): NotNullColumn[] {
+  const key = columns.filter(({ pk }) => pk !== 0);
+  // SQLite numbers the rows in an INTEGER PRIMARY KEY.
+  const rowId = key.length === 1 && /^integer$/i.test(String(key[0].type)) ? key[0] : null;
+  return columns
+    .filter((column) => column.notnull === 1 && column.hidden === 0 && column !== rowId)
+    .map((column) => ({ name: String(column.name), hasDefault: column.dflt_value !== null }));
 }

@@ -18,6 +18,7 @@ export interface TableColumn {
   /** False if the empty string is no value of its type. */
   readonly holdsEmpty: boolean;
   readonly hasDefault: boolean;
+  readonly isNotNull?: boolean;
   readonly isGenerated: boolean;
   /** `GENERATED ALWAYS AS IDENTITY`: an insert can override its value, but an update cannot. */
   readonly isAlwaysIdentity: boolean;
@@ -58,7 +59,7 @@ export async function describeTable(
            'isElement', t.typcategory <> 'A' AND t.typarray <> 0 AND t.typdelim = ',',
            'arrayType', (SELECT format_type(a.oid, -1) FROM pg_type a WHERE a.oid = coalesce(base.oid, t.oid)
              AND a.typcategory = 'A' AND a.typtype = 'b' AND has_schema_privilege(a.typnamespace, 'USAGE')),
-           'isAlwaysIdentity', attidentity = 'a',
+           'isAlwaysIdentity', attidentity = 'a', 'isNotNull', attnotnull OR t.typnotnull,
            'hasDefault', atthasdef OR attidentity <> '' OR t.typdefault IS NOT NULL)
          FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
            LEFT JOIN pg_type base ON base.oid = t.typbasetype

@@ -214,6 +214,9 @@ async function checkTable(
     wouldCascade: keys.length === 0 && (await isReferredTo(connection, table, 'actsOnDelete')),
     isOwn,
     plainColumns: plain.map(({ name }) => name),
+    notNull: table.columns
+      .filter(({ isNotNull }) => isNotNull)
+      .map(({ name, hasDefault }) => ({ name, hasDefault })),
     hasSameKey: isOwn && isSameSet((await ownKey(connection, table))?.columns ?? [], keys),
     keyProblem,
     children: await foreignKeys(connection, table, 'children'),
