@@ -14,8 +14,13 @@ const editObstacle = z.strictObject({ problem: z.string(), remedy: z.string() })
 export const queryEdit = z.strictObject({
   step: z.string(),
   views: z.array(change).readonly(),
-  /** With the names of the columns that change. A number that only becomes wider is not `retyped`. */
-  outputs: z.array(change.extend({ added: names, removed: names, retyped: names })).readonly(),
+  /**
+   * With the names of the columns that change. A number that only becomes wider is not `retyped`.
+   * The `nulled` ones are null in some results while an earlier version finishes its windows.
+   */
+  outputs: z
+    .array(change.extend({ added: names, removed: names, retyped: names, nulled: names }))
+    .readonly(),
   obstacles: z.array(editObstacle).readonly(),
 });
 

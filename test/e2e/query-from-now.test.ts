@@ -75,7 +75,7 @@ test('rows switch at one position, windows whole, and unchanged totals keep coun
 
 test('a refusal lists every obstacle, changes nothing, and its advice works', async (t) => {
   const place = new Place(t);
-  await table(place, 'CREATE TABLE mine (window_start TEXT, n INTEGER)');
+  await table(place, 'CREATE TABLE mine (window_start TEXT, n INTEGER NOT NULL)');
   const script = (columns: string, total: string): string =>
     [
       READINGS,
@@ -87,14 +87,20 @@ test('a refusal lists every obstacle, changes nothing, and its advice works', as
   addReadings(place, 0, 15);
   const job = follow(t, place, 'q.sql', '--follow');
   await place.untilLines(15, 'plain.jsonl');
-  place.write('q.sql', script('count(*) AS n, min(temp) AS low', 'count(*) FILTER (id > 3)'));
+  place.write('q.sql', script('min(temp) AS low', 'count(*) FILTER (id > 3)'));
   const refused = await place.run(['update', 'q', '--from-now', '--drop-state', 'total']);
   t.is(refused.code, 2);
   t.regex(refused.stderr, /^- totals is a result over all earlier rows.*--drop-state totals/m);
   t.regex(refused.stderr, /^- RainStorm has not created sqlite:.*; add low with ALTER TABLE$/m);
+  t.regex(refused.stderr, /^- the edit removes n, which sqlite:.* declares NOT NULL .*; keep it/m);
   t.regex(refused.stderr, /^- --drop-state total names no view.*readings, plain, mine, totals$/m);
   t.regex(refused.stderr, /keeps running its old code/);
 
+  place.write('q.sql', script('count(*) AS n, min(temp) AS low', 'count(*) FILTER (id > 3)'));
+  await table(place, 'ALTER TABLE mine ADD COLUMN low INTEGER NOT NULL DEFAULT 0');
+  const { stderr } = await place.run(['update', 'q', '--from-now', '--drop-state', 'totals']);
+  t.regex(stderr, /^- sqlite:.* declares low NOT NULL, .*; allow null in that column$/m);
+  await table(place, 'ALTER TABLE mine DROP COLUMN low');
   await table(place, 'ALTER TABLE mine ADD COLUMN low INTEGER');
   await place.done(t, ['update', 'q', '--from-now', '--drop-state', 'totals']);
   await finish(t, place, job);

@@ -76,7 +76,7 @@ class EditedJob:
         self._snapshot = None
 
     def edit(self, sql, drop=()):
-        """Returns the action for each view and output. Raises Refused, and then changes nothing."""
+        """Returns the action for each view and output, and sets `details`. Raises Refused, and then changes nothing."""
         queries = self._compile(sql, self._queries, {'dropped': list(drop)})
         process, opening = self._opened(sql, queries)
         check = {'kind': 'check', 'open': opening, 'sizes': [*map(len, self.log)], 'last': True, 'reportsEdits': True}
@@ -85,9 +85,11 @@ class EditedJob:
         if obstacles := [obstacle for report in reports for obstacle in report['obstacles']]:
             raise Refused('\n'.join(f'{obstacle["problem"]}; {obstacle["remedy"]}' for obstacle in obstacles))
         self._sql, self._queries, self._generation = sql, queries, self._generation + 1
+        parts = [part for report in reports for part in (*report['views'], *report['outputs'])]
+        self.details = {part['name']: part['detail'] for part in parts}
         self.restart()
         self._send_table()
-        return {part['name']: part['action'] for report in reports for part in (*report['views'], *report['outputs'])}
+        return {part['name']: part['action'] for part in parts}
 
     @property
     def binding(self):

@@ -103,7 +103,8 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
             if stored and is_unedited and stored.has_schemas(schemas) and not dropped:
                 bindings[node] = stored
                 continue
-            bindings[node] = Binding(schemas, _compile(node, schemas, fresh), node.untyped_digest)
+            lateness = {table.name: table.clock.late for table in node.tables if table.clock and table.has_own_clock}
+            bindings[node] = Binding(schemas, _compile(node, schemas, fresh), node.untyped_digest, lateness=lateness)
             if bindings[node].plan is None and not keeps_rows:
                 bindings[node].sinks = sinks
             _check_clock(graph, node, bindings[node], head['sources'])

@@ -14,7 +14,7 @@ import {
   withSinks,
 } from '../../job/index.ts';
 
-type Columns = Pick<QueryEdit['outputs'][number], 'added' | 'removed' | 'retyped'>;
+type Columns = Pick<QueryEdit['outputs'][number], 'added' | 'removed' | 'retyped' | 'nulled'>;
 
 interface Job {
   readonly id: string;
@@ -22,7 +22,7 @@ interface Job {
   readonly fs: FileSystem;
 }
 
-const UNCHANGED: Columns = { added: [], removed: [], retyped: [] };
+const UNCHANGED: Columns = { added: [], removed: [], retyped: [], nulled: [] };
 
 /** @throws what the check of a table throws */
 export async function obstaclesInSinks(
@@ -33,20 +33,46 @@ export async function obstaclesInSinks(
   const outputs = sinksOf(job);
   const changes = outputs.map((output) => columnsOf(output, edits));
   const obstacles = outputs.flatMap(({ sink }, i) => obstaclesInFormat(sink, changes[i]));
-  const gains = outputs.map(({ sink }, i) => namesTable(sink.file) && changes[i].added.length > 0);
-  if (!gains.includes(true)) return obstacles;
+  const isReshaped = outputs.map(({ sink }, i) => {
+    const { added, removed } = changes[i];
+    return namesTable(sink.file) && added.length + removed.length > 0;
+  });
+  if (!isReshaped.includes(true)) return obstacles;
   const asked = outputs.map(({ sink }, i) =>
-    gains[i] ? { ...sink, resultColumns: changes[i].added } : sink,
+    isReshaped[i] ? { ...sink, resultColumns: changes[i].added } : sink,
   );
   const spec = withSinks(job.spec, asked);
   const checked = await checkConnectors({ ...job, spec }, host, undefined, 'sinks');
   for (const [i, { sink }] of sinksOf({ id: job.id, spec: checked.spec }).entries()) {
-    const findings = sink.connector?.checked as TableFindings | null | undefined;
-    if (!gains[i] || findings?.misfit?.ofColumns === undefined) continue;
+    if (isReshaped[i]) obstacles.push(...obstaclesInTable(sink, changes[i]));
+  }
+  return obstacles;
+}
+
+/** @param sink has been checked as if the results had only the added columns */
+function obstaclesInTable(sink: SinkSpec, { added, removed, nulled }: Columns): EditObstacle[] {
+  const { misfit, notNull = [] } = (sink.connector?.checked ?? {}) as TableFindings;
+  const obstacles: EditObstacle[] = [];
+  if (added.length > 0 && misfit?.ofColumns !== undefined) {
     obstacles.push({
       problem: `RainStorm has not created ${sink.file}, so it cannot give it a new column`,
-      remedy: `add ${changes[i].added.join(', ')} with ALTER TABLE`,
+      remedy: `add ${added.join(', ')} with ALTER TABLE`,
     });
+  }
+  for (const { name, hasDefault } of notNull) {
+    const isIn = (names: readonly string[]): boolean =>
+      names.some((other) => other.toLowerCase() === name.toLowerCase());
+    if (!hasDefault && isIn(removed) && !isIn(added)) {
+      obstacles.push({
+        problem: `the edit removes ${name}, which ${sink.file} declares NOT NULL without a default`,
+        remedy: 'keep it in the results, or change the table so that the column needs no value',
+      });
+    } else if (isIn(nulled)) {
+      obstacles.push({
+        problem: `${sink.file} declares ${name} NOT NULL, and it would be null while the old query finishes its windows`,
+        remedy: 'allow null in that column',
+      });
+    }
   }
   return obstacles;
 }
@@ -63,7 +89,12 @@ function columnsOf(output: JobSink, edits: readonly QueryEdit[]): Columns {
     candidates
       .flatMap((candidate) => candidate[change])
       .filter((name) => columns.length === 0 || columns.includes(name));
-  return { added: written('added'), removed: written('removed'), retyped: written('retyped') };
+  return {
+    added: written('added'),
+    removed: written('removed'),
+    retyped: written('retyped'),
+    nulled: written('nulled'),
+  };
 }
 
 function obstaclesInFormat(sink: SinkSpec, { added, removed, retyped }: Columns): EditObstacle[] {

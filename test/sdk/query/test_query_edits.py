@@ -2,11 +2,16 @@
 
 import json
 import unittest
+from contextlib import closing
 from datetime import datetime, timedelta
 from unittest import mock
 
 from edited_job import EditedJob, Refused
 from halves import long
+from rainstorm.sql.compile.event_time import WATERMARK
+from rainstorm.sql.duckdb.database import Database
+from rainstorm.sql.duckdb.syntax import Syntax
+from rainstorm.sql.edit.partial_windows import PartialWindows
 from rainstorm.sql.edit.window_ends import WindowEnds
 
 EVENTS = "CREATE VIEW events AS FROM timed('in', 'ts');"
@@ -25,6 +30,11 @@ def script(views=EVENTS, **outputs):
 
 def windows(columns, length='1 MINUTE', source='events'):
     return f'SELECT {columns} FROM tumble({source}, ts, INTERVAL {length}) GROUP BY window_start'
+
+
+def hops(minutes):
+    source = f'hop(events, ts, INTERVAL 1 MINUTE, INTERVAL {minutes} MINUTE)'
+    return script(out=f'SELECT minute(window_start) AS start, count(*) AS n FROM {source} GROUP BY window_start')
 
 
 def values(results):
@@ -48,15 +58,35 @@ class Windows(unittest.TestCase):
     def test_the_old_query_finishes_its_windows_with_its_own_columns(self):
         self.assertEqual(self.renamed(), [{'n': 6}] * 2 + [{'m': None, 'n': 6}] + [{'m': 6}] * 7)
 
-    def test_a_planted_early_switch_gives_a_partial_window(self):
+    def test_a_planted_early_switch_loses_a_window(self):
         with mock.patch.object(WindowEnds, 'common_end', lambda _, stores, start: start - 60_000_000):
-            self.assertIn({'m': 3}, self.renamed())
+            self.assertEqual(self.renamed(), [{'n': 6}] * 2 + [{'m': 6}] * 7)
 
     @long
     def test_windows_of_another_length_meet_at_a_common_end(self):
         minute, five = (script(out=windows('count(*) AS n', length)) for length in ('1 MINUTE', '5 MINUTE'))
         self.assertEqual(values(edited(minute, five)[1]['out']), [(6,)] * 5 + [(30,)])
         self.assertEqual(values(edited(five, minute)[1]['out']), [(30,)] + [(6,)] * 5)
+
+    @long
+    def test_longer_sliding_windows_take_over_at_the_next_start(self):
+        _, results = edited(hops(2), hops(4))
+        longer = [(start, 6 * min(4, 10 - start)) for start in range(3, 10)]
+        self.assertCountEqual(values(results['out']), [(59, 6), (0, 12), (1, 12), (2, 12), *longer])
+
+    @long
+    def test_each_start_comes_once_if_sliding_windows_grow_twice(self):
+        # The second edit comes before the first version has finished, or after that and before the second has emitted.
+        for sent, sizes in ((20, [2, 2, 2, 2, 5, 5]), (26, [2, 2, 2, 4, 4, 5])):
+            job = EditedJob(hops(2))
+            job.send(rows(0, 15))
+            job.edit(hops(4))
+            job.send(rows(15, sent))
+            job.edit(hops(5))
+            job.send(rows(sent, 61))
+            expected = [(start, 6 * size) for start, size in enumerate(sizes)]
+            self.assertCountEqual(values(job.results['out']), [(59, 6), *expected])
+            self.assertIsNone(job.binding.handover)
 
     @long
     def test_a_rollup_of_changed_windows_waits_for_whole_ones(self):
@@ -128,6 +158,101 @@ class Windows(unittest.TestCase):
 
 
 @long
+class Ends(unittest.TestCase):
+    def test_an_end_is_found_to_the_microsecond_with_few_queries(self):
+        with closing(Database()) as database:
+            syntax = Syntax(database)
+            for length in (1, 7, 1_500_001, 60_000_000, 86_400_000_000, 31_536_000_000_003):
+                for start in (-5 * length, 1_772_323_340_000_001):
+                    with self.subTest(length), mock.patch.object(syntax, 'evaluate', wraps=syntax.evaluate) as evaluate:
+                        bound = f'({WATERMARK} + {10 * length}) // {length}'
+                        self.assertEqual(WindowEnds(syntax).common_end([[bound]], start), start + -start % length)
+                        self.assertLessEqual(evaluate.call_count, 16)
+            self.assertIsNone(WindowEnds(syntax).common_end([[f'{WATERMARK} * 0']], 0))
+
+
+class DroppedState(unittest.TestCase):
+    def test_a_window_that_may_lack_earlier_rows_is_skipped(self):
+        job = EditedJob(hops(2))
+        job.send(rows(0, 15))
+        job.edit(hops(4), drop=['out'])
+        self.assertIn('it skips the windows that end by 2026-03-01T00:06:00', job.details['out'])
+        job.send(rows(15, 25))
+        job.restart()
+        job.send(rows(25, 48))
+        self.assertIsNone(job.binding.handover)
+        self.assertEqual(values(job.end()['out'][:2]), [(59, 6), (0, 12)])
+        self.assertCountEqual(values(job.results['out'][2:]), [(3, 24), (4, 24), (5, 18), (6, 12), (7, 6)])
+
+    @long
+    def test_without_the_skip_a_start_is_repeated(self):
+        with mock.patch.object(PartialWindows, 'skips', []):
+            starts = [start for start, _ in values(edited(hops(2), hops(4), drop=['out'])[1]['out'])]
+        self.assertEqual(starts.count(0), 2)
+
+    @long
+    def test_windows_stay_skipped_through_further_edits(self):
+        for drop in ([], ['out']):
+            for call in ('count(*) + 0', 'count(v)'):
+                job = EditedJob(hops(2))
+                job.send(rows(0, 15))
+                job.edit(hops(4), drop=['out'])
+                job.send(rows(15, 16))
+                job.edit(hops(4).replace('count(*)', call), drop)
+                job.send(rows(16, 42))
+                self.assertCountEqual(values(job.end()['out'][2:]), [(3, 24), (4, 18), (5, 12), (6, 6)])
+
+    @long
+    def test_a_session_that_may_lack_earlier_rows_is_skipped(self):
+        query = "SELECT k, count(*) AS n FROM session(events, ts, '{}s', key := k) GROUP BY k, window_start"
+        job = EditedJob(script(out=query.format(30)))
+        job.send(rows(0, 5, k='open'))
+        job.edit(script(out=query.format(40)), drop=['out'])
+        self.assertIn('it skips the sessions that begin by 2026-03-01T00:01:20', job.details['out'])
+        job.send(rows(5, 10, k='open') + rows(10, 13, k='new') + rows(30, 32, k='open'))
+        self.assertIsNone(job.binding.handover)
+        self.assertCountEqual(values(job.end()['out']), [('new', 3), ('open', 2)])
+
+    @long
+    def test_a_repeated_command_keeps_the_new_totals(self):
+        view = "CREATE VIEW counts AS SELECT k, count(*) AS n FROM 'in' WHERE v > {} GROUP BY 1;"
+        before, after = (script(view.format(limit), out='FROM counts') for limit in (0, 1))
+        for name in ('out', 'counts'):
+            job = EditedJob(before)
+            job.send(rows(0, 10, k='x'))
+            job.edit(after, drop=[name])
+            self.assertIn('each delivered row stays until its key gets a new result', job.details['out'])
+            job.send(rows(10, 14, k='x'))
+            self.assertEqual(job.edit(after, drop=[name]), {'counts': 'keep-state', 'out': 'keep-state'})
+            self.assertIn('--drop-state applies only to what the edit changes', job.details['out'])
+            job.send(rows(14, 15, k='x'))
+            self.assertEqual(job.end()['out'][-1]['after'], {'k': 'x', 'n': 5})
+
+
+@long
+class Descriptions(unittest.TestCase):
+    def test_another_lateness_is_reported(self):
+        events = "CREATE VIEW events AS FROM timed('in', 'ts', late := '{}');"
+        before, after = (script(events.format(late), out=windows('count(*) AS n')) for late in ('10s', '5m'))
+        for splits in ((), ('a',)):
+            job = EditedJob(before, splits=splits)
+            job.send(rows(0, 15), *splits)
+            job.edit(after)
+            self.assertEqual(job.details['out'], 'it keeps its state; the lateness of in changes from 10s to 300s')
+            job.send(rows(15, 16), *splits)
+            job.edit(after.replace('COPY', ' COPY'))
+            self.assertEqual(job.details['out'], 'it is unchanged')
+
+    def test_a_changed_view_that_keeps_its_state_is_not_called_unchanged(self):
+        views = (f'CREATE VIEW m AS {windows(f"{call}(v)::DOUBLE AS n")};' for call in ('sum', 'avg'))
+        before, after = (script(EVENTS + view, out='FROM m') for view in views)
+        job = EditedJob(before)
+        job.send(rows(0, 15))
+        job.edit(after)
+        self.assertEqual(job.details['m'], 'it keeps its state')
+
+
+@long
 class KeptState(unittest.TestCase):
     def totals(self, changes):
         return {row['after']['k']: row['after']['n'] for row in changes}
@@ -171,14 +296,14 @@ class KeptState(unittest.TestCase):
 class Refusals(unittest.TestCase):
     def test_an_edit_that_cannot_be_exact_is_refused(self):
         sessions = 'SELECT count(*) AS n FROM session(events, ts, INTERVAL {} SECOND) GROUP BY window_start'
-        hops = 'SELECT count(*) AS n FROM hop(events, ts, INTERVAL 1 MINUTE, INTERVAL {} MINUTE) GROUP BY window_start'
+        shorter = "SELECT count(*) AS n FROM hop(events, ts, '1m', INTERVAL (5 - {}) MINUTE) GROUP BY window_start"
         shifted = windows('count(*) AS n', '1 MINUTE, offset := INTERVAL {} SECOND')
         cases = [
             ('SELECT DISTINCT v % {} AS n FROM events', 'needs earlier rows|result over all earlier rows'),
             ('SELECT sum(v + {}) OVER (ORDER BY ts) AS n FROM events', 'needs earlier rows'),
             ('SELECT a.id FROM events a JOIN events b ON a.v = b.v + {}', 'needs earlier rows'),
             (sessions, 'would find other sessions'),
-            (hops, 'repeat or skip some starts'),
+            (shorter, 'repeat or skip some starts'),
             (shifted, 'never end together'),
         ]
         for query, problem in cases:

@@ -281,6 +281,7 @@ class Binding:
         sinks: What the engine has said about the sinks, for a plan that is compiled later (`result_form.py`).
         revision: How often the query has been edited while it ran. The job's binding then has an `origin`.
         handover: While earlier revisions finish their windows. `plan` is then the one that it has combined.
+        lateness: In microseconds, for the tables with a clock of their own. It only serves to describe an edit.
     """
 
     schemas: list[Schema]
@@ -291,6 +292,7 @@ class Binding:
     revision: int = 0
     origin: Origin | None = None
     handover: Handover | None = None
+    lateness: Mapping[str, int] = field(default_factory=dict)
 
     @property
     def keeps_rows(self) -> bool:
@@ -328,7 +330,7 @@ class Binding:
         if self.sinks is None:
             del data['sinks']
         data.update(origin=self.origin and vars(self.origin), handover=self.handover and self.handover.to_json())
-        for name in ('revision', 'origin', 'handover'):  # a query that was never edited is stored as it always was
+        for name in ('revision', 'origin', 'handover', 'lateness'):  # these are stored only if they are set
             if not data[name]:
                 del data[name]
         if any(copied):
@@ -346,7 +348,8 @@ class Binding:
             schema.choices = schema.choices and {name: Choice(*other) for name, other in schema.choices.items()}
         for schema, copied in zip(schemas, data.get('copied', ())):
             schema.copied = copied
-        others = {name: data[name] for name in ('untyped', 'generation', 'sinks', 'revision') if name in data}
+        optional = ('untyped', 'generation', 'sinks', 'revision', 'lateness')
+        others = {name: data[name] for name in optional if name in data}
         if 'guesses' not in data and not data['plan']:
             others['sinks'] = {}  # that release gave changes
         if 'origin' in data:

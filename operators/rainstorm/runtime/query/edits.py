@@ -76,7 +76,7 @@ class Edits:
         report: dict[str, Any] = {'step': query.name, 'views': [], 'obstacles': []}
         if self._state.binding.plan is None:
             started = {'action': AT_POSITION, 'detail': 'the query has not begun', 'added': [], 'removed': []}
-            return {**report, 'outputs': [{'name': name, **started, 'retyped': []} for name in names]}
+            return {**report, 'outputs': [{'name': name, **started, 'retyped': [], 'nulled': []} for name in names]}
         with refusing():
             binding = self._compiled()
             views = self._views(binding)
@@ -113,7 +113,7 @@ class Edits:
         running = self._state.binding
         schemas = [own.extended_by(edited) for own, edited in zip(running.schemas, self._edited.schemas)]
         revised = replace(running, schemas=schemas, untyped=self._edited.untyped, revision=self._edited.revision)
-        return replace(revised, generation=running.generation + 1, handover=None)
+        return replace(revised, generation=running.generation + 1, handover=None, lateness=self._edited.lateness)
 
     def _compiled(self) -> Binding:
         """The plan has the rules of the job's, for which the engine has prepared the sinks."""
@@ -145,6 +145,7 @@ class Edits:
             names,
             followed=[binding.schemas[side].followed for side in sides],
             newest=[self._newest(table, side) for table, side in enumerate(sides)],
+            lateness=list(zip(_lateness(running), _lateness(binding))),
             named=[number for number, name in enumerate(names) if name in dropped],
             covered=[number for number, view in enumerate(outputs) if _reads_any(view, named_views, views)],
             named_stores=[store for view in named_views for store in _stores_of(view)],
@@ -221,8 +222,10 @@ class Edits:
             if view.has_reached(version.tables, version.until, is_flushed=True)
             if not version.session or any(span.emitted == version.session for span in spans)
         ]
-        if versions or spans:
-            rest = handover.without(versions, spans)
+        skips = [skip for skip in handover.skips if view.has_reached(skip.tables, skip.until, is_flushed=True)]
+        # Each new plan copies the stores, so a skip that is over waits for a version to finish.
+        if versions or spans or (skips and not handover.versions):
+            rest = handover.without(versions, spans, skips)
             shorter = replace(binding, generation=binding.generation + 1).with_handover(rest)
             self._state.replace_plan(shorter, _same_stores(shorter.plan))
             self._query.forget_results()
@@ -241,6 +244,11 @@ def _refuse(name: str, obstacles: Sequence[Obstacle]) -> None:
             f'{name} cannot switch to its edited query, because {obstacle.problem}; {obstacle.remedy}, '
             'and run `rainstorm update --from-now` again'
         )
+
+
+def _lateness(binding: Binding) -> list[int | None]:
+    assert binding.plan is not None
+    return [binding.lateness.get(spec.name) if spec.late is None else spec.late for spec in binding.plan.inputs]
 
 
 def _same_stores(plan: Plan | None) -> dict[str, str]:
@@ -272,8 +280,9 @@ def _view_change(view: ShownView, views: Sequence[ShownView], transition: Transi
     stores = _stores_of(view)
     outputs = zip((one for one in views if one.kind == 'output'), transition.outputs)
     changed = [change for one, change in outputs if change.action != KEEP_STATE and _reads_any(one, [view], views)]
-    if not changed or (stores and all(store in transition.origins for store in stores)):
-        return {'name': view.name, 'action': KEEP_STATE, 'detail': 'it is unchanged' if stores else 'it has no state'}
     if not stores:
-        return {'name': view.name, 'action': AT_POSITION, 'detail': 'it has no state'}
+        return {'name': view.name, 'action': AT_POSITION if changed else KEEP_STATE, 'detail': 'it has no state'}
+    # The view may still have changed: sum() and avg() keep the same state.
+    if not changed or all(store in transition.origins for store in stores):
+        return {'name': view.name, 'action': KEEP_STATE, 'detail': 'it keeps its state'}
     return {'name': view.name, 'action': changed[0].action, 'detail': changed[0].detail}

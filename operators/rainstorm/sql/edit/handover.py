@@ -4,6 +4,7 @@
 2. An output may have several versions with sessions. Each emits the sessions that begin in a `Span` of its own.
 3. An earlier version reads those stores of the edited plan that it has in common with it.
 4. An output keeps the columns of its earlier versions until they have finished. Other versions leave them null.
+5. A store that has begun empty never emits a window that may lack earlier rows: it has a `Skip`, or a `Span`.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from ..duckdb.errors import SqlError
 from ..duckdb.text import as_columns, columns, commas, parameter
 from ..meaning import Meaning
 from ..plan import RESULT, Input, Output, Plan, Statement, StoreLayout
-from .store_graph import StoreGraph, Writer, output_store, with_stores, writers_of
+from .store_graph import StoreGraph, Writer, closed_at, output_store, with_stores, writers_of
 
 
 @dataclass(frozen=True)
@@ -76,6 +77,15 @@ class Span:
 
 
 @dataclass(frozen=True)
+class Skip:
+    """The windows of `store` that do not count: those that are closed once `tables` are at the watermark `until`."""
+
+    store: str
+    until: int
+    tables: Sequence[int]
+
+
+@dataclass(frozen=True)
 class Handover:
     """`plan` is the edited query alone. `reads` has, for each table, the columns that the earlier versions read."""
 
@@ -87,15 +97,25 @@ class Handover:
     reads: Sequence[Sequence[OldColumn]] = ()
     needs_order: bool = False
     functions: Mapping[str, str] = field(default_factory=dict)
+    skips: Sequence[Skip] = ()
 
     @property
     def is_over(self) -> bool:
-        return not (self.versions or self.spans)
+        return not (self.versions or self.spans or self.skips)
 
     def graph(self) -> StoreGraph:
         return StoreGraph.of(self.plan, self.stores, self.writers)
 
-    def without(self, versions: Collection[Version], spans: Collection[Span] = ()) -> Handover:
+    def nulled_columns(self, output: int) -> list[str]:
+        """The columns of an output that some emitting version lacks, and therefore sets to null (4)."""
+        versions = [version for version in self.versions if version.output == output]
+        emitted = [{column.name for column in version.columns} for version in versions]
+        own = set(self.plan.each_output()[output].columns)
+        if any(version.session for version in versions):
+            emitted.append(own)
+        return [name for name in sorted(own.union(*emitted)) if any(name not in names for names in emitted)]
+
+    def without(self, versions: Collection[Version], spans: Collection[Span], skips: Collection[Skip]) -> Handover:
         """Also without the stores that only those versions need."""
         graph, own = self.graph(), [store.name for store in self.plan.stores]
         kept = [version for version in self.versions if version not in versions]
@@ -104,6 +124,7 @@ class Handover:
             self,
             versions=kept,
             spans=[span for span in self.spans if span not in spans and span.emitted in (*needed, *own)],
+            skips=[skip for skip in self.skips if skip not in skips and skip.store in (*needed, *own)],
             stores=[store for store in self.stores if store.name in needed],
             writers=[writer for writer in self.writers if writer.store in needed],
             reads=self.reads if kept else (),
@@ -120,7 +141,7 @@ class Handover:
         for writer in (*writers_of(self.plan), *self.writers):
             if writer.store in silent:
                 continue
-            store, query = layout.written(writer.store, self._within_spans(writer))
+            store, query = layout.written(writer.store, self._with_whole_windows(writer))
             if writer.table is None:
                 statements.append(Statement(store, query, list(writer.causes)))
             else:
@@ -140,14 +161,16 @@ class Handover:
     def _no_reads(self) -> list[list[OldColumn]]:
         return [[] for _ in self.plan.inputs]
 
-    def _within_spans(self, writer: Writer) -> str:
-        """(2). The rows of every session are still freed."""
+    def _with_whole_windows(self, writer: Writer) -> str:
+        """(2) and (5). The rows of every session are still freed."""
         layouts = {store.name: store for store in (*self.plan.stores, *self.stores)}
         filtered = {}
         for span in self.spans:
             if writer.store != span.held:
                 start = f'c{len(layouts[span.held].types)}'
                 filtered[span.emitted] = f'(FROM {span.emitted} WHERE {span.contains(start)})'
+        for skip in self.skips:
+            filtered[skip.store] = f'(FROM {skip.store} WHERE NOT {closed_at(layouts[skip.store], skip.until)})'
         return with_stores(writer.query, lambda name: filtered.get(name, name))
 
     def to_json(self) -> dict[str, Any]:
@@ -167,6 +190,7 @@ class Handover:
             [old_columns(read) for read in data['reads']],
             data['needs_order'],
             data['functions'],
+            [Skip(**skip) for skip in data.get('skips', ())],
         )
 
 

@@ -16,6 +16,7 @@ from ..duckdb.syntax import Syntax
 from ..plan import Plan
 from .handover import Handover, OldColumn, Span, Version
 from .kept_stores import KeptStores
+from .partial_windows import PartialWindows
 from .store_graph import Session, StoreGraph, output_store
 from .window_ends import WindowEnds
 
@@ -27,16 +28,16 @@ class Inexact(Exception):
 
 
 class OldVersions:
-    """Until `handover`, versions and spans have the names of the running plan, and `_new_spans` those of the new."""
+    """Until `handover`, versions and spans have the names of the running plan."""
 
     def __init__(
         self, syntax: Syntax, running: Handover, plan: Plan, stores: KeptStores, newest: Sequence[int | None]
     ) -> None:
-        self._syntax, self._ends = syntax, WindowEnds(syntax)
+        self._ends = WindowEnds(syntax)
         self._running, self._plan, self._stores, self._newest = running, plan, stores, newest
         self._versions: list[Version] = []
         self._spans = {span.emitted: span for span in running.spans}
-        self._new_spans: dict[str, Span] = {}
+        self.partial = PartialWindows(self._ends, running, plan, stores, newest)
 
     def _pending(self, output: int) -> list[Version]:
         return [version for version in self._running.versions if version.output == output]
@@ -89,17 +90,26 @@ class OldVersions:
             raise Inexact('would switch between single rows and windows')
         start = max(newest, version.until) if pending else newest
         for store in sorted(gained):
-            known = [closing for closing in self._plan.closings[store] if closing.peaks]
-            ends = [self._ends.passing(closing, self._ends.peak(closing, newest), newest) for closing in known]
-            if not (found := [end for end in ends if end is not None]):
+            end = self._ends.last_partial_end(self._plan.closings[store], newest)
+            if end is None:
                 raise Inexact('has windows over a time that is not a simple function of the event time')
-            start = max(start, min(found))
+            start = max(start, end)
         until = self._ends.common_end([*old.values(), *new.values()], start)
         if until is None:
             raise Inexact('would have windows that never end together with the present ones')
         if self._open_keys(stores.old, old, until).isdisjoint(self._open_keys(stores.new, new, until)):
+            until = self._end_before_longer(old, new, newest) if len(tables) == 1 else None
+        if until is None:
             raise Inexact('would have windows of another length or offset, which repeat or skip some starts')
         return replace(version, until=until, tables=sorted({*tables, *version.tables}))
+
+    def _end_before_longer(self, old: Mapping[str, Sequence[str]], new: Collection[str], newest: int) -> int | None:
+        """For a single operator with a single bound. Its store must begin empty, so that it skips the old starts."""
+        bounds = [bound for own in old.values() for bound in own]
+        closings = [closing for store in new for closing in self._plan.closings.get(store, ())]
+        if len(bounds) != 1 or len(closings) != 1 or any(store in self._stores.carried for store in new):
+            return None
+        return self._ends.end_before_longer(bounds[0], closings[0], newest)
 
     def _open_keys(self, graph: StoreGraph, windows: Mapping[str, Sequence[str]], time: int) -> set[str | None]:
         """The bounds of the first window that is still open at a time, in the last operators."""
@@ -109,23 +119,20 @@ class OldVersions:
     def _finish_sessions(
         self, output: int, sessions: tuple[Session, Session], tables: list[int], times: Sequence[int]
     ) -> Version:
-        stores, (old, new), newest = self._stores, sessions, max(times, default=0)
+        stores, (old, new) = self._stores, sessions
         is_shared = old.held in stores.origins.values() or new.held in stores.origins
         if is_shared or stores.old_signatures.of_session(old) != stores.new_signatures.of_session(new):
             raise Inexact('would find other sessions, because their rows, key or gap change')
         if any(not version.session for version in self._pending(output)):
             raise Inexact('is still finishing the windows of an earlier edit')
-        (closing,) = self._plan.closings[new.extents]
-        last = f'{self._ends.peak(closing, newest)} + to_microseconds({new.gap})' if closing.peaks else None
-        due = last and self._ends.passing(closing, last, newest)
-        if not isinstance(due, int):
+        later = self.partial.whole_sessions(new)
+        if later is None:
             raise Inexact('has sessions over a time that is not a simple function of the event time')
         if times:
-            until, earlier = int(self._syntax.evaluate(f'epoch_us({last})') or 0), self._spans.get(old.emitted)
+            earlier = self._spans.get(old.emitted)
             after = earlier.after if earlier else None
-            self._spans[old.emitted] = Span(old.held, old.extents, old.emitted, after, until, due, tables)
-            self._new_spans[new.emitted] = Span(new.held, new.extents, new.emitted, until, None, due, tables)
-        return replace(self._version(output, tables), until=due, session=old.emitted)
+            self._spans[old.emitted] = Span(old.held, old.extents, old.emitted, after, later.after, later.due, tables)
+        return replace(self._version(output, tables), until=later.due, session=old.emitted)
 
     def _version(self, output: int, tables: list[int]) -> Version:
         plan = self._running.plan
@@ -149,22 +156,20 @@ class OldVersions:
         names.update({**own, **roots})
         writers = [writer.renamed(names) for writer in graph.writers if writer.store in own or writer.store in roots]
         spans = [_renamed(span, names) for span in self._spans.values() if span.emitted in own]
-        for store, origin in carried.items():
-            if span := self._spans.get(origin):
-                (session,) = (one for one in self._stores.new.sessions(carried) if one.emitted == store)
-                spans.append(replace(span, held=session.held, extents=session.extents, emitted=store))
+        skips = [replace(skip, store=own[skip.store]) for skip in self._running.skips if skip.store in own]
         versions = [replace(one, store=names[one.store], session=names.get(one.session, '')) for one in self._versions]
         functions = {**self._running.functions, **self._running.plan.functions}
         called = {name: code for name, code in functions.items() if any(_calls(one.query, name) for one in writers)}
         handover = Handover(
             self._plan,
             versions,
-            [*spans, *self._new_spans.values()],
+            [*spans, *self.partial.spans],
             [replace(graph.stores[store], name=name) for store, name in own.items()],
             writers,
             self._reads() if versions else (),
             bool(versions) and (self._running.needs_order or self._running.plan.needs_order),
             called,
+            [*skips, *self.partial.skips],
         )
         return handover, {**carried, **{name: store for store, name in own.items()}}
 

@@ -14,6 +14,7 @@ from ..plan import CLOCK, RESULT, START, TIME, Plan, StoreLayout
 _READ = re.compile(r"""'[^']*'|"[^"]*"|(?<=FROM )((?:store|earlier)\d+)\b""")
 _BOUND = re.compile(r'coalesce\(c\d+ < (.*?), false\)\)(?= AND \(\0|\) OR \(\(\0|\)\)$)', re.DOTALL)
 _ANY_WATERMARK = re.compile(parameter(rf'{BEFORE}\.watermark\d+'))
+_ANY_END = re.compile(parameter(rf'{BEFORE}\.ended\d+'))
 _GAP = re.compile(r'to_microseconds\((\d+)\) <= c\d+, true\) AS opens')
 _SESSION_TIME = re.compile(r'min\((c\d+)\), max\(')
 
@@ -26,6 +27,12 @@ def output_store(number: int) -> str:
 def with_stores(query: str, change: Callable[[str], str]) -> str:
     """The query with `change(name)` in place of each store that it reads."""
     return _READ.sub(lambda found: change(found[1]) if found[1] else found[0], query)
+
+
+def closed_at(windows: StoreLayout, watermark: int) -> str:
+    """The condition for the rows of a store of windows that a watermark closes."""
+    assert windows.dead is not None
+    return _ANY_END.sub('false', _ANY_WATERMARK.sub(f'({watermark})::BIGINT', windows.dead))
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from contextlib import closing
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ..._time import iso
 from ...formats.data_types import parse_type
@@ -34,6 +34,7 @@ class Edit:
 
     Attributes:
         newest: The highest event time that the table has had, in microseconds.
+        lateness: The table's allowed lateness before and after the edit, in microseconds, if it is known.
         named: The outputs whose state the user has dropped.
         covered: The outputs that read a view whose state the user has dropped, and `named_stores` has that state.
     """
@@ -43,6 +44,7 @@ class Edit:
     outputs: Sequence[str]
     followed: Sequence[bool]
     newest: Sequence[int | None]
+    lateness: Sequence[tuple[int | None, int | None]]
     named: Collection[int] = ()
     covered: Collection[int] = ()
     named_stores: Collection[str] = ()
@@ -56,7 +58,7 @@ class Obstacle:
 
 @dataclass(frozen=True)
 class OutputChange:
-    """`retyped` leaves out the numbers that only become wider."""
+    """`retyped` leaves out the numbers that only become wider. `nulled` are as in `Handover.nulled_columns`."""
 
     name: str
     action: str
@@ -64,6 +66,7 @@ class OutputChange:
     added: Sequence[str] = ()
     removed: Sequence[str] = ()
     retyped: Sequence[str] = ()
+    nulled: Sequence[str] = ()
 
 
 @dataclass
@@ -114,13 +117,16 @@ class _Decision:
     def transition(self) -> Transition:
         edit, stores = self._edit, self._stores
         self._check_tables()
-        stores.drop(edit.named_stores)
-        for number in range(len(edit.outputs)):
-            if number in edit.named or (number in edit.covered and self._is_changed(number)):
+        # Only a change drops state, so that a repeated command does not drop it again.
+        changed = [number for number in range(len(edit.outputs)) if self._is_changed(number)]
+        for number in changed:
+            stores.drop(stores.new.upstream(output_store(number)).intersection(edit.named_stores))
+            if number in edit.named or number in edit.covered:
                 self._drop_output(number)
         outputs = [self._output(number) for number in range(len(edit.outputs))]
         handover, origins = self._versions.handover()
         self._check_old_versions(handover)
+        outputs = [replace(change, nulled=handover.nulled_columns(number)) for number, change in enumerate(outputs)]
         carried = set(origins.values())
         reloaded = {store for store in stores.old.stores if stores.reloads and stores.is_reloaded(stores.old, store)}
         # Each reader must get a waiting row exactly once, which only a store of the edited plan guarantees.
@@ -150,11 +156,9 @@ class _Decision:
         return is_rewritten or any(stores.differences(number))
 
     def _drop_output(self, number: int) -> None:
-        """A changed output keeps what it can. One that is not changed has been named to start it again."""
+        """A changed output keeps what it can."""
         stores, store = self._stores, output_store(number)
         _, gained = stores.differences(number)
-        if not self._is_changed(number):
-            stores.drop(stores.state_of(stores.new, store))
         stores.drop(name for name in gained if name not in stores.origins)
         if not self._described[number][1].append_only:
             stores.drop([store])
@@ -164,14 +168,19 @@ class _Decision:
         is_changed = self._is_changed(number)
         has_lost_state = not stores.dropped.isdisjoint(stores.new.upstream(output_store(number)))
         self._check_lookups(number)
+        is_permitted = number in edit.named or number in edit.covered
+        of_clocks = self._changes_of_lateness(number)
         if not (is_changed or has_lost_state):
-            return OutputChange(name, KEEP_STATE, self._versions.keep(number) or 'it is unchanged')
+            notes = [self._versions.keep(number) or ('it keeps its state' if of_clocks else 'it is unchanged')]
+            notes += of_clocks
+            if is_permitted:
+                notes.append('nothing is dropped, because --drop-state applies only to what the edit changes')
+            return OutputChange(name, KEEP_STATE, '; '.join(notes))
         old, new = self._described[number]
         added = [column for column in new.columns if column not in old.columns]
         removed = [column for column in old.columns if column not in new.columns]
         retyped = [column for column, kind in old.columns.items() if not _widens(kind, new.columns.get(column, kind))]
-        action, detail = DROPPED, 'it starts empty, so its results count only the rows from now on'
-        is_permitted = number in edit.named or number in edit.covered
+        action, detail = DROPPED, ''
         if not self._can_restart(number):
             detail = 'it cannot start from now'
         elif has_lost_state and not is_permitted:
@@ -183,7 +192,25 @@ class _Decision:
                 if not is_permitted:
                     remedy = f'pass --drop-state {name} to compute it from the rows that arrive from now on'
                     self._refuse(f'{name} {reason}', remedy)
+        detail = '; '.join([detail or self._losses(number), *of_clocks])
         return OutputChange(name, action, detail, added, removed, retyped)
+
+    def _changes_of_lateness(self, number: int) -> list[str]:
+        """They change which rows an output gets, but none of its statements."""
+        notes = []
+        for table in sorted(self._stores.new.tables(output_store(number))):
+            name, (old, new) = self._edit.plan.inputs[table].name, self._edit.lateness[table]
+            if old is not None and new is not None and old != new:
+                notes.append(f'the lateness of {name} changes from {old / 1e6:.15g}s to {new / 1e6:.15g}s')
+        return notes
+
+    def _losses(self, number: int) -> str:
+        """Describes an output whose state is dropped."""
+        notes = ['it starts empty, so its results count only the rows from now on']
+        notes += self._versions.partial.describe(number)
+        if not self._described[number][1].append_only:
+            notes.append('each delivered row stays until its key gets a new result, even if the new query omits it')
+        return '; '.join(notes)
 
     def _exactly(self, number: int) -> tuple[str, str]:
         """Raises Inexact."""
@@ -232,13 +259,16 @@ class _Decision:
         edit = self._edit
         names = ' '.join(dict.fromkeys(f'--drop-state {edit.outputs[one.output]}' for one in handover.versions))
         remedy = f'{UNDO}, or pass {names} to give up the open windows'
+        if not all(self._is_changed(version.output) for version in handover.versions):
+            remedy = f'{UNDO} until those windows have closed'
         for spec, read in zip(edit.plan.inputs, handover.reads):
             for column in (column for column in read if spec.columns.get(column.name, column.type) != column.type):
                 self._refuse(f'the open windows need {column.name} of {spec.name} as {column.type}', remedy)
         for function, code in handover.functions.items():
             if edit.plan.functions.get(function) != code:
                 problem = f'the open windows need the function {function} as it was'
-                self._refuse(problem, f'keep {function}, and give the new function another name')
+                remedy_for_function = f'keep the old {function} in functions=, and add the new one under another name'
+                self._refuse(problem, remedy_for_function)
         for version in handover.versions:
             kinds = self._described[version.output][1].columns
             for column in (one for one in version.columns if not _widens(one.type, kinds.get(one.name, one.type))):

@@ -1,0 +1,96 @@
+"""Finds the windows and sessions that the stores of an edited plan must not emit, because they may lack earlier rows.
+
+A store that begins empty skips every window that a row up to the newest one could belong to. A store that is carried
+keeps skipping what it did. An earlier version emits those windows, unless the user has dropped its state.
+
+If the newest row is from 10:03:10, a new hop() of four minutes skips the windows that begin by 10:03, and end by 10:07.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import cached_property
+
+from ..._time import iso
+from ..plan import Plan
+from .handover import Handover, Skip, Span
+from .kept_stores import KeptStores
+from .store_graph import Session, output_store
+from .window_ends import WindowEnds
+
+
+class PartialWindows:
+    """Stores have their names in the edited plan. Use it only after all state has been dropped."""
+
+    def __init__(
+        self, ends: WindowEnds, running: Handover, plan: Plan, stores: KeptStores, newest: Sequence[int | None]
+    ) -> None:
+        self._ends, self._running, self._plan, self._stores, self._newest = ends, running, plan, stores, newest
+
+    @cached_property
+    def skips(self) -> list[Skip]:
+        carried, earlier = self._stores.carried, {skip.store: skip for skip in self._running.skips}
+        skips = [replace(earlier[origin], store=store) for store, origin in carried.items() if origin in earlier]
+        for store, closings in self._plan.closings.items():
+            newest = self._newest_in(store)
+            if store in carried or newest is None or not self._stores.new.window_bounds(store):
+                continue
+            until = self._ends.last_partial_end(closings, newest)
+            if until is not None:
+                skips.append(Skip(store, until, self._timed_tables(store)))
+        return skips
+
+    @cached_property
+    def spans(self) -> list[Span]:
+        carried, earlier = self._stores.carried, {span.extents: span for span in self._running.spans}
+        spans = []
+        for session in self._stores.new.sessions(self._stores.new.stores):
+            if session.extents in carried:
+                span = earlier.get(carried[session.extents])
+            else:
+                span = None if self._newest_in(session.extents) is None else self.whole_sessions(session)
+            if span is not None:
+                spans.append(replace(span, held=session.held, extents=session.extents, emitted=session.emitted))
+        return spans
+
+    def whole_sessions(self, session: Session) -> Span | None:
+        """Those that begin more than a gap after the newest row. None if that time is not known."""
+        (closing,) = self._plan.closings[session.extents]
+        if not closing.peaks:
+            return None
+        newest = self._newest_in(session.extents) or 0
+        last = f'{self._ends.peak(closing, newest)} + to_microseconds({session.gap})'
+        due = self._ends.passing(closing, last, newest)
+        if due is None:
+            return None
+        after, tables = self._ends.microseconds(last), self._timed_tables(session.extents)
+        return Span(session.held, session.extents, session.emitted, after, None, due, tables)
+
+    def describe(self, output: int) -> list[str]:
+        """What an output loses if no earlier version finishes its windows."""
+        stores = self._stores
+        state = stores.state_of(stores.new, output_store(output))
+        ends = {skip.store: skip.until for skip in self.skips if skip.store in state}
+        starts = {span.extents: span.after for span in self.spans if span.extents in state and span.after is not None}
+        notes = []
+        if ends:
+            notes.append(f'it skips the windows that end by {iso(max(ends.values()))}, which may lack earlier rows')
+        if starts:
+            last = iso(max(starts.values()))
+            notes.append(f'it skips the sessions that begin by {last}, which may lack earlier rows')
+        _, gained = stores.differences(output)
+        others = state.intersection(self._plan.closings).difference(ends, starts)
+        if any(store not in stores.carried and self._newest_in(store) is not None for store in others):
+            notes.append('warning: its first windows may lack earlier rows, or repeat ones that it has delivered')
+        elif any(store in gained and store in stores.carried for store in others):
+            notes.append('warning: it takes over the windows of another output, which may repeat delivered starts')
+        return notes
+
+    def _timed_tables(self, store: str) -> list[int]:
+        tables = sorted(self._stores.new.tables(store, only_followed=True))
+        return [table for table in tables if self._plan.inputs[table].is_timed]
+
+    def _newest_in(self, store: str) -> int | None:
+        times = [self._newest[table] for table in self._timed_tables(store)]
+        return max((time for time in times if time is not None), default=None)
