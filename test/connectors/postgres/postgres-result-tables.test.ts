@@ -304,7 +304,7 @@ new.to(url('stepped') + '&again=append', apply=True)`,
     ]);
   }
   const select = `SELECT * FROM '${db.url('new')}'`;
-  await db.place.done(t, ['sql', select, '--to', db.url('queried'), '--overwrite']);
+  await db.place.done(t, ['sql', select, '--to', db.url('queried'), '--replace-rows']);
   const near = (table: string) =>
     db.sql(`SELECT id, trim_scale(a), b, c, trim_scale(d), e FROM ${table}`);
   t.deepEqual(await near('queried'), await near('new'));
@@ -367,8 +367,9 @@ testSchema(
     db.place.write('in.csv', 'n\n1\n');
     const url = db.url('totals').replace('//test@', '//clerk@');
     const words = ['sql', "FROM 'in.csv'", '--to', url, '--replace-rows'];
-    const { stdout } = await db.place.run([...words, '--dry-run', '--json']);
-    t.like(JSON.parse(stdout).sinks, [{ action: 'replace', rowsDeleted: null }]);
+    const shown = await db.place.run([...words, '--dry-run', '--json']);
+    t.is(shown.code, 0, shown.stderr);
+    t.like(JSON.parse(shown.stdout).sinks, [{ action: 'replace', rowsDeleted: null }]);
     const { code, stderr } = await db.place.run(words);
     t.is(code, 1);
     t.regex(stderr.replace(/\s+/g, ' '), /row-level security has kept .*add a policy for DELETE/);
