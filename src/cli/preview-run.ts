@@ -1,6 +1,6 @@
 /** Asks the data directory or the cluster what a `run` would do. */
-import { existsSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { existsSync, rmSync } from 'node:fs';
+import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { DryRun, Submitted } from '../api/index.ts';
@@ -44,7 +44,8 @@ async function askDirectory(run: Run, dir: string): Promise<Submitted> {
     );
   } finally {
     local.end();
-    if (temporary !== null) await rm(temporary, { recursive: true, force: true });
+    // Synchronous, because this process adds a file to the folder when a killed operator exits.
+    if (temporary !== null) rmSync(temporary, { recursive: true, force: true });
   }
 }
 
