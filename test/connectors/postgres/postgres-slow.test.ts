@@ -271,14 +271,17 @@ for (const [name, { settings = [], rewrite }] of Object.entries<{
   'appends to the names of sessions': { settings: [ADDS_HOST] },
   'replaces the names of sessions @long': { rewrite: withoutTag },
 })) {
-  withPooler(`slow is told from cut off behind a pooler that ${name}`, async (t, task) => {
-    const relay = await relayToPooler(t, ...settings);
-    if (rewrite !== undefined) relay.rewrite = rewrite;
-    const user = 'member'; // psql's sessions have no tag either
-    const connection = await task.connect(t, urlThrough(relay, 't', user));
-    t.deepEqual(await task.outlast(connection.query('SELECT pass()')), [{ pass: 't' }]);
-    await expectTimeout(t, task, relay, { user });
-  });
+  withPooler(
+    `a slow session differs from a lost one behind a pooler that ${name}`,
+    async (t, task) => {
+      const relay = await relayToPooler(t, ...settings);
+      if (rewrite !== undefined) relay.rewrite = rewrite;
+      const user = 'member'; // psql's sessions have no tag either
+      const connection = await task.connect(t, urlThrough(relay, 't', user));
+      t.deepEqual(await task.outlast(connection.query('SELECT pass()')), [{ pass: 't' }]);
+      await expectTimeout(t, task, relay, { user });
+    },
+  );
 }
 
 withPooler('a slow statement completes if the pooler allows no probe @long', async (t, task) => {
