@@ -15,17 +15,13 @@ from .._table import Dialect, TableReader
 from ..formats.data_types import parse_type
 from ..graph.nodes import Map, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, QueryOutput
-from ..runtime.query.binding import (
-    SAMPLE_BYTES,
-    Binding,
-    Schema,
-    compile_known,
-    declared_types,
-    summary_of,
-    types_of_unguessed,
-)
+from ..runtime.query.binding import Binding
+from ..runtime.query.declarations import declared_types, types_of_unguessed
+from ..runtime.query.plan_summary import summary_of
+from ..runtime.query.planning import compile_known
 from ..runtime.query.result_form import ResultReaders
 from ..runtime.query.rows import as_columns, sample_of, values_of
+from ..runtime.query.schema import SAMPLE_BYTES, Schema
 from ..runtime.query.type_choices import compile_choosing
 from ..sql.api import (
     FILENAME,

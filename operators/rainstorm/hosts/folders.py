@@ -8,7 +8,7 @@ import re
 from ..formats.data_types import format_type, parse_type
 from ..graph.nodes import Source
 from ..graph.query import ROWS
-from ..runtime.query.binding import Choice
+from ..runtime.query.schema import Choice
 from ..sql.api import CSV_OBJECTS, FILENAME, common_type, infer_columns, text_uses
 
 TYPE_CHECKING = False
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from ..formats.data_types import DataType
     from ..graph.query import Query, TableInput
-    from ..runtime.query.binding import Schema
+    from ..runtime.query.schema import Schema
 
     Facts = Mapping[str, Any]
 

@@ -11,7 +11,8 @@ if TYPE_CHECKING:
 
     from ..graph.graph import Graph
     from ..graph.query import Query, TableInput
-    from ..runtime.query.binding import Binding, Schema
+    from ..runtime.query.binding import Binding
+    from ..runtime.query.schema import Schema
 
 
 def _sources_of(graph: Graph, tables: Iterable[TableInput]) -> list[str]:

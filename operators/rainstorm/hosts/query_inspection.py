@@ -7,7 +7,7 @@ import re
 from itertools import zip_longest
 
 from ..graph.fusion import FusedQuery
-from ..runtime.query.binding import tables_of
+from ..runtime.query.planning import tables_of
 from ..runtime.query.results import output_names
 from ..sql.api import MERGE, RESULT, describe_views, uncompiled_views
 

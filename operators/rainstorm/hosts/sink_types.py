@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ..graph.nodes import Sink
 from ..graph.query import ROWS
-from ..runtime.query.binding import DIGITS
+from ..runtime.query.schema import DIGITS
 from ..sql.api import copied_columns
 
 TYPE_CHECKING = False
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from ..graph.graph import Graph
     from ..graph.query import Query
-    from ..runtime.query.binding import Schema
+    from ..runtime.query.schema import Schema
 
 
 def apply_sink_types(graph: Graph, node: Query, schemas: Sequence[Schema], types: Mapping[str, str]) -> None:

@@ -16,7 +16,9 @@ from dataclasses import replace
 from ..formats.data_types import format_type, parse_type
 from ..graph.nodes import Source
 from ..graph.query import CHANGES, MESSAGES, ROWS, Query, TableClock
-from ..runtime.query.binding import Choice, compile_known, declared_types
+from ..runtime.query.declarations import declared_types
+from ..runtime.query.planning import compile_known
+from ..runtime.query.schema import Choice
 from ..sql.api import SqlError
 
 TYPE_CHECKING = False
@@ -27,7 +29,8 @@ if TYPE_CHECKING:
     from ..graph.graph import Graph
     from ..graph.nodes import Node
     from ..graph.query import TableInput
-    from ..runtime.query.binding import Binding, Schema
+    from ..runtime.query.binding import Binding
+    from ..runtime.query.schema import Schema
 
     Facts = Mapping[str, Any]
     # By the number of a table and the name of a column.

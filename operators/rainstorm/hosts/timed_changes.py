@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
     from ..graph.graph import Graph
     from ..graph.query import Query
-    from ..runtime.query.binding import Schema
+    from ..runtime.query.schema import Schema
 
 
 def add_order_facts(graph: Graph, node: Query, schemas: Sequence[Schema], sources: Mapping[str, Any]) -> None:

@@ -3,7 +3,7 @@ import { isPipe, type SourceSpec } from '../../job/index.ts';
 import { type RecordFormat, recordFormatOf } from '../../kernels/index.ts';
 import { type SampledJob, SourceSample } from './source-sample.ts';
 
-/** The text from which the types of columns are inferred; `runtime/query/binding.py` takes as much. */
+/** The text from which the types of columns are inferred; `runtime/query/schema.py` takes as much. */
 export const SAMPLE_BYTES = 256 * 1024;
 /** Each file costs about a millisecond. */
 const FILES_MAX = 100;

@@ -14,8 +14,8 @@ from rainstorm import _warnings
 from rainstorm.graph import query as forms
 from rainstorm.graph.nodes import GraphError
 from rainstorm.runtime.context import UnsupportedError
-from rainstorm.runtime.query.binding import Schema
 from rainstorm.runtime.query.rows import sample_of
+from rainstorm.runtime.query.schema import Schema
 from rainstorm.sql.api import CHANGES, CSV_OBJECTS, JSON_LINES, Csv, Table, View, compile_query, infer_columns
 from rainstorm.sql.read import new_fields
 

@@ -6,7 +6,8 @@ import unittest
 from halves import long
 from local_process import LocalProcess
 from rainstorm.graph.fusion import Fusions
-from rainstorm.runtime.query.binding import Binding, Schema
+from rainstorm.runtime.query.binding import Binding
+from rainstorm.runtime.query.schema import Schema
 
 HEAD = """import rainstorm
 from rainstorm import sql

@@ -18,7 +18,7 @@ from local_process import LocalProcess
 from rainstorm._connection import SIZES, Connection
 from rainstorm.api import query as api
 from rainstorm.hosts import combining
-from rainstorm.runtime.query import binding as query_binding
+from rainstorm.runtime.query import planning
 from rainstorm.runtime.query import step as query
 from rainstorm.runtime.query.state import ViewState
 from rainstorm.runtime.query.step import QueryOperator
@@ -138,7 +138,7 @@ BUGS = [
 ]
 
 
-def compiled_once(text: str, tables: Any, *_: Any, compile_query: Any = query_binding.compile_query) -> Any:
+def compiled_once(text: str, tables: Any, *_: Any, compile_query: Any = planning.compile_query) -> Any:
     if repr(tables) not in PLANS:
         PLANS[repr(tables)] = compile_query(text, tables)
     return PLANS[repr(tables)]
@@ -146,7 +146,7 @@ def compiled_once(text: str, tables: Any, *_: Any, compile_query: Any = query_bi
 
 @opens_many_workers
 @mock.patch.multiple(api, outline_of=cache(api.outline_of), parse_sql_type=cache(api.parse_sql_type))
-@mock.patch.object(query_binding, 'compile_query', compiled_once)
+@mock.patch.object(planning, 'compile_query', compiled_once)
 @mock.patch.object(query, 'monotonic', lambda: 1.0)
 class Guards(unittest.TestCase):
     def test_each_scenario_commits_every_sum_once(self) -> None:

@@ -11,7 +11,8 @@ from unittest import mock
 from harness import opens_many_workers
 from local_process import LocalProcess
 from rainstorm.api import query as api
-from rainstorm.runtime.query.binding import Binding, Schema
+from rainstorm.runtime.query.binding import Binding
+from rainstorm.runtime.query.schema import Schema
 from rainstorm.sql.parts import part_view
 from rainstorm.sql.run import view
 from sql_model.job import MARKER, Job

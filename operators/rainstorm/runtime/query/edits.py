@@ -28,7 +28,7 @@ from ...sql.api import (
 from ..chunk import END, NEVER
 from ..clock import Clock, newest_in
 from ..context import UnsupportedError
-from .binding import compile_final, tables_of
+from .planning import compile_final, tables_of
 from .results import output_names, output_operators
 from .sink_keys import TABLE_PREFIX
 from .tables import refusing

@@ -7,7 +7,7 @@ given type, and their split in the table's clock. Earlier releases did not store
 from __future__ import annotations
 
 from ...sql.api import NOT_GIVEN, merged_given
-from .binding import SAMPLE_BYTES
+from .schema import SAMPLE_BYTES
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

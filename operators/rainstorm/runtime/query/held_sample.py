@@ -7,9 +7,9 @@ from functools import reduce
 from ...graph.nodes import Source
 from ...graph.query import ROWS, Query
 from ...sql.api import NOT_GIVEN, merged_given
-from .binding import SAMPLE_BYTES, Schema
 from .held_batches import given_of
 from .python_values import spelled_lines
+from .schema import SAMPLE_BYTES, Schema
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from ..chunk import Chunk
     from ..context import Context
-    from .binding import Schema
+    from .schema import Schema
 
 
 def marked_records(chunk: Chunk, schema: Schema, context: Context) -> Sequence[Any]:

@@ -19,8 +19,8 @@ from ..chunk import CHUNK_RECORDS, Chunk
 from ..context import UnsupportedError
 from ..operator import Operator, StatefulOperator
 from ..sinks import LineSink
-from .binding import TIME_TYPES
 from .merged_keys import MergedKeys
+from .planning import TIME_TYPES
 from .sink_keys import SinkKeys, is_proven
 
 TYPE_CHECKING = False

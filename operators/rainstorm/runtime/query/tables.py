@@ -39,16 +39,19 @@ from ...state.store import IncompatibleJobError
 from ..chunk import FOREVER, Chunk
 from ..context import Failure, UnsupportedError
 from ..operator import StatefulOperator
-from .binding import SAMPLE_BYTES, Binding, Schema, compile_known, detects_decimals, guessed_columns
+from .binding import Binding
 from .column_history import check_columns, extended
 from .csv_checks import may_have_stray_quote, retried_row
+from .declarations import guessed_columns
 from .held_batches import joined
 from .held_sample import sample_held
 from .marked_records import marked_records
+from .planning import compile_known
 from .python_values import PLACES_MAX, spelled_lines
 from .queue import Queue, QueuedBatch
 from .result_form import ResultReaders
 from .rows import csv_format, is_plain_json, plain_csv, rows_of, values_of
+from .schema import SAMPLE_BYTES, Schema, detects_decimals
 from .state import ViewState
 from .type_choices import compile_sampled
 

@@ -14,7 +14,9 @@ from itertools import chain, combinations, islice
 from ...graph.nodes import Map
 from ...graph.query import OPTIONS
 from ...sql.api import SqlError, column_of_path, default_alias, sql_type
-from .binding import Choice, compile_final, declared_types, guessed_columns
+from .declarations import declared_types, guessed_columns
+from .planning import compile_final
+from .schema import Choice
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -22,7 +24,7 @@ if TYPE_CHECKING:
 
     from ...graph.query import Query
     from ...sql.api import Plan
-    from .binding import Schema
+    from .schema import Schema
 
     # The number of a table, and the name of a column.
     Column = tuple[int, str]

@@ -30,7 +30,9 @@ from ...sql.api import (
     needed_spellings,
     sql_type,
 )
-from .binding import Binding, compile_final, type_with
+from .binding import Binding
+from .planning import compile_final
+from .schema import type_with
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

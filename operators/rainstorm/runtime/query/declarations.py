@@ -1,0 +1,65 @@
+"""Matches the types that the user has declared with a table's columns. They override its schema."""
+
+from __future__ import annotations
+
+from ...sql.api import (
+    default_alias,
+    sql_type,
+)
+from .schema import DIGITS, Schema
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+
+    from ...graph.query import Query, TableInput
+    from .binding import Binding
+
+def guessed_columns(node: Query, table: TableInput, schema: Schema) -> set[str]:
+    """The columns that may widen. Those whose types the user has declared do not."""
+    return set(schema.guessed).difference(declared_types(node, table, schema))
+
+
+def types_of_unguessed(node: Query, stored: Binding) -> dict[str, str]:
+    """The shared declarations, without those for columns whose types the stored plan has guessed."""
+    inferred = {one.name: one.inferred for one in stored.plan.inputs} if stored.plan else {}
+    tables = list(zip(node.tables, stored.schemas))
+    return {
+        name: kind
+        for name, kind in node.types.items()
+        if not any(declared_column(name, table, schema) in inferred.get(table.name, ()) for table, schema in tables)
+    }
+
+
+def table_columns(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
+    own, declared = schema.columns or {}, declared_types(node, table, schema)
+    return {**own, **{name: _with_encoding(kind, own.get(name, '')) for name, kind in declared.items()}}
+
+
+def _with_encoding(declared: str, own: str) -> str:
+    """INTERVAL and BLOB name neither the unit in which the source counts a duration, nor how it spells bytes."""
+    is_encoded = 'duration(' in own or 'binary(' in own
+    return own if is_encoded and sql_type(own) == sql_type(declared) else declared
+
+
+def declared_types(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
+    """Those that the user has given to columns of the table, or to the columns that they are copied into."""
+    copied = {name: 'string' if kind == DIGITS else kind for name, kind in schema.copied.items()}
+    shared = {column: kind for name, kind in node.types.items() if (column := declared_column(name, table, schema))}
+    return {**copied, **shared, **{spelled_column(name, schema) or name: kind for name, kind in table.types.items()}}
+
+
+def declared_column(name: str, table: TableInput, schema: Schema) -> str | None:
+    """The column that COLUMN or TABLE.COLUMN means in this table. The latter adds one that the sample lacks."""
+    if found := spelled_column(name, schema):
+        return found
+    for prefix in (f'{table.name}.', f'{default_alias(table.name)}.'):
+        if name.startswith(prefix):
+            column = name.removeprefix(prefix)
+            return spelled_column(column, schema) or column
+    return name if schema.columns is None else None
+
+
+def spelled_column(name: str, schema: Schema) -> str | None:
+    """As in SQL, the case of a name need not match."""
+    columns = schema.columns or {}
+    return name if name in columns else next((one for one in columns if one.lower() == name.lower()), None)

@@ -1,0 +1,158 @@
+"""Compiles a query over the schemas of its tables and the user's declarations."""
+
+from __future__ import annotations
+
+from ...formats.data_types import parse_type
+from ...graph.query import CHANGES, OPTIONS, ROWS
+from ...sql.api import (
+    COMMAS,
+    COMMAS_IN_TEXT,
+    COMMAS_OR_LISTS,
+    SKIP,
+    Meaning,
+    Plan,
+    SqlError,
+    Table,
+    column_of_path,
+    compile_query,
+    default_alias,
+    is_number,
+    json_meanings,
+)
+from .declarations import declared_column, declared_types, spelled_column, table_columns
+from .result_form import check_form, compile_in_form
+from .schema import DIGITS, NUMBER_TYPES, Schema
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from ...graph.query import Query, TableInput
+
+TIME_TYPES = ('timestamp', 'timestamp_ns', 'timestamptz', 'timestamptz_ns', 'date')
+# Stands for the columns that `types=` does not name.
+UNDECLARED = 'a column that is not in types'
+
+
+def compile_known(node: Query, schemas: Sequence[Schema]) -> Plan | None:
+    """The plan, if it does not depend on columns that are still unknown. Raises SqlError."""
+    unknown = [table for table, schema in zip(node.tables, schemas) if schema.columns is None]
+    if not unknown:
+        return compile_final(node, schemas)
+    if not all(table.types or node.types for table in unknown):
+        return None
+    try:
+        probe = _compile(node, schemas, {UNDECLARED: 'string'})
+    except SqlError:
+        return None  # if the query is at fault, the error returns once the columns are known
+    return None if any(UNDECLARED in columns for columns in probe.used.values()) else _compile(node, schemas, {})
+
+
+def compile_final(node: Query, schemas: Sequence[Schema], like: Plan | None = None) -> Plan:
+    """A table without a sample has only the columns in `types=`. `like` is the running plan. Raises SqlError."""
+    tables = list(zip(node.tables, schemas))
+    for name in node.types:
+        if not any(declared_column(name, table, schema) for table, schema in tables):
+            listed = ', '.join(dict.fromkeys(column for one in tables for column in table_columns(node, *one)))
+            sampled = [default_alias(table.name) for table, schema in tables if schema.columns]
+            remedy = f' If only later rows have it, name its table too, as in {sampled[0]}.{name}.' if sampled else ''
+            raise SqlError(
+                f'a type is declared for {name}, but no table has that column. The columns are: {listed}.{remedy}'
+            )
+    plan = _compile(node, schemas, {}, like)
+    for table, schema in tables:
+        for name in declared_types(node, table, schema):
+            if schema.columns is not None and name not in (*schema.columns, *plan.used[table.name]):
+                problem = f'{table.name} has no such column, and the query does not read it'
+                raise SqlError(f'a type is declared for {name}, but {problem}. Check the spelling.')
+    return plan
+
+
+def tables_of(node: Query, schemas: Sequence[Schema], extra: dict[str, str] | None = None) -> dict[str, Table]:
+    """The tables as the compiler gets them. Those without a sample also have the columns `extra`."""
+    return {table.name: _table(node, table, schema, extra or {}) for table, schema in zip(node.tables, schemas)}
+
+
+def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like: Plan | None = None) -> Plan:
+    tables = tables_of(node, schemas, extra)
+    arguments = node.text, tables, node.python_functions, node.time_zone, like
+    plan = compile_in_form(node, lambda prefers_changes: compile_query(*arguments, prefers_changes), like is not None)
+    if any(schema.followed for schema in schemas):
+        check_form(node, plan)
+    clocked = {table.name for table in node.tables if table.has_own_clock}
+    for one in plan.inputs:
+        if one.name in clocked:
+            one.late = None
+    return plan
+
+
+def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]) -> Table:
+    columns = {**table_columns(node, table, schema), **(extra if schema.columns is None else {})}
+    key = tuple(spelled_column(name, schema) or name for name in table.key or schema.key)
+    changing = schema.form != ROWS or bool(table.key)
+    if table.takes_inserts and changing and schema.form != CHANGES:
+        raise SqlError(f'inserts := true needs changes, but the records of {table.name} replace rows. Remove its key.')
+    if changing and not (key or schema.has_old_rows or table.takes_inserts):
+        remedy = f'Add one, or name unique columns with {OPTIONS["keys"]}.'
+        raise SqlError(f'{table.name} changes, but has no primary key. {remedy}')
+    declared = declared_types(node, table, schema)
+    inferred = tuple(name for name in columns if name not in declared)
+    commas, lists = _comma_columns(schema, declared)
+    spelling = schema.spelling(table.spelling).copy()
+    if schema.commas is not None:
+        unsure = [name for name in commas if schema.commas[name] == COMMAS_IN_TEXT and not schema.are_commas_usual]
+        spelling.update({'commas': commas, 'cast': [], 'unsure': unsure})
+    if digits := [name for name, kind in schema.copied.items() if kind == DIGITS and columns[name] == 'string']:
+        spelling['digits'] = digits
+    found = Table(
+        {**columns, **dict.fromkeys(lists, 'string')},
+        followed=schema.followed,
+        key=key,
+        changing=changing,
+        has_null_keys=schema.has_old_rows and bool(schema.key) and not table.key,
+        time=table.time if not changing and columns.get(table.time or '') in TIME_TYPES else None,
+        inferred=inferred if schema.is_inferred else tuple(one for one in inferred if _may_round(schema, one)),
+        doubts={path: one for path, one in schema.doubts.items() if column_of_path(path) in inferred},
+        is_open=schema.columns is not None,
+        filename=schema.filename,
+        spelling=spelling,
+        lists={name: columns[name] for name in lists},
+        meanings=_meanings(schema, columns, inferred),
+        is_versioned=schema.is_versioned,
+        database=schema.database,
+        has_commits=schema.database is not None and table.is_direct,
+        is_sequential=schema.is_sequential,
+    )
+    return found.as_inserts(SKIP) if table.takes_inserts and changing else found
+
+
+def _meanings(schema: Schema, columns: Mapping[str, str], inferred: Sequence[str]) -> dict[str, Meaning]:
+    """A declared type takes the place of a meaning."""
+    meanings = {}
+    for name, fields in schema.meanings.items():
+        meaning = Meaning.from_json(fields)
+        if name in inferred:
+            meanings[name] = meaning.of_column(columns[name]).widened(schema.wider.get(name))
+        elif meaning.is_marked and name in columns:
+            meanings.update(json_meanings({name: columns[name]}))
+    return meanings
+
+
+def _comma_columns(schema: Schema, declared: Mapping[str, str]) -> tuple[list[str], list[str]]:
+    """Those that are read with decimal commas, and those for which the query decides that."""
+    commas, lists = list[str](), list[str]()
+    for name, kind in (schema.commas or {}).items():
+        if kind == COMMAS_IN_TEXT:
+            commas.append(name)
+        elif name not in declared:
+            (commas if kind == COMMAS else lists).append(name)
+        elif kind in (COMMAS, COMMAS_OR_LISTS) and is_number(parse_type(declared[name])):
+            commas.append(name)
+    return commas, lists
+
+
+def _may_round(schema: Schema, name: str) -> bool:
+    """Whether a cast could bend the values of another Parquet file, such as 007. Avro's rules promote numbers."""
+    kind = (schema.columns or {}).get(name, '')
+    is_numeric = 'double' in kind or bool(NUMBER_TYPES.fullmatch(kind))
+    return schema.schema_id is None and name in schema.guessed and is_numeric

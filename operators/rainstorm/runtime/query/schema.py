@@ -1,0 +1,230 @@
+"""The columns and key of one table of a query, apart from the user's options.
+
+What a source declares comes first, then a sample. A table that has neither at submission, such as the output of a
+Python step, is sampled from its first records, and the query is compiled then.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import asdict, dataclass, field, replace
+from typing import NamedTuple
+
+from ...formats.data_types import format_type, parse_type
+from ...graph.nodes import Source
+from ...graph.query import CHANGES, ROWS
+from ...sql.api import (
+    COMMA_KINDS,
+    COMMAS_IN_TEXT,
+    CSV_OBJECTS,
+    FIELDS_MAX,
+    JSON_LINES,
+    NOT_GIVEN,
+    PATH_SEPARATOR,
+    REQUEST,
+    Plan,
+    Spelling,
+    ambiguous_columns,
+    are_maps,
+    as_column,
+    column_of_path,
+    deep_recursion,
+    has_known_keys,
+    infer_columns,
+    named_objects,
+    null_paths,
+    reads_only_members,
+    with_members,
+    with_points,
+    with_text_for_null,
+)
+from .csv_checks import check_header
+from .rows import current_rows
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from typing import Any
+
+    from ...formats.data_types import DataType
+    from ...graph.query import Query, TableInput
+
+SAMPLE_BYTES = 256 * 1024
+# In `Schema.copied`: a number that is passed on as text, so that it keeps all its digits.
+DIGITS = 'digits'
+NUMBER_TYPES = re.compile(r'(list<)*(u?int\d+|float|double|decimal\(([12]?\d|3[0-8]),\d+\))>*')
+_LISTS_KEYS = re.compile(r'\bjson_(keys|exists|structure|each|tree)\b', re.IGNORECASE)
+
+
+class Choice(NamedTuple):
+    """Another type that a column could have (`type_choices.py`). It `shows` 'always', 'in types' or 'never'."""
+
+    kind: str
+    doubts: dict[str, str]
+    shows: str
+
+
+@dataclass
+class Schema:
+    """What is known about a table apart from the user's options. `columns` is None until there is a sample."""
+
+    form: str
+    followed: bool
+    columns: dict[str, str] | None = None
+    key: list[str] = field(default_factory=list)
+    is_inferred: bool = False
+    doubts: dict[str, str] = field(default_factory=dict)  # as in `Table`
+    is_csv: bool = False  # an empty field is null
+    is_partitioned: bool = False  # only the records of one key are in order
+    is_log: bool = False  # as in `TableInput`
+    # The columns with a decimal comma, if the user has not named them and the file has some, or has semicolons.
+    decimals: list[str] | None = None
+    ambiguous: list[str] = field(default_factory=list)  # as in `Spelling`
+    guessed: list[str] = field(default_factory=list)  # the columns whose types may widen
+    wider: dict[str, str] = field(default_factory=dict)  # the types that values after the sample have needed
+    tried: dict[str, list[str]] = field(default_factory=dict)  # as in `Guesses`
+    empty: list[str] = field(default_factory=list)  # the paths in `doubts` that take the type of their first values
+    schema_id: int | None = None  # that of the columns in a schema registry
+    filename: str | None = None  # as in `Table`
+    has_values: bool = False  # each record is the value of the column `json`
+    has_old_rows: bool = False  # an update or a delete comes with the whole old row, so the table needs no key
+    # The `comma_kind` of each column with decimal commas that the reader leaves. None unless they are to be detected.
+    commas: dict[str, str] | None = None
+    named: list[str] = field(default_factory=list)  # as in `Guesses`
+    meanings: dict[str, dict[str, Any]] = field(default_factory=dict)  # the fields of each `Meaning`
+    is_versioned: bool = False  # as in `Table`
+    database: int | None = None  # as in `Table`; it is set only in a query with lookup(), or if `is_sequential`
+    is_sequential: bool = False  # as in `Table`; it is set only for changes in timed()
+    is_one_file: bool = False  # it is set only for keyed rows in timed() with an idle time
+    choices: dict[str, Choice] | None = None  # by column, until the query has been compiled
+    copied: dict[str, str] = field(default_factory=dict)  # the types that the sink declares (`hosts/sink_types.py`)
+
+    def take_layout(self, table: TableInput, layout: Mapping[str, Any]) -> None:
+        """`layout` has the `delimiter`, `names` and `decimals` that were detected in a CSV file."""
+        dialect = table.origin.form.dialect if isinstance(table.origin, Source) else None
+        if dialect and dialect.decimal in (None, 'auto') and (layout['decimals'] or layout['delimiter'][0] == ';'):
+            self.decimals = [layout['names'][place] for place in layout['decimals']]
+        if detects_decimals(table):
+            self.commas = {}
+
+    @property
+    def are_commas_usual(self) -> bool | None:
+        """As in `Guesses`."""
+        return None if self.commas is None else self.decimals is not None
+
+    def detect_maps(self, node: Query, table: TableInput, data: bytes) -> None:
+        """Call this before `sample`. Objects whose keys are data are values too."""
+        is_free = self.form == ROWS and not (self.is_csv or table.key or table.clock)
+        if is_free and isinstance(table.origin, Source) and table.origin.form.takes_values and not self.has_values:
+            self.has_values = are_maps(data, node.text)
+
+    def sample(
+        self,
+        data: bytes,
+        declared: Mapping[str, str],
+        spelling: Spelling | None = None,
+        sql: str = '',
+        given: DataType = NOT_GIVEN,
+        is_whole: bool = False,
+    ) -> None:
+        """Infer the columns that are not declared from what `rows_of` has made of some records, for the query `sql`."""
+        data = as_column(data) if self.has_values else data if self.form == ROWS else current_rows(data)
+        if not data and not declared:
+            return
+        if self.commas is not None:
+            data, self.commas = with_points(data, self.decimals is not None)
+        if self.decimals is not None:
+            self.ambiguous = ambiguous_columns(data, [*self.decimals, *(self.commas or ())])
+        layout = CSV_OBJECTS if self.is_csv else JSON_LINES
+        inferred, doubts = infer_columns(data, layout, self.spelling(spelling or {}), given) if data else ({}, {})
+        if self.is_csv:
+            check_header(list(inferred))
+        if maps := [name for name, kind in inferred.items() if 'map<' in kind and name not in declared]:
+            structs, struct_doubts = infer_columns(data, layout, self.spelling(spelling or {}), given, FIELDS_MAX)
+            for name in (name for name in maps if structs[name] != inferred[name]):
+                is_picked = bool(sql) and reads_only_members(sql, name, inferred[name])
+                other = Choice(structs[name], _doubts_of(name, struct_doubts), 'never' if is_picked else 'always')
+                # A struct would drop the keys that the sample lacks, and give each object those of the others.
+                if is_picked or (has_known_keys(data, name, is_whole) and not _LISTS_KEYS.search(sql)):
+                    own = Choice(inferred[name], _doubts_of(name, doubts), other.shows)
+                    doubts = {path: one for path, one in doubts.items() if path not in own.doubts} | other.doubts
+                    inferred[name], other = other.kind, own
+                self.choices = {**(self.choices or {}), name: other}
+        self.doubts = {path: one for path, one in doubts.items() if column_of_path(path) not in declared}
+        self.columns, self.empty = {**inferred, **declared}, [path for path, one in self.doubts.items() if not one]
+        # SQLite does not enforce its types, and a later message may have another schema.
+        self.is_inferred, self.guessed = True, list(self.columns)
+        if not self.is_csv:
+            self._add_named_members(data, {name: one for name, one in inferred.items() if name not in declared}, sql)
+        self.widen(self.wider)
+
+    @deep_recursion()
+    def _add_named_members(self, data: bytes, inferred: Mapping[str, str], sql: str) -> None:
+        assert self.columns is not None
+        objects = named_objects(data, inferred, self.empty, sql)
+        self.named = list(dict.fromkeys(path[0] for path in objects))
+        for name in self.named:
+            kind = with_members(parse_type(inferred[name]), objects, (name,))
+            self.columns[name] = format_type(with_text_for_null(kind))
+            self.doubts.update(dict.fromkeys(null_paths(kind, name), ''))
+        for path in objects:
+            self.doubts.pop(PATH_SEPARATOR.join(path), None)
+        self.empty = [path for path, one in self.doubts.items() if not one]
+
+    def widen(self, columns: Mapping[str, str]) -> None:
+        """Give some columns these types, now or once there is a sample. A column may be new, or have had no value."""
+        self.wider = {**self.wider, **columns}
+        self.choices = {name: other for name, other in (self.choices or {}).items() if name not in columns} or None
+        columns = {name: kind for name, kind in columns.items() if not kind.startswith(REQUEST)}
+        for name, kind in columns.items():
+            had = {kind, (self.columns or {}).get(name, kind), *self.tried.get(name, ())}
+            self.tried = {**self.tried, name: sorted(had - {'string'})}  # an empty column may have to return to text
+        if self.columns is not None:
+            if commas := {name: kind for name, kind in columns.items() if kind in COMMA_KINDS}:
+                self.commas = {**(self.commas or {}), **commas}
+                columns.update((name, type_with(kind)) for name, kind in commas.items())
+            types = {name: parse_type(kind) for name, kind in columns.items()}
+            self.columns = {**self.columns, **{name: format_type(with_text_for_null(types[name])) for name in types}}
+            self.guessed = list(dict.fromkeys([*self.guessed, *columns]))
+            self.doubts = {path: one for path, one in self.doubts.items() if column_of_path(path) not in columns}
+            empty = [path for name, kind in types.items() for path in null_paths(kind, name)]
+            self.empty = [path for path in self.empty if path in self.doubts] + empty
+            self.doubts.update(dict.fromkeys(empty, ''))
+
+    def extended_by(self, edited: Schema) -> Schema:
+        """A copy with what the job has decided for an edited query: the types of its sink, and further columns."""
+        schema = replace(self, copied=edited.copied)
+        if self.columns is not None:
+            schema.widen({name: kind for name, kind in (edited.columns or {}).items() if name not in self.columns})
+        return schema
+
+    def spelling(self, declared: Spelling) -> Spelling:
+        return {**declared, 'ambiguous': self.ambiguous} if self.ambiguous else declared
+
+    def take_header(self, names: Sequence[str]) -> None:
+        """The table is a CSV file without rows."""
+        self.columns, self.doubts = dict.fromkeys(names, 'string'), dict.fromkeys(names, '')
+
+    def follow(self, plan: Plan) -> None:
+        """The table is the result of another query."""
+        self.columns = dict(plan.columns)
+        self.meanings = {column: asdict(one) for column, one in plan.meanings.items()}
+        if not plan.append_only:
+            key = [] if plan.may_repeat_nulls else list(plan.key or ())
+            # Earlier releases stored a key without this, and their plans reject nulls in it.
+            self.has_old_rows = self.has_old_rows or not (self.key and key)
+            self.form, self.key = CHANGES, key
+
+
+def _doubts_of(column: str, doubts: Mapping[str, str]) -> dict[str, str]:
+    return {path: example for path, example in doubts.items() if column_of_path(path) == column}
+
+
+def type_with(kind: str) -> str:
+    """The type that one of `COMMA_KINDS` stands for. Any other is returned as it is."""
+    return 'string' if kind == COMMAS_IN_TEXT else 'double' if kind in COMMA_KINDS else kind
+
+
+def detects_decimals(table: TableInput) -> bool:
+    dialect = table.origin.form.dialect if isinstance(table.origin, Source) else None
+    return dialect is not None and dialect.decimal == 'auto'
