@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import random
 import signal
 import subprocess
@@ -13,7 +12,6 @@ from pathlib import Path
 
 import psycopg  # type: ignore[import-not-found]
 from process_usage import cpu_seconds_of, process_tree
-from tables import PASSWORD
 
 POLL_SECONDS = 0.02
 ORDERS_PER_CUSTOMER = 10
@@ -61,7 +59,6 @@ class Shop:
     """A new database with `orders` orders, twice as many items, and a tenth as many customers."""
 
     def __init__(self, port: int, name: str, orders: int) -> None:
-        os.environ['PGPASSWORD'] = PASSWORD
         server = f'postgres://test@127.0.0.1:{port}'
         with psycopg.connect(f'{server}/postgres', autocommit=True) as connection:
             connection.execute(f'CREATE DATABASE {name}'.encode())
@@ -131,8 +128,8 @@ def _query_in_postgres(name: str) -> str:
 class Dashboard:
     """The running job."""
 
-    def __init__(self, shop: Shop, process: subprocess.Popen[bytes]) -> None:
-        self.shop, self.process = shop, process
+    def __init__(self, shop: Shop, process: subprocess.Popen[bytes], log: Path) -> None:
+        self.shop, self.process, self._log = shop, process, log
 
     def catch_up(self) -> None:
         while self.shop.newest_shown() != self.shop.newest_order:
@@ -141,7 +138,7 @@ class Dashboard:
 
     def check_running(self) -> None:
         if self.process.poll() is not None:
-            raise SystemExit(f'the job exited with {self.process.returncode}')
+            raise SystemExit(f'the job exited with {self.process.returncode}:\n{self._log.read_text()}')
 
     def cpu_seconds(self) -> float:
         return cpu_seconds_of(process_tree(self.process.pid))
@@ -157,9 +154,10 @@ def dashboard(executable: str, shop: Shop, folder: Path, freshness: float) -> It
     command = [executable, 'run', 'dashboard.sql', '--follow', '--quiet']
     if '--freshness' in subprocess.run([executable, 'run', '--help'], capture_output=True, text=True).stdout:
         command += ['--freshness', f'{freshness:g}s']
-    with subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL) as process:
+    log = folder.with_suffix('.log')
+    with open(log, 'wb') as errors, subprocess.Popen(command, cwd=folder, stderr=errors) as process:
         try:
-            job = Dashboard(shop, process)
+            job = Dashboard(shop, process, log)
             job.catch_up()
             yield job
             job.catch_up()

@@ -10,7 +10,6 @@ PostgreSQL. The server, pgbench and the job share the machine.
 from __future__ import annotations
 
 import argparse
-import os
 import random
 import re
 import subprocess
@@ -20,7 +19,7 @@ from statistics import median
 from typing import Any
 
 import psycopg  # type: ignore[import-not-found]
-from tables import PASSWORD, server
+from tables import server
 from timed_jobs import parser_with_executable
 
 POLL_SECONDS = 0.002
@@ -99,7 +98,6 @@ def main() -> None:
     for name, default in (('rate', 1000), ('seconds', 60), ('scale', 10), ('port', 21900)):
         parser.add_argument(f'--{name}', type=int, default=default)
     options = parser.parse_args()
-    os.environ['PGPASSWORD'] = PASSWORD
     with server(options.port) as folder:
         measure(options, folder)
 

@@ -273,6 +273,7 @@ def check(ours: object, peers: object) -> None:
 @contextmanager
 def server(port: int) -> Iterator[Path]:
     """Runs PostgreSQL, and yields a folder for other files."""
+    os.environ['PGPASSWORD'] = PASSWORD
     with tempfile.TemporaryDirectory() as name:
         os.chmod(name, 0o755)
         subprocess.run([SERVER_SCRIPT, 'start', str(port), f'{name}/server'], check=True)
@@ -294,7 +295,6 @@ def main() -> None:
     parser.add_argument('--shapes', type=lambda text: text.split(','), default=['plain'])
     parser.add_argument('--port', type=int, default=21600)
     options = parser.parse_args()
-    os.environ['PGPASSWORD'] = PASSWORD
     with server(options.port) as root:
         print('| Case | Shape | RainStorm | Peer | Ratio | Memory |\n|---|---|---|---|---|---|')
         for shape in options.shapes:
