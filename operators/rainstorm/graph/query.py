@@ -154,6 +154,7 @@ class Query(Node):
     time_zone = 'UTC'
     emit: str | None = None  # ROWS or CHANGES, if the user has chosen the form of its results
     result_readers: ResultReaders | None = None  # set by the host that compiles it
+    stored_edition: int | None = None  # likewise: that of the rules of its stored plan
 
     def __init__(
         self, text: str, tables: Sequence[TableInput], inputs: Sequence[Node], types: Mapping[str, str], name: str

@@ -70,6 +70,7 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
             stored = Binding.decode(head['stored'][name]) if name in head['stored'] else None
             sinks, keeps_rows = head.get('sinks', {}), stored is not None and stored.keeps_rows
             node.result_readers = ResultReaders(graph, node, sinks, keeps_rows)
+            node.stored_edition = stored.plan.edition if stored and stored.plan else None
             if stored and _has_tables(node, stored):
                 schemas, fresh = [replace(one) for one in stored.schemas], []
                 keep_sink_types(graph, node, schemas)

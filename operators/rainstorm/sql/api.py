@@ -37,7 +37,7 @@ from .edit.transition import AT_POSITION, DROPPED, KEEP_STATE, UNDO, Edit, Obsta
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
 from .parts.part_plans import KEYED, MERGE, READ
 from .parts.part_view import PartView
-from .plan import RESULT, SKIP, Input, Operator, Plan, Spelling, Table
+from .plan import FIRST_EDITION, LATEST_EDITION, RESULT, SKIP, Input, Operator, Plan, Spelling, Table
 from .read.column_blocks import ColumnBlocks
 from .read.decimal_commas import COMMA_KINDS, COMMAS, COMMAS_IN_TEXT, COMMAS_OR_LISTS, with_points
 from .read.empty_columns import null_paths, with_nulls
@@ -77,11 +77,13 @@ __all__ = [
     'DROPPED',
     'FEWER_PLACES',
     'FILENAME',
+    'FIRST_EDITION',
     'GROUP_FILES',
     'JSON_LINES',
     'KEEP_STATE',
     'KEYED',
     'LABELS_REQUEST',
+    'LATEST_EDITION',
     'LIBRARY_VARIABLE',
     'LIBRARY_VERSION',
     'MERGE',

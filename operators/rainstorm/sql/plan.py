@@ -23,6 +23,11 @@ ARRIVAL = 'rowid'
 COMMIT = 'commit_position'
 # What becomes of the updates, deletes and truncations of a table that stands for its inserts.
 FAIL, SKIP = 'fail', 'skip'
+# The editions of the rules. State fits only the statements that made it, so a running query keeps its edition when it
+# is compiled again, as for an edit or for wider types. A rule that generates other statements needs a new edition.
+FIRST_EDITION = 0
+LEVEL_COST = 1  # the cost of a change does not grow with the state
+LATEST_EDITION = LEVEL_COST
 # The members that are stored only if they are set.
 _OPTIONAL_OF_INPUTS = (
     'has_null_keys',
@@ -44,6 +49,7 @@ _OPTIONAL_OF_PLANS = (
     'late_counts',
     'has_clock',
     'time_zone',
+    'edition',
 )
 
 
@@ -335,6 +341,7 @@ class Plan:
     has_clock: bool = False
     # None for UTC.
     time_zone: str | None = None
+    edition: int = FIRST_EDITION
     # These two are not stored, because an edit needs them only of the plan that it has just compiled: the key columns
     # of the stores of windows and sessions, and the stores whose input is never retracted.
     closings: dict[str, list[Closing]] = field(default_factory=dict, compare=False)

@@ -8,10 +8,7 @@ from base64 import b64decode, b64encode
 from dataclasses import dataclass, field, replace
 
 from ...graph.query import ROWS
-from ...sql.api import (
-    Handover,
-    Plan,
-)
+from ...sql.api import FIRST_EDITION, Handover, Plan
 from .result_form import has_final_rows
 from .schema import NUMBER_TYPES, Choice, Schema
 
@@ -111,6 +108,8 @@ class Binding:
             later.update((name, one) for name, one in members.items() if one is not getattr(Schema, name))
         copied = [one.pop('copied') for one in schemas]
         data = {**vars(self), 'schemas': schemas, 'plan': self.plan and self.plan.to_json(), 'guesses': guesses}
+        if self.plan and self.plan.edition:  # nor in a plan
+            data['edition'] = data['plan'].pop('edition')
         if self.sinks is None:
             del data['sinks']
         data.update(origin=self.origin and vars(self.origin), handover=self.handover and self.handover.to_json())
@@ -140,7 +139,7 @@ class Binding:
             others['origin'] = Origin(**data['origin'])
         if 'handover' in data:
             others['handover'] = Handover.from_json(data['handover'])
-        plan = data['plan'] and Plan.from_json(data['plan'])
+        plan = data['plan'] and Plan.from_json({**data['plan'], 'edition': data.get('edition', FIRST_EDITION)})
         if plan and 'guesses' not in data:
             _distrust_numbers(schemas, plan)
         return Binding(schemas, plan, **others)

@@ -8,6 +8,7 @@ from ...sql.api import (
     COMMAS,
     COMMAS_IN_TEXT,
     COMMAS_OR_LISTS,
+    LATEST_EDITION,
     SKIP,
     Meaning,
     Plan,
@@ -76,7 +77,12 @@ def tables_of(node: Query, schemas: Sequence[Schema], extra: dict[str, str] | No
 def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like: Plan | None = None) -> Plan:
     tables = tables_of(node, schemas, extra)
     arguments = node.text, tables, node.python_functions, node.time_zone, like
-    plan = compile_in_form(node, lambda prefers_changes: compile_query(*arguments, prefers_changes), like is not None)
+    edition = LATEST_EDITION if node.stored_edition is None else node.stored_edition
+
+    def compile_plan(prefers_changes: bool) -> Plan:
+        return compile_query(*arguments, prefers_changes, edition)
+
+    plan = compile_in_form(node, compile_plan, like is not None)
     if any(schema.followed for schema in schemas):
         check_form(node, plan)
     clocked = {table.name for table in node.tables if table.has_own_clock}

@@ -25,7 +25,7 @@ from ..duckdb.text import (
     with_keys_of,
 )
 from ..duckdb.types import variants_of
-from ..plan import START, TIME, Closing, Input, Operator, Statement, StoreLayout
+from ..plan import LATEST_EDITION, START, TIME, Closing, Input, Operator, Statement, StoreLayout
 from .cast_keys import keeps_distinct, with_cast_keys
 from .event_time import BEFORE, NOW
 from .notes import Label, Notes, StoreNote
@@ -94,8 +94,8 @@ class Recomputation:
 
 
 class Builder:
-    def __init__(self, database: Database, syntax: Syntax, inputs: list[Input]) -> None:
-        self.database, self.syntax, self.inputs = database, syntax, inputs
+    def __init__(self, database: Database, syntax: Syntax, inputs: list[Input], edition: int = LATEST_EDITION) -> None:
+        self.database, self.syntax, self.inputs, self.edition = database, syntax, inputs, edition
         self.stores: list[StoreLayout] = []
         self.statements: list[Statement] = []
         self.operators: list[Operator] = []

@@ -17,7 +17,7 @@ from ..duckdb.syntax import Tree, walk
 from ..duckdb.text import columns, commas, distinct_names, identifier, parameter
 from ..duckdb.types import from_duck, parse_duck
 from ..meaning import json_meanings
-from ..plan import ARRIVAL, RESULT, Input, Output, Plan, Table
+from ..plan import ARRIVAL, LATEST_EDITION, RESULT, Input, Output, Plan, Table
 from ..read.new_fields import known_fields
 from ..script.copies import check_key
 from ..script.script import output_name, with_materialized_views
@@ -55,16 +55,18 @@ def compile_query(
     time_zone: str = UTC,
     like: Plan | None = None,
     prefers_changes: bool = False,
+    edition: int = LATEST_EDITION,
 ) -> Plan:
     """Compiles a query over `tables`, whose names are those that `find_tables` returns.
 
     `like` is a running plan of the query with other types, whose rules the new one keeps if it can.
     With `prefers_changes`, deduplication and window functions give changes even if their rows could be final.
+    `edition` selects the rules of an earlier release (`plan.py`). That of `like` takes precedence.
 
     Raises:
         SqlError: The query is invalid or refused.
     """
-    options = functions, time_zone, like, prefers_changes
+    options = functions, time_zone, like, prefers_changes, like.edition if like else edition
     return trying_money_as_text(lambda typed: _compile_query(sql, typed, *options), tables)
 
 
@@ -75,13 +77,14 @@ def _compile_query(
     time_zone: str,
     like: Plan | None,
     prefers_changes: bool,
+    edition: int,
 ) -> Plan:
     digests = {one.name: one.digest() for one in functions if one.name.lower() in sql.lower()}
     with closing(Database(time_zone=time_zone)) as database:
         check_names(database, functions)
         PythonCalls(database, functions)
         compiler = _Compiler(database, sql, tables)
-        compiler.like, compiler.prefers_changes = like, prefers_changes
+        compiler.like, compiler.prefers_changes, compiler.edition = like, prefers_changes, edition
         for destination, names in zip(compiler.query.script.destinations, compiler.names):
             check_key(sql, destination, names)
         watched = compiler.tables_with_visible_fields()
@@ -121,7 +124,8 @@ def compile_with_notes(
     with closing(Database(time_zone=like.time_zone or UTC)) as database:
         PythonCalls(database, functions)
         compiler = trying_money_as_text(lambda typed: _Compiler(database, sql, typed), tables)
-        query, syntax, compiler.like = compiler.query, compiler.syntax, like
+        query, syntax = compiler.query, compiler.syntax
+        compiler.like, compiler.edition = like, like.edition
         views = [one['key'] for one in query.node['cte_map']['map'] if one['key'] in query.script.texts]
         names = {view: cte_columns(database, syntax, query.node, view) for view in views}
         names.update((output_name(n), one) for n, one in enumerate(compiler.names))
@@ -141,6 +145,7 @@ class _Compiler(BoundQuery):
     has_clock = False
     like: Plan | None = None
     prefers_changes = False
+    edition = LATEST_EDITION
     _table_stores = 0  # how many of the first stores belong to changing tables
 
     @property
@@ -228,7 +233,7 @@ class _Compiler(BoundQuery):
             inputs[-1].take_traits(table)
             positions.append([names.index(one) for one in kept])
             inputs[-1].computed_time = view.computed(inputs[-1], positions[-1]) if view else None
-        builder = Builder(self.database, self.syntax, inputs)
+        builder = Builder(self.database, self.syntax, inputs, self.edition)
         sources = [(source(builder, n, is_static), positions[n]) for n, is_static in enumerate(static)]
         self._table_stores = len(builder.stores)
         return builder, sources
@@ -352,6 +357,7 @@ class _Compiler(BoundQuery):
             insert_only=builder.insert_only,
             has_clock=self.has_clock,
             time_zone=None if self.database.time_zone == UTC else self.database.time_zone,
+            edition=self.edition,
         )
 
 
