@@ -185,7 +185,7 @@ export class Commands {
       prepare: async () => void (await this.#act(await decided())),
     });
     if (retried.kind === 'edited') return this.#act(await decided());
-    if (retried.kind === 'anew')
+    if (retried.kind === 'needs-new-run')
       return this.carryOut({ ...command, verb: 'rerun', reason: retried.reason });
     if (retried.kind === 'taken') {
       const decision = (await deciding)?.decision;

@@ -1,6 +1,6 @@
 /**
- * Releases up to fcae8d84 stored why a job ended only as a sentence. These are their words, so none may change.
- * A leader also stores only the sentence while its cluster has such a node.
+ * Releases up to fcae8d84 stored why a job ended only as a message. These are their exact words, so none may change.
+ * A leader also stores only the message while its cluster has such a node.
  */
 import type { JobCause } from '../control/index.ts';
 

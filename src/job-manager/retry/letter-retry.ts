@@ -1,5 +1,5 @@
 /**
- * Takes dead letters of a job in again, after its script was mended.
+ * Retries the dead letters of a job, after its script was fixed.
  *
  * The letters go to the tasks at which they died, as one more producer of them; `job/retries.ts` says what that
  * means there. This part decides it, with the job at rest:
@@ -12,8 +12,8 @@
  *   N2  A letter that is in an entry is not taken in by another one: the same request again adds nothing.
  *   N3  A running job pauses for it and continues; `watch` does not show the pause.
  *   N4  Where an operator has answered the end of its input, as with totals, another answer would stand beside
- *       the first one. There, and where its state comes from the source, nothing is written and the caller is
- *       told to run the job anew.
+ *       the first one. There, and where its state comes from the source, nothing is written and the caller
+ *       has to start a new run.
  *   N5  The destination is as the job has left it, or nothing is done.
  *   N6  No other request starts or moves the job's tasks while a retry is being decided (`betweenRetries`).
  */
@@ -79,7 +79,7 @@ export type Retried =
   /** `mayContinue` has said no, and nothing was changed. */
   | { readonly kind: 'edited' }
   /** Only a new run over all inputs gives the right results (N4). */
-  | { readonly kind: 'anew'; readonly reason: string };
+  | { readonly kind: 'needs-new-run'; readonly reason: string };
 
 export class LetterRetry {
   readonly #options: LetterRetryOptions;
@@ -135,7 +135,7 @@ export class LetterRetry {
     // a running job pauses for the retry, which `watch` does not show (N3)
     const retried = await leader.whileResting(job, () => this.#takeAtRest(wish, true));
     if (retried.kind === 'taken') return { ...retried, atWork: true };
-    if (retried.kind !== 'anew') return retried;
+    if (retried.kind !== 'needs-new-run') return retried;
     const { name } = this.#record(job);
     throw fault('RETRY_LATER', { name, job: job.slice(0, 8), reason: retried.reason });
   }
@@ -164,7 +164,7 @@ export class LetterRetry {
       throw fault('RETRY_NEEDS_STREAM', { name: record.name, job: job.slice(0, 8) });
     }
     const reason = letters.length === 0 ? null : await this.#reasonToRerun(record, letters);
-    if (reason !== null && !begun) return { kind: 'anew', reason };
+    if (reason !== null && !begun) return { kind: 'needs-new-run', reason };
     await this.#checkDestination(record, plan);
     if ((await wish.mayContinue?.()) === false) return { kind: 'edited' };
     await prepare?.();
