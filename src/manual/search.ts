@@ -7,6 +7,7 @@
  *
  * so that `late` ranks the section "Late records" above a passing mention, and "the" counts for next to nothing.
  */
+import { isErrorCode } from './error-list.ts';
 import { type Block, parseBlocks } from './markdown.ts';
 import { readPage, type Topic, topics } from './topics.ts';
 
@@ -40,7 +41,9 @@ interface Passage {
 
 /** The best matches as a page of Markdown, or null if the manual has none of the words. */
 export function searchManual(query: string): string | null {
-  const sections = topics.flatMap(sectionsOf);
+  // The messages of all errors would crowd out the pages that explain a word.
+  const searched = topics.filter((topic) => (topic === 'errors') === isErrorCode(query));
+  const sections = searched.flatMap(sectionsOf);
   const ranked = rank(sections.flatMap(passagesOf), query);
   if (ranked.length === 0) return null;
 

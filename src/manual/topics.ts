@@ -1,6 +1,7 @@
 /** The topics of the manual and where their pages are stored. */
 import { readFileSync } from 'node:fs';
 import { assert, embedded } from '../core/index.ts';
+import { errorList } from './error-list.ts';
 
 /** The packager embeds all pages as one JSON object under this name, which only `help TOPIC` reads. */
 const MANUAL = 'manual.json';
@@ -55,6 +56,7 @@ export const groups = {
     'postgres-reference': 'options, requirements, transactions, migrations and mirrors',
     api: 'the Python package, with every parameter',
     commands: 'commands, options, environment variables and exit codes',
+    errors: 'the code and the message of every error',
     'job-files': 'YAML job files, and operators in any language',
     formats: 'format detection, time formats and column types',
     semantics: 'keys, order, failed calls, retries and state in Python jobs',
@@ -105,9 +107,13 @@ export function readPage(name: HelpName): string {
     assert(section !== undefined, `the page ${topic} has the section ${title}`);
     return `${section}\nThis is a section of a [longer page](${topic}.md).\n`;
   }
-  if (embedded === null) return readFileSync(new URL(`${name}.md`, import.meta.url), 'utf8');
+  return name === 'errors' ? `${storedPage(name)}\n${errorList()}` : storedPage(name);
+}
+
+function storedPage(topic: Topic): string {
+  if (embedded === null) return readFileSync(new URL(`${topic}.md`, import.meta.url), 'utf8');
   const pages: Record<Topic, string> = JSON.parse(embedded[MANUAL]);
-  return pages[name];
+  return pages[topic];
 }
 
 /** The section of `rainstorm help` that lists the topics. */

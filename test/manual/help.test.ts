@@ -1,5 +1,6 @@
 /** `rainstorm help` prints the manual. */
 import test from 'ava';
+import { faultTable } from '../../src/core/index.ts';
 import { parseBlocks, readPage, renderPage, topics } from '../../src/manual/index.ts';
 import { command } from '../cli/helpers.ts';
 import { rainstorm } from '../helpers/processes.ts';
@@ -64,6 +65,14 @@ test('help finds an option, a term, a setting and the answer to a question', asy
     const { stdout } = await command(dir, ['help', ...query.split(' ')]);
     t.regex(stdout, answer, query);
   }
+});
+
+test('help errors lists every code, and a search finds an error only by its code', async (t) => {
+  const dir = tmpDir(t);
+  const { stdout } = await command(dir, ['help', 'errors']);
+  for (const code of Object.keys(faultTable)) t.true(stdout.includes(`\n\`${code}\` `), code);
+  t.regex((await command(dir, ['help', 'JOB_FAILED'])).stdout, /the job <name> failed/);
+  t.notRegex((await command(dir, ['help', 'unreadable'])).stdout, /JOB_FILE_UNREADABLE/);
 });
 
 test('every page fits 80 columns outside its code, which is printed unchanged', (t) => {
