@@ -7,6 +7,20 @@ import { type FieldRef, type JobSpec, NO_FIELD, type SourceSpec } from './job-sp
 import { isMainPart, queriesOf, type StoredQuery } from './queries.ts';
 import type { StagePart } from './stage-part.ts';
 
+type QueryPlan = NonNullable<StoredQuery['plan']>;
+type StoredOperator = QueryPlan['operators'][number];
+
+export interface ExplainedOperator extends StoredOperator {
+  /** What the cost of a change grows with. Absent if it does not depend on the size of the state. */
+  readonly costGrowsWith?: string;
+}
+
+export interface ExplainedQuery extends Pick<StoredQuery, 'step' | 'partitioning'> {
+  readonly plan:
+    | (Omit<QueryPlan, 'operators'> & { readonly operators: readonly ExplainedOperator[] })
+    | null;
+}
+
 export interface ExplainedStage {
   readonly name: string;
   readonly kind: string;
@@ -18,7 +32,7 @@ export interface ExplainedStage {
   /** For a part of a Python file: the written stage, how the part runs, and its steps. */
   readonly part?: Pick<StagePart, 'of' | 'mode' | 'steps'>;
   /** Its SQL steps. A plan is null while the columns of a table are unknown. */
-  readonly queries?: readonly Pick<StoredQuery, 'step' | 'plan' | 'partitioning'>[];
+  readonly queries?: readonly ExplainedQuery[];
   readonly processes: number;
   /** `single`: one task gets every record. `hash`: the key chooses the task. */
   readonly routing: 'single' | 'hash';
@@ -94,9 +108,7 @@ function explainStage(plan: JobPlan, stage: number): ExplainedStage {
   const { name, kind, tasks, tasksAtFirst } = stageOf(plan, stage);
   const { run, protocol, keyBy, processes, part } = stageSpecOf(plan, stage);
   const from = inputNames(plan.spec, stage);
-  const queries = (isMainPart(part) ? queriesOf(plan.spec, { part }) : []).map((one) => {
-    return { step: one.step, plan: one.plan, partitioning: one.partitioning };
-  });
+  const queries = (isMainPart(part) ? queriesOf(plan.spec, { part }) : []).map(explainQuery);
   return {
     name,
     kind: protocol === 'none' ? 'pass-through' : kind,
@@ -130,4 +142,15 @@ function reasonFor(plan: JobPlan, stage: number, from: readonly string[]): strin
   return readsSources
     ? 'the engine reads the sources, and operators run in processes of their own'
     : `it runs a different operator process than ${inputs}`;
+}
+
+function explainQuery({ step, plan, partitioning }: StoredQuery): ExplainedQuery {
+  const explained = plan && { ...plan, operators: plan.operators.map(explainOperator) };
+  return { step, plan: explained, partitioning };
+}
+
+/** A growing cost is stored at the end of the rule, because earlier releases refuse an unknown field. */
+function explainOperator(operator: StoredOperator): ExplainedOperator {
+  const [rule, costGrowsWith] = operator.rule.split('; cost grows with ');
+  return { ...operator, rule, ...(costGrowsWith && { costGrowsWith }) };
 }

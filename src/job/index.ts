@@ -45,6 +45,7 @@ export { headlineOf } from './exception-line.ts';
 export type { Guarantees } from './explain-plan.ts';
 export {
   type ExplainedPlan,
+  type ExplainedQuery,
   type ExplainedSink,
   type ExplainedStage,
   explainPlan,

@@ -16,6 +16,9 @@ START = 'start'  # the first flush
 TIME = 'time'  # a watermark has moved
 CLOCK = 'clock'  # the job's clock has moved
 
+# Ends the rule of an operator whose cost is not level. As a member, earlier releases would refuse it.
+GROWS = '; cost grows with '
+
 RESULT = 'result'
 # As the last term of `Plan.order`, it leaves ties in the order in which they were stored.
 ARRIVAL = 'rowid'
@@ -135,6 +138,11 @@ class Operator:
     rule: str
     key: tuple[str, ...]
     state: str
+
+    @property
+    def grows(self) -> str:
+        """What the cost of a change grows with. Empty if it does not depend on the size of the state."""
+        return self.rule.partition(GROWS)[2]
 
 
 @dataclass

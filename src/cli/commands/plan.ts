@@ -5,6 +5,7 @@ import { guaranteesOf } from '../../connectors/index.ts';
 import { isFault } from '../../core/index.ts';
 import {
   type ExplainedPlan,
+  type ExplainedQuery,
   type ExplainedSink,
   type ExplainedStage,
   explainPlan,
@@ -12,7 +13,6 @@ import {
   isPipe,
   type JobSpec,
   type QueryResults,
-  type StoredQuery,
 } from '../../job/index.ts';
 import { previewJob } from '../../job-manager/index.ts';
 import { isResting } from '../../leader/index.ts';
@@ -126,7 +126,7 @@ function stateText(rule: string, state: string): string {
   return `grows without bound${isLimited ? ', but only with new keys' : ''}`;
 }
 
-function queryLines(explained: Pick<StoredQuery, 'step' | 'plan' | 'partitioning'>): string[] {
+function queryLines(explained: ExplainedQuery): string[] {
   const { step, plan: query, partitioning } = explained;
   if (query === null)
     return [`query ${step}: planned when its first rows arrive, because its columns are unknown`];
@@ -147,6 +147,11 @@ function queryLines(explained: Pick<StoredQuery, 'step' | 'plan' | 'partitioning
       : renderTable(titles, rows)
           .split('\n')
           .map((row) => `  ${row}`)),
+    ...operators
+      .filter(({ costGrowsWith }) => costGrowsWith !== undefined)
+      .map(
+        ({ name, costGrowsWith }) => `  ${name}: the cost of a change grows with ${costGrowsWith}`,
+      ),
     'key' in partitioning
       ? `  can be partitioned by ${partitioning.key.join(', ')}`
       : `  needs a single task, because ${partitioning.obstacle}`,
@@ -184,7 +189,7 @@ they can describe their steps. A Python file takes the same arguments as with \`
   rainstorm plan revenue.py orders.csv --to revenue.jsonl
 
 For SQL, it reads the column types or a sample of each source, including stdin, and shows each
-operator's rule, key and state.`,
+operator's rule, key and state, and says where the cost of a change grows with that state.`,
   flags: [
     ...REACH_FLAGS,
     'name',

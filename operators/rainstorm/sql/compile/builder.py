@@ -25,7 +25,7 @@ from ..duckdb.text import (
     with_keys_of,
 )
 from ..duckdb.types import variants_of
-from ..plan import LATEST_EDITION, START, TIME, Closing, Input, Operator, Statement, StoreLayout
+from ..plan import GROWS, LATEST_EDITION, LEVEL_COST, START, TIME, Closing, Input, Operator, Statement, StoreLayout
 from .cast_keys import keeps_distinct, with_cast_keys
 from .event_time import BEFORE, NOW
 from .notes import Label, Notes, StoreNote
@@ -138,8 +138,10 @@ class Builder:
         """What `net` must compare beside the columns, if these are numbered from `start`."""
         return variants_of(columns(relation.width, start), self.expression_types(relation, relation.columns))
 
-    def describe(self, name: str, rule: str, key: Sequence[str], state: str) -> None:
-        """Begins an operator. Its stores follow."""
+    def describe(self, name: str, rule: str, key: Sequence[str], state: str, grows: str = '') -> None:
+        """Begins an operator. Its stores follow. `grows` completes "cost grows with", if the cost of a change does."""
+        if grows and self.edition >= LEVEL_COST:  # plans of one edition are compared by their rules
+            rule += GROWS + grows
         self.operators.append(Operator(name, rule, tuple(key), state))
         self.notes.add_operator()
         self._store_keys = {}
