@@ -69,6 +69,12 @@ export class BatchWriter {
     return this.#sortedRejections();
   }
 
+  /** Returns only the rejections that need no database. @throws RowRejected; the transaction must then be rolled back */
+  async writeAtOnce(): Promise<Rejection[]> {
+    await this.#applyAll(this.#parse(0, this.#count) ?? []);
+    return this.#sortedRejections();
+  }
+
   /** Writes each row after those that it refers to, only to find rejections. The transaction must be rolled back. */
   async tryParentsFirst(
     references: readonly SelfReference[],
@@ -88,7 +94,7 @@ export class BatchWriter {
   }
 
   get #count(): number {
-    return this.#batch.block?.count ?? this.#batch.records.length;
+    return sizeOf(this.#batch);
   }
 
   /** The next chunk is parsed while the database writes one. */
@@ -207,9 +213,7 @@ export class BatchWriter {
   async #attempt(rows: readonly IndexedRow[]): Promise<string | null> {
     if (rows.length === 0) return null;
     try {
-      const { isMirror, ofQuery, keys } = this.#rules;
-      const isKeyless = isMirror && !ofQuery && keys.length === 0;
-      for (const run of runsOf(isKeyless ? insertsFirst(rows) : rows)) await this.#apply(run);
+      await this.#applyAll(rows);
       await this.#checkDeferred?.();
       return null;
     } catch (error) {
@@ -218,6 +222,12 @@ export class BatchWriter {
       await this.#table.describe();
       return error.message;
     }
+  }
+
+  async #applyAll(rows: readonly IndexedRow[]): Promise<void> {
+    const { isMirror, ofQuery, keys } = this.#rules;
+    const isKeyless = isMirror && !ofQuery && keys.length === 0;
+    for (const run of runsOf(isKeyless ? insertsFirst(rows) : rows)) await this.#apply(run);
   }
 
   async #apply(run: readonly IndexedRow[]): Promise<void> {
@@ -232,7 +242,7 @@ export class BatchWriter {
     }
     if (!table.exists) return;
     if (operation === 'truncate') return this.#truncate(index);
-    if (ofQuery && keys.length === 0) return deletions.truncate();
+    if (ofQuery && keys.length === 0) return deletions.truncate({ hasOneRow: true });
     if (operation === 'move') return deletions.move(rows[0], this.#rowAt(index + 1));
     return deletions.delete(rows);
   }
@@ -256,10 +266,17 @@ export class BatchWriter {
     if (keyed.length > 0) await table.write(keyed);
     for (const row of keys.length === 0 ? other.slice(-1) : other) {
       if (table.exists)
-        await (keys.length === 0 ? this.#deletions.truncate() : table.delete([row]));
+        await (keys.length === 0
+          ? this.#deletions.truncate({ hasOneRow: true })
+          : table.delete([row]));
       await table.write([row]);
     }
   }
+}
+
+/** The number of results in a batch that has no `parts`. */
+export function sizeOf(batch: DeliveryBatch): number {
+  return batch.block?.count ?? batch.records.length;
 }
 
 /** The first member of a mirror's row may name the fields whose null is JSON's, and give the exact text of arrays and new SQL types. */

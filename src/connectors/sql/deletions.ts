@@ -29,7 +29,7 @@ export class Deletions {
     return this.#hasPending;
   }
 
-  async truncate(): Promise<void> {
+  async truncate({ hasOneRow = false } = {}): Promise<void> {
     const table = this.#table;
     const children = (await table.children()).filter(
       ({ id, isImmediate }) => isImmediate && !this.emptied.has(id),
@@ -43,7 +43,7 @@ export class Deletions {
       return table.pending.addAll();
     }
     if (isReferenced && (await this.#wouldCascade())) throw keyless();
-    await table.deleteAll();
+    await table.deleteAll({ hasOneRow });
     this.emptied.add(table.id);
   }
 

@@ -15,12 +15,7 @@ import type { ResultBlock } from '../result-block.ts';
 import { USE_NO_ACTION } from './deletions.ts';
 import type { ForeignKey } from './sql-table.ts';
 import type { TableFindings } from './table-findings.ts';
-import type { TableWriter } from './table-writer.ts';
-
-export interface TableBatch {
-  readonly writer: TableWriter;
-  readonly batch: DeliveryBatch;
-}
+import type { TableBatch } from './table-writer.ts';
 
 interface Survey {
   /** The number of the last truncation, or -1. */

@@ -43,6 +43,22 @@ export interface Puts {
   rowAt(index: number): Row | null;
 }
 
+/** A batch, as the progress row of its sink records it. */
+export interface ProgressStep {
+  readonly writer: string;
+  readonly epoch: number;
+  readonly from: number;
+  readonly to: number;
+  /** The `writer` of the row that names the table's owner (`table-owner.ts`); null if the owner is not needed. */
+  readonly ownerRow: string | null;
+}
+
+export interface Advanced {
+  readonly writer: string;
+  /** The `job` of the step's `ownerRow`; null if there is no such row. */
+  readonly owner: string | null;
+}
+
 /** The changes to a table's columns that have made a transaction begin again. */
 export interface EarlyAlterations {
   /** Call it in each transaction, before the table is described. */
@@ -71,12 +87,16 @@ export interface SqlTable {
   readonly exists: boolean;
   /** True if committed rows can vanish while the progress row stays readable. */
   readonly isVolatile: boolean;
+  /** Finds out which of these tables of the group have been altered. Call it before each batch, and before `checkStorage`. */
+  refresh?(ids: readonly string[]): Promise<void>;
   /** Throws if committed rows have vanished. It is called between transactions. */
   checkStorage(delivered: number): Promise<void>;
   /** Parameters are written `$1`, `$2`, and so on. */
   query(sql: string, values?: readonly (string | number)[]): Promise<Record<string, unknown>[]>;
   /** Starts a transaction that commits durably. */
   begin(): Promise<void>;
+  /** Advances those rows of `progress` that still have the epoch and the offset of their step, and locks their owners' rows. */
+  advance?(steps: readonly ProgressStep[]): Promise<Advanced[]>;
   /** @throws RowRejected if a deferred constraint is violated; the transaction is then rolled back */
   commit(): Promise<void>;
   /**
@@ -105,7 +125,8 @@ export interface SqlTable {
   delete(rows: readonly Row[]): Promise<void>;
   /** Gives the row with the key of `from` that of `to`, so that it keeps its other columns. It replaces any other. */
   move(from: Row, to: Row): Promise<void>;
-  deleteAll(): Promise<void>;
+  /** @param hasOneRow the server's limit on the time of a statement need not be lifted */
+  deleteAll(options?: { readonly hasOneRow: boolean }): Promise<void>;
   /** Empties a table that RainStorm created, and drops its old key and all but `columns`. `write` adds what is missing. */
   reshape(columns: readonly string[]): Promise<void>;
   /** Needs a table that exists and has a key. Its methods throw as `write` does. */
@@ -145,7 +166,7 @@ export type Ending = 'commit' | 'rehearse';
 /** The database has rolled back the whole transaction because of one of its rows. */
 export class TransactionRejected extends Error {}
 
-/** The transaction has been rolled back, because the table must be locked or altered before any row is written. */
+/** The transaction has been rolled back, because the table must be locked or altered before any row is written, or needs savepoints. */
 export class BeginAgain extends Error {}
 
 /** Repeats `write`, which writes one batch to these tables, until it no longer throws BeginAgain. */

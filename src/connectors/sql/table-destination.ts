@@ -25,6 +25,7 @@ import type { BatchLimits, DeliveryBatch, Destination, Rejection } from '../dest
 import { failed } from '../external/errors.ts';
 import { changeRejected } from '../external/mirror-errors.ts';
 import { RowRejected } from '../types/row.ts';
+import { sizeOf } from './batch-writer.ts';
 import {
   type Ending,
   type SqlTable,
@@ -79,6 +80,7 @@ class TableDestination implements Destination {
   }
 
   async #deliver(batch: DeliveryBatch, ending: Ending): Promise<readonly Rejection[]> {
+    await this.#table.refresh?.([this.#table.id]);
     await this.#table.checkStorage(batch.from);
     const rejections = await withEarlyAlterations([this.#table], () =>
       this.#append(batch, ending).catch((error: unknown) => {
@@ -157,14 +159,14 @@ class TableDestination implements Destination {
 
   async #begin(batch: DeliveryBatch): Promise<void> {
     await this.#table.begin();
-    await this.#writer.fence(batch);
+    await TableWriter.fence([{ writer: this.#writer, batch }]);
     await this.#table.locks?.takeNeeded();
     await this.#writer.prepare(batch);
   }
 }
 
 async function countOf(batch: DeliveryBatch): Promise<number> {
-  if (batch.parts === undefined) return batch.block?.count ?? batch.records.length;
+  if (batch.parts === undefined) return sizeOf(batch);
   let count = 0;
   for await (const block of batch.parts()) count += block.count;
   return count;

@@ -5,9 +5,9 @@
 import type { DeliveryBatch, GroupDestination } from '../destination.ts';
 import { changeRejected } from '../external/mirror-errors.ts';
 import { RowRejected } from '../types/row.ts';
-import { inForeignKeyOrder, type TableBatch } from './foreign-key-order.ts';
+import { inForeignKeyOrder } from './foreign-key-order.ts';
 import { type Ending, TransactionRejected, withEarlyAlterations } from './sql-table.ts';
-import { type TableSink, TableWriter } from './table-writer.ts';
+import { type TableBatch, type TableSink, TableWriter } from './table-writer.ts';
 
 /** Takes ownership of the connection that the tables share. @throws FENCED */
 export async function openTableGroup(sinks: readonly TableSink[]): Promise<GroupDestination> {
@@ -43,6 +43,7 @@ class TableGroup implements GroupDestination {
       const batch = batches[i];
       return batch === null ? [] : [{ writer, batch }];
     });
+    await this.#writers[0].table.refresh?.(tables.map(({ writer }) => writer.table.id));
     for (const { writer, batch } of tables) await writer.table.checkStorage(batch.from);
     await withEarlyAlterations(
       tables.map(({ writer }) => writer.table),
@@ -53,7 +54,7 @@ class TableGroup implements GroupDestination {
   async #write(tables: readonly TableBatch[], ending: Ending): Promise<void> {
     const [lead] = this.#writers;
     await lead.table.begin();
-    for (const { writer, batch } of tables) await writer.fence(batch);
+    await TableWriter.fence(tables);
     await lead.table.locks?.takeNeeded();
     for (const { writer, batch } of tables) await writer.prepare(batch);
     const steps = await inForeignKeyOrder(tables);

@@ -73,11 +73,27 @@ export async function checkOwner(
   table: SqlTable,
   { mayInherit = false } = {},
 ): Promise<void> {
-  if (!ownsRows(context.spec) && context.spec.previousOwners === undefined) return;
+  const ownerRow = ownerRowToCheck(context, table);
+  if (ownerRow === null) return;
   const sql = `SELECT job FROM ${table.progress} WHERE writer = $1 ${table.forShare}`;
-  const [row] = await table.query(sql, [rowOf(table)]);
-  if (row === undefined) return; // (4)
-  const [id, name, restored] = parseOwner(String(row.job));
+  const [row] = await table.query(sql, [ownerRow]);
+  if (row === undefined) return; // only earlier releases have written the table (4)
+  await checkFoundOwner(context, table, String(row.job), { mayInherit });
+}
+
+/** The `writer` of the owner's row; null if the sink shares its table with any job. */
+export function ownerRowToCheck({ spec }: Context, table: SqlTable): string | null {
+  return ownsRows(spec) || spec.previousOwners !== undefined ? rowOf(table) : null;
+}
+
+/** Like `checkOwner`, for the `job` of a row that the transaction has locked. */
+export async function checkFoundOwner(
+  context: Context,
+  table: SqlTable,
+  job: string,
+  { mayInherit = false } = {},
+): Promise<void> {
+  const [id, name, restored] = parseOwner(job);
   const isOwner = restored === undefined ? id === ownId(context) : restored === jobId(context);
   if (isOwner || (mayInherit && context.spec.previousOwners?.includes(id))) return;
   await table.query('ROLLBACK');

@@ -5,13 +5,21 @@ import type { DeliveryBatch, Rejection } from '../destination.ts';
 import { failed, fenced, temporary } from '../external/errors.ts';
 import { changeRejected } from '../external/mirror-errors.ts';
 import { RowReader, RowRejected } from '../types/row.ts';
-import { BatchWriter, type RowRules } from './batch-writer.ts';
+import { advanceEach } from './advance-each.ts';
+import { BatchWriter, LOADED_ROWS_MIN, type RowRules, sizeOf } from './batch-writer.ts';
 import { Deletions } from './deletions.ts';
 import type { SinkMemory } from './sink-memory.ts';
-import type { SqlTable } from './sql-table.ts';
+import { BeginAgain, type ProgressStep, type SqlTable } from './sql-table.ts';
 import { markContinued } from './table-contents.ts';
 import { declaredRow, referencedProblem } from './table-findings.ts';
-import { checkNotReplaced, checkOwner, inherit, takeOver } from './table-owner.ts';
+import {
+  checkFoundOwner,
+  checkNotReplaced,
+  checkOwner,
+  inherit,
+  ownerRowToCheck,
+  takeOver,
+} from './table-owner.ts';
 import { keyColumns, PROGRESS_TABLE } from './table-settings.ts';
 
 /** The rejections of a transaction are held in memory until it commits. */
@@ -24,6 +32,11 @@ export interface TableSink {
   readonly table: SqlTable;
   readonly epoch: number;
   readonly memory: SinkMemory;
+}
+
+export interface TableBatch {
+  readonly writer: TableWriter;
+  readonly batch: DeliveryBatch;
 }
 
 export class TableWriter {
@@ -39,6 +52,8 @@ export class TableWriter {
   readonly #epoch: number;
   readonly #memory: SinkMemory;
   readonly #rules: RowRules;
+  /** The `from` of the batch that needs savepoints, because a row of it was rejected. The first may also prepare the table. */
+  #doubtfulFrom = 0;
 
   private constructor({ context, table, epoch, memory }: TableSink, delivered: number) {
     const { apply, isMaintained, ofQuery, mirrored } = context.spec;
@@ -91,13 +106,23 @@ export class TableWriter {
     return new TableWriter(sink, Number(row.delivered));
   }
 
-  /** Call it first in each transaction. It may wait for another job, so no table may be locked yet. */
-  async fence({ from, to }: Pick<DeliveryBatch, 'from' | 'to'>): Promise<void> {
-    const { table, context } = this;
-    await this.#advance(from, to);
-    if (from === 0) await inherit(context, table);
-    await checkOwner(context, table);
-    if (from === 0 && to > 0) await markContinued(context, table);
+  /**
+   * The guard against zombies and repeats (2), for all tables of a transaction. Call it first. It may wait for another job,
+   * so no table may be locked yet.
+   */
+  static async fence(tables: readonly TableBatch[]): Promise<void> {
+    // Each schema has its own progress table.
+    for (const sharing of Map.groupBy(tables, ({ writer }) => writer.table.progress).values()) {
+      const steps = sharing.map(({ writer, batch }) => writer.#stepOf(batch));
+      const { table } = sharing[0].writer;
+      const advanced = await (table.advance?.(steps) ?? advanceEach(table, steps));
+      for (const { writer, batch } of sharing) {
+        const row = advanced.find((found) => found.writer === writer.context.id);
+        if (row === undefined) throw await writer.#whyNotAdvanced();
+        if (row.owner !== null) await checkFoundOwner(writer.context, writer.table, row.owner);
+        if (batch.from === 0) await writer.#inherit(batch);
+      }
+    }
   }
 
   /** Call it before the transaction's first `write`. */
@@ -118,8 +143,11 @@ export class TableWriter {
     if (from === 0 && table.exists) await this.#preparing(() => this.#prepareRows());
   }
 
-  /** Writes the rows that the table accepts. @throws TransactionRejected */
+  /** Writes the rows that the table accepts. @throws TransactionRejected, or BeginAgain */
   async write(batch: DeliveryBatch): Promise<Rejection[]> {
+    const isSmall = batch.parts === undefined && sizeOf(batch) < LOADED_ROWS_MIN;
+    if (isSmall && this.table.exists && batch.from !== this.#doubtfulFrom)
+      return this.#writeWithoutSavepoints(batch);
     let unseen = this.table.exists ? [] : this.context.spec.columns;
     const rejections = await this.#inParts(batch, async (writer) => {
       for (const name of unseen) writer.unseen.add(name);
@@ -146,6 +174,18 @@ export class TableWriter {
   async committed(): Promise<void> {
     if (this.table.exists && !this.#memory.facts?.hasTable)
       await this.#memory.add({ hasTable: true });
+  }
+
+  /** Savepoints would triple the round trips of a small batch, and rejections are rare. @throws BeginAgain */
+  async #writeWithoutSavepoints(batch: DeliveryBatch): Promise<Rejection[]> {
+    try {
+      return await new BatchWriter(this.table, batch, this.#rules, this.deletions).writeAtOnce();
+    } catch (error) {
+      if (!(error instanceof RowRejected)) throw error;
+      this.#doubtfulFrom = batch.from;
+      await this.table.query('ROLLBACK');
+      throw new BeginAgain();
+    }
   }
 
   /** Prepares an existing table for the first results: (8) and (10). */
@@ -197,20 +237,28 @@ export class TableWriter {
     await warn?.({ topic: `${id} column ${column}`, message });
   }
 
-  /** The guard against zombies and repeats (2). */
-  async #advance(from: number, to: number): Promise<void> {
+  #stepOf({ from, to }: DeliveryBatch): ProgressStep {
+    // The first transaction may become the owner, and checks that afterwards.
+    const ownerRow = from === 0 ? null : ownerRowToCheck(this.context, this.table);
+    return { writer: this.context.id, epoch: this.#epoch, from, to, ownerRow };
+  }
+
+  /** Continues the work of the job before, in the first transaction. */
+  async #inherit({ to }: DeliveryBatch): Promise<void> {
+    const { table, context } = this;
+    await inherit(context, table);
+    await checkOwner(context, table);
+    if (to > 0) await markContinued(context, table);
+  }
+
+  /** Rolls back. */
+  async #whyNotAdvanced(): Promise<Error> {
     const [table, context, epoch] = [this.table, this.context, this.#epoch];
-    const advanced = await table.query(
-      `UPDATE ${table.progress} SET delivered = $4
-       WHERE writer = $1 AND epoch = $2 AND delivered = $3 RETURNING writer`,
-      [context.id, epoch, from, to],
-    );
-    if (advanced.length > 0) return;
     const sql = `SELECT epoch FROM ${table.progress} WHERE writer = $1`;
     const newest = Number((await table.query(sql, [context.id]))[0]?.epoch ?? 0);
     await table.query('ROLLBACK');
-    if (newest > epoch) throw fenced(context, { epoch, newest });
-    throw temporary(context, `the job's row in ${PROGRESS_TABLE} has changed`);
+    if (newest > epoch) return fenced(context, { epoch, newest });
+    return temporary(context, `the job's row in ${PROGRESS_TABLE} has changed`);
   }
 }
 

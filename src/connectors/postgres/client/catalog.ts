@@ -34,6 +34,11 @@ export interface TableDefinition extends TableName {
   readonly hasInsertRules?: boolean;
   /** It has or once had inheritance children, other than partitions. */
   readonly hasChildren?: boolean;
+  /** Its primary key and unique constraints. */
+  readonly uniqueKeys?: readonly {
+    readonly isPrimary: boolean;
+    readonly columns: readonly string[];
+  }[];
   readonly columns: readonly TableColumn[];
 }
 
@@ -48,6 +53,10 @@ export async function describeTable(
        'comment', obj_description(c.oid, 'pg_class'), 'hasRowSecurity', row_security_active(c.oid),
        'hasInsertRules', EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = '3'),
        'hasChildren', c.relkind = 'r' AND c.relhassubclass,
+       'uniqueKeys', ARRAY(
+         SELECT json_build_object('isPrimary', contype = 'p', 'columns',
+           ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (conkey)))
+         FROM pg_constraint WHERE conrelid = c.oid AND contype IN ('p', 'u')),
        'columns', ARRAY(
          SELECT json_build_object(
            'name', attname, 'type', atttypid::bigint, 'typeName', coalesce(base.typname, t.typname),

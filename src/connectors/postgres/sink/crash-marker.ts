@@ -55,8 +55,7 @@ export class CrashMarker {
   }
 
   /** Checks the marker, and sets or retires it as the table requires. @throws CONNECTOR_FAILED */
-  async check(connection: Connection, delivered: number): Promise<void> {
-    const needsMarker = await isUnlogged(connection, this.#target);
+  async check(connection: Connection, delivered: number, needsMarker: boolean): Promise<void> {
     const isIntact = this.isSet && (await this.#isPresent(connection));
     const insert = `INSERT INTO ${quoteTable(this.#markers)} VALUES ('${this.#sink.id}')`;
     if (this.isSet && !isIntact && delivered > 0) {

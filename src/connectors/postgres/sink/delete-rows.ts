@@ -99,9 +99,15 @@ export async function moveRow(
  * TRUNCATE would block readers, and show an empty table to those with an older snapshot.
  * @throws RowRejected if a policy has kept rows, which PostgreSQL does without an error
  */
-export async function deleteAll(connection: Connection, table: TableDefinition): Promise<void> {
+export async function deleteAll(
+  connection: Connection,
+  table: TableDefinition,
+  { hasOneRow = false } = {},
+): Promise<void> {
   await checkInheritedRows(connection, table);
-  await runUnlimited(connection, `DELETE FROM ${rowsOf(table)}`);
+  const sql = `DELETE FROM ${rowsOf(table)}`;
+  await (hasOneRow ? connection.query(sql) : runUnlimited(connection, sql));
+  if (!table.hasRowSecurity) return;
   const mayKeepRows =
     "row_security_active($1::oid) AND has_any_column_privilege($1::oid, 'SELECT')";
   if (!(await holds(connection, mayKeepRows, [table.oid]))) return;

@@ -27,6 +27,7 @@ import { databaseIdentity, describeTable, holds, type TableDefinition } from '..
 import { Connection, serverError } from '../client/connection.ts';
 import { type ConnectionOptions, connectionOptions } from '../client/connection-options.ts';
 import { Alterations } from './alterations.ts';
+import { CatalogCache } from './catalog-cache.ts';
 import { changedTypes } from './column-types.ts';
 import { copiedType } from './copied-types.ts';
 import { CrashMarker, isUnlogged, mayKeepMarker } from './crash-marker.ts';
@@ -107,7 +108,13 @@ async function connectTables(
     connection.close();
     throw error;
   }
-  const session = { connection, reconnect, transaction: 0 };
+  const session = {
+    connection,
+    reconnect,
+    transaction: 0,
+    deferredIn: null,
+    catalog: new CatalogCache(),
+  };
   const locks = new TableLocks(first.context, session);
   return sinks.map(({ context, writer }) => {
     const target = {

@@ -3,9 +3,11 @@ import { present } from '../../../core/index.ts';
 import type { FieldTypes, MirroredColumns } from '../../../job/index.ts';
 import type { KernelPool } from '../../../kernels/index.ts';
 import {
+  type Advanced,
   type ForeignKey,
   type KeyKind,
   type PendingDeletions,
+  type ProgressStep,
   type Puts,
   type SelfReference,
   type SqlTable,
@@ -18,11 +20,13 @@ import { quoteTable, type TableName } from '../client/address.ts';
 import { describeTable, type TableColumn, type TableDefinition } from '../client/catalog.ts';
 import { type Connection, serverError } from '../client/connection.ts';
 import { blamesRow } from '../client/sqlstate.ts';
+import { advanceProgress } from './advance-progress.ts';
 import { type Alterations, awaitsCheck } from './alterations.ts';
+import type { CatalogCache } from './catalog-cache.ts';
 import { copyLine, rowInputs } from './column-input.ts';
 import { changeTypes } from './column-types.ts';
 import { CopiedRows } from './copied-rows.ts';
-import type { CrashMarker } from './crash-marker.ts';
+import { type CrashMarker, isUnlogged } from './crash-marker.ts';
 import {
   deleteAll,
   deleteCopies,
@@ -57,6 +61,9 @@ export interface Session {
   connection: Connection;
   /** The number of transactions that have begun. */
   transaction: number;
+  /** The last transaction that has deferred its constraints. */
+  deferredIn: number | null;
+  readonly catalog: CatalogCache;
   reconnect(): Promise<Connection>;
 }
 
@@ -113,10 +120,15 @@ export class PostgresTable implements SqlTable {
     return this.#marker.isSet;
   }
 
+  async refresh(ids: readonly string[]): Promise<void> {
+    await this.#reconnectIfLost();
+    await this.#session.catalog.refresh(this.#connection, ids);
+  }
+
   async checkStorage(delivered: number): Promise<void> {
-    // Servers and poolers end idle sessions, which is no outage. The progress row guards the new one.
-    if (this.#connection.isLost) this.#session.connection = await this.#session.reconnect();
-    await this.#marker.check(this.#connection, delivered);
+    await this.#reconnectIfLost();
+    const needsMarker = await this.#cached('unlogged', isUnlogged);
+    await this.#marker.check(this.#connection, delivered, needsMarker);
   }
 
   query(sql: string, values?: readonly (string | number)[]): Promise<Record<string, string>[]> {
@@ -125,11 +137,17 @@ export class PostgresTable implements SqlTable {
 
   async begin(): Promise<void> {
     this.#session.transaction += 1;
+    this.#session.catalog.begun();
     await this.query(BEGIN);
+  }
+
+  advance(steps: readonly ProgressStep[]): Promise<Advanced[]> {
+    return advanceProgress(this.#connection, this.progress, steps);
   }
 
   async commit(): Promise<void> {
     await this.#connection.query('COMMIT').catch(throwRejection);
+    this.#session.catalog.committed();
   }
 
   async rehearseCommit(): Promise<void> {
@@ -143,7 +161,7 @@ export class PostgresTable implements SqlTable {
 
   async describe(): Promise<void> {
     if (this.#describedIn === this.#session.transaction) return;
-    this.#definition = await describeTable(this.#connection, this.#target);
+    this.#definition = await this.#cached('definition', describeTable);
     this.#describedIn = this.#session.transaction;
     if (this.#definition === null) this.#missingIn = this.#emptyIn = this.#session.transaction;
   }
@@ -160,7 +178,10 @@ export class PostgresTable implements SqlTable {
         await this.#adaptWithKey(rows);
         const hasNullKey = (row: Row) =>
           this.#target.keys.some((key) => row.get(key)?.kind === 'null');
-        if (isOwnTable(this.#definition) && rows.some(hasNullKey))
+        const hasPrimaryKey =
+          this.#target.isReshaped ||
+          this.#definition?.uniqueKeys?.some(({ isPrimary }) => isPrimary);
+        if (isOwnTable(this.#definition) && hasPrimaryKey && rows.some(hasNullKey))
           await allowNullKeys(this.#connection, this.#target, this.#lock);
       }
       await this.#writeRows(present(this.#definition, 'the table has been created'), rows);
@@ -230,8 +251,8 @@ export class PostgresTable implements SqlTable {
     return this.name;
   }
 
-  async deleteAll(): Promise<void> {
-    await deleteAll(this.#connection, this.#keyed.table).catch(throwRejection);
+  async deleteAll(options?: { readonly hasOneRow: boolean }): Promise<void> {
+    await deleteAll(this.#connection, this.#keyed.table, options).catch(throwRejection);
     this.#emptyIn = this.#session.transaction;
   }
 
@@ -244,7 +265,7 @@ export class PostgresTable implements SqlTable {
     await dropOldShape(this.#connection, table, shape, this.#lock);
     const types = this.#target.newTypes ?? {};
     await this.#altering((how) => changeTypes(this.#connection, table, types, how));
-    this.#describedIn = null;
+    this.#altered();
     await this.describe();
   }
 
@@ -266,7 +287,7 @@ export class PostgresTable implements SqlTable {
   async retype(mirrored: MirroredColumns): Promise<void> {
     const { table } = this.#keyed;
     if (!isOwnTable(table)) return;
-    this.#describedIn = null;
+    this.#altered();
     await this.#altering((how) => retypeMirror(this.#connection, table, mirrored, how)).catch(
       (error: unknown) => this.#reject(error),
     );
@@ -278,16 +299,21 @@ export class PostgresTable implements SqlTable {
   }
 
   async deferConstraints({ evenIfOwn = false } = {}): Promise<void> {
-    if (evenIfOwn || !isOwnTable(this.#definition))
-      await this.query('SET CONSTRAINTS ALL DEFERRED');
+    const session = this.#session;
+    if (session.deferredIn === session.transaction) return;
+    if (!evenIfOwn && isOwnTable(this.#definition)) return;
+    await this.query('SET CONSTRAINTS ALL DEFERRED');
+    session.deferredIn = session.transaction;
   }
 
   parents(): Promise<ForeignKey[]> {
-    return foreignKeys(this.#connection, this.#target, 'parents');
+    return this.#cached('parents', (connection, name) => foreignKeys(connection, name, 'parents'));
   }
 
   children(): Promise<ForeignKey[]> {
-    return foreignKeys(this.#connection, this.#target, 'children');
+    return this.#cached('children', (connection, name) =>
+      foreignKeys(connection, name, 'children'),
+    );
   }
 
   async isReferredTo(by: KeyKind): Promise<boolean> {
@@ -328,6 +354,23 @@ export class PostgresTable implements SqlTable {
     return { table: present(this.#definition, 'the table exists'), keys: this.#target.keys };
   }
 
+  /** Servers and poolers end idle sessions, which is no outage. The progress row guards the new one. */
+  async #reconnectIfLost(): Promise<void> {
+    if (this.#connection.isLost) this.#session.connection = await this.#session.reconnect();
+  }
+
+  #cached<T>(
+    fact: string,
+    read: (connection: Connection, name: TableName) => Promise<T>,
+  ): Promise<T> {
+    return this.#session.catalog.get(this.id, fact, () => read(this.#connection, this.#target));
+  }
+
+  #altered(): void {
+    this.#describedIn = null;
+    this.#session.catalog.forget(this.id);
+  }
+
   async #adaptWithKey(rows: readonly Row[]): Promise<void> {
     await this.#adapt(rows);
     const { isReshaped, keys } = this.#target;
@@ -340,7 +383,7 @@ export class PostgresTable implements SqlTable {
     this.#definition = await this.#altering((how) =>
       adaptTable(this.#connection, this.#target, known, rows, how),
     );
-    if (this.#definition !== known) this.#describedIn = null;
+    if (this.#definition !== known) this.#altered();
   }
 
   #altering<T>(work: (how: Altering) => Promise<T>): Promise<T> {

@@ -64,7 +64,9 @@ export async function addMissingKey(
   keys: readonly string[],
   lock: Lock,
 ): Promise<void> {
-  if ((await keysOf(connection, table)).some(({ columns }) => isSameSet(columns, keys))) return;
+  const isWanted = ({ columns }: Pick<Key, 'columns'>): boolean => isSameSet(columns, keys);
+  // The definition lacks a key that this transaction has added.
+  if (table.uniqueKeys?.some(isWanted) || (await keysOf(connection, table)).some(isWanted)) return;
   await lock();
   await connection.query(`ALTER TABLE ${quoteTable(table)} ADD PRIMARY KEY (${nameList(keys)})`);
 }

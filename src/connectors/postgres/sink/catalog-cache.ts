@@ -1,0 +1,76 @@
+/**
+ * Keeps what a sink has read from the catalog about its tables, so that a commit need not read it again.
+ *
+ * 1. Before each batch, one statement reads a stamp for each table of the batch. DDL writes new versions of catalog rows,
+ *    so the stamp lists the `xmin` of every row that the cached facts come from. Another stamp drops the table's facts.
+ * 2. A transaction that rolls back may have read its own DDL, which no stamp shows. It drops all facts.
+ * 3. A transaction that does not directly follow the stamps reads the catalog itself, since it may have waited for long.
+ */
+import type { Connection } from '../client/connection.ts';
+
+/** Objects from this oid on were created by users. */
+const FIRST_USER_OID = 16384;
+
+/** A foreign key has triggers on both of its tables. Partitions and inheritance children count as part of a table. */
+const STAMPS = `WITH RECURSIVE tree (name, member) AS (
+    SELECT name, to_regclass(name)::oid FROM unnest($1::text[]) AS name
+    UNION SELECT name, inhrelid FROM tree JOIN pg_inherits ON inhparent = member)
+  SELECT name, md5(string_agg(concat(member, ' ', row_security_active(member),
+      ARRAY(SELECT xmin FROM pg_class WHERE oid = member),
+      ARRAY(SELECT concat(xmin, CASE WHEN atttypid >= ${FIRST_USER_OID} THEN ARRAY(
+              SELECT concat(t.xmin, ARRAY(SELECT xmin FROM pg_enum WHERE enumtypid IN (t.oid, typbasetype) AND enumlabel = ''))
+              FROM pg_type t WHERE t.oid = atttypid) END)
+            FROM pg_attribute WHERE attrelid = member AND attnum > 0),
+      ARRAY(SELECT xmin FROM pg_description WHERE objoid = member),
+      ARRAY(SELECT xmin FROM pg_constraint WHERE conrelid = member),
+      ARRAY(SELECT xmin FROM pg_trigger WHERE tgrelid = member),
+      ARRAY(SELECT xmin FROM pg_rewrite WHERE ev_class = member)), ' ' ORDER BY member)) AS stamp
+  FROM tree WHERE member IS NOT NULL GROUP BY name`;
+
+interface Entry {
+  readonly stamp: string;
+  readonly facts: Map<string, unknown>;
+}
+
+/** The tables of a group share it. They are identified by their quoted names. */
+export class CatalogCache {
+  readonly #entries = new Map<string, Entry>();
+  #phase: 'committed' | 'stamped' | 'begun' = 'committed';
+
+  /** Drops the facts of those tables that have changed (1). Call it between transactions. */
+  async refresh(connection: Connection, tables: readonly string[]): Promise<void> {
+    if (this.#phase === 'begun') this.#entries.clear(); // (2)
+    const found = await connection.query(STAMPS, [tables]);
+    const stamps = new Map(found.map(({ name, stamp }) => [name, stamp]));
+    for (const table of tables) {
+      const stamp = stamps.get(table);
+      if (stamp === undefined) this.forget(table);
+      else if (stamp !== this.#entries.get(table)?.stamp)
+        this.#entries.set(table, { stamp, facts: new Map() });
+    }
+    this.#phase = 'stamped';
+  }
+
+  begun(): void {
+    if (this.#phase !== 'stamped') this.#entries.clear(); // (3)
+    this.#phase = 'begun';
+  }
+
+  committed(): void {
+    this.#phase = 'committed';
+  }
+
+  /** Call it when the transaction alters the table. */
+  forget(table: string): void {
+    this.#entries.delete(table);
+  }
+
+  /** The cached result of `read`, which must be the same function for each `fact`. */
+  async get<T>(table: string, fact: string, read: () => Promise<T>): Promise<T> {
+    const facts = this.#entries.get(table)?.facts;
+    if (facts?.has(fact)) return facts.get(fact) as T;
+    const value = await read();
+    facts?.set(fact, value);
+    return value;
+  }
+}
