@@ -1,0 +1,180 @@
+/** Applies the rule of a function, an operator or a cast, or expands a function that is written in SQL. */
+
+import { present } from '../../../core/index.ts';
+import { nullOf } from './constants.ts';
+import type { Routine } from './definitions.ts';
+import { nodesOf, TreeNode } from './node-tree.ts';
+import type { PgType } from './pg-type.ts';
+import { refuse } from './refusal.ts';
+import type { Rows, Scope } from './scope.ts';
+import { SCALARS, SET_RETURNING } from './signatures/accepted.ts';
+import { type Call, CLOCK_AS_VALUE, type Rule, resultOf } from './signatures/rule.ts';
+import { BOOLEAN, heldIn, type Value } from './values.ts';
+
+export type CallSite = Pick<Call, 'collation' | 'type'> & { readonly scope: Scope };
+type Translate = (node: TreeNode, scope: Scope) => Value;
+
+export function callSite(node: TreeNode, scope: Scope): CallSite {
+  const { translation } = scope;
+  const oid = node.has('inputcollid') ? node.number('inputcollid') : 0;
+  const type = ['NULLIFEXPR', 'DISTINCTEXPR'].includes(node.tag)
+    ? BOOLEAN
+    : translation.typeOf(node);
+  return { scope, type, collation: translation.definitions.collations.get(oid) };
+}
+
+export function signatureOf(node: TreeNode, { translation }: Scope): string {
+  return present(
+    translation.definitions.operators.get(node.number('opno')),
+    'an operator of a view',
+  );
+}
+
+export function routineOf(node: TreeNode, { translation }: Scope): Routine {
+  const field = present(
+    ['funcid', 'aggfnoid', 'winfnoid'].find((name) => node.has(name)),
+    'a function',
+  );
+  return present(translation.definitions.routines.get(node.number(field)), 'a function of a view');
+}
+
+function applyRule(
+  rule: Rule,
+  args: readonly Value[],
+  { scope, collation, type }: CallSite,
+): Value {
+  if (args.some((value) => value.isRefused)) return { ...nullOf(type), isRefused: true };
+  const result = resultOf(rule, { args, collation, type, translation: scope.translation });
+  const dropsClock = args.some((value) => value.isClock) && !result.isClock && !result.comparison;
+  return dropsClock ? refuse(CLOCK_AS_VALUE) : result;
+}
+
+export function applyOperator(signature: string, args: readonly Value[], site: CallSite): Value {
+  return applyRule(SCALARS.get(signature) ?? refuse(`the operator ${signature}`), args, site);
+}
+
+export function operatorCall(node: TreeNode, scope: Scope, args: readonly Value[]): Value {
+  return applyOperator(signatureOf(node, scope), args, callSite(node, scope));
+}
+
+/** A cast without a function of its own, for which PostgreSQL prints the value and parses the text. */
+export function castThroughText(node: TreeNode, scope: Scope, value: Value): Value {
+  const site = callSite(node, scope);
+  const [from, to] = [value.type, site.type].map(({ name, labels }) => {
+    if (labels !== undefined) return 'anyenum';
+    return name === 'varchar' || name === 'unknown' ? 'text' : name;
+  });
+  if (from === 'text' && to === 'text') return { ...value, type: site.type };
+  const rule =
+    SCALARS.get(`${from}::${to}`) ??
+    refuse(`the cast from ${value.type.name} to ${site.type.name}`);
+  return applyRule(rule, [value], site);
+}
+
+/** For a column of a set operation or the result of a function, whose cast is not in the tree. */
+export function implicitCast(value: Value, type: PgType, scope: Scope): Value {
+  const [from, to] = [value.type, type].map(({ name }) =>
+    name.replace(/^(_?)(?:varchar|unknown)$/, '$1text'),
+  );
+  if (value.isRefused) return { ...nullOf(type), isRefused: true };
+  if (from === to) return { ...value, type };
+  if (from === 'text' && to === 'bpchar') return { sql: `rtrim(${value.sql}, ' ')`, type };
+  const rule =
+    SCALARS.get(`${to}(${from})`) ?? refuse(`the cast from ${value.type.name} to ${type.name}`);
+  return applyRule(rule, [value], { scope, type, collation: undefined });
+}
+
+/** In the order of the parameters, with defaults for those that the call leaves out. */
+function argumentsOf(node: TreeNode, scope: Scope, operand: Translate): Value[] {
+  const { defaults, argumentCount } = routineOf(node, scope);
+  const given: TreeNode[] = [];
+  for (const [place, child] of node.nodes('args').entries()) {
+    if (child.tag === 'NAMEDARGEXPR') given[child.number('argnumber')] = child.node('arg');
+    else given[place] = child;
+  }
+  const defaultNodes = nodesOf(defaults);
+  for (const [place, child] of defaultNodes.entries()) {
+    given[argumentCount - defaultNodes.length + place] ??= child;
+  }
+  return given.map((child) => operand(child, scope));
+}
+
+export function routineCall(node: TreeNode, scope: Scope, operand: Translate): Value {
+  const routine = routineOf(node, scope);
+  const args = argumentsOf(node, scope, operand);
+  if (node.flag('funcretset'))
+    refuse(`the set-returning function ${routine.signature} in this place`);
+  if (node.flag('funcvariadic') && routine.signature.endsWith('any)')) refuse('VARIADIC');
+  const rule = SCALARS.get(routine.signature);
+  if (rule !== undefined) return applyRule(rule, args, callSite(node, scope));
+
+  const [query, inner] = bodyOf(routine, args, scope);
+  const targets = query.nodes('targetList').filter((target) => !target.flag('resjunk'));
+  const type = scope.translation.typeOf(node);
+  if (targets.length !== 1) refuse(`the function ${routine.signature}, which returns a row`);
+  const returned = isExpression(query)
+    ? operand(targets[0].node('expr'), inner)
+    : firstRow(query, inner);
+  const result = implicitCast(returned, type, scope);
+  const nullable = args.filter(({ constant }) => constant === undefined || constant === null);
+  if (!routine.isStrict || nullable.length === 0) return result;
+  if (result.isClock || args.some((value) => value.isClock)) refuse(CLOCK_AS_VALUE);
+  const isGiven = nullable.map(({ sql }) => `${sql} IS NOT NULL`).join(' AND ');
+  return heldIn(`CASE WHEN ${isGiven} THEN ${result.sql} END`, result);
+}
+
+function isExpression(query: TreeNode): boolean {
+  const clauses = ['rtable', 'cteList', 'havingQual', 'limitCount', 'limitOffset', 'groupingSets'];
+  const calls = ['hasAggs', 'hasWindowFuncs', 'hasTargetSRFs', 'hasSubLinks'];
+  const hasClause = clauses.some((name) => query.has(name)) || query.node('jointree').has('quals');
+  return !hasClause && !calls.some((name) => query.flag(name));
+}
+
+function firstRow(query: TreeNode, scope: Scope): Value {
+  const rows = scope.translation.query(query, scope, { isFirstRow: true });
+  return heldIn(`(${rows.sql})`, rows.columns[0]);
+}
+
+function bodyOf(routine: Routine, parameters: readonly Value[], scope: Scope): [TreeNode, Scope] {
+  const name = `function ${routine.signature}`;
+  if (routine.isBuiltIn) refuse(`the ${name}`);
+  if (routine.language !== 'sql') refuse(`the ${name}, which is written in ${routine.language}`);
+  if (routine.obstacle !== undefined) refuse(`the ${name}, which ${routine.obstacle}`);
+  if (routine.hasSettings) refuse(`the ${name}, which has SET`);
+  if (scope.expanding.includes(name)) refuse(`the ${name}, which is recursive`);
+  const statements =
+    routine.tree instanceof TreeNode ? [routine.tree] : nodesOf([routine.tree].flat(2));
+  if (statements.length !== 1) refuse(`the ${name}, which has several statements`);
+  const { translation, expanding } = scope;
+  translation.functions.add(routine.oid);
+  const inner = {
+    translation,
+    owner: name,
+    clause: '',
+    expanding: [...expanding, name],
+    parameters,
+  };
+  return [statements[0], inner];
+}
+
+/** A built-in function that returns a set, as a list of its rows. Undefined for any other function. */
+export function listCall(node: TreeNode, scope: Scope, expression: Translate): Value | undefined {
+  const rule = SET_RETURNING.get(routineOf(node, scope).signature);
+  if (rule === undefined) return undefined;
+  const site = callSite(node, scope);
+  const type = { name: `_${site.type.name}`, element: site.type };
+  return applyRule(rule, argumentsOf(node, scope, expression), { ...site, type });
+}
+
+/** A function in SQL that returns a set. */
+export function tableCall(node: TreeNode, scope: Scope, expression: Translate): Rows {
+  const routine = routineOf(node, scope);
+  const args = argumentsOf(node, scope, expression);
+  const { sql, columns } = scope.translation.query(...bodyOf(routine, args, scope));
+  if (!routine.isStrict || args.length === 0) return { sql, columns };
+  const isGiven = args.map((value) => `${value.sql} IS NOT NULL`).join(' AND ');
+  return {
+    sql: `SELECT * FROM (${sql}) AS ${scope.translation.alias()} WHERE ${isGiven}`,
+    columns,
+  };
+}

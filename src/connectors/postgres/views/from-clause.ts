@@ -1,0 +1,232 @@
+/** Translates the FROM clause of one query level, and finds the value of each of its columns. */
+import { present } from '../../../core/index.ts';
+import { implicitCast, listCall, tableCall } from './calls.ts';
+import { nullOf } from './constants.ts';
+import { storedNumeric } from './decimals.ts';
+import type { Relation } from './definitions.ts';
+import { expression, operand } from './expressions.ts';
+import { nodesOf, type TreeNode } from './node-tree.ts';
+import { unify } from './ordering.ts';
+import { refuse } from './refusal.ts';
+import { attempt, type Rows, type Scope, scopeAbove } from './scope.ts';
+import {
+  BIGINT,
+  elementOf,
+  heldIn,
+  identifier,
+  isNumeric,
+  MODIFIER_BIAS,
+  type Value,
+} from './values.ts';
+
+/** `RTEKind` */
+const [RELATION, SUBQUERY, JOIN, FUNCTION, TABLE_FUNCTION, VALUES, CTE, GROUP] = [
+  0, 1, 2, 3, 4, 5, 6, 9,
+];
+/** By `JoinType`. */
+const JOINS = ['JOIN', 'LEFT JOIN', 'FULL JOIN', 'RIGHT JOIN'];
+
+interface Entry {
+  readonly sql: string;
+  /** By its number, which begins at 1. Undefined if the entry has been refused. */
+  column(number: number): Value | undefined;
+}
+
+export class FromClause {
+  readonly #query: TreeNode;
+  readonly #entries = new Map<number, Entry>();
+
+  constructor(query: TreeNode) {
+    this.#query = query;
+  }
+
+  /** The expression that a column of a join, or since PostgreSQL 18 a grouped column, stands for. */
+  definitionOf(variable: TreeNode): TreeNode | undefined {
+    const entry = this.#query.nodes('rtable')[variable.number('varno') - 1];
+    const field = { [JOIN]: 'joinaliasvars', [GROUP]: 'groupexprs' }[entry.number('rtekind')];
+    if (field === undefined) return undefined;
+    return nodesOf([entry.list(field)[variable.number('varattno') - 1]])[0];
+  }
+
+  variable(node: TreeNode, scope: Scope): Value {
+    const definition = this.definitionOf(node);
+    if (definition !== undefined) return operand(definition, scope);
+    const entry = present(this.#entries.get(node.number('varno')), 'the table of a column');
+    const type = scope.translation.typeOf(node);
+    const column = entry.column(node.number('varattno'));
+    return implicitCast(column ?? { ...nullOf(type), isRefused: true }, type, scope);
+  }
+
+  /** With WHERE. */
+  sql(scope: Scope): string {
+    const tree = this.#query.node('jointree');
+    const items = tree
+      .nodes('fromlist')
+      .map((item) => this.#item(item, { ...scope, clause: 'FROM' }));
+    const from = items.length === 0 ? '' : `FROM ${items.join(' CROSS JOIN ')}`;
+    if (!tree.has('quals')) return from;
+    return `${from} WHERE ${expression(tree.node('quals'), { ...scope, clause: 'WHERE' }).sql}`;
+  }
+
+  #item(node: TreeNode, scope: Scope): string {
+    if (node.tag === 'RANGETBLREF') {
+      const index = node.number('rtindex');
+      const refused = (): Entry => ({ sql: '', column: () => undefined });
+      const entry = attempt(
+        scope,
+        () => entryOf(this.#query.nodes('rtable')[index - 1], scope),
+        refused,
+      );
+      this.#entries.set(index, entry);
+      return entry.sql;
+    }
+    const [left, right] = [
+      this.#item(node.node('larg'), scope),
+      this.#item(node.node('rarg'), scope),
+    ];
+    const join = JOINS[node.number('jointype')] ?? refuse('this kind of join');
+    const on = node.has('quals')
+      ? expression(node.node('quals'), { ...scope, clause: 'ON' }).sql
+      : 'true';
+    return `(${left} ${join} ${right} ON ${on})`;
+  }
+}
+
+function entryOf(entry: TreeNode, scope: Scope): Entry {
+  const kind = entry.number('rtekind');
+  if (kind === RELATION) return relationEntry(entry, scope);
+  if (kind === SUBQUERY)
+    return rowsEntry(scope.translation.query(entry.node('subquery'), scope), scope);
+  if (kind === FUNCTION) return rowsEntry(functionRows(entry, scope), scope);
+  if (kind === VALUES) return rowsEntry(valuesRows(entry, scope), scope);
+  if (kind !== CTE)
+    refuse(kind === TABLE_FUNCTION ? 'XMLTABLE or JSON_TABLE' : 'this kind of table');
+  const { ctes } = scopeAbove(scope, entry.number('ctelevelsup'));
+  const { sql, columns } =
+    ctes?.get(entry.text('ctename')) ?? refuse('a WITH query that reads a later one');
+  return rowsEntry({ sql: `SELECT * FROM ${sql}`, columns }, scope);
+}
+
+/** DuckDB finds by itself whether a subquery is lateral. */
+function rowsEntry({ sql, columns }: Rows, { translation }: Scope): Entry {
+  const alias = translation.alias();
+  const column = (number: number): Value | undefined =>
+    columns[number - 1] && heldIn(`${alias}.c${number}`, columns[number - 1]);
+  return { sql: `(${sql}) AS ${alias}`, column };
+}
+
+export function viewRows(
+  view: Relation,
+  { translation, expanding }: Pick<Scope, 'translation' | 'expanding'>,
+): Rows {
+  const owner = `view ${view.schema}.${view.table}`;
+  if (expanding.includes(owner)) refuse(`the ${owner}, which reads itself`);
+  translation.views.add(view.oid);
+  const scope = { translation, owner, clause: '', expanding: [...expanding, owner] };
+  return translation.query(nodesOf(view.tree)[0], scope);
+}
+
+function relationEntry(entry: TreeNode, scope: Scope): Entry {
+  const { translation } = scope;
+  const relation = present(
+    translation.definitions.relations.get(entry.number('relid')),
+    'a table of a view',
+  );
+  const name = `${relation.schema}.${relation.table}`;
+  if (entry.has('tablesample')) refuse('TABLESAMPLE');
+  if (relation.kind === 'v') return rowsEntry(viewRows(relation, scope), scope);
+  checkTable(relation, name, entry.flag('inh'));
+  const read = translation.tables.get(relation.oid) ?? new Set();
+  translation.tables.set(relation.oid, read);
+  const alias = translation.alias();
+
+  function column(number: number): Value {
+    const found = present(
+      relation.columns.find((known) => known.number === number),
+      'a column of a table',
+    );
+    const isAmbiguous = relation.columns.some(
+      (other) => other !== found && other.name.toLowerCase() === found.name.toLowerCase(),
+    );
+    if (isAmbiguous)
+      refuse(`the column ${found.name} of ${name}, which differs from another only in case`);
+    read.add(found.name);
+    const type = translation.type(found.type);
+    const held = type.element ?? type;
+    if (held.element) refuse(`the column ${found.name} of ${name}, which is an array of arrays`);
+    if (held.name === 'money')
+      refuse(`the column ${found.name} of ${name}, which has the type money`);
+    const modifier = type.modifier ?? held.modifier ?? found.modifier;
+    const value = { sql: `${alias}.${identifier(found.name)}`, type };
+    if (isNumeric(type)) return storedNumeric(value, modifier);
+    return held.name === 'bpchar' && modifier >= 0
+      ? { ...value, width: modifier - MODIFIER_BIAS }
+      : value;
+  }
+
+  return { sql: `${translation.tableSql(relation)} AS ${alias}`, column };
+}
+
+function checkTable(
+  { kind, schema, hasChildren, hasRowSecurity }: Relation,
+  name: string,
+  readsChildren: boolean,
+): void {
+  if (kind === 'm')
+    refuse(`the materialized view ${name}, whose rows are those of its last refresh`);
+  if (kind !== 'r' && kind !== 'p') refuse(`${name}, which is not an ordinary table`);
+  if (schema === 'pg_catalog' || schema === 'information_schema')
+    refuse(`the system catalog ${name}`);
+  if (hasChildren) refuse(`the table ${name}, which has inheritance children`);
+  if (kind === 'p' && !readsChildren) refuse(`ONLY on the partitioned table ${name}`);
+  // A view applies the policies of its owner, which need not be those of the user that follows it.
+  if (hasRowSecurity) refuse(`the table ${name}, which has row-level security`);
+}
+
+function functionRows(entry: TreeNode, scope: Scope): Rows {
+  const calls = entry.nodes('functions').map((item) => item.node('funcexpr'));
+  const hasOrdinality = entry.flag('funcordinality');
+  const [first] = calls;
+  const returnsSet = (call: TreeNode): boolean =>
+    call.tag === 'FUNCEXPR' && call.flag('funcretset');
+  if (calls.length === 1 && !returnsSet(first) && !hasOrdinality) {
+    const value = expression(first, scope);
+    return { sql: `SELECT ${value.sql} AS c1`, columns: [value] };
+  }
+  const lists = calls.map((call) =>
+    returnsSet(call) ? listCall(call, scope, expression) : undefined,
+  );
+  if (calls.length === 1 && lists[0] === undefined && returnsSet(first)) {
+    const rows = tableCall(first, scope, expression);
+    return hasOrdinality ? refuse('WITH ORDINALITY on a function in SQL') : rows;
+  }
+  const columns = lists.map((list) => {
+    const known = list ?? refuse('this function in ROWS FROM');
+    return elementOf(`unnest(${known.sql})`, known);
+  });
+  if (hasOrdinality) {
+    const lengths = lists.map((list) => `len(${list?.sql})`);
+    columns.push({
+      sql: `unnest(generate_series(1, greatest(${lengths.join(', ')})))`,
+      type: BIGINT,
+    });
+  }
+  return { sql: `SELECT ${selectList(columns)}`, columns };
+}
+
+function valuesRows(entry: TreeNode, scope: Scope): Rows {
+  const rows = entry
+    .list('values_lists')
+    .map((row) => nodesOf(row).map((cell) => expression(cell, scope)));
+  const columns = rows[0].map((_, place) => unify(rows.map((row) => row[place])));
+  const written = rows.map(
+    (_, place) => `(${columns.map((cells) => cells[place].sql).join(', ')})`,
+  );
+  const names = columns.map((_, place) => `c${place + 1}`).join(', ');
+  const sql = `SELECT * FROM (VALUES ${written.join(', ')}) AS ${scope.translation.alias()}(${names})`;
+  return { sql, columns: columns.map((cells) => cells[0]) };
+}
+
+export function selectList(columns: readonly Pick<Value, 'sql'>[]): string {
+  return columns.map(({ sql }, place) => `${sql} AS c${place + 1}`).join(', ') || '1 AS c1';
+}

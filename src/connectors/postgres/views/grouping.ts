@@ -1,0 +1,288 @@
+/**
+ * GROUP BY, aggregates and window functions. Each becomes a `Layer`, so that the expressions around a call read a column,
+ * and DuckDB need not recognize a grouped expression.
+ */
+import { present } from '../../../core/index.ts';
+import { callSite, routineOf } from './calls.ts';
+import { nullOf } from './constants.ts';
+import { expression } from './expressions.ts';
+import type { FromClause } from './from-clause.ts';
+import { type Item, TreeNode, walk } from './node-tree.ts';
+import { requireEquality } from './ordering.ts';
+import { refuse } from './refusal.ts';
+import { attempt, Layer, type Scope } from './scope.ts';
+import { AGGREGATES, WINDOW_FUNCTIONS } from './signatures/accepted.ts';
+import { type AggregateCall, resultOf } from './signatures/rule.ts';
+import { orderBy, type SortKey, sortKeyOf, targetOf } from './sorting.ts';
+import { heldIn, type Value } from './values.ts';
+
+/** What follows a layer: the rest of a SELECT from FROM on, and the scope of its expressions. */
+export interface Stage {
+  readonly scope: Scope;
+  /** Call it after all expressions have been translated. */
+  from(): string;
+}
+
+/** Fields that PostgreSQL ignores when it compares expressions. */
+const IGNORED = /^(?:location|varnosyn|varattnosyn|varnullingrels|\w+format|list_start|list_end)$/;
+/** By `GroupingSetKind`. */
+const GROUPING_SETS = ['', '', 'ROLLUP', 'CUBE', 'GROUPING SETS'];
+/** `FRAMEOPTION_*` in `parsenodes.h`. */
+const FRAME_UNITS = { RANGE: 0x2, ROWS: 0x4, GROUPS: 0x8 };
+const FRAME_STARTS = {
+  'UNBOUNDED PRECEDING': 0x20,
+  'CURRENT ROW': 0x200,
+  PRECEDING: 0x800,
+  FOLLOWING: 0x2000,
+};
+const FRAME_ENDS = {
+  'UNBOUNDED FOLLOWING': 0x100,
+  'CURRENT ROW': 0x400,
+  PRECEDING: 0x1000,
+  FOLLOWING: 0x4000,
+};
+const FRAME_EXCLUSIONS = {
+  'EXCLUDE CURRENT ROW': 0x8000,
+  'EXCLUDE GROUP': 0x10000,
+  'EXCLUDE TIES': 0x20000,
+};
+
+/** Equal for equal expressions, however their columns are named. */
+function shapeOf(item: Item, from: FromClause): string {
+  if (Array.isArray(item)) return `(${item.map((child) => shapeOf(child, from)).join(' ')})`;
+  if (!(item instanceof TreeNode)) return JSON.stringify(item);
+  if (item.tag === 'QUERY')
+    return JSON.stringify([...walk(item)].map((node) => shallowShape(node)));
+  const isOwnColumn = item.tag === 'VAR' && item.number('varlevelsup') === 0;
+  const definition = isOwnColumn ? from.definitionOf(item) : undefined;
+  if (definition !== undefined) return shapeOf(definition, from);
+  const fields = [...item.fields].filter(([name]) => !IGNORED.test(name));
+  return `{${item.tag} ${fields.map(([, child]) => shapeOf(child, from)).join(' ')}}`;
+}
+
+function shallowShape(node: TreeNode): unknown[] {
+  const fields = [...node.fields].filter(([name]) => !IGNORED.test(name));
+  return [
+    node.tag,
+    ...fields.map(([, child]) => (child instanceof TreeNode || Array.isArray(child) ? 0 : child)),
+  ];
+}
+
+/** A key of GROUP BY, DISTINCT or PARTITION BY. */
+export function checkedKey(value: Value, node: TreeNode, scope: Scope): Value {
+  const check = (): void => requireEquality(value, scope.translation.collationOf(node));
+  if (!value.isRefused) attempt(scope, check, () => undefined);
+  return value;
+}
+
+export function grouped(query: TreeNode, rows: Stage, from: FromClause): Stage {
+  const layer = new Layer(rows.scope.translation.alias());
+  const keyScope = { ...rows.scope, clause: 'GROUP BY' };
+  const keys = new Map<number, Value>();
+  const byShape = new Map<string, Value>();
+  for (const clause of query.nodes('groupClause')) {
+    const node = targetOf(clause, query.nodes('targetList')).node('expr');
+    const key = checkedKey(expression(node, keyScope), node, keyScope);
+    keys.set(clause.number('tleSortGroupRef'), key);
+    byShape.set(shapeOf(node, from), layer.pass(key));
+  }
+  const keyList = (references: readonly number[]): string =>
+    references.map((reference) => present(keys.get(reference), 'a key of GROUP BY').sql).join(', ');
+
+  function computed(node: TreeNode, { clause }: Scope): Value | undefined {
+    const rowScope = { ...rows.scope, clause };
+    if (node.tag === 'AGGREF' && node.number('agglevelsup') === 0)
+      return aggregate(node, rowScope, layer);
+    if (node.tag === 'GROUPINGFUNC' && node.number('agglevelsup') === 0) {
+      const sql = layer.add(`grouping(${keyList(node.numbers('refs'))})::INTEGER`);
+      return { sql, type: { name: 'int4' } };
+    }
+    const key =
+      node.tag === 'CONST' && !query.has('groupingSets')
+        ? undefined
+        : byShape.get(shapeOf(node, from));
+    const isOwnColumn = node.tag === 'VAR' && node.number('varlevelsup') === 0;
+    if (key !== undefined || !isOwnColumn || from.definitionOf(node)) return key;
+    // PostgreSQL has checked that it depends on a grouped primary key. As a further key, it would hide that one.
+    const column = expression(node, rowScope);
+    return heldIn(layer.add(`min(${column.sql})`), column);
+  }
+
+  function groupingSet(set: TreeNode): string {
+    const name = GROUPING_SETS[set.number('kind')];
+    if (name === '') return `(${keyList(set.numbers('content'))})`;
+    return `${name} (${set.nodes('content').map(groupingSet).join(', ')})`;
+  }
+
+  if (query.flag('groupDistinct')) refuse('GROUP BY DISTINCT');
+  const sets = query.nodes('groupingSets').map(groupingSet).join(', ');
+  const scope = { ...rows.scope, computed };
+  const having =
+    query.has('havingQual') && expression(query.node('havingQual'), { ...scope, clause: 'HAVING' });
+  // Without an aggregate, DuckDB would not make one group of all rows.
+  if (keys.size === 0) layer.add('count(*)');
+  const groupBy =
+    keys.size === 0 && query.nodes('groupingSets').length === 0
+      ? ''
+      : ` GROUP BY ${sets || keyList([...keys.keys()])}`;
+  return {
+    scope,
+    from: () =>
+      `FROM ${layer.subquery(rows.from() + groupBy)}${having ? ` WHERE ${having.sql}` : ''}`,
+  };
+}
+
+function filterOf(node: TreeNode, scope: Scope): string {
+  return node.has('aggfilter')
+    ? ` FILTER (WHERE ${expression(node.node('aggfilter'), scope).sql})`
+    : '';
+}
+
+function applyAggregate(
+  node: TreeNode,
+  scope: Scope,
+  call: Pick<AggregateCall, 'args' | 'isDistinct' | 'aggregate' | 'sorted'>,
+): Value {
+  const { signature } = routineOf(node, scope);
+  const rule =
+    AGGREGATES.get(signature) ??
+    WINDOW_FUNCTIONS.get(signature) ??
+    refuse(`the aggregate ${signature}`);
+  const { type, collation } = callSite(node, scope);
+  if (call.args.some((value) => value.isRefused)) return { ...nullOf(type), isRefused: true };
+  const { translation } = scope;
+  return resultOf(rule, { ...call, type, collation, translation });
+}
+
+/** Notes that a call depends on the order of its input. */
+function readsInOrder(scope: Scope, isOrdered: boolean): void {
+  scope.translation.latitudes.add('order');
+  if (!isOrdered && scope.readsSortedRows)
+    refuse('a call that takes its order from a subquery; give it an ORDER BY of its own');
+}
+
+function aggregate(node: TreeNode, scope: Scope, layer: Layer): Value {
+  const targets = node.nodes('args');
+  const values = targets.map((target) => expression(target.node('expr'), scope));
+  const args = values.filter((_, place) => !targets[place].flag('resjunk'));
+  const isDistinct = node.has('aggdistinct');
+  if (isDistinct)
+    for (const [place, value] of args.entries())
+      checkedKey(value, targets[place].node('expr'), scope);
+  const direct = node.nodes('aggdirectargs').map((child) => expression(child, scope));
+  const filter = filterOf(node, scope);
+
+  function sorted(): SortKey[] {
+    // PostgreSQL finds distinct values by sorting them.
+    const clauses = node.nodes(isDistinct ? 'aggdistinct' : 'aggorder');
+    readsInOrder(scope, clauses.length > 0);
+    return clauses.map((clause) => {
+      const target = targetOf(clause, targets);
+      return sortKeyOf(clause, target.node('expr'), values[targets.indexOf(target)], scope);
+    });
+  }
+
+  function call(name: string, operands: readonly string[], order: readonly SortKey[] = []): string {
+    if (isDistinct && order.length > 0 && order[0].sql !== operands[0])
+      refuse(`DISTINCT in this aggregate of the type ${args[0].type.name}`);
+    const keys = isDistinct ? order.slice(0, 1) : order;
+    const ordered = keys.length === 0 ? '' : ` ORDER BY ${orderBy(keys)}`;
+    return layer.add(
+      `${name}(${isDistinct ? 'DISTINCT ' : ''}${operands.join(', ')}${ordered})${filter}`,
+    );
+  }
+
+  return applyAggregate(node, scope, {
+    args: [...direct, ...args],
+    isDistinct,
+    aggregate: call,
+    sorted,
+  });
+}
+
+/** The stage after one that passes on all columns, and computes the calls for which `compute` has a value. */
+export function layered(
+  before: Stage,
+  compute: (node: TreeNode, scope: Scope, layer: Layer) => Value | undefined,
+): Stage {
+  const layer = new Layer(before.scope.translation.alias());
+
+  function computed(node: TreeNode, { clause, tested, subqueryColumns }: Scope): Value | undefined {
+    const earlier = { ...before.scope, clause, tested, subqueryColumns };
+    const own = compute(node, earlier, layer);
+    if (own !== undefined) return own;
+    const isOwnColumn = node.tag === 'VAR' && node.number('varlevelsup') === 0;
+    const value = isOwnColumn ? expression(node, earlier) : earlier.computed?.(node, earlier);
+    return value && layer.pass(value);
+  }
+
+  return {
+    scope: { ...before.scope, computed },
+    from: () => `FROM ${layer.subquery(before.from())}`,
+  };
+}
+
+export function windowed(query: TreeNode, before: Stage): Stage {
+  return layered(before, (node, scope, layer) => {
+    if (node.tag !== 'WINDOWFUNC') return undefined;
+    const clauses = query.nodes('windowClause');
+    const window = present(
+      clauses.find((known) => known.number('winref') === node.number('winref')),
+      'a window',
+    );
+    const over = `${filterOf(node, scope)} OVER (${windowSql(window, query.nodes('targetList'), scope)})`;
+    const sorted = (): SortKey[] => {
+      readsInOrder(scope, window.has('orderClause'));
+      return [];
+    };
+    if (window.number('frameOptions') & FRAME_UNITS.ROWS) scope.translation.latitudes.add('order');
+    return applyAggregate(node, scope, {
+      args: node.nodes('args').map((child) => expression(child, scope)),
+      isDistinct: false,
+      aggregate: (name, operands) => layer.add(`${name}(${operands.join(', ')})${over}`),
+      sorted,
+    });
+  });
+}
+
+function windowSql(window: TreeNode, targets: readonly TreeNode[], scope: Scope): string {
+  const nodeOf = (clause: TreeNode): TreeNode => targetOf(clause, targets).node('expr');
+  const partition = window.nodes('partitionClause').map(nodeOf);
+  const keys = partition.map((node) => checkedKey(expression(node, scope), node, scope).sql);
+  const clauses = window.nodes('orderClause');
+  const sorted = clauses.map((clause) => expression(nodeOf(clause), scope));
+  const order = clauses.map((clause, place) =>
+    sortKeyOf(clause, nodeOf(clause), sorted[place], scope),
+  );
+  const parts = [
+    keys.length > 0 && `PARTITION BY ${keys.join(', ')}`,
+    order.length > 0 && `ORDER BY ${orderBy(order)}`,
+    frameSql(window, sorted[0], scope),
+  ];
+  return parts.filter(Boolean).join(' ');
+}
+
+function frameSql(window: TreeNode, sorted: Value | undefined, scope: Scope): string {
+  const options = window.number('frameOptions');
+  const chosen = (names: Record<string, number>): string =>
+    Object.keys(names).find((name) => options & names[name]) ?? '';
+  const unit = chosen(FRAME_UNITS);
+
+  function bound(name: string, field: string): string {
+    if (!window.has(field)) return name;
+    const { sql, constant } = expression(window.node(field), scope);
+    if (constant === undefined || constant === null || sql.includes('-'))
+      refuse('a frame whose offset is negative or not a constant');
+    if (unit === 'RANGE' && !/^(?:int[248]|date|timestamp)$/.test(sorted?.type.name ?? ''))
+      refuse(`a RANGE frame with an offset over the type ${sorted?.type.name}`);
+    return `${sql} ${name}`;
+  }
+
+  const isDefault = (options & 1) === 0;
+  if (isDefault) return '';
+  const [start, end] = [
+    bound(chosen(FRAME_STARTS), 'startOffset'),
+    bound(chosen(FRAME_ENDS), 'endOffset'),
+  ];
+  return `${unit} BETWEEN ${start} AND ${end} ${chosen(FRAME_EXCLUSIONS)}`;
+}

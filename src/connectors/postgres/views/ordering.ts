@@ -1,0 +1,83 @@
+/** How values are compared, sorted, and brought to one form where an expression chooses among them. */
+
+import { requireCodePointOrder, requireExactEquality } from './collations.ts';
+import { commonForm, formOf, inForm, sortKey } from './decimals.ts';
+import type { Collation } from './definitions.ts';
+import type { PgType } from './pg-type.ts';
+import { refuse } from './refusal.ts';
+import { duckType, elementOf, isNumeric, literal, mapList, type Value } from './values.ts';
+
+const TEXTS = new Set(['text', 'varchar', 'bpchar', 'unknown']);
+/** DuckDB compares these as PostgreSQL does. */
+const NATIVE = new Set(
+  'bool bytea date float4 float8 int2 int4 int8 interval time timestamp timestamptz uuid'.split(
+    ' ',
+  ),
+);
+
+/** The values of CASE, UNION and the like, which have one type, in one form. */
+export function unify(values: readonly Value[]): Value[] {
+  const isRefused = values.some((value) => value.isRefused);
+  const widths = new Set(
+    values.filter(({ constant }) => constant !== null).map(({ width }) => width),
+  );
+  const width = widths.size === 1 ? [...widths][0] : undefined;
+  if (!values.every(({ type }) => isNumeric(type)))
+    return values.map((value) => ({ ...value, width, isRefused }));
+  const form = commonForm(values);
+  return values.map((value) => ({ ...inForm(value, form), isRefused }));
+}
+
+export function listOf(items: readonly Value[], type: PgType): Value {
+  const unified = unify(items);
+  const form = isNumeric(type) ? commonForm(items) : undefined;
+  const sql = `[${unified.map((item) => item.sql).join(', ')}]::${duckType(type, form)}`;
+  return { sql, type, form, width: unified[0]?.width, elements: items };
+}
+
+/** Checks that DuckDB finds two such values equal exactly if PostgreSQL does. */
+export function requireEquality({ type }: Value, collation: Collation | undefined): void {
+  const { name, labels } = type.element ?? type;
+  if (TEXTS.has(name)) requireExactEquality(collation);
+  else if (!NATIVE.has(name) && name !== 'numeric' && labels === undefined)
+    refuse(`grouping or comparing values of the type ${type.name}`);
+}
+
+export function labelList(labels: ReadonlyMap<number, string>): string {
+  return `[${[...labels.values()].map(literal).join(', ')}]::VARCHAR[]`;
+}
+
+/** What DuckDB sorts as PostgreSQL sorts the value. */
+export function orderKey(value: Value, collation: Collation | undefined): string {
+  const { sql, type } = value;
+  if (type.element) return mapList(sql, (item) => orderKey(elementOf(item, value), collation));
+  if (type.labels) return labelPosition(sql, type.name, type.labels);
+  if (type.name === 'numeric') return formOf(value).isText ? sortKey(sql) : sql;
+  if (TEXTS.has(type.name)) requireCodePointOrder(collation);
+  else if (!NATIVE.has(type.name)) refuse(`the order of the type ${type.name}`);
+  return sql;
+}
+
+function labelPosition(sql: string, name: string, labels: ReadonlyMap<number, string>): string {
+  const positions = [...labels.values()].map(
+    (label, place) => `WHEN ${literal(label)} THEN ${place}`,
+  );
+  const unknown = literal(`the enum ${name} has a label that it lacked when the view was read`);
+  // No label contains a null character.
+  return `CASE coalesce(${sql}, chr(0)) WHEN chr(0) THEN NULL ${positions.join(' ')} ELSE error(${unknown}) END`;
+}
+
+/** `min` or `max` of a value that may not sort by itself. `choose` applies that function to its operands. */
+export function extreme(
+  values: readonly Value[],
+  collation: Collation | undefined,
+  choose: (operands: string[]) => string,
+): string {
+  const keys = values.map((value) => orderKey(value, collation));
+  if (keys.every((key, place) => key === values[place].sql)) return choose(keys);
+  const pairs = values.map(
+    ({ sql }, place) =>
+      `CASE WHEN ${sql} IS NOT NULL THEN struct_pack(k := ${keys[place]}, v := ${sql}) END`,
+  );
+  return `struct_extract(${choose(pairs)}, 'v')`;
+}

@@ -1,0 +1,247 @@
+/** Aggregates, which are window functions too, and the functions that are only the latter. */
+import {
+  asDecimal,
+  combine,
+  divide,
+  formOf,
+  fromFloat,
+  fromInteger,
+  multiply,
+  numeric,
+  toFloat,
+} from '../decimals.ts';
+import { extreme, unify } from '../ordering.ts';
+import { refuse } from '../refusal.ts';
+import { bind, failIf, fill, heldIn, type Value } from '../values.ts';
+import { jsonArray, jsonOf } from './jsonb.ts';
+import {
+  type AggregateCall,
+  constantText,
+  each,
+  FLOATS,
+  INTEGERS,
+  type Rule,
+  type Rules,
+} from './rule.ts';
+import { intervalParts, scaleInterval } from './times.ts';
+
+type AggregateRule = Rule<AggregateCall>;
+
+const EXACT = [...INTEGERS, 'numeric'];
+const ORDERED = [
+  ...EXACT,
+  ...FLOATS,
+  ...'anyarray anyenum bpchar date interval text time timestamp timestamptz'.split(' '),
+];
+
+function over(name: string, types: readonly string[]): string[] {
+  return types.map((type) => `${name}(${type})`);
+}
+
+/** DuckDB's function of this name, with the same arguments. */
+function same(name: string, cast = ''): AggregateRule {
+  return ({ aggregate, args }) =>
+    aggregate(
+      name,
+      args.map(({ sql }) => sql),
+    ) + cast;
+}
+
+function exactSum({ aggregate }: AggregateCall, value: Value): Value {
+  if (value.form === undefined) return fromInteger(aggregate('sum', [value.sql]));
+  const decimal = asDecimal(value);
+  return numeric(aggregate('sum', [decimal.sql]), formOf(decimal));
+}
+
+function count({ aggregate, args }: AggregateCall): Value {
+  return fromInteger(aggregate('count', [args[0].sql]));
+}
+
+/** The sum of no rows is null, so nothing is divided by their count. */
+function exactAverage(call: AggregateCall): Value {
+  call.translation.latitudes.add('quotient');
+  return divide(exactSum(call, call.args[0]), count(call));
+}
+
+/** `(n * sum(x * x) - sum(x) * sum(x)) / (n * (n - 1))`, or with `n * n`, as in PostgreSQL. */
+function exactVariance(call: AggregateCall, isSample: boolean): Value {
+  if (call.isDistinct) refuse('DISTINCT in a variance');
+  call.translation.latitudes.add('quotient');
+  const [value] = call.args;
+  const number = value.form ? value : fromInteger(value.sql);
+  const [rows, sum] = [count(call), exactSum(call, number)];
+  const spread = combine(
+    '-',
+    multiply(rows, exactSum(call, multiply(number, number))),
+    multiply(sum, sum),
+  );
+  return divide(
+    spread,
+    fromInteger(`nullif(${rows.sql} * (${rows.sql} - ${Number(isSample)}), 0)`),
+  );
+}
+
+function exactDeviation(call: AggregateCall, isSample: boolean): Value {
+  call.translation.latitudes.add('float');
+  return fromFloat(`sqrt(${toFloat(exactVariance(call, isSample), 'DOUBLE')})`, 17);
+}
+
+/** The last digits depend on the order of the rows, in PostgreSQL too. */
+function ofFloats(name: string, cast = ''): AggregateRule {
+  return ({ aggregate, args: [{ sql }], translation }) => {
+    translation.latitudes.add('float');
+    return aggregate(name, [`${sql}::DOUBLE`]) + cast;
+  };
+}
+
+/** A sum that is infinite without an infinite operand has overflowed. */
+function floatTotal(name: string, cast = ''): AggregateRule {
+  return ({ aggregate, args: [{ sql }], translation }) => {
+    translation.latitudes.add('float');
+    const [sum, rows] = [aggregate('sum', [`${sql}::DOUBLE`]), aggregate('count', [sql])];
+    const special = aggregate('count', [`CASE WHEN NOT isfinite(${sql}) THEN 1 END`]);
+    const result = name === 'sum' ? sum + cast : `${sum} / ${rows}`;
+    return `(${failIf(`${special} = 0 AND NOT isfinite(${sum})`, 'value out of range: overflow', result)})`;
+  };
+}
+
+function intervalSum({ aggregate, args: [{ sql }], isDistinct }: AggregateCall): string {
+  if (isDistinct) refuse('DISTINCT in a sum of intervals');
+  const sums = intervalParts('$1').map((part) => aggregate('sum', [fill(part, [sql])]));
+  return fill('to_months($1::INTEGER) + to_days($2::INTEGER) + to_microseconds($3::BIGINT)', sums);
+}
+
+function minOrMax(name: string): AggregateRule {
+  return ({ aggregate, args, collation }) =>
+    heldIn(
+      extreme(args, collation, (keys) => aggregate(name, keys)),
+      args[0],
+    );
+}
+
+function stringAgg({ aggregate, args: [value, separator], sorted }: AggregateCall): string {
+  const text = separator.constant === null ? "''" : separator.sql;
+  if (separator.constant === undefined)
+    refuse('a separator of string_agg() that is not a constant');
+  return aggregate('string_agg', [value.sql, text], sorted());
+}
+
+function arrayAgg({ aggregate, args: [value], sorted }: AggregateCall): Value {
+  return heldIn(aggregate('list', [value.sql], sorted()), value);
+}
+
+function fractionOf(value: Value): string {
+  const fraction = Number(constantText(value, 'the fraction of a percentile'));
+  return fraction >= 0 && fraction <= 1
+    ? `'${fraction}'::DOUBLE`
+    : refuse('a fraction outside 0 to 1');
+}
+
+/** The values that are not null, in the order of WITHIN GROUP. */
+function sortedValues({ aggregate, args, sorted }: AggregateCall): string {
+  return `list_filter(${aggregate('list', [args[1].sql], sorted())}, lambda __item: __item IS NOT NULL)`;
+}
+
+function percentileCont(call: AggregateCall): string {
+  const fraction = fractionOf(call.args[0]);
+  return bind([sortedValues(call)], (values) => {
+    const position = `(${fraction} * (len(${values}) - 1))`;
+    const [low, high] = ['floor', 'ceil'].map(
+      (name) => `${values}[${name}(${position})::BIGINT + 1]`,
+    );
+    const between = `${low} + (${position} - floor(${position})) * (${high} - ${low})`;
+    return `CASE WHEN ${position} = floor(${position}) THEN ${low} ELSE ${between} END`;
+  });
+}
+
+function percentileDisc(call: AggregateCall): Value {
+  const template = `$1[greatest(ceil(${fractionOf(call.args[0])} * len($1))::BIGINT, 1)]`;
+  return heldIn(fill(template, [sortedValues(call)]), call.args[1]);
+}
+
+export const AGGREGATE_RULES: Rules<AggregateCall> = {
+  'count()': ({ aggregate }) => aggregate('count', ['*']),
+  'count(any)': same('count'),
+  ...each(over('sum', ['int2', 'int4']), same('sum', '::BIGINT')),
+  ...each<AggregateCall>(over('sum', ['int8', 'numeric']), (call) => exactSum(call, call.args[0])),
+  'sum(float4)': floatTotal('sum', '::FLOAT'),
+  'sum(float8)': floatTotal('sum'),
+  'sum(interval)': intervalSum,
+  ...each(over('avg', EXACT), exactAverage),
+  ...each(over('avg', FLOATS), floatTotal('avg')),
+  'avg(interval)': (call) =>
+    scaleInterval(intervalSum(call), '/', `nullif(${count(call).sql}, 0)::DOUBLE`),
+  ...each(over('min', ORDERED), minOrMax('min')),
+  ...each(over('max', ORDERED), minOrMax('max')),
+  ...each(['bool_and(bool)', 'every(bool)'], same('bool_and')),
+  'bool_or(bool)': same('bool_or'),
+  'string_agg(text,text)': stringAgg,
+  'array_agg(anynonarray)': arrayAgg,
+  'jsonb_agg(anyelement)': ({ aggregate, args, sorted }) =>
+    `${jsonArray(aggregate('list', [jsonOf(args[0])], sorted()))}::JSON`,
+  'percentile_cont(float8,float8)': percentileCont,
+  'percentile_disc(float8,anyelement)': percentileDisc,
+};
+
+for (const suffix of ['', '_samp', '_pop']) {
+  const isSample = suffix !== '_pop';
+  const [variance, deviation] = [suffix ? `var${suffix}` : 'variance', `stddev${suffix}`];
+  for (const type of EXACT) {
+    AGGREGATE_RULES[`${variance}(${type})`] = (call) => exactVariance(call, isSample);
+    AGGREGATE_RULES[`${deviation}(${type})`] = (call) => exactDeviation(call, isSample);
+  }
+  for (const type of FLOATS) {
+    AGGREGATE_RULES[`${variance}(${type})`] = ofFloats(variance);
+    AGGREGATE_RULES[`${deviation}(${type})`] = ofFloats(deviation);
+  }
+}
+
+/** A function that tells peers apart, or reads another row. Further arguments must be constants. */
+function positional(name: string, cast = ''): AggregateRule {
+  return ({ aggregate, args, sorted, type }) => {
+    sorted();
+    const numbers = name === 'ntile' ? args : args.slice(1, 2);
+    const least = name === 'ntile' || name === 'nth_value' ? 1 : 0;
+    if (
+      numbers.some((number) => !(Number(constantText(number, `the number in ${name}()`)) >= least))
+    )
+      refuse(`${name}() with a number below ${least}`);
+    if (name === 'ntile' || args.length === 0)
+      return {
+        sql:
+          aggregate(
+            name,
+            args.map(({ sql }) => sql),
+          ) + cast,
+        type,
+      };
+    const [value, ...fallback] = unify([args[0], ...args.slice(2)]);
+    return heldIn(
+      aggregate(
+        name,
+        [value, ...numbers, ...fallback].map(({ sql }) => sql),
+      ),
+      value,
+    );
+  };
+}
+
+export const WINDOW_RULES: Rules<AggregateCall> = {
+  'row_number()': positional('row_number'),
+  'rank()': same('rank'),
+  'dense_rank()': same('dense_rank'),
+  'percent_rank()': same('percent_rank'),
+  'cume_dist()': same('cume_dist'),
+  'ntile(int4)': positional('ntile', '::INTEGER'),
+  ...each(
+    over('lag', ['anyelement', 'anyelement,int4', 'anycompatible,int4,anycompatible']),
+    positional('lag'),
+  ),
+  ...each(
+    over('lead', ['anyelement', 'anyelement,int4', 'anycompatible,int4,anycompatible']),
+    positional('lead'),
+  ),
+  'first_value(anyelement)': positional('first_value'),
+  'last_value(anyelement)': positional('last_value'),
+  'nth_value(anyelement,int4)': positional('nth_value'),
+};

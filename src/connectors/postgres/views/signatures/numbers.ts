@@ -1,0 +1,195 @@
+/** Arithmetic, and casts between numbers. DuckDB fails on integer overflow and division by zero as PostgreSQL does. */
+import { constantOf } from '../constants.ts';
+import {
+  asDecimal,
+  combine,
+  declaredDigits,
+  divide,
+  formOf,
+  fromFloat,
+  fromInteger,
+  multiply,
+  numeric,
+  rounded,
+  SCALE_MAX,
+  toFloat,
+} from '../decimals.ts';
+import { refuse } from '../refusal.ts';
+import { DIGITS_MAX, duckType, failIf, fill, type Value } from '../values.ts';
+import {
+  type Call,
+  constantText,
+  each,
+  FLOATS,
+  filled,
+  INTEGERS,
+  pairs,
+  type Rule,
+  type Rules,
+} from './rule.ts';
+
+const OUT_OF_RANGE = 'value out of range';
+
+/** With both operands in the type of the result, which DuckDB might choose otherwise. */
+function inResultType(template: string): Rule {
+  return ({ args, type }) =>
+    fill(
+      template,
+      args.map((value) =>
+        value.type.name === type.name ? value.sql : `${value.sql}::${duckType(type)}`,
+      ),
+    );
+}
+
+/** PostgreSQL fails where finite operands give infinity, or where `underflows` holds for a result of 0. */
+function checkedFloat(result: string, underflows = 'false'): string {
+  const overflows = `isinf(${result}) AND isfinite($1) AND isfinite($2)`;
+  return failIf(`(${overflows}) OR (${result} = 0 AND ${underflows})`, OUT_OF_RANGE, result);
+}
+
+const FLOAT_OPERATORS = {
+  '+': checkedFloat('$1 + $2'),
+  '-': checkedFloat('$1 - $2'),
+  '*': checkedFloat('$1 * $2', '$1 <> 0 AND $2 <> 0'),
+  '/': `CASE WHEN isnan($1) AND $2 IS NOT NULL THEN $1 ELSE ${failIf(
+    '$2 = 0 AND $1 IS NOT NULL',
+    'division by zero',
+    checkedFloat('$1 / $2', '$1 <> 0 AND isfinite($2)'),
+  )} END`,
+};
+/** The smallest integer modulo -1 would overflow. */
+const REMAINDER = '$1 % CASE WHEN $2 = -1 THEN 1 ELSE $2 END';
+
+function integerCast(call: Call): string | Value {
+  const [{ constant, sql }] = call.args;
+  const isSmallConstant = typeof constant === 'string' && Math.abs(Number(constant)) < 2 ** 15;
+  if (isSmallConstant || (constant !== undefined && /^(?:numeric|int8)$/.test(call.type.name)))
+    return constantOf(constant, call.type);
+  return call.type.name === 'numeric' ? fromInteger(sql) : `${sql}::${duckType(call.type)}`;
+}
+
+function places(value: Value | undefined): number {
+  const count = value === undefined ? 0 : Number(constantText(value, 'a number of decimal places'));
+  return Math.abs(count) <= SCALE_MAX ? count : refuse(`more than ${SCALE_MAX} decimal places`);
+}
+
+/** The cast to `numeric(precision, scale)`. */
+function withDigits({ args: [value, modifier] }: Call): Value {
+  const [precision, scale] = declaredDigits(Number(modifier.constant));
+  if (Math.abs(scale) > SCALE_MAX) refuse(`more than ${SCALE_MAX} decimal places`);
+  const result = rounded(value, scale);
+  if (precision >= DIGITS_MAX || scale < 0 || scale > precision) {
+    if (precision < DIGITS_MAX) refuse(`the type numeric(${precision},${scale})`);
+    return result;
+  }
+  const overflows = `abs($1) >= 1${'0'.repeat(precision - scale)}`;
+  return { ...result, sql: fill(failIf(overflows, 'numeric field overflow', '$1'), [result.sql]) };
+}
+
+function sameForm(template: string): Rule {
+  return ({ args: [value] }) => {
+    const decimal = asDecimal(value);
+    return numeric(fill(template, [decimal.sql]), formOf(decimal));
+  };
+}
+
+function wholeNumber(name: string): Rule {
+  return ({ args: [value] }) => `${name}(${asDecimal(value).sql})`;
+}
+
+function floatToNumeric(digits: number): Rule {
+  return ({ args: [value], translation }) => {
+    translation.latitudes.add('quotient');
+    return fromFloat(value.sql, digits);
+  };
+}
+
+export const NUMBERS: Rules = {
+  ...each(
+    INTEGERS.map((type) => `mod(${type},${type})`),
+    REMAINDER,
+  ),
+  ...each(
+    INTEGERS.map((type) => `%(${type},${type})`),
+    REMAINDER,
+  ),
+  ...each(
+    INTEGERS.map((type) => `&(${type},${type})`),
+    '$1 & $2',
+  ),
+  ...each(
+    INTEGERS.map((type) => `|(${type},${type})`),
+    '$1 | $2',
+  ),
+  ...each(
+    [...INTEGERS, ...FLOATS].map((type) => `-(${type})`),
+    '- $1',
+  ),
+  ...each(
+    [...INTEGERS, ...FLOATS].map((type) => `abs(${type})`),
+    'abs($1)',
+  ),
+  ...each(
+    INTEGERS.map((type) => `numeric(${type})`),
+    integerCast,
+  ),
+  'int4(bool)': '$1::INTEGER',
+  'bool(int4)': '$1 <> 0',
+
+  'float8(float4)': '$1::DOUBLE',
+  'float4(float8)': failIf('$1::FLOAT = 0 AND $1 <> 0', OUT_OF_RANGE, '$1::FLOAT'),
+  'round(float8)': 'CASE WHEN abs($1 - trunc($1)) = 0.5 THEN 2 * round($1 / 2) ELSE round($1) END',
+  'trunc(float8)': 'trunc($1)',
+  'floor(float8)': 'floor($1)',
+  ...each(['ceil(float8)', 'ceiling(float8)'], 'ceil($1)'),
+  'sqrt(float8)': failIf('$1 < 0', 'cannot take square root of a negative number', 'sqrt($1)'),
+  'numeric(float4)': floatToNumeric(6),
+  'numeric(float8)': floatToNumeric(15),
+  ...each(
+    FLOATS.map((type) => `${type}(numeric)`),
+    ({ args, type }) => toFloat(args[0], duckType(type)),
+  ),
+
+  '+(numeric,numeric)': ({ args }) => combine('+', args[0], args[1]),
+  '-(numeric,numeric)': ({ args }) => combine('-', args[0], args[1]),
+  ...each(['%(numeric,numeric)', 'mod(numeric,numeric)'], ({ args }) =>
+    combine('%', args[0], args[1]),
+  ),
+  '*(numeric,numeric)': ({ args }) => multiply(args[0], args[1]),
+  '/(numeric,numeric)': ({ args, translation }) => {
+    translation.latitudes.add('quotient');
+    return divide(args[0], args[1]);
+  },
+  '-(numeric)': sameForm('- $1'),
+  'abs(numeric)': sameForm('abs($1)'),
+  'sign(numeric)': wholeNumber('sign'),
+  'floor(numeric)': wholeNumber('floor'),
+  ...each(['ceil(numeric)', 'ceiling(numeric)'], wholeNumber('ceil')),
+  ...each(['round(numeric)', 'round(numeric,int4)'], ({ args }) =>
+    rounded(args[0], places(args[1])),
+  ),
+  ...each(['trunc(numeric)', 'trunc(numeric,int4)'], ({ args }) =>
+    rounded(args[0], places(args[1]), 'trunc'),
+  ),
+  'numeric(numeric,int4)': withDigits,
+};
+
+for (const operands of pairs(INTEGERS)) {
+  for (const operator of ['+', '-', '*'])
+    NUMBERS[`${operator}(${operands})`] = inResultType(`$1 ${operator} $2`);
+  NUMBERS[`/(${operands})`] = inResultType('$1 // $2');
+}
+for (const operands of pairs(FLOATS)) {
+  for (const [operator, template] of Object.entries(FLOAT_OPERATORS))
+    NUMBERS[`${operator}(${operands})`] = inResultType(template);
+}
+for (const integer of INTEGERS) {
+  for (const other of INTEGERS)
+    if (other !== integer) NUMBERS[`${integer}(${other})`] = integerCast;
+  NUMBERS[`${integer}(numeric)`] = ({ args, type }) =>
+    `${rounded(args[0], 0).sql}::${duckType(type)}`;
+  for (const float of FLOATS) {
+    NUMBERS[`${float}(${integer})`] = (call) => filled(`$1::${duckType(call.type)}`, call);
+    NUMBERS[`${integer}(${float})`] = (call) => filled(`$1::${duckType(call.type)}`, call);
+  }
+}

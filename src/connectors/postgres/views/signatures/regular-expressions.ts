@@ -1,0 +1,135 @@
+/**
+ * Rewrites a subset of PostgreSQL's regular expressions for RE2.
+ *
+ * Both find the same texts that match. But PostgreSQL takes the longest match, and RE2 the first in the order of the
+ * pattern. These agree if the pattern `isLinear`: a sequence of characters and classes, each perhaps repeated greedily.
+ */
+import { isAsciiOnly, requireExactEquality } from '../collations.ts';
+import type { Collation } from '../definitions.ts';
+import { refuse } from '../refusal.ts';
+
+export interface Pattern {
+  readonly source: string;
+  readonly groups: number;
+  readonly isLinear: boolean;
+}
+
+const TOKEN = /\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\]|\\.|\(\?.?|\{\d+(?:,\d*)?\}|./gsu;
+const MEMBER = /\[:\w+:\]|\\.|[^\\]-[^\\]|./gsu;
+const QUANTIFIER = /^(?:[*+?]|\{\d.*)$/;
+/** PostgreSQL's `DUPMAX`. */
+const REPEATS_MAX = 255;
+const ASCII_CLASSES: Readonly<Record<string, string>> = {
+  digit: '0-9',
+  space: '\\t-\\r ',
+  word: '0-9A-Za-z_',
+  alpha: 'A-Za-z',
+  alnum: '0-9A-Za-z',
+  upper: 'A-Z',
+  lower: 'a-z',
+};
+const SHORTHANDS: Readonly<Record<string, string>> = { d: 'digit', s: 'space', w: 'word' };
+const CONTROLS: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
+const WIDE_SPACES =
+  '\\x{1680}\\x{2000}-\\x{2006}\\x{2008}-\\x{200a}\\x{2028}\\x{2029}\\x{205f}\\x{3000}';
+
+class Rewriter {
+  readonly #collation: Collation | undefined;
+  readonly #ignoresCase: boolean;
+
+  constructor(collation: Collation | undefined, ignoresCase: boolean) {
+    this.#collation = collation;
+    this.#ignoresCase = ignoresCase;
+  }
+
+  /** A token that matches one character. */
+  atom(token: string): string {
+    if (token === '.') return token;
+    if (/^\\[DSW]$/.test(token)) return `[^${this.#member(token.toLowerCase())}]`;
+    if (token.length === 1 && '[{\\'.includes(token)) refuse(`${token} in this regular expression`);
+    if (!token.startsWith('[')) return `[${this.#member(token)}]`;
+    const isNegated = token[1] === '^';
+    const inner = token.slice(isNegated ? 2 : 1, -1);
+    if (inner === '' || /\[[.=]|\[:(?!\w+:\])/.test(inner))
+      refuse(`${token} in a regular expression`);
+    const members = inner.match(MEMBER) ?? [];
+    if (members.slice(1, -1).includes('-')) refuse(`${token} in a regular expression`);
+    return `[${isNegated ? '^' : ''}${members.map((member) => this.#member(member)).join('')}]`;
+  }
+
+  #member(member: string): string {
+    if (member.startsWith('[:')) return this.#named(member.slice(2, -2));
+    const characters = [...member];
+    if (characters.length === 3) return this.#range(characters[0], characters[2]);
+    if (characters.length === 1) return this.#range(member, member);
+    const [, escaped] = characters;
+    if (Object.hasOwn(SHORTHANDS, escaped)) return this.#named(SHORTHANDS[escaped]);
+    const character = /[\p{L}\p{N}]/u.test(escaped) ? CONTROLS[escaped] : escaped;
+    return character
+      ? this.#range(character, character)
+      : refuse(`${member} in a regular expression`);
+  }
+
+  #named(name: string): string {
+    const isCased = this.#ignoresCase && (name === 'upper' || name === 'lower');
+    const ascii =
+      ASCII_CLASSES[isCased ? 'alpha' : name] ?? refuse(`[:${name}:] in a regular expression`);
+    if (isAsciiOnly(this.#collation)) return ascii;
+    const { provider, name: collation, characters } = this.#collation ?? {};
+    if (name === 'digit')
+      return provider === 'i' || characters === 'PG_UNICODE_FAST' ? '\\p{Nd}' : ascii;
+    if (name === 'space' && provider === 'c') return ascii + WIDE_SPACES;
+    if (name === 'space' && provider === 'i') return `${ascii}\\x1c-\\x1f\\x85\\p{Z}`;
+    return refuse(
+      `the class [:${name}:] in the collation ${collation}; add COLLATE "C", or list the characters`,
+    );
+  }
+
+  #range(first: string, last: string): string {
+    const [low, high] = [first, last].map((character) => character.codePointAt(0) ?? 0);
+    if (low > high) refuse(`the range ${first}-${last} in a regular expression`);
+    const written = (code: number): string => `\\x{${code.toString(16)}}`;
+    const range = low === high ? written(low) : `${written(low)}-${written(high)}`;
+    if (!this.#ignoresCase) return range;
+    if (!isAsciiOnly(this.#collation) && high > 0x7f)
+      refuse('a regular expression that ignores the case of letters outside ASCII');
+    let otherCase = '';
+    for (let code = low; code <= Math.min(high, 0x7f); code++) {
+      if (/[A-Za-z]/.test(String.fromCharCode(code))) otherCase += String.fromCharCode(code ^ 0x20);
+    }
+    return range + otherCase;
+  }
+}
+
+export function rewritePattern(
+  text: string,
+  collation: Collation | undefined,
+  ignoresCase: boolean,
+): Pattern {
+  requireExactEquality(collation);
+  const rewriter = new Rewriter(collation, ignoresCase);
+  let [source, previous] = ['(?s)', '('];
+  let [groups, depth] = [0, 0];
+  let isLinear = true;
+  for (const token of text.match(TOKEN) ?? []) {
+    const isQuantifier = QUANTIFIER.test(token);
+    if (isQuantifier) checkQuantifier(token, previous);
+    if (token.startsWith('(?') && token !== '(?:') refuse(`${token} in a regular expression`);
+    if (token === '(') groups += 1;
+    depth += Number(token[0] === '(') - Number(token === ')');
+    if (depth < 0) break;
+    const isLazy = isQuantifier && QUANTIFIER.test(previous);
+    if (token === '|' || isLazy || (isQuantifier && previous === ')')) isLinear = false;
+    source += isQuantifier || /^[()|^$]/.test(token) ? token : rewriter.atom(token);
+    previous = isLazy ? '|' : token;
+  }
+  if (depth !== 0) refuse('a regular expression with unbalanced parentheses');
+  return { source, groups, isLinear };
+}
+
+function checkQuantifier(token: string, previous: string): void {
+  const [low = 0, high = low] = (token.match(/\d+/g) ?? []).map(Number);
+  const hasOperand = !/^[(|^$]/.test(previous) && (!QUANTIFIER.test(previous) || token === '?');
+  if (!hasOperand || low > high || high > REPEATS_MAX)
+    refuse(`${token} in this regular expression`);
+}

@@ -1,0 +1,63 @@
+/** The rule of a signature says how DuckDB computes it. */
+
+import { fromInteger } from '../decimals.ts';
+import type { Collation } from '../definitions.ts';
+import type { PgType } from '../pg-type.ts';
+import { refuse } from '../refusal.ts';
+import type { Translation } from '../scope.ts';
+import type { SortKey } from '../sorting.ts';
+import { fill, type Value } from '../values.ts';
+
+export interface Call {
+  readonly args: readonly Value[];
+  /** That of the result. */
+  readonly type: PgType;
+  /** That of the arguments. */
+  readonly collation: Collation | undefined;
+  readonly translation: Translation;
+}
+
+export interface AggregateCall extends Call {
+  readonly isDistinct: boolean;
+  /** The column with a call of one of DuckDB's aggregates, which has this call's DISTINCT, FILTER and OVER. */
+  aggregate(name: string, operands: readonly string[], order?: readonly SortKey[]): string;
+  /** The call's ORDER BY. Only a rule that depends on the order asks for it. */
+  sorted(): SortKey[];
+}
+
+/** A template with `$1`, `$2` and so on, or a function that returns SQL or a whole value. */
+export type Rule<Given = Call> = string | ((call: Given) => string | Value);
+export type Rules<Given = Call> = Record<string, Rule<Given>>;
+
+export const CLOCK_AS_VALUE =
+  "the current time, other than in a comparison such as ts > now() - interval '1 day'";
+export const INTEGERS = ['int2', 'int4', 'int8'];
+export const FLOATS = ['float4', 'float8'];
+
+export function resultOf<Given extends Call>(rule: Rule<Given>, call: Given): Value {
+  const result = typeof rule === 'string' ? filled(rule, call) : rule(call);
+  if (typeof result !== 'string') return { ...result, type: call.type };
+  return call.type.name === 'numeric' ? fromInteger(result) : { sql: result, type: call.type };
+}
+
+export function filled(template: string, { args }: Pick<Call, 'args'>): string {
+  return fill(
+    template,
+    args.map(({ sql }) => sql),
+  );
+}
+
+/** @param role such as `the pattern of to_char()` */
+export function constantText({ constant }: Value, role: string): string {
+  return typeof constant === 'string' ? constant : refuse(`${role}, which is not a constant`);
+}
+
+/** The same rule for several signatures. */
+export function each<Given = Call>(signatures: readonly string[], rule: Rule<Given>): Rules<Given> {
+  return Object.fromEntries(signatures.map((signature) => [signature, rule]));
+}
+
+/** `left,right` for all pairs of these types. */
+export function pairs(types: readonly string[]): string[] {
+  return types.flatMap((left) => types.map((right) => `${left},${right}`));
+}

@@ -1,0 +1,91 @@
+/** Subqueries in expressions, and comparisons with ANY or ALL. */
+import { applyOperator, callSite, signatureOf } from './calls.ts';
+import { nullOf } from './constants.ts';
+import type { TreeNode } from './node-tree.ts';
+import { requireEquality, unify } from './ordering.ts';
+import { refuse } from './refusal.ts';
+import type { Scope } from './scope.ts';
+import { BOOLEAN, bind, duckType, elementOf, heldIn, mapList, type Value } from './values.ts';
+
+/** `SubLinkType` */
+const [EXISTS, ALL, ANY, ROW_COMPARE, SCALAR, ARRAY] = [0, 1, 2, 3, 4, 6];
+/** A comparison that needs no more than DuckDB's own operator is `(left OPERATOR right)`. */
+const SAME_TYPES = /^(=|<>)\((\w+),\2\)$/;
+
+type Translate = (node: TreeNode, scope: Scope) => Value;
+
+export function sublink(node: TreeNode, scope: Scope, expression: Translate): Value {
+  const { translation } = scope;
+  const [kind, query] = [node.number('subLinkType'), node.node('subselect')];
+  if (kind === ROW_COMPARE) refuse('a comparison of a row with a subquery');
+  if (kind === ARRAY) return arrayOf(query, scope);
+  const rows = translation.query(query, scope);
+  if (kind === EXISTS) return { sql: `(EXISTS (${rows.sql}))`, type: BOOLEAN };
+  if (kind === SCALAR) return heldIn(`(${rows.sql})`, rows.columns[0]);
+  if (kind !== ANY && kind !== ALL) refuse('this kind of subquery');
+
+  const alias = translation.alias();
+  const subqueryColumns = rows.columns.map((column, place) =>
+    heldIn(`${alias}.c${place + 1}`, column),
+  );
+  const test = expression(node.node('testexpr'), { ...scope, subqueryColumns });
+  const from = `FROM (${rows.sql}) AS ${alias}`;
+  if (test.comparison && !test.comparison.left.includes(`${alias}.`)) {
+    const { left, operator, right } = test.comparison;
+    const quantifier = kind === ANY ? 'ANY' : 'ALL';
+    return { sql: `(${left} ${operator} ${quantifier} (SELECT ${right} ${from}))`, type: BOOLEAN };
+  }
+  // One row decides, or else a null makes the result null.
+  const decisive = kind === ANY ? test.sql : `NOT ${test.sql}`;
+  const sql =
+    `CASE WHEN EXISTS (SELECT 1 ${from} WHERE ${decisive}) THEN ${kind === ANY} ` +
+    `WHEN NOT EXISTS (SELECT 1 ${from} WHERE ${test.sql} IS NULL) THEN ${kind === ALL} END`;
+  return { sql, type: BOOLEAN };
+}
+
+/** `ARRAY(SELECT ...)`, in the order of that query. */
+function arrayOf(query: TreeNode, scope: Scope): Value {
+  const { translation } = scope;
+  const { sql, columns, order } = translation.query(query, scope, { keepsOrder: true });
+  const [item] = columns;
+  if (item.type.element) refuse('an array with several dimensions');
+  translation.latitudes.add('order');
+  const type = { name: `_${item.type.name}`, element: item.type };
+  const list = `(SELECT list(c1${order ? ` ORDER BY ${order}` : ''}) FROM (${sql}) AS ${translation.alias()})`;
+  return heldIn(`coalesce(${list}, []::${duckType(type, item.form)})`, { ...item, type });
+}
+
+/** `x = ANY (array)`, which is also how PostgreSQL stores `x IN (a, b)`. */
+export function arrayComparison(
+  node: TreeNode,
+  scope: Scope,
+  [left, list]: readonly Value[],
+): Value {
+  if (left.isRefused || list.isRefused) return { ...nullOf(BOOLEAN), isRefused: true };
+  const [signature, site, isAny] = [
+    signatureOf(node, scope),
+    callSite(node, scope),
+    node.flag('useOr'),
+  ];
+  const compare = (ours: Value, theirs: Value): string =>
+    applyOperator(signature, [ours, theirs], site).sql;
+  const { elements } = list;
+  if (elements !== undefined && elements.length > 0) {
+    const isMembership = SAME_TYPES.exec(signature)?.[1] === (isAny ? '=' : '<>');
+    if (!isMembership || left.type.name === 'jsonb') {
+      const parts = elements.map((element) => compare(left, element));
+      return { sql: `(${parts.join(isAny ? ' OR ' : ' AND ')})`, type: BOOLEAN };
+    }
+    requireEquality(left, site.collation);
+    const [tested, ...members] = unify([left, ...elements]).map(({ sql }) => sql);
+    return { sql: `(${tested} ${isAny ? 'IN' : 'NOT IN'} (${members.join(', ')}))`, type: BOOLEAN };
+  }
+  const results = bind([left.sql, list.sql], (ours, items) =>
+    mapList(items, (item) => compare(heldIn(ours, left), elementOf(item, list))),
+  );
+  const sql = bind([results], (all) => {
+    const isComplete = `len(list_filter(${all}, lambda __result: __result IS NULL)) = 0`;
+    return `CASE WHEN list_contains(${all}, ${isAny}) THEN ${isAny} WHEN ${isComplete} THEN ${!isAny} END`;
+  });
+  return { sql, type: BOOLEAN };
+}

@@ -1,0 +1,145 @@
+/** From a view or a materialized view to a query over its tables that has PostgreSQL's results. See README.md. */
+import { createHash } from 'node:crypto';
+import { present } from '../../../core/index.ts';
+import { formOf, inForm, SCALE_MAX, TEXT_FORM } from './decimals.ts';
+import {
+  type Catalog,
+  type Definitions,
+  type RelationColumn,
+  readDefinitions,
+  readSettings,
+} from './definitions.ts';
+import { viewRows } from './from-clause.ts';
+import { translateQuery } from './queries.ts';
+import { ViewRefusal } from './refusal.ts';
+import { type Latitude, type TableSql, Translation } from './scope.ts';
+import { fieldType, heldIn, identifier, type Value, withNumberedVariables } from './values.ts';
+
+/** The major versions whose node trees have been tested. */
+const [VERSION_MIN, VERSION_MAX] = [14, 18];
+
+export interface ViewColumn extends Omit<RelationColumn, 'number'> {
+  /** The query holds it as it would a table's column that is declared with this type. */
+  readonly fieldType: string;
+}
+
+export interface BaseTable {
+  readonly oid: number;
+  readonly schema: string;
+  readonly table: string;
+  /** Those that the query reads. */
+  readonly columns: readonly string[];
+}
+
+export interface TranslatedView {
+  /** One SELECT. It expects the columns of its tables as a query stores them, and needs no further translation. */
+  readonly sql: string;
+  readonly columns: readonly ViewColumn[];
+  readonly tables: readonly BaseTable[];
+  /** The OIDs of all views that it reads, beginning with its own. */
+  readonly views: readonly number[];
+  /** The OIDs of the functions in SQL that it calls. */
+  readonly functions: readonly number[];
+  /** The database's, if the result depends on it. `sql` names it, so the job's own does not matter. */
+  readonly timeZone: string | null;
+  readonly latitudes: readonly Latitude[];
+  /** Changes whenever the result may, and does not depend on `tableSql`. */
+  readonly digest: string;
+}
+
+/**
+ * The connection must not be in a transaction, nor have been opened with a time zone of its own.
+ * @param tableSql spells a table in FROM
+ * @throws ViewRefusal
+ */
+export async function translateView(
+  catalog: Catalog,
+  oid: number,
+  tableSql: TableSql,
+): Promise<TranslatedView> {
+  const settings = await readSettings(catalog);
+  const { version, encoding } = settings;
+  const problems = [];
+  if (version < VERSION_MIN || version > VERSION_MAX)
+    problems.push(
+      `PostgreSQL ${version}; views need a version from ${VERSION_MIN} to ${VERSION_MAX}`,
+    );
+  if (encoding !== 'UTF8') problems.push(`the encoding ${encoding}; views need UTF8`);
+  if (problems.length > 0) {
+    const [{ name }] = await catalog.query('SELECT $1::oid::regclass AS name', [oid]);
+    throw new ViewRefusal(
+      name,
+      problems.map((what) => ({ what, place: 'the database' })),
+    );
+  }
+  const definitions = await readDefinitions(catalog, oid, settings);
+  const named = translated(
+    definitions,
+    oid,
+    ({ schema, table }) => `${identifier(schema)}.${identifier(table)}`,
+  );
+  const described = JSON.stringify([named.sql, named.columns.map(({ sqlType }) => sqlType)]);
+  const digest = createHash('sha256').update(described).digest('hex');
+  return { ...translated(definitions, oid, tableSql), digest };
+}
+
+/** A number with all the places that arithmetic can give it is shown without its trailing zeros. */
+function shown(value: Value): Value {
+  const isPadded = value.form?.scale === SCALE_MAX && !formOf(value).hasFixedScale;
+  return isPadded ? inForm(value, TEXT_FORM) : value;
+}
+
+function translated(
+  definitions: Definitions,
+  oid: number,
+  tableSql: TableSql,
+): Omit<TranslatedView, 'digest'> {
+  const relationOf = (relation: number) =>
+    present(definitions.relations.get(relation), 'a table of a view');
+  const view = relationOf(oid);
+  const name = `${view.schema}.${view.table}`;
+  const translation = new Translation(definitions, tableSql, translateQuery);
+  const { sql, values } = withNumberedVariables(() => {
+    const rows = viewRows(view, { translation, expanding: [] });
+    return {
+      sql: rows.sql,
+      values: rows.columns.map((column, place) => shown(heldIn(`__view.c${place + 1}`, column))),
+    };
+  });
+  const names = new Set(view.columns.map((column) => column.name.toLowerCase()));
+  if (names.size < view.columns.length || names.size === 0) {
+    const what =
+      names.size === 0 ? 'a result without columns' : 'columns whose names differ only in case';
+    translation.problems.push({ what, place: `view ${name}` });
+  }
+  if (translation.problems.length > 0) throw new ViewRefusal(name, translation.problems);
+
+  const items = view.columns.map(
+    (column, place) => `${values[place].sql} AS ${identifier(column.name)}`,
+  );
+  return {
+    sql: `SELECT ${items.join(', ')} FROM (${sql}) AS __view`,
+    columns: view.columns.map(({ name, type, modifier, sqlType }, place) => {
+      return {
+        name,
+        type,
+        modifier,
+        sqlType,
+        fieldType: fieldType(values[place].type, values[place].form),
+      };
+    }),
+    tables: [...translation.tables].map(([relation, read]) => {
+      const { schema, table, columns } = relationOf(relation);
+      return {
+        oid: relation,
+        schema,
+        table,
+        columns: columns.map((column) => column.name).filter((column) => read.has(column)),
+      };
+    }),
+    views: [...translation.views],
+    functions: [...translation.functions],
+    timeZone: translation.usesTimeZone ? definitions.settings.timeZone : null,
+    latitudes: [...translation.latitudes].sort(),
+  };
+}
