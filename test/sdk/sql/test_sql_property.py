@@ -12,7 +12,7 @@ from unittest import mock
 from halves import long, scaled
 from rainstorm.runtime.query.step import QueryOperator
 from rainstorm.sql.api import SqlError
-from rainstorm.sql.compile import builder, event_time, joins
+from rainstorm.sql.compile import builder, event_time, join_rule
 from rainstorm.sql.duckdb.text import consolidated
 from rainstorm.sql.run import few_rows, state
 from rainstorm.sql.run.stores import StoredRows
@@ -156,7 +156,7 @@ class PlantedBugs(unittest.TestCase):
             CompactedTrial('SELECT k, v FROM a', ['changing'], 0).run()
 
     def test_ignoring_the_weights_of_a_right_side(self):
-        bug = mock.patch.object(joins, 'expanded', lambda rows: rows)
+        bug = mock.patch.object(join_rule, 'expanded', lambda rows: rows)
         self.detects(bug, 'SELECT a.id, b.k FROM a LEFT JOIN b USING (k)', 'changing')
 
 

@@ -19,7 +19,8 @@ from ..script.lookups import count_lookups
 from .builder import Builder
 from .commits import Commits, visible_versions
 from .join_keys import joined_keys
-from .joins import Join, JoinRule, join
+from .join_rule import Join, JoinRule
+from .joins import join
 from .references import Query
 from .relation import Relation, Term
 

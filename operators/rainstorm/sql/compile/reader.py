@@ -30,7 +30,8 @@ from .clock_calls import has_marker
 from .clock_pins import is_pin
 from .frames import direction_of
 from .join_order import Side, is_inner, is_lateral, join_chain
-from .joins import MARKER, Join, join
+from .join_rule import MARKER, Join
+from .joins import join
 from .lookups import Lookups
 from .ordered_windows import first_of_each_key, ordered_window
 from .picks import is_pick

@@ -1,0 +1,336 @@
+"""The rules for a single join. A condition numbers the right side's columns after the left side's.
+
+In the formulas, L and R are the two sides, and `*` is the join. Its key is the equalities of its condition.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+
+from ..duckdb.errors import UnreadablePlan
+from ..duckdb.syntax import Tree, column, column_index, conjuncts, substituted
+from ..duckdb.text import as_columns, columns, commas, consolidated, expanded, union_all, with_keys_of
+from ..plan import TIME
+from ..script.window_bounds import is_hop_table
+from .builder import FLUSHED, ONCE, Builder, Store
+from .event_time import BEFORE, NOW, Floor, column_floor, floor_of
+from .join_keys import Comparison, cross_comparisons
+from .relation import Relation, Step, Term
+from .versions import versions_of
+
+MARKER = '__mark_join_marker'
+# These ask only whether a match exists.
+EXISTENCE = ('SEMI', 'ANTI', 'MARK')
+
+
+@dataclass(frozen=True)
+class Join:
+    left: Relation
+    right: Relation
+    kind: str
+    condition: Tree | None
+    is_asof: bool = False
+
+    @property
+    def is_inner(self) -> bool:
+        return self.kind == 'INNER' and not self.is_asof
+
+    @property
+    def labels(self) -> tuple[str, ...]:
+        if self.kind in EXISTENCE:
+            return self.left.labels + ('match',) * (self.kind == 'MARK')
+        return self.left.labels + self.right.labels
+
+    def swapped(self, kind: str) -> Join:
+        total = self.left.width + self.right.width
+        return Join(
+            self.right, self.left, kind, substituted(self.condition, lambda n: column((n + self.right.width) % total))
+        )
+
+
+@dataclass(frozen=True)
+class _Expiry:
+    """A stored row can match no later row of the other side once one of its expressions is below its floor.
+
+        x = y, x > y or x >= y in the condition:  the row expires when x is null or x < floor(y)
+
+    With `FROM e JOIN f ON e.ts >= f.ts AND e.ts <= f.ts + INTERVAL 1 MINUTE`, compaction drops these rows:
+
+        of E, by the watermark of f:  e.ts IS NULL OR passed(e.ts, before)
+        of F, by the watermark of e:  f.ts + INTERVAL 1 MINUTE IS NULL
+                                      OR passed(f.ts + INTERVAL 1 MINUTE, before)
+    """
+
+    limits: list[tuple[str, Floor]]
+    # The floors of the rows that have not expired, including those still to come.
+    floors: dict[int, Floor]
+
+    def condition(self, when: str) -> str:
+        return f'({" OR ".join(f"{value} IS NULL OR {floor.exceeds(value, when)}" for value, floor in self.limits)})'
+
+    @property
+    def dead(self) -> str | None:
+        return self.condition(BEFORE) if self.limits else None
+
+
+class JoinRule:
+    def __init__(self, builder: Builder, spec: Join) -> None:
+        self.builder, self.spec = builder, spec
+        self.comparisons = cross_comparisons(spec.condition, spec.left.width)
+        # For IN, a null on the right changes the mark of every left row.
+        self.equalities = [
+            one for one in self.comparisons if one.operator == 'is' or (one.operator == '=' and spec.kind != 'MARK')
+        ]
+        self.left_key = [builder.syntax.text(one.left) for one in self.equalities]
+        self.right_key = [builder.syntax.text(one.right) for one in self.equalities]
+        if builder.expression_types(spec.left, self.left_key) != builder.expression_types(spec.right, self.right_key):
+            raise UnreadablePlan('a join of different types')
+        self.on = builder.syntax.text(spec.condition) if spec.condition else 'true'
+        theirs = columns(spec.right.width, spec.left.width)
+        self.left_names = commas('left_h', spec.left.columns, 'w')
+        self.right_names = commas('right_h', theirs, 'right_w')
+        self.outputs = spec.left.columns + ([MARKER] * (spec.kind == 'MARK') if spec.kind in EXISTENCE else theirs)
+
+    def _net(self, rows: str) -> str:
+        variants = self.builder.variants(self.spec.left)
+        if self.spec.kind not in EXISTENCE:
+            variants += self.builder.variants(self.spec.right, self.spec.left.width)
+        return consolidated(rows, columns(len(self.outputs)), variants)
+
+    def _describe(self, rule: str, state: str, is_orderless: bool = False) -> None:
+        name = {'MARK': 'subquery', 'SINGLE': 'subquery'}.get(self.spec.kind, self.spec.kind.lower())
+        key = [self.builder.label(self.spec.left, one.left) for one in self.equalities]
+        self.builder.needs_order |= (self.spec.is_asof and not is_orderless) or self.spec.kind == 'SINGLE'
+        self.builder.describe(f'{"as-of " * self.spec.is_asof}{name} join', rule, key, state)
+
+    def key_columns(self) -> list[frozenset[int]]:
+        """For each part of the key, the output columns that equal it. Those of a side without a match are null."""
+        spec, found = self.spec, []
+        for one in self.equalities:
+            ours, theirs = column_index(one.left), column_index(one.right)
+            equal = [ours] if ours is not None and spec.kind != 'FULL' else []
+            equal += [spec.left.width + theirs] if theirs is not None and spec.is_inner else []
+            found.append(frozenset(equal))
+        return found
+
+    def _clause(self, right_rows: str) -> str:
+        """`JOIN right ON condition`, for right rows of the weight 1."""
+        kind = self.spec.kind
+        if self.spec.is_asof:
+            right_rows = self._without_ties(right_rows)
+        word = f'JOIN BY (TYPE {kind})' if kind in ('MARK', 'SINGLE') else f'{"ASOF " * self.spec.is_asof}{kind} JOIN'
+        return f' {word} ({right_rows}) AS r({self.right_names}) ON {self.on}'
+
+    def _without_ties(self, rows: str) -> str:
+        """Among equal times an as-of join picks any row, but a retraction must pick the same one again."""
+        if len(self.comparisons) != len(conjuncts(self.spec.condition)):
+            raise UnreadablePlan('an as-of join with a further condition')
+        compared = commas(self.builder.syntax.text(one.right) for one in self.comparisons)
+        order = commas(self.spec.right.columns, self.builder.variants(self.spec.right))
+        return f'SELECT * FROM ({rows}) QUALIFY row_number() OVER (PARTITION BY {compared} ORDER BY {order}) = 1'
+
+    def _joined(self, left_rows: str, right_rows: str, weight: str = 'w') -> str:
+        selected = commas(as_columns(self.outputs), [f'{weight} AS w'] if weight else []) or 'true AS no_column'
+        return f'SELECT {selected} FROM ({left_rows}) AS l({self.left_names}){self._clause(right_rows)}'
+
+    def _probe(self, large: str, small: str, is_left_large: bool) -> str:
+        """An inner join that builds its hash table from the new rows."""
+        left, right = f'AS l({self.left_names})', f'AS r({self.right_names})'
+        first, second = (left, right) if is_left_large else (right, left)
+        on = f'left_h = right_h AND {self.on}' if self.equalities else self.on
+        return (
+            f'SELECT {commas(self.outputs, "w * right_w AS w")} FROM ({large}) {first} JOIN ({small}) {second} ON {on}'
+        )
+
+    def _relation(self, query: str, causes: list[str], append_only: bool, floors: Mapping[int, Floor]) -> Relation:
+        return Relation((Term(query, frozenset(causes), is_costly=True),), self.spec.labels, append_only, floors=floors)
+
+    def with_constant(self) -> Relation:
+        """The right side reads no table, so the join is linear and needs no store.
+
+            new(out) = new(L) * R
+
+        `SELECT k, i FROM t, range(3) r(i)` generates:
+
+            result += SELECT k, i, w
+                      FROM batch(t)
+                      INNER JOIN (SELECT i FROM range(3) r(i)) ON true
+        """
+        right = self.spec.right
+        rows = union_all(f'SELECT {commas("0", right.columns, "w")} FROM ({term.query})' for term in right.terms)
+        is_cross = self.spec.kind == 'INNER' and self.on == 'true' and not self.spec.is_asof
+        labels = self.spec.labels
+        if is_cross and right.width == 1 and is_hop_table(rows):
+            self.builder.describe('hop', 'assigns each row to its windows', (), 'none')
+            labels = (*labels[:-1], 'slides')
+        else:
+            self._describe('joins each change with constant rows', 'none')
+        step = Step(tuple(self.outputs), None, self._clause(rows), self.spec.left.width if is_cross else None)
+        output = self.spec.left.then(step, labels)
+        inner = range(right.width if self.spec.is_inner else 0)
+        domains = {self.spec.left.width + n: f'SELECT c{n} FROM ({rows})' for n in inner}
+        return replace(output, domains={**output.domains, **domains})
+
+    def once(self) -> Relation:
+        """Both sides are static, so the join runs once, in the first flush.
+
+            new(out) = all(L) * all(R)
+
+        `SELECT s.k FROM s JOIN z USING (k)` generates:
+
+            result += SELECT s.k, 1 AS w
+                      FROM all(S)
+                      INNER JOIN all(Z) ON s.k = z.k
+        """
+        left, right = self.spec.left, self.spec.right
+        self._describe(ONCE, 'bounded')
+        query = self._joined(self.builder.once(left, self.left_key), self.builder.once(right, self.right_key), '')
+        return self.builder.static(query, self.spec.labels, left, right)
+
+    def lookup(self) -> Relation:
+        """The right side never changes, so a left row is not needed after its flush.
+
+            new(out) = new(L) * all(R)[new(L)]
+
+        `SELECT t.k, s.v FROM t JOIN s USING (k)` generates:
+
+            result += SELECT t.k, s.v, t.w
+                      FROM new(T)
+                      INNER JOIN all(S)[new(T)] ON t.k = s.k
+        """
+        self.builder.waits = True
+        self._describe('looks up each change in a table that has ended', 'bounded')
+        left = self.builder.store(self.spec.left, self.left_key, dead='true')
+        right = self.builder.store(self.spec.right, self.right_key)
+        query = self._joined(left.merge(left.new), with_keys_of(right.all, left.new))
+        output = self._relation(query, [left.name], self.spec.left.append_only, self.spec.left.floors)
+        self._pass_stamps(output.terms[0], right)
+        return replace(output, terms=(replace(output.terms[0], complete=self.spec.left.complete),))
+
+    def _pass_stamps(self, output: Term, right: Store) -> None:
+        """Joins the stamped changes of a timed table in the same way, for the windows that follow (`stamps.py`)."""
+        left, stamps = self.spec.left, self.builder.stamps
+        if left.floors and len(left.terms) == 1 and (stamped := stamps.of(left.terms[0])):
+            changes = Relation((Term(stamped.query, frozenset({stamped.cause})),), left.labels, True)
+            store = self.builder.store(changes, self.left_key, dead='true')
+            self.builder.scratch.append(store.name)
+            query = self._joined(store.new, with_keys_of(right.all, store.new))
+            stamps.add(output, replace(stamped, query=query, cause=store.name))
+
+    def inner(self) -> Relation:
+        """New left rows with the old right ones, plus all left rows with the new right ones. Weights multiply.
+
+            new(out) = new(L) * old(R) + all(L) * new(R)
+
+        `SELECT t.k FROM t JOIN u USING (k)` generates:
+
+            result += SELECT t.k, t.w * u.w FROM old(U) JOIN new(T) ON t.h = u.h AND t.k = u.k
+                      UNION ALL
+                      SELECT t.k, t.w * u.w FROM all(T) JOIN new(U) ON t.h = u.h AND t.k = u.k
+
+        If only the right side has deletes, the sides swap roles. `_Expiry` says when a stored row is dead.
+        """
+        spec = self.spec
+        ours = self._expiry(spec.left, spec.right.floors, self.comparisons)
+        theirs = self._expiry(spec.right, spec.left.floors, [one.mirrored() for one in self.comparisons])
+        if ours.limits and theirs.limits:
+            self._describe('joins new rows, and drops rows that the watermark has passed', 'bounded')
+        else:
+            self._describe('joins new rows with the stored other side', 'unbounded')
+        left = self.builder.store(spec.left, self.left_key, dead=ours.dead)
+        right = self.builder.store(spec.right, self.right_key, dead=theirs.dead)
+        append_only = spec.left.append_only and spec.right.append_only
+        floors = {**ours.floors, **{spec.left.width + n: floor for n, floor in theirs.floors.items()}}
+        return self._relation(self._inner_changes(left, right), [left.name, right.name], append_only, floors)
+
+    def _inner_changes(self, left: Store, right: Store) -> str:
+        """A new row must not keep its pairs with deleted rows: they cancel out, but could fail an expression first."""
+        is_left_kept, is_right_kept = self.spec.left.append_only, self.spec.right.append_only
+        if is_left_kept and not is_right_kept:
+            parts = [self._probe(left.old, right.new, True), self._probe(right.all, left.new, False)]
+        else:
+            parts = [self._probe(right.old, left.new, False), self._probe(left.all, right.new, True)]
+        if is_left_kept and is_right_kept:
+            return union_all(parts)
+        if is_left_kept or is_right_kept:
+            return union_all([parts[0], self._net(parts[1])])
+        return self._net(union_all(parts))
+
+    def when_closed(self) -> Relation | None:
+        """Joins each left row once, when no later right row can match it. Returns None if that time is not known.
+
+            closing  = rows of all(L) that have expired, and are new or had not expired in the previous flush
+            new(out) = closing * all(R)[closing]
+
+        `SELECT e.ts, f.ts FROM e LEFT JOIN f ON e.ts = f.ts` generates:
+
+            result += SELECT e.ts, f.ts, e.w
+                      FROM (all(E) WHERE expired(now) AND (step > $flushed OR NOT expired(before))) AS closing
+                      LEFT JOIN all(F)[closing] ON e.ts = f.ts
+
+        Here expired(now) is `e.ts IS NULL OR passed(e.ts, now)`, by the watermark of f.
+        """
+        spec = self.spec
+        ours = self._expiry(spec.left, spec.right.floors, self.comparisons)
+        has_null_marks = spec.kind == 'MARK' and len(self.equalities) != len(conjuncts(spec.condition))
+        if not ours.limits or not spec.left.floors or has_null_marks:
+            return None
+        theirs = self._expiry(spec.right, ours.floors, [one.mirrored() for one in self.comparisons])
+        may_drop = spec.is_asof and self.builder.allows_final_rows
+        versions = versions_of(self.builder, spec.left.floors, spec.right, self.comparisons) if may_drop else None
+        rule = 'emits each left row once, when the watermark has passed it'
+        rule += ', and drops old versions' * bool(versions)
+        is_bounded = theirs.limits or (versions and not self.equalities)
+        self._describe(rule, 'bounded' if is_bounded else 'unbounded', is_orderless=bool(versions))
+        left = self.builder.store(spec.left, self.left_key, dead=ours.dead)
+        if versions:
+            right = versions.stored(self.builder, self.right_key, theirs.dead)
+        else:
+            right = self.builder.store(spec.right, self.right_key, dead=theirs.dead).all
+        closing = f'{left.all} WHERE {ours.condition(NOW)} AND (step > {FLUSHED} OR NOT {ours.condition(BEFORE)})'
+        return self._relation(self._joined(closing, with_keys_of(right, closing)), [TIME, left.name], True, ours.floors)
+
+    def redoing(self) -> Relation:
+        """Each left row has results of its own: join the new ones, and redo all whose key changed on the right.
+
+            new(out) = net(new(L)[not new(R)] * all(R) + all(L)[new(R)] * all(R) - old(L)[new(R)] * old(R))
+
+        This is the rule for left, semi, anti and as-of joins and for subqueries.
+        `SELECT t.k, u.k FROM t LEFT JOIN u ON t.k = u.k` generates the net() of these three, added to the result:
+
+            SELECT t.k, u.k,  t.w FROM new(T)[not new(U)] LEFT JOIN all(U)[new(T)] ON t.k = u.k
+            SELECT t.k, u.k,  t.w FROM all(T)[new(U)]     LEFT JOIN all(U)[new(U)] ON t.k = u.k
+            SELECT t.k, u.k, -t.w FROM old(T)[new(U)]     LEFT JOIN old(U)[new(U)] ON t.k = u.k
+        """
+        spec = self.spec
+        self._describe('joins new left rows, and redoes those whose key changed on the right', 'unbounded')
+        left, right = self.builder.store(spec.left, self.left_key), self.builder.store(spec.right, self.right_key)
+
+        def part(left_rows: str, right_rows: str, near: Store, weight: str) -> str:
+            matches = right.merge(with_keys_of(right_rows, near.new))
+            is_ready = spec.right.append_only or spec.kind in EXISTENCE
+            return self._joined(left.merge(left_rows), matches if is_ready else expanded(matches), weight)
+
+        parts = [
+            part(with_keys_of(left.new, right.new, 'ANTI'), right.all, left, 'w'),
+            part(with_keys_of(left.all, right.new), right.all, right, 'w'),
+            part(with_keys_of(left.old, right.new), right.old, right, '-w'),
+        ]
+        query = self._net(union_all(parts))
+        append_only = spec.kind == 'SEMI' and not spec.is_asof and spec.left.append_only and spec.right.append_only
+        return self._relation(expanded(query) if append_only else query, [left.name, right.name], append_only, {})
+
+    def _expiry(self, side: Relation, other_floors: Mapping[int, Floor], comparisons: list[Comparison]) -> _Expiry:
+        syntax, expiry = self.builder.syntax, _Expiry([], {})
+        if not (self.spec.left.append_only and self.spec.right.append_only):
+            return expiry
+        for one in comparisons:
+            floor = floor_of(syntax, one.right, other_floors) if one.operator in ('=', 'is', '>', '>=') else None
+            if floor is None:
+                continue
+            expiry.limits.append((syntax.text(one.left), floor))
+            bound = column_floor(syntax, one.left, floor)
+            if bound is not None and bound[0] in side.floors:
+                expiry.floors.setdefault(bound[0], side.floors[bound[0]].lowered_to(bound[1]))
+        return expiry
