@@ -8,6 +8,7 @@ from unittest import mock
 from rainstorm.sql.duckdb.text import with_variables
 
 _PASSING = ('PROJECTION', 'FILTER')
+_VECTOR_ROWS = 2048
 
 
 @dataclass
@@ -17,6 +18,7 @@ class Count:
     read: int = 0
     scanned: int = 0
     statements: int = 0
+    widest: int = 0  # the most rows that an inner join has produced
 
 
 @contextmanager
@@ -30,6 +32,7 @@ def counting(view):
         count.read += sum(map(_rows_read, profile.get('operator', ())))
         count.scanned += profile['query']['total_rows_scanned']
         count.statements += 1
+        count.widest = max([count.widest, *map(_widest_join, profile.get('operator', ()))])
         return insert(store, query, *others)
 
     with mock.patch.object(view._growth, 'insert', counted):
@@ -42,7 +45,15 @@ def _rows_read(operator):
         return operator['intermediate_rows']
     if _is_lookup(operator):
         return operator['intermediate_rows'] + _rows_read(children[1])
+    if operator['extra_info'].get('Join Type') in ('INNER', 'SEMI') and not children[1]['intermediate_rows']:
+        # A join finds that it has nothing to match only once the first vector of its other side has been read.
+        return max(_rows_read(children[0]) - _VECTOR_ROWS, 0) + _rows_read(children[1])
     return sum(map(_rows_read, children))
+
+
+def _widest_join(operator):
+    own = operator['intermediate_rows'] if operator['extra_info'].get('Join Type') == 'INNER' else 0
+    return max([own, *map(_widest_join, operator.get('children', ()))])
 
 
 def _scans_store(operator):

@@ -240,11 +240,16 @@ class Builder:
         dead: str | None = None,
         name: str | None = None,
         is_hashed: bool = True,
+        shared_key: Sequence[str] | None = None,
     ) -> Store:
-        """Stores the changes of a relation, with the hash of the expressions `key` if they are ever looked up."""
+        """Stores the changes of a relation, with the hash of the expressions `key` if they are ever looked up.
+
+        `shared_key` is the key of its operator, by which tasks share the store, if that is not `key`.
+        """
         name = name or f'store{len(self.stores)}'
         self.notes.add_store(name, relation, key)
-        self._store_keys[name], key = key, key if is_hashed else ()
+        self._store_keys[name] = key if shared_key is None else shared_key
+        key = key if is_hashed else ()
         names = relation.columns
         types = self.expression_types(relation, names)
         if merge is None and not relation.append_only:
@@ -275,7 +280,9 @@ class Builder:
         while steps and not steps[-1].can_fail:
             steps.pop()
         width = len(source.columns)
-        selected = commas(columns(width), f'n AS c{width}', 'n AS w')  # the further column is that of `numbered`
+        # The further column is that of `numbered`. A join with constants may have one of the same name.
+        number = [] if source.changing else [f'n AS c{width}']
+        selected = commas(columns(width), number, 'n AS w')
         batch = f'SELECT {selected} FROM {parameter(f"batch{term.table}")}'
         batch += ' WHERE is_put' * source.changing
         if steps and (source.changing or term.causes):  # otherwise the insertion itself runs them

@@ -92,9 +92,18 @@ def _compared_type(builder: Builder, comparison: Comparison) -> str:
 
 def is_on_key(builder: Builder, left: Relation, right: Relation, equalities: list[Comparison]) -> bool:
     """Whether the equalities cover a key of one side, so that the join has no more rows than the other side."""
-    ours = {_whole_column(builder, left, one.left) for one in equalities}
-    theirs = {_whole_column(builder, right, one.right) for one in equalities}
-    return any(key <= ours for key in left.keys) or any(key <= theirs for key in right.keys)
+    ours, theirs = [equality.left for equality in equalities], [equality.right for equality in equalities]
+    return is_unique_on(builder, left, ours) or is_unique_on(builder, right, theirs)
+
+
+def is_unique_on(builder: Builder, side: Relation, expressions: list[Tree]) -> bool:
+    """Whether no two rows of a side agree in all these expressions."""
+    covered = {_whole_column(builder, side, expression) for expression in expressions}
+    return any(key <= covered for key in side.keys)
+
+
+def is_never_null(builder: Builder, side: Relation, expression: Tree) -> bool:
+    return _whole_column(builder, side, expression) in side.not_null
 
 
 def _distinct_column(builder: Builder, side: Relation, expression: Tree) -> int | None:

@@ -9,13 +9,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from ..duckdb.errors import UnreadablePlan
-from ..duckdb.syntax import Tree, column, column_index, conjuncts, substituted
+from ..duckdb.syntax import Tree, column, column_index, columns_in, conjuncts, substituted
 from ..duckdb.text import as_columns, columns, commas, consolidated, expanded, union_all, with_keys_of
-from ..plan import TIME
+from ..plan import LEVEL_COST, TIME
 from ..script.window_bounds import is_hop_table
 from .builder import FLUSHED, ONCE, Builder, Store
 from .event_time import BEFORE, NOW, Floor, column_floor, floor_of
-from .join_keys import Comparison, cross_comparisons
+from .join_keys import Comparison, cross_comparisons, is_unique_on
 from .relation import Relation, Step, Term
 from .versions import versions_of
 
@@ -91,6 +91,19 @@ class JoinRule:
         self.left_names = commas('left_h', spec.left.columns, 'w')
         self.right_names = commas('right_h', theirs, 'right_w')
         self.outputs = spec.left.columns + ([MARKER] * (spec.kind == 'MARK') if spec.kind in EXISTENCE else theirs)
+        self.is_left_unique = is_unique_on(builder, spec.left, [equality.left for equality in self.equalities])
+        self.is_right_unique = is_unique_on(builder, spec.right, [equality.right for equality in self.equalities])
+        # Whether a change of that side may meet many rows of the other, so that a needless one is costly.
+        has_level_cost = builder.edition >= LEVEL_COST
+        self._left_fans_out = has_level_cost and not (spec.left.append_only or self.is_right_unique)
+        self._right_fans_out = has_level_cost and not (spec.right.append_only or self.is_left_unique)
+
+    def _stores(self, left_dead: str | None = None, right_dead: str | None = None) -> tuple[Store, Store]:
+        """Stores both sides. An update of a column that the join does not use cancels out before it meets any row."""
+        builder, spec = self.builder, self.spec
+        left = _netted(builder, spec.left) if self._left_fans_out else spec.left
+        right = _netted(builder, spec.right) if self._right_fans_out else spec.right
+        return builder.store(left, self.left_key, dead=left_dead), builder.store(right, self.right_key, dead=right_dead)
 
     def _net(self, rows: str) -> str:
         variants = self.builder.variants(self.spec.left)
@@ -98,11 +111,22 @@ class JoinRule:
             variants += self.builder.variants(self.spec.right, self.spec.left.width)
         return consolidated(rows, columns(len(self.outputs)), variants)
 
-    def _describe(self, rule: str, state: str, is_orderless: bool = False) -> None:
+    def _describe(self, rule: str, state: str, is_orderless: bool = False, grows: str = '') -> None:
         name = {'MARK': 'subquery', 'SINGLE': 'subquery'}.get(self.spec.kind, self.spec.kind.lower())
         key = [self.builder.label(self.spec.left, one.left) for one in self.equalities]
         self.builder.needs_order |= (self.spec.is_asof and not is_orderless) or self.spec.kind == 'SINGLE'
-        self.builder.describe(f'{"as-of " * self.spec.is_asof}{name} join', rule, key, state)
+        self.builder.describe(f'{"as-of " * self.spec.is_asof}{name} join', rule, key, state, grows)
+
+    def _growth(self) -> str:
+        """What a change must read although it may match none of it, as in `Operator.grows`."""
+        has_only_key = len(self.equalities) == len(_conditions_on_right(self.spec))
+        if not self.equalities and (self.is_left_unique or self.is_right_unique):
+            return '' if self.is_left_unique and self.is_right_unique else 'the other side, if the single row changes'
+        if not self.equalities:
+            return 'the rows of the other side'
+        if has_only_key or (self.is_left_unique and self.is_right_unique):
+            return ''
+        return 'the rows that have its key'
 
     def key_columns(self) -> list[frozenset[int]]:
         """For each part of the key, the output columns that equal it. Those of a side without a match are null."""
@@ -200,22 +224,33 @@ class JoinRule:
                       INNER JOIN all(S)[new(T)] ON t.k = s.k
         """
         self.builder.waits = True
-        self._describe('looks up each change in a table that has ended', 'bounded')
-        left = self.builder.store(self.spec.left, self.left_key, dead='true')
-        right = self.builder.store(self.spec.right, self.right_key)
-        query = self._joined(left.merge(left.new), with_keys_of(right.all, left.new))
+        grows = '' if self.is_right_unique else self._growth()
+        self._describe('looks up each change in a table that has ended', 'bounded', grows=grows)
+        left = self._store_left(self.spec.left, dead='true')
+        right = self._store_right()
+        query = self._looked_up(left.merge(left.new), left, right)
         output = self._relation(query, [left.name], self.spec.left.append_only, self.spec.left.floors)
         self._pass_stamps(output.terms[0], right)
         return replace(output, terms=(replace(output.terms[0], complete=self.spec.left.complete),))
+
+    def _store_left(self, rows: Relation, dead: str | None = None) -> Store:
+        return self.builder.store(rows, self.left_key, dead=dead)
+
+    def _store_right(self) -> Store:
+        return self.builder.store(self.spec.right, self.right_key)
+
+    def _looked_up(self, rows: str, left: Store, right: Store) -> str:
+        """The results for `rows`, which are the new ones of `left`."""
+        return self._joined(rows, with_keys_of(right.all, left.new))
 
     def _pass_stamps(self, output: Term, right: Store) -> None:
         """Joins the stamped changes of a timed table in the same way, for the windows that follow (`stamps.py`)."""
         left, stamps = self.spec.left, self.builder.stamps
         if left.floors and len(left.terms) == 1 and (stamped := stamps.of(left.terms[0])):
             changes = Relation((Term(stamped.query, frozenset({stamped.cause})),), left.labels, True)
-            store = self.builder.store(changes, self.left_key, dead='true')
+            store = self._store_left(changes, dead='true')
             self.builder.scratch.append(store.name)
-            query = self._joined(store.new, with_keys_of(right.all, store.new))
+            query = self._looked_up(store.new, store, right)
             stamps.add(output, replace(stamped, query=query, cause=store.name))
 
     def inner(self) -> Relation:
@@ -237,20 +272,31 @@ class JoinRule:
         if ours.limits and theirs.limits:
             self._describe('joins new rows, and drops rows that the watermark has passed', 'bounded')
         else:
-            self._describe('joins new rows with the stored other side', 'unbounded')
-        left = self.builder.store(spec.left, self.left_key, dead=ours.dead)
-        right = self.builder.store(spec.right, self.right_key, dead=theirs.dead)
+            self._describe('joins new rows with the stored other side', 'unbounded', grows=self._growth())
+        left, right = self._stores(ours.dead, theirs.dead)
         append_only = spec.left.append_only and spec.right.append_only
         floors = {**ours.floors, **{spec.left.width + n: floor for n, floor in theirs.floors.items()}}
-        return self._relation(self._inner_changes(left, right), [left.name, right.name], append_only, floors)
+        return self._relation(self.inner_changes(left, right), [left.name, right.name], append_only, floors)
 
-    def _inner_changes(self, left: Store, right: Store) -> str:
+    def inner_changes(self, left: Store, right: Store) -> str:
         """A new row must not keep its pairs with deleted rows: they cancel out, but could fail an expression first."""
         is_left_kept, is_right_kept = self.spec.left.append_only, self.spec.right.append_only
+
+        # Each of many new rows would otherwise be paired with every version of a row that changes often.
+        def with_new_left(right_rows: str) -> str:
+            if self._right_fans_out:
+                right_rows = right.merge(with_keys_of(right_rows, left.new))
+            return self._probe(right_rows, left.new, is_left_large=False)
+
+        def with_new_right(left_rows: str) -> str:
+            if self._left_fans_out:
+                left_rows = left.merge(with_keys_of(left_rows, right.new))
+            return self._probe(left_rows, right.new, is_left_large=True)
+
         if is_left_kept and not is_right_kept:
-            parts = [self._probe(left.old, right.new, True), self._probe(right.all, left.new, False)]
+            parts = [with_new_right(left.old), with_new_left(right.all)]
         else:
-            parts = [self._probe(right.old, left.new, False), self._probe(left.all, right.new, True)]
+            parts = [with_new_left(right.old), with_new_right(left.all)]
         if is_left_kept and is_right_kept:
             return union_all(parts)
         if is_left_kept or is_right_kept:
@@ -296,7 +342,7 @@ class JoinRule:
 
             new(out) = net(new(L)[not new(R)] * all(R) + all(L)[new(R)] * all(R) - old(L)[new(R)] * old(R))
 
-        This is the rule for left, semi, anti and as-of joins and for subqueries.
+        This is the rule for the left, semi, anti and as-of joins and the subqueries that `join_counts.py` leaves.
         `SELECT t.k, u.k FROM t LEFT JOIN u ON t.k = u.k` generates the net() of these three, added to the result:
 
             SELECT t.k, u.k,  t.w FROM new(T)[not new(U)] LEFT JOIN all(U)[new(T)] ON t.k = u.k
@@ -304,8 +350,9 @@ class JoinRule:
             SELECT t.k, u.k, -t.w FROM old(T)[new(U)]     LEFT JOIN old(U)[new(U)] ON t.k = u.k
         """
         spec = self.spec
-        self._describe('joins new left rows, and redoes those whose key changed on the right', 'unbounded')
-        left, right = self.builder.store(spec.left, self.left_key), self.builder.store(spec.right, self.right_key)
+        rule = 'joins new left rows, and redoes those whose key changed on the right'
+        self._describe(rule, 'unbounded', grows=self._growth())
+        left, right = self._stores()
 
         def part(left_rows: str, right_rows: str, near: Store, weight: str) -> str:
             matches = right.merge(with_keys_of(right_rows, near.new))
@@ -334,3 +381,15 @@ class JoinRule:
             if bound is not None and bound[0] in side.floors:
                 expiry.floors.setdefault(bound[0], side.floors[bound[0]].lowered_to(bound[1]))
         return expiry
+
+
+def _conditions_on_right(spec: Join) -> list[Tree]:
+    return [part for part in conjuncts(spec.condition) if any(n >= spec.left.width for n in columns_in(part))]
+
+
+def _netted(builder: Builder, side: Relation) -> Relation:
+    variants, terms = builder.variants(side), []
+    for term in side.terms:
+        is_batch = not term.causes  # of an append-only table
+        terms.append(term if is_batch else replace(term, query=consolidated(term.query, side.columns, variants)))
+    return replace(side, terms=tuple(terms))

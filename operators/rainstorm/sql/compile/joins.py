@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from ..duckdb.errors import UnreadablePlan
 from .builder import Builder
+from .join_counts import counting_rule
 from .join_keys import full_join_key, joined_keys
 from .join_rule import Join, JoinRule
 from .relation import Relation, Step
@@ -32,11 +33,15 @@ def join(builder: Builder, spec: Join) -> Relation:
     elif spec.kind == 'FULL':
         output = _full(builder, spec)
     elif right.is_static:
-        output = rule.lookup()
+        output = (counting_rule(rule) or rule).lookup()
     elif spec.is_inner:
         output = rule.inner()
+    elif closed := rule.when_closed():
+        output = closed
+    elif counting := counting_rule(rule):
+        output = counting.changes()
     else:
-        output = rule.when_closed() or rule.redoing()
+        output = rule.redoing()
     if (left.is_static and right.is_static) if spec.kind == 'FULL' else not right.is_constant:
         output = builder.keyed([(left, rule.left_key), (right, rule.right_key)], output, rule.key_columns())
     not_null = frozenset() if spec.kind == 'FULL' else left.not_null
@@ -54,7 +59,7 @@ def _full(builder: Builder, spec: Join) -> Relation:
 
         L full join R = (L left join R) + (R anti join L, with nulls for the columns of L)
 
-    `SELECT t.k, u.k FROM t FULL JOIN u ON t.k = u.k` generates two statements, both by the rule `redoing`:
+    `SELECT t.k, u.k FROM t FULL JOIN u ON t.k = u.k` generates two statements, each by the rule for its join:
 
         result += net(SELECT t.k, u.k, w FROM ... LEFT JOIN ... ON t.k = u.k UNION ALL ...)
         result += SELECT NULL, u.k, w

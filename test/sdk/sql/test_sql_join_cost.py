@@ -1,0 +1,162 @@
+"""A change of a join or subquery reads as many stored rows at any size, or the plan says why it cannot."""
+
+import os
+import random
+import unittest
+from contextlib import closing
+from unittest import mock
+
+from halves import long, scaled
+from rainstorm.sql.api import FIRST_EDITION, View, compile_query
+from rainstorm.sql.compile import join_counts
+from sql_model.compacted_trial import CompactedTrial
+from sql_model.cost_trial import CostTrial
+from sql_model.join_queries import random_join
+from sql_model.rows_read import counting
+from sql_model.tasks_trial import TasksTrial
+from sql_model.trial import MODES, Trial, table
+
+SEEDS = os.environ.get('SQL_SEEDS')
+NOT_IN = 'SELECT id FROM a WHERE v NOT IN (SELECT v FROM b)'
+# In these, a is the customers, and b their orders, which all belong to the first three.
+LEFT_JOIN = 'SELECT a.id, b.v FROM a LEFT JOIN b ON b.k = a.id'
+LEVEL_QUERIES = (
+    'SELECT id FROM a WHERE id NOT IN (SELECT k FROM b)',
+    'SELECT id FROM a WHERE k NOT IN (SELECT k FROM b)',
+    'SELECT id FROM a WHERE v NOT IN (SELECT v FROM b WHERE b.k = a.k)',
+    'SELECT id, v IN (SELECT id FROM b) FROM a',
+    'SELECT id FROM a WHERE k IN (SELECT k FROM b)',
+    'SELECT id FROM a WHERE NOT EXISTS (FROM b WHERE b.k = a.k)',
+    'SELECT id, EXISTS (FROM b WHERE b.k = a.id) FROM a',
+    'SELECT id, (SELECT count(*) FROM b WHERE b.k = a.id) FROM a',
+    'SELECT a.id, b.v FROM a FULL JOIN b ON b.k = a.id',
+    'SELECT a.id, b.v FROM a JOIN b ON b.k = a.id',
+)
+
+
+def order_change(size, number):
+    return 'b', [{'id': 500 + number, 'k': number % 3, 'v': -number}]
+
+
+def seeds(short, whole):
+    return range(*map(int, (SEEDS or scaled(short, whole)).split(':')))
+
+
+class RowsRead(unittest.TestCase):
+    def assert_level(self, sql, change=None, mode='changing'):
+        with self.subTest(sql=sql, mode=mode):
+            trial = CostTrial(sql, mode)
+            self.assertFalse(trial.declares_growth)
+            trial.run(change)
+
+    def test_not_in_reads_neither_side(self):
+        self.assert_level(NOT_IN)
+
+    def test_a_change_of_one_order_does_not_read_the_others_of_its_customer(self):
+        self.assert_level(LEFT_JOIN, order_change)
+
+    @long
+    def test_subqueries_and_joins_with_hot_keys(self):
+        for sql in LEVEL_QUERIES:
+            self.assert_level(sql)
+        self.assert_level(LEVEL_QUERIES[4], mode='appending')
+
+    @long
+    def test_a_further_condition_reads_no_other_order_for_a_changed_one(self):
+        CostTrial(f'{LEFT_JOIN} AND b.v < a.v').run(order_change)
+
+    @long
+    def test_an_update_of_a_column_that_only_another_reader_uses_meets_no_row(self):
+        def change(size, number):
+            return 'a', [{'id': 1, 'k': 1, 'v': -number}]
+
+        for side in ('INNER', 'RIGHT'):
+            joined = f'SELECT a.k, b.v FROM a {side} JOIN b ON b.k = a.id'
+            self.assert_level(f'{joined} UNION ALL SELECT id, v FROM a', change)
+
+    @long
+    def test_a_scalar_subquery_whose_value_stays_reads_no_row_of_the_other_side(self):
+        trial = CostTrial('SELECT id FROM a WHERE v > (SELECT sum(k) // 1000000 FROM b)')
+        self.assertTrue(trial.declares_growth)
+        trial.run(order_change)
+
+    @long
+    def test_the_versions_of_a_row_are_merged_before_they_meet_many_new_rows(self):
+        trial = CostTrial('SELECT a.v, b.id FROM a JOIN b ON b.k = a.id', values={'k': '-1', 'v': 'n'})
+        with closing(View(trial.plan)) as view:
+            trial.load(view, 10)
+            for version in range(20):
+                trial.apply(view, 'a', [{'id': 1, 'v': -version}])
+            with counting(view) as count:
+                trial.apply(view, 'b', [{'id': 100 + n, 'k': 1} for n in range(100)])
+        self.assertEqual(count.widest, 100)
+
+    @long
+    def test_the_rules_of_the_first_edition_read_more(self):
+        for sql in (NOT_IN, LEFT_JOIN):
+            with self.subTest(sql=sql), self.assertRaisesRegex(AssertionError, 'the flushes read'):
+                CostTrial(sql, edition=FIRST_EDITION).run(order_change)
+
+    def test_the_plan_says_which_joins_read_rows_that_may_not_match(self):
+        for sql, expected in (
+            ('FROM a JOIN b ON a.v < b.v', 'the rows of the other side'),
+            ('FROM a LEFT JOIN b ON a.k = b.k AND a.v < b.v', 'the rows that have its key'),
+            ('FROM a ASOF JOIN b ON a.k = b.k AND a.v < b.v', 'the rows that have its key'),
+            ('FROM a WHERE v > (SELECT sum(v) FROM b)', 'the other side, if the single row changes'),
+            ('FROM a JOIN b ON a.id = b.id AND a.v < b.v', ''),
+        ):
+            plan = compile_query(sql, dict.fromkeys('ab', table('changing')))
+            self.assertEqual(plan.operators[-1].grows, expected, sql)
+
+
+class FirstEdition(unittest.TestCase):
+    def test_it_generates_the_statements_of_release_fcae8d84(self):
+        for sql, modes, fingerprint in (
+            (NOT_IN, ('changing', 'changing'), '61810d5e741184b9de3d56945f29d70e'),
+            (LEFT_JOIN.replace('LEFT', 'FULL'), ('changing', 'keyless'), 'cd99257a9f14b56856d9e9a4669549b0'),
+            (LEVEL_QUERIES[4], ('appending', 'bounded'), 'd6a8c5d841bb451d47204b17304a6c4e'),
+        ):
+            tables = dict(zip('ab', map(table, modes)))
+            earlier = compile_query(sql, tables, edition=FIRST_EDITION)
+            self.assertEqual(earlier.fingerprint, fingerprint, sql)
+            self.assertEqual(compile_query(sql, tables, like=earlier).fingerprint, fingerprint, sql)
+            self.assertNotEqual(compile_query(sql, tables).fingerprint, fingerprint, sql)
+
+
+class RandomJoins(unittest.TestCase):
+    def test_results_equal_the_batch_answer(self):
+        for seed in seeds('0:2', '0:16'):
+            rng = random.Random(seed)
+            sql, modes = random_join(rng), rng.choices(['changing', 'keyless', *MODES], k=2)
+            with self.subTest(seed=seed, modes=modes, sql=sql):
+                Trial(sql, modes, seed).run()
+
+    @long
+    def test_results_of_several_tasks_equal_the_batch_answer(self):
+        for seed in seeds('0:0', '0:2'):
+            rng, trial = random.Random(seed), None
+            while trial is None or trial.plan.partitioning is None:
+                trial = TasksTrial(random_join(rng), rng.choices(MODES[:2], k=2), seed)
+            with self.subTest(seed=seed, modes=trial.modes, sql=trial.sql):
+                trial.run()
+
+    @long
+    def test_compaction_leaves_no_history(self):
+        for seed in seeds('0:0', '0:3'):
+            rng = random.Random(seed)
+            sql = random_join(rng)
+            with self.subTest(seed=seed, sql=sql):
+                CompactedTrial(sql, ['changing', rng.choice(MODES[:2])], seed).run()
+
+    @long
+    def test_not_in_that_takes_its_columns_for_never_null_is_caught(self):
+        with mock.patch.object(join_counts, 'is_never_null', lambda *_: True), self.assertRaises(AssertionError):
+            for seed in range(8):
+                Trial(NOT_IN, ['changing'] * 2, seed).run()
+
+    def test_all_columns_of_a_changing_table_may_be_joined_with_constants(self):
+        Trial('SELECT id, k FROM a JOIN range(3) r(i) ON i = k', ['changing'], 0).run()
+
+
+if __name__ == '__main__':
+    unittest.main()
