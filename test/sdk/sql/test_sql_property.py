@@ -157,7 +157,7 @@ class PlantedBugs(unittest.TestCase):
 
     def test_ignoring_the_weights_of_a_right_side(self):
         bug = mock.patch.object(join_rule, 'expanded', lambda rows: rows)
-        self.detects(bug, 'SELECT a.id, b.k FROM a LEFT JOIN b USING (k)', 'changing')
+        self.detects(bug, 'SELECT a.id, b.k FROM a LEFT JOIN b ON a.k = b.k AND a.v < b.k', 'changing')
 
 
 if __name__ == '__main__':
