@@ -8,6 +8,7 @@ from unittest import mock
 
 from halves import long, scaled
 from rainstorm.sql.api import CHANGES, CSV_OBJECTS, JSON_LINES, Guesses, NarrowTypes, Table, View, compile_query
+from rainstorm.sql.duckdb import kept_plans
 from rainstorm.sql.read import few_results
 from rainstorm.sql.run import few_rows, growth
 
@@ -107,6 +108,7 @@ class FewRows(unittest.TestCase):
                 view.absorb('t', b'{"id": 1, "more": 2}\n', JSON_LINES, guesses=Guesses(is_open=True))
 
     @mock.patch.object(growth, 'GROWTH_MAX', 1 << 30)
+    @mock.patch.object(kept_plans, 'LIGHT_SECONDS_MAX', 60)
     def test_a_steady_change_runs_four_prepared_statements(self):
         with closing(View(compile_query('SELECT id, sum(n) FROM t GROUP BY 1', NUMBERS), memory_limit=1 << 30)) as view:
             library = view._database._library
@@ -119,7 +121,9 @@ class FewRows(unittest.TestCase):
                     view.flush()
                     list(view.results('changes'))
                     view.checkpoint()
-            self.assertEqual((parse.call_count, run.call_count), (0, 4))
+            parsed = [call.args[1].partition(b'(')[0] for call in parse.call_args_list]
+            self.assertEqual(parsed, [b'SELECT setval', b'EXECUTE kept0', b'SELECT setval', b'EXECUTE kept1'])
+            self.assertEqual(run.call_count, 2)
 
 
 if __name__ == '__main__':

@@ -13,6 +13,7 @@ from halves import long, scaled
 from rainstorm.runtime.query.step import QueryOperator
 from rainstorm.sql.api import SqlError
 from rainstorm.sql.compile import builder, event_time, join_rule
+from rainstorm.sql.duckdb import kept_plans
 from rainstorm.sql.duckdb.text import consolidated
 from rainstorm.sql.run import few_rows, state
 from rainstorm.sql.run.stores import StoredRows
@@ -45,6 +46,7 @@ def reported(trial):
 
 # Only the first batch of each view and table takes the usual route for certain.
 @mock.patch.object(few_rows, 'BATCHES_BEFORE_PLANNING', 1)
+@mock.patch.object(kept_plans, 'RUNS_BEFORE_KEEPING', 0)
 class RandomQueries(unittest.TestCase):
     def test_results_equal_the_batch_answer(self):
         for seed in range(*map(int, (SEEDS or scaled('0:3', '0:6')).split(':'))):

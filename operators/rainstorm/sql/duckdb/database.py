@@ -98,6 +98,7 @@ class Database:
         if self._library.duckdb_connect(self._database, byref(self._connection)):
             raise DuckError('cannot connect to DuckDB')
         self._statements = PreparedStatements(self._connection)
+        self._keeps_plans, self._plan_generation = False, 0
         # Batches have a file of their own, which keeps its pages from one to the next.
         self.file, self.input = MemoryFile(), MemoryFile()
         # For row groups, which only the engine sends, and for the parts of a batch of lines.
@@ -120,7 +121,7 @@ class Database:
     def connect(self) -> Database:
         """A further connection to the same tables, for another thread. End it with `disconnect`."""
         other = copy.copy(self)
-        other._connection, other.memory_limit = c_void_p(), None
+        other._connection, other.memory_limit, other._keeps_plans = c_void_p(), None, False
         if self._library.duckdb_connect(self._database, byref(other._connection)):
             raise DuckError('cannot connect to DuckDB')
         other._statements = PreparedStatements(other._connection)
@@ -171,6 +172,18 @@ class Database:
             yield
         finally:
             self.run(f'SET threads = {self.threads}')
+
+    @contextmanager
+    def keeping_plans(self, generation: int) -> Iterator[None]:
+        """For statements that run in each small flush (`kept_plans.py`). A new `generation` has them planned again."""
+        if generation != self._plan_generation:
+            self._plan_generation = generation
+            self._statements.kept.drop_all()
+        kept_before, self._keeps_plans = self._keeps_plans, True
+        try:
+            yield
+        finally:
+            self._keeps_plans = kept_before
 
     @contextmanager
     def transaction(self) -> Iterator[None]:
@@ -272,7 +285,7 @@ class Database:
     def _rows(self, sql: str) -> list[tuple[Any, ...]]:
         library, result, began = self._library, Result(), monotonic()
         try:
-            has_failed = self._statements.run(sql, result)
+            has_failed = self._statements.run(sql, result, self._keeps_plans and self.threads == 1)
             if self.failure is not None:
                 raise self.failure
             if has_failed:

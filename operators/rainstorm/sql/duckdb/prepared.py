@@ -1,7 +1,7 @@
 """Parses a statement once, if it runs again with other values for its variables.
 
 That saves a quarter of a small statement's time. DuckDB binds and plans a prepared statement again whenever it reads a
-table or a file. So it also sees tables that were replaced, and the present optimizers.
+table or a file. So it also sees tables that were replaced, and the present optimizers. `kept_plans.py` avoids that.
 
 A statement that has its rows in a `text_variable` reads neither, and keeps its plan until any table that is not
 temporary is created or dropped. From then on DuckDB would plan it for every run, so it is prepared again.
@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from ctypes import byref, c_void_p
 
+from .kept_plans import KeptPlans
 from .library import Result, load_library
 from .text import split_variables, with_variables
 
@@ -33,14 +34,18 @@ class PreparedStatements:
         self._planned: set[tuple[str, ...]] = set()  # those with a text
         self._due: list[tuple[str, ...]] = []  # a failure to prepare one would abort the open transaction
         self._is_in_transaction = False
+        self.kept = KeptPlans(connection)
 
-    def run(self, sql: str, result: Result) -> bool:
+    def run(self, sql: str, result: Result, keeps_plan: bool) -> bool:
         """Fills `result`, which the caller destroys. True if the statement has failed."""
         if sql in ('BEGIN', 'COMMIT', 'ROLLBACK'):
             self._prepare_due()
             self._is_in_transaction = sql == 'BEGIN'
         elif sql.startswith(_CATALOG_CHANGES):
             self._drop_plans()
+        elif keeps_plan and not self._is_in_transaction:
+            if (has_failed := self.kept.run(sql, result)) is not None:
+                return has_failed
         texts, values = split_variables(sql)
         if any(isinstance(one, str) for one in values):
             statement = self._find_planned(texts)
@@ -75,6 +80,7 @@ class PreparedStatements:
         for texts in self._planned & self._prepared.keys():
             self._library.duckdb_destroy_prepare(byref(self._prepared.pop(texts)))
         self._planned.clear()
+        self.kept.drop_all()
 
     def _prepare_due(self) -> None:
         while self._due and not self._is_in_transaction:

@@ -15,13 +15,14 @@ from __future__ import annotations
 import json
 import weakref
 from collections.abc import Generator, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ..compile.event_time import BEFORE, NOW
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
+from ..duckdb.kept_plans import CREATE_SEQUENCES
 from ..duckdb.text import variable
 from ..plan import RESULT, START, Plan
 from .stores import StoredRows
@@ -42,6 +43,8 @@ MERGE_STEPS, _MERGE_SLACK_ROWS = 128, 500
 _EXPIRY_CHECK_MICROSECONDS = 60_000_000
 # Restoring an entry of the changelog takes as long as restoring so many rows.
 _ROWS_PER_ENTRY = 10_000
+# A kept plan checks each row that was added since it was made, so it is made again after so many.
+_ROWS_PER_PLAN = 100_000
 # Precedes the name of a store for the rows of a large flush (5).
 _STAGED = '+'
 
@@ -137,6 +140,8 @@ class LargeFlush:
 
 class State:
     def __init__(self, database: Database, plan: Plan, slack: int) -> None:
+        database.run(CREATE_SEQUENCES)
+        self._database = database
         self.stores = {layout.name: StoredRows(database, layout, plan.needs_order) for layout in plan.stores}
         self.progress = Progress([TableProgress() for _ in plan.inputs])
         self._fingerprint, self._slack = plan.fingerprint, slack
@@ -161,6 +166,10 @@ class State:
         """Whether the whole changelog takes less than twice as long to restore as the stored rows."""
         cost = self._added_rows + _ROWS_PER_ENTRY * self.progress.step
         return cost < 2 * sum(store.count for store in self.stores.values())
+
+    def keeping_plans(self) -> AbstractContextManager[None]:
+        """For the statements of a small flush, and those that read its rows."""
+        return self._database.keeping_plans(self._added_rows // _ROWS_PER_PLAN)
 
     def cause(self, cause: str) -> None:
         if cause not in self.progress.causes:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 
 from ..duckdb.database import UTC, Database
@@ -12,7 +13,7 @@ from ..duckdb.optimizers import FOR_CHANGES, allow_optimizers
 from ..duckdb.python_calls import Probes, PythonCalls, PythonFunction
 from ..duckdb.text import bind, variable
 from ..plan import RESULT, START, Plan, Statement
-from ..read.few_results import are_few, read_few
+from ..read.few_results import ROWS_MAX, are_few, read_few
 from ..read.results import ROWS_AT_ONCE, Lines, NumberedLines, lines_query, null_keys_query, read_lines
 from .failures import reported
 from .first_rows import first_row_queries
@@ -128,7 +129,8 @@ class View(ViewInput):
                 if n in first_rows and not state.stores[statement.store].count:
                     statement = replace(statement, query=first_rows[n])
                 if any(cause in progress.causes for cause in statement.causes):
-                    self._run(statement, values, sum(counts.values()))
+                    with nullcontext() if is_large else state.keeping_plans():
+                        self._run(statement, values, sum(counts.values()))
             if is_large:
                 allow_optimizers(self._database, FOR_CHANGES)
             for name, query in self._plan.late_counts.items():
@@ -226,12 +228,13 @@ class View(ViewInput):
         with reported():
             if progress.sent is None:
                 is_small = progress.unreleased <= ROWS_AT_ONCE or self._small_flush == progress.flushed
-                for output, query in enumerate(queries):
+                for output in self._changed_outputs():
                     plan, form = self._outputs[output], forms[output][0]
                     if progress.released and are_few(plan, form, progress.unreleased):
-                        found = read_few(self._database, plan, form, rows, self._plan.rows_of_output(output))
+                        with self._state.keeping_plans():
+                            found = read_few(self._database, plan, form, rows, self._plan.rows_of_output(output))
                     else:
-                        found = read_lines(self._database, query, is_small)
+                        found = read_lines(self._database, queries[output], is_small)
                     yield from (replace(one, output=output) for one in found)
             else:
                 numbered = self._lines = self._lines or NumberedLines(self._database, queries)
@@ -251,6 +254,15 @@ class View(ViewInput):
             if RESULT not in progress.causes:
                 progress.unreleased = 0
                 self._state.compact()
+
+    def _changed_outputs(self) -> list[int]:
+        """Those that may have results. With two outputs or many rows, asking costs more than it could save."""
+        if len(self._outputs) <= 2 or self._state.progress.unreleased > ROWS_MAX:
+            return list(range(len(self._outputs)))
+        tag = f'c{len(self._plan.stores[-1].types) - 1}'
+        with self._state.keeping_plans():
+            rows = self._database.rows(f'SELECT {tag}::BIGINT FROM {RESULT} WHERE {self._next_results}')
+        return sorted({output for (output,) in rows})
 
     def checkpoint(self) -> bytes:
         """The next entry of the changelog, which is empty if nothing has changed."""

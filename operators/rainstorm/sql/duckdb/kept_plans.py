@@ -1,0 +1,170 @@
+"""Plans a statement over stores once, and runs that plan in flush after flush. That halves its time for a few rows.
+
+DuckDB plans a prepared statement again in every run if it reads a table, because some optimizers build statistics into
+the plan. It does not do so for one that was prepared under EXPLAIN ANALYZE.
+
+1. Only the optimizers `FOR_CHANGES` may be enabled. They use no statistics.
+2. DuckDB still plans again after a change to the catalog, so a plan never reads a table that has been replaced.
+3. It also does if a scan's filter has a parameter. A bound on `step` is therefore read from a sequence. Its value when
+   planning stays beside it as a constant, by which the scan skips older rows. So a bound must not fall.
+4. A plan keeps the hash tables of its last run, so it is dropped after much work. Planning is cheap beside that.
+"""
+
+from __future__ import annotations
+
+import re
+from ctypes import byref, c_void_p
+from dataclasses import dataclass, field
+from time import thread_time
+
+from .library import Result, load_library
+from .text import split_variables
+
+# A statement is planned once it has run so often with the same constants.
+RUNS_BEFORE_KEEPING = 3
+# A run that takes more processor time than this has done much work (4).
+LIGHT_SECONDS_MAX = 0.03
+_STATEMENTS_MAX = 500
+# A statement may have so many different bounds.
+_SEQUENCES = 2
+# A database needs these first. They are not temporary, because that catalog changes with each staged batch (2).
+CREATE_SEQUENCES = ';'.join(f'CREATE SEQUENCE IF NOT EXISTS bound{number} MINVALUE -1' for number in range(_SEQUENCES))
+# The text before a variable shows its role. Any other variable is a constant of the plan.
+_BOUND = re.compile(r'(?<=[ (])step (>|<=) \($')
+_PARAMETER_PREFIXES = ('SELECT *, (', ' LIMIT (')
+_AFTER_VARIABLE = ')::BIGINT'
+
+
+@dataclass
+class _Values:
+    """The variables of one run."""
+
+    bounds: list[int] = field(default_factory=list)  # each value once; its position is that of its sequence
+    parameters: list[int] = field(default_factory=list)
+    # What a plan depends on: the other variables, and the sequence of each bound.
+    constants: list[int] = field(default_factory=list)
+
+
+class _Statement:
+    def __init__(self, name: str, texts: tuple[str, ...]) -> None:
+        self.name, self._texts = name, texts
+        self._comparisons = [_BOUND.search(text[-12:]) for text in texts[:-1]]
+        self.planned: _Values | None = None
+        self.constants: list[int] = []  # of the latest runs
+        self.runs = 0  # with those constants
+
+    def sort(self, variables: list[int]) -> _Values:
+        values = _Values()
+        for text, comparison, value in zip(self._texts, self._comparisons, variables):
+            if comparison:
+                if value not in values.bounds:
+                    values.bounds.append(value)
+                values.constants.append(values.bounds.index(value))
+            elif text.endswith(_PARAMETER_PREFIXES):
+                values.parameters.append(value)
+            else:
+                values.constants.append(value)
+        return values
+
+    def fits(self, values: _Values) -> bool:
+        if self.planned is None or self.planned.constants != values.constants:
+            return False
+        return all(now >= planned for now, planned in zip(values.bounds, self.planned.bounds))
+
+    def sql(self, variables: list[int], bounds: list[int]) -> str:
+        sql, parameters = self._texts[0], 0
+        for comparison, value, following in zip(self._comparisons, variables, self._texts[1:]):
+            if comparison:
+                condition = _bounded(comparison[1], value, bounds.index(value))
+                sql = sql.removesuffix(comparison[0]) + condition + following.removeprefix(_AFTER_VARIABLE)
+            elif sql.endswith(_PARAMETER_PREFIXES):
+                parameters += 1
+                sql += f'${parameters}{following}'
+            else:
+                sql += f'{value}{following}'
+        return sql
+
+
+def _bounded(operator: str, least: int, sequence: int) -> str:
+    """Equals `step OPERATOR bound` for each bound from `least` on (3). Only newer rows read the sequence."""
+    exact = f"step {operator} currval('bound{sequence}')"
+    if operator == '>':
+        return f'(step > {least} AND {exact})'
+    return f'CASE WHEN step <= {least} THEN true ELSE {exact} END'
+
+
+class KeptPlans:
+    """Those of a database's first connection. Do not use them within a transaction, which a failure would abort."""
+
+    def __init__(self, connection: c_void_p) -> None:
+        self._library, self._connection = load_library(), connection
+        self._statements: dict[tuple[str, ...], _Statement] = {}
+        self._bounds: list[int | None] = [None] * _SEQUENCES
+
+    def run(self, sql: str, result: Result) -> bool | None:
+        """Fills `result`, and returns whether the statement has failed. None if the caller must run it instead."""
+        texts, given = split_variables(sql)
+        variables = [value for value in given if isinstance(value, int)]
+        if len(variables) < len(given) or not sql.startswith(('INSERT INTO ', 'SELECT ')):
+            return None
+        statement = self._statement(texts)
+        values = statement.sort(variables)
+        if not (statement.fits(values) or self._plan_if_due(statement, variables, values)):
+            return None
+        if not self._set_bounds(values.bounds):
+            return None
+        arguments = ', '.join(f'{value}::BIGINT' for value in values.parameters)
+        execution = f'EXECUTE {statement.name}({arguments})' if arguments else f'EXECUTE {statement.name}'
+        began = thread_time()
+        has_failed = bool(self._library.duckdb_query(self._connection, execution.encode(), byref(result)))
+        if has_failed or thread_time() - began > LIGHT_SECONDS_MAX:
+            self._drop(statement)
+            statement.runs = 0
+        return has_failed
+
+    def _statement(self, texts: tuple[str, ...]) -> _Statement:
+        if texts not in self._statements:
+            if len(self._statements) >= _STATEMENTS_MAX:
+                self.drop_all()
+                self._statements.clear()
+            self._statements[texts] = _Statement(f'kept{len(self._statements)}', texts)
+        return self._statements[texts]
+
+    def _plan_if_due(self, statement: _Statement, variables: list[int], values: _Values) -> bool:
+        if statement.constants != values.constants:
+            statement.constants, statement.runs = values.constants, 0
+        statement.runs += 1
+        if statement.runs <= RUNS_BEFORE_KEEPING or len(values.bounds) > _SEQUENCES:
+            return False
+        self._drop(statement)
+        if not self._succeeds(f'EXPLAIN ANALYZE PREPARE {statement.name} AS {statement.sql(variables, values.bounds)}'):
+            statement.runs = 0  # if the statement is at fault, its usual route reports that
+            return False
+        statement.planned = values
+        return True
+
+    def _set_bounds(self, bounds: list[int]) -> bool:
+        for number, bound in enumerate(bounds):
+            if self._bounds[number] != bound:
+                self._bounds[number] = None
+                if not self._succeeds(f"SELECT setval('bound{number}', {bound})"):
+                    return False
+                self._bounds[number] = bound
+        return True
+
+    def drop_all(self) -> None:
+        """Each statement is planned again in its next run, with its bounds as they are then."""
+        for statement in self._statements.values():
+            self._drop(statement)
+
+    def _drop(self, statement: _Statement) -> None:
+        if statement.planned is not None:
+            statement.planned = None
+            self._succeeds(f'DEALLOCATE {statement.name}')  # otherwise the next plan of that name replaces it
+
+    def _succeeds(self, sql: str) -> bool:
+        result = Result()
+        try:
+            return not self._library.duckdb_query(self._connection, sql.encode(), byref(result))
+        finally:
+            self._library.duckdb_destroy_result(byref(result))
