@@ -31,12 +31,18 @@ class CostTrial:
         small, large = (self.rows_read(size, change or self.random_change, flushes) for size in (SMALL, LARGE))
         assert large <= 1.5 * small + 100, f'the flushes read {small} rows of {SMALL}, and {large} of {LARGE}'
 
-    def rows_read(self, size, change, flushes):
-        """`change(size, number)` gives the table and the rows of a flush. A row with only an id is a delete."""
+    def rows_read(self, size, change, flushes, counted=None):
+        """`change(size, number)` gives the table and the rows of a flush. A row with only an id is a delete.
+
+        With `counted`, only so many of the last flushes count.
+        """
+        first = flushes - (counted or flushes)
         with closing(View(self.plan, slack=0)) as view:
             self.load(view, size)
+            for number in range(first):
+                self.apply(view, *change(size, number))
             with counting(view) as count:
-                for number in range(flushes):
+                for number in range(first, flushes):
                     self.apply(view, *change(size, number))
         return count.read
 

@@ -99,3 +99,36 @@ def random_keyed_query(rng):
     joined = f'SELECT coalesce(y.k, x.k) AS k, coalesce(x.v, y.v) AS v, x.n FROM ({x}) x FULL JOIN ({y}) y ON {on}'
     query = rng.choice([joined, joined, f'{x} UNION ALL {y}'])
     return rng.choice(['{}', '{}', 'SELECT DISTINCT k, v FROM ({})', 'FROM ({}), range(2)']).format(query)
+
+
+RANKED_CALLS = (
+    'min(v)', 'max(v)', 'max(t) FILTER (v % 2 = 0)', 'min(DISTINCT v + t)', 'arg_max(id, (v, id))', 'arg_min(v, id)',
+    'first(v ORDER BY t DESC, id, v)', 'last(id ORDER BY v NULLS FIRST, id) FILTER (k > 0)', 'bool_or(v > 30)',
+    'count(DISTINCT v)', 'count(DISTINCT (k, v)) FILTER (t % 2 = 0)', 'sum(DISTINCT v)', 'sum(DISTINCT v / 4) * 4',
+    'floor(avg(DISTINCT t) * 8 + 0.001)', 'count(*)', 'sum(v)', 'sum(v / 4) * 4',
+)  # fmt: skip
+RANKED_SHAPES = (
+    'SELECT {by}, ({f})::BIGINT FROM ({x}) GROUP BY 1',
+    'SELECT {by}, ({f})::BIGINT, ({g})::BIGINT, ({h})::BIGINT FROM ({x}) GROUP BY 1',
+    'SELECT ({f})::BIGINT, ({g})::BIGINT FROM ({x})',
+    'SELECT k, v FROM ({x}) ORDER BY {order}, k LIMIT {n} OFFSET {m}',
+    'SELECT DISTINCT ON (k) k, v, t FROM ({x}) ORDER BY k, {order}, t',
+    'SELECT k, v, row_number() OVER ({partition} ORDER BY {order}, k) AS r FROM ({x}) QUALIFY r {limit}',
+    'SELECT id, v, {rank}() OVER ({partition} ORDER BY {order}) AS r FROM ({x}) QUALIFY r {limit}',
+    'FROM ({x}) QUALIFY v = max(v) OVER ({partition})',
+    'SELECT k, max(v) AS most FROM ({x}) GROUP BY k ORDER BY most DESC, k LIMIT {n}',
+)
+
+
+def random_ranked_query(rng):
+    """Top-N, extremes and DISTINCT aggregates over the table a. No result depends on a tie."""
+    parts = dict(zip('fgh', rng.sample(RANKED_CALLS, 3)), n=rng.choice([1, 2, 5]), m=rng.choice([0, 2]))
+    parts.update(
+        x='SELECT id, k, v, epoch(ts)::BIGINT AS t FROM a',
+        by=rng.choice(['k', 'k % 2', '(k > 0)::BIGINT']),
+        order=rng.choice(['v', 'v DESC', 'v DESC NULLS FIRST', 'v % 3, v DESC']),
+        partition=rng.choice(['', 'PARTITION BY k', 'PARTITION BY k % 2']),
+        rank=rng.choice(['rank', 'dense_rank']),
+        limit=rng.choice(['= 1', '= 2', '<= 3', '< 3', 'BETWEEN 2 AND 4']),
+    )
+    return rng.choice(RANKED_SHAPES).format(**parts)

@@ -29,6 +29,7 @@ def apply_changes(result, lines):
 
 class Trial:
     rows_max = 8  # of a batch
+    ids, values = 14, 6  # how many a changing table has, and the column v
 
     def __init__(self, sql, modes, seed):
         self.sql, self.rng, self.modes = sql, random.Random(seed), dict(zip('ab', modes))
@@ -69,8 +70,9 @@ class Trial:
             return self.feed_keyless(name)
         rng, rows, lines, is_changing = self.rng, self.rows[name], [], self.modes[name] == 'changing'
         for _ in range(rng.randrange(self.rows_max + 1)):
-            row = {'id': rng.randrange(14) if is_changing else len(rows), 'k': rng.choice([None, 0, 1, 2, 3])}
-            row.update(v=rng.choice([None, *range(6)]), ts=f'1970-01-01T00:00:{3 * step + rng.randrange(5):02}')
+            row = {'id': rng.randrange(self.ids) if is_changing else len(rows), 'k': rng.choice([None, 0, 1, 2, 3])}
+            row['v'] = rng.choice([None, *range(self.values)])
+            row['ts'] = f'1970-01-01T00:00:{3 * step + rng.randrange(5):02}'
             line, dice = {'op': 'u', 'after': dict(row)} if is_changing else row, rng.random() if is_changing else 1
             if dice < 0.02:
                 line, row = {'op': 't'}, rows.clear()

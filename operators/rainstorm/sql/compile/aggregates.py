@@ -7,18 +7,18 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ..duckdb.syntax import Tree, arguments, column, columns_in, function_name, substituted
-from ..duckdb.text import as_columns, columns, commas, literal
-from ..duckdb.types import INTEGERS, variants_of
-from .builder import Builder, Recomputation
+from ..duckdb.text import as_columns, columns, commas, parameter
+from ..duckdb.types import variants_of
+from .builder import Builder, Reading, Recomputation
+from .distinct_values import with_distinct_values
+from .extremes import Extremes, is_extreme, side_by_side
 from .panes import panes_of
-from .picks import Pick, pick_of
+from .partials import Partials, is_additive
+from .picks import pick_of
 from .relation import Relation, Step, Term, smallest_keys
 from .rules import distinct
+from .tiers import RULE
 
-# Applying these to their own results gives the result for all rows, and a repeated value changes nothing.
-_IDEMPOTENT = ('min', 'max', 'bool_and', 'bool_or', 'bit_and', 'bit_or')
-_SUMS = ('sum', 'avg', 'mean')
-_FLOATS = ('DOUBLE', 'FLOAT')
 # Sums of these types do not depend on the order, and equal values look the same, unlike 0.0 and -0.0.
 _EXACT = re.compile(r'U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|DECIMAL\(.*\)|BOOLEAN|VARCHAR|UUID|DATE|TIMESTAMP[A-Z_ ]*')
 
@@ -98,111 +98,6 @@ def _from_rows(
     return builder.recompute(Recomputation('aggregate', body, labels, key), stored)
 
 
-class _Partials:
-    """Splits aggregates in two: partial results for each batch, and final results from these.
-
-    A stored row has the groups, further grouping `values`, and the `partials`. The final expressions call these
-    `v0, v1, ...` and `p0, p1, ...`.
-
-        Call            Stored without deletes      Stored with deletes               Final
-        count(x)        p0 = count(x)               p0 = sum(w) where x is not null   sum(p0)
-        sum(x)          p0 = sum(x), p1 = count     p0 = sum(x * w), p1 = count       sum(p0) if sum(p1) > 0
-        avg(x)          as for sum                  as for sum                        sum(p0) / sum(p1); see `average`
-        max(x)          p0 = max(x)                 v0 = x, with its weight           max(p0) or max(v0)
-        f(DISTINCT x)   v0 = x, with its weight     the same                          f(DISTINCT v0)
-        arg_max(x, y)   the winning row             no partial results                see `picks.py`
-
-    With deletes, a sum of floats is stored as an integer sum for each range of exponents; see `_total`.
-    """
-
-    def __init__(self, append_only: bool) -> None:
-        self.append_only = append_only
-        self.values: list[str] = []
-        # The aggregate of a batch, and the function that combines such aggregates.
-        self.partials: list[tuple[str, str]] = []
-        # For a partial result that a pick combines, that pick and the numbers of its count and sort keys.
-        self.picks: dict[int, tuple[Pick, list[int]]] = {}
-
-    def picked(self, pick: Pick, operands: Sequence[str]) -> str:
-        """The final expression for a pick, whose operands are in these columns."""
-        test, value, *keys = operands
-        winning = [(pick.of(one, f'{test} IS NOT NULL', keys), '') for one in (*keys, value)]
-        needed = [(f'count({test})', 'sum'), *winning]
-        self.partials += [one for one in dict.fromkeys(needed) if one not in self.partials]
-        indexes = [self.partials.index(one) for one in needed]
-        self.picks.update(dict.fromkeys(indexes[1:], (pick, indexes[:-1])))
-        return self.combined([f'p{n}' for n in range(len(self.partials))])[indexes[-1]]
-
-    def combined(self, names: Sequence[str]) -> list[str]:
-        """For each partial result, the aggregate that combines it. `names` are their columns."""
-        found = [f'{how}({name})' for name, (_, how) in zip(names, self.partials)]
-        for n, (pick, (count, *keys)) in self.picks.items():
-            found[n] = pick.of(names[n], f'{names[count]} > 0', [names[one] for one in keys])
-        return found
-
-    def final(self, call: Tree, value: str, kind: str) -> str | None:
-        """The final expression for a call with the argument `value` of the type `kind`, if it can be split."""
-        name = function_name(call)
-        if name in _IDEMPOTENT and self.append_only:
-            return self._partial(f'{name}({value})', name)
-        if name in _IDEMPOTENT or call['distinct']:
-            return f'{name}(DISTINCT {self._value(value)})' if name in (*_IDEMPOTENT, *_SUMS, 'count') else None
-        if name in ('count', 'count_star'):
-            return f'coalesce({self._count(value)}, 0)'
-        total = self._total(value, kind) if name in _SUMS else None
-        if total is None:
-            return None
-        count = self._count(value)
-        return f'CASE WHEN {count} > 0 THEN {total if name == "sum" else average(total, count, kind)} END'
-
-    def _count(self, value: str) -> str:
-        if self.append_only:
-            return self._partial(f'count({value})')
-        return self._partial(f'sum(CASE WHEN {value} IS NULL THEN 0 ELSE w END)::BIGINT')
-
-    def _total(self, value: str, kind: str) -> str | None:
-        if not (kind in INTEGERS or kind in _FLOATS or kind.startswith('DECIMAL')):
-            return None
-        if self.append_only:
-            return self._partial(f'sum({value})')
-        if kind not in _FLOATS:
-            wide = 'HUGEINT' if kind in INTEGERS else f'DECIMAL(38,{kind.partition(",")[2]}'
-            return self._partial(f'sum({value}::{wide} * w)')
-        # A float cannot be subtracted again: 1e17 + 1.25 - 1e17 is 0. So each range of 32 exponents has an exact
-        # integer sum, in units of a power of two. An infinity or NaN is its own unit.
-        exponent = f'greatest(floor((log2(abs({value}::DOUBLE)) - 54) / 32) * 32, -1074)'
-        unit = f'CASE WHEN {value} = 0 THEN 1 WHEN isfinite({value}) THEN pow(2, {exponent}) ELSE {value} END::DOUBLE'
-        units = f'CASE WHEN isfinite({value}) THEN ({value}::DOUBLE / {unit})::HUGEINT ELSE 1 END'
-        self._partial(f'sum({units} * w)')
-        index = self.partials.index((f'sum({units} * w)', 'sum'))
-        return f'sum(p{index}::DOUBLE * {self._value(unit)})'
-
-    def _value(self, expression: str) -> str:
-        if expression not in self.values:
-            self.values.append(expression)
-        return f'v{self.values.index(expression)}'
-
-    def _partial(self, first: str, combine: str = 'sum') -> str:
-        if (first, combine) not in self.partials:
-            self.partials.append((first, combine))
-        return f'{combine}(p{self.partials.index((first, combine))})'
-
-
-def average(total: str, count: str, kind: str) -> str:
-    """DuckDB's own last step of avg(), which divides an exact sum before it rounds.
-
-    As doubles, 0.30 / 3 would be less than 0.1, and three prices of 0.10 would all be above their average.
-    """
-    if kind in _FLOATS:
-        return f'{total}::DOUBLE / {count}'
-    if kind in INTEGERS:
-        kind = 'HUGEINT'
-    else:
-        total, kind = f"replace({total}::VARCHAR, '.', '')", f'DECIMAL(38,{kind.partition(",")[2]}'
-    state = f'struct_pack(count := {count}::UBIGINT, value := {total}::HUGEINT)'
-    return f"finalize(to_aggregate_state({state}, 'avg', [{literal(kind)}]))"
-
-
 def _from_partials(
     builder: Builder, relation: Relation, groups: list[Tree], calls: list[Tree], labels: list[str]
 ) -> Relation | None:
@@ -219,26 +114,89 @@ def _from_partials(
 
     The second formula is the general rule. For exact types, `_difference` replaces it.
     """
-    may_pick = builder.allows_final_rows and relation.append_only and not relation.is_static
-    picks = [pick_of(builder.syntax, one) if may_pick else None for one in calls]
-    operands = [pick.operands if pick else _operand(builder, one) for one, pick in zip(calls, picks)]
+    grouped, width = builder.project(relation, groups), len(groups)
+    is_level = builder.may_level(grouped, range(width))
+    may_rank = is_level and not relation.append_only
+    may_pick = may_rank or (builder.allows_final_rows and relation.append_only and not relation.is_static)
+    picks = [pick_of(builder.syntax, call) if may_pick else None for call in calls]
+    operands = [pick.operands if pick else _operand(builder, call) for call, pick in zip(calls, picks)]
     if not all(operands):
         return None
-    expressions = list(dict.fromkeys(one for own in operands for one in own))
-    grouped = builder.project(relation, groups)
+    expressions = list(dict.fromkeys(expression for own in operands for expression in own))
     step = Step((*map(builder.syntax.text, groups), *expressions))
     rows = replace(relation.then(step), floors=grouped.floors)
-    types, split = builder.expression_types(rows, rows.columns), _Partials(relation.append_only)
-    finals = []
+    types = builder.expression_types(rows, rows.columns)
     kinds = builder.expression_types(relation, [*map(builder.syntax.text, calls)])
+
+    split, extremes = Partials(relation.append_only), Extremes(width)
+    counted: list[int] = []  # the columns of `distinct_values.py`
+    finals, reads_rows = [], False
     for call, pick, own, kind in zip(calls, picks, operands, kinds):
-        indexes = [len(groups) + expressions.index(one) for one in own]
-        names = [f'c{n}' for n in indexes]
-        final = split.picked(pick, names) if pick else split.final(call, names[0], types[indexes[0]])
+        positions = [width + expressions.index(expression) for expression in own]
+        name, first = function_name(call), positions[0]
+        final: str | None
+        if may_rank and pick:
+            final = extremes.picked(pick, positions)
+        elif may_rank and is_extreme(name):
+            final = extremes.extreme(name, first)
+        elif is_level and call['distinct'] and is_additive(name, types[first]):
+            counted += [first] * (first not in counted)
+            final = split.final({**call, 'distinct': False}, f'c{rows.width + counted.index(first)}', types[first])
+        else:
+            names, reads_rows = [f'c{position}' for position in positions], True
+            final = split.picked(pick, names) if pick else split.final(call, names[0], types[first])
         if final is None:
             return None
         finals.append(f'({final})::{kind}')
-    return _combine(builder, builder.stamps.on_time(rows, range(len(groups))), len(groups), split, finals, labels)
+
+    if sum(map(bool, (extremes.parts, counted, reads_rows))) > 1:
+        rows = builder.shared(rows)
+    if counted:
+        summed = with_distinct_values(builder, rows, width, counted, reads_rows)
+    else:
+        summed = builder.stamps.on_time(rows, range(width))
+    if not extremes.parts:
+        operator, partials = _combine(builder, summed, width, split, finals, labels)
+        return builder.recompute(operator, partials)
+    totals = _combine(builder, summed, width, split, finals, labels) if counted or reads_rows else None
+    return _with_extremes(builder, side_by_side(rows, width, extremes.parts), extremes, totals, split, finals, labels)
+
+
+def _with_extremes(
+    builder: Builder,
+    ranked: Relation,
+    extremes: Extremes,
+    totals: tuple[Recomputation, Relation] | None,
+    split: Partials,
+    finals: Sequence[str],
+    labels: list[str],
+) -> Relation:
+    """The general rule over the head H of `extremes.py`, and over the partial results P of any other calls.
+
+        changed  = new(H) + new(P)
+        new(out) = net(final(all(H)[changed] + all(P)[changed]) - old(out)[changed])
+    """
+    key = columns(len(labels) - len(finals))
+
+    def body(leading: str, merged: str = '') -> str:
+        rows = extremes.named(leading)
+        if merged:
+            rows = f'({rows}) UNION ALL BY NAME (FROM ({merged}) t({commas("h", key, split.names, "w")}))'
+        return f'SELECT {commas(as_columns([*key, *finals]))} FROM ({rows}) GROUP BY {commas(key) or "()"}'
+
+    def read() -> Reading:
+        stores = [extremes.store(builder, ranked)]
+        if totals:
+            stores.append(builder.store(totals[1], key, merge=totals[0].merge))
+            note = builder.notes.stores[stores[1].name]
+            note.labels, note.repeated = labels, frozenset()
+            note.finals = body(stores[0].merge(stores[0].all), parameter('rows'))
+        reading = Reading.of(stores, key)
+        return replace(reading, rows=[store.merge(rows) for store, rows in zip(stores, reading.rows)])
+
+    grows = totals[0].grows if totals else ''
+    operator = Recomputation('aggregate', body, labels, range(len(key)), rule=RULE, read=read, grows=grows)
+    return builder.recompute(replace(operator, is_orderless=True), ranked, *totals[1:] if totals else ())
 
 
 def _operand(builder: Builder, call: Tree) -> tuple[str, ...]:
@@ -251,8 +209,9 @@ def _operand(builder: Builder, call: Tree) -> tuple[str, ...]:
 
 
 def _combine(
-    builder: Builder, rows: Relation, groups: int, split: _Partials, finals: Sequence[str], labels: list[str]
-) -> Relation:
+    builder: Builder, rows: Relation, groups: int, split: Partials, finals: Sequence[str], labels: list[str]
+) -> tuple[Recomputation, Relation]:
+    """The operator, and its input, which has the partial results of each change."""
     key, by = columns(groups), columns(groups + len(split.values))
     stored = columns(len(split.partials), len(by))
     weight = 'count(*)' if split.append_only else 'sum(w)::BIGINT'
@@ -292,19 +251,18 @@ def _combine(
         return f'SELECT {selected} FROM ({stored_rows}) t GROUP BY {keys} HAVING {remains}'
 
     def body(merged: str) -> str:
-        names = commas(
-            'h', key, [f'v{n}' for n in range(len(split.values))], [f'p{n}' for n in range(len(stored))], 'w'
-        )
+        names = commas('h', key, split.names, 'w')
         return f'SELECT {commas(as_columns([*key, *finals]))} FROM ({merged}) t({names}) GROUP BY {commas(key) or "()"}'
 
     counts_values = any('DISTINCT' in one for one in finals)
     rule = 'keeps a count for each value' if counts_values else 'keeps partial results'
     operator = Recomputation('aggregate', body, labels, range(groups), merge, rule, is_small=not counts_values)
-    operator = replace(operator, is_orderless=True, needs_merge=not split.append_only)
+    grows = 'the distinct values of its key' if split.is_unlimited else ''
+    operator = replace(operator, is_orderless=True, needs_merge=not split.append_only, grows=grows)
     # A pick stores its output whatever its types are, so that its state can be converted when they widen.
     if not (split.values or split.picks) and all(map(_EXACT.fullmatch, all_types)):
         operator = replace(operator, difference=lambda rows: _difference(rows, key, len(stored), finals))
-    return builder.recompute(operator, replace(partials, terms=terms))
+    return operator, replace(partials, terms=terms)
 
 
 def _difference(rows: str, key: list[str], partials: int, finals: Sequence[str]) -> str:

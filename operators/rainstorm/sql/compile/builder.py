@@ -6,12 +6,12 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, UnreadablePlan
-from ..duckdb.syntax import Syntax, Tree, arguments, column_index, columns_in, comparisons, function_name, walk
+from ..duckdb.syntax import Syntax, Tree, column_index, columns_in, comparisons, walk
 from ..duckdb.text import (
     as_columns,
     bind,
@@ -28,7 +28,8 @@ from ..duckdb.types import variants_of
 from ..plan import GROWS, LATEST_EDITION, LEVEL_COST, START, TIME, Closing, Input, Operator, Statement, StoreLayout
 from .cast_keys import keeps_distinct, with_cast_keys
 from .event_time import BEFORE, NOW
-from .notes import Label, Notes, StoreNote
+from .labels import label_of
+from .notes import Notes, StoreNote
 from .partitioning import KeyedOperator, Partitioner
 from .relation import Relation, Step, Term, smallest_keys
 from .sliding import is_unnest, projected_bounds
@@ -39,7 +40,6 @@ FLUSHED = parameter('flushed')
 ONCE = 'runs once, when its input has ended'
 # DuckDB binds about a megabyte of generated text in a second. CTEs that each read the previous one twice double it.
 DESCRIBED_BYTES_MAX = 8 << 20
-LABEL_LENGTH_MAX = 200
 
 
 @dataclass(frozen=True)
@@ -63,6 +63,21 @@ class Store:
 
     def changes(self) -> tuple[Term, ...]:
         return (Term(self.new, frozenset({self.name})),)
+
+
+@dataclass(frozen=True)
+class Reading:
+    """What the body of an operator reads after one of `stores` has changed: `rows`, for the keys in `changed`."""
+
+    stores: Sequence[Store]
+    changed: str
+    rows: Sequence[str]
+
+    @staticmethod
+    def of(stores: Sequence[Store], key: Sequence[object]) -> Reading:
+        """All stored rows of the keys that have new ones."""
+        changed = union_all(f'SELECT h FROM ({store.new})' for store in stores)
+        return Reading(stores, changed, [with_keys_of(store.all, changed) if key else store.all for store in stores])
 
 
 @dataclass(frozen=True)
@@ -91,6 +106,10 @@ class Recomputation:
     is_orderless: bool = False
     # False if `body` gives the same output for rows that `merge` has not shrunk.
     needs_merge: bool = True
+    # Stores the inputs in another way, and gives the queries for `body`. Only for an operator that `may_level`.
+    read: Callable[[], Reading] | None = None
+    # What the cost of a change grows with. Empty if it is level, and None for all rows of a key.
+    grows: str | None = None
 
 
 class Builder:
@@ -147,31 +166,7 @@ class Builder:
         self._store_keys = {}
 
     def label(self, relation: Relation, expression: Tree) -> str:
-        """A short name for an expression, such as `time_bucket(ts)` or `id % 10`. DuckDB's conversions are left out."""
-        label = self._label(relation, expression)
-        label = label if len(label) <= LABEL_LENGTH_MAX else f'{label[:LABEL_LENGTH_MAX]}...'
-        return label if expression['class'] == 'CAST' or column_index(expression) is not None else Label(label)
-
-    def _label(self, relation: Relation, expression: Tree) -> str:
-        name, given = function_name(expression), arguments(expression)
-        if expression['class'] == 'CAST':
-            return self.label(relation, expression['child'])
-        if (index := column_index(expression)) is not None:
-            return relation.labels[index] if index < relation.width else ''
-        if name.isidentifier():
-            operands = commas(self.label(relation, one) for one in given if columns_in(one))
-            return operands if name in ('normalized_interval', 'invoke') else f'{name}({operands})'
-        if name and len(given) == 2:
-            return f' {name} '.join(self._operand(relation, one) for one in given)
-        return f'expression({commas(relation.labels[n] for n in columns_in(expression) if n < relation.width)})'
-
-    def _operand(self, relation: Relation, expression: Tree) -> str:
-        if expression['class'] == 'CAST':
-            return self._operand(relation, expression['child'])
-        if not columns_in(expression):
-            return self.syntax.text(expression) if expression['class'] == 'CONSTANT' else '...'
-        label, name = self.label(relation, expression), function_name(expression)
-        return f'({label})' if name and not name.isidentifier() else label
+        return label_of(self.syntax, relation, expression)
 
     def filter(self, relation: Relation, condition: Tree | None) -> Relation:
         """Filtering is linear, so it needs no store.
@@ -289,7 +284,10 @@ class Builder:
             rows = batch
             for step in steps:
                 rows = step.applied_to(rows)
-            source.checks.append(f'SELECT max({hashed(columns(len(steps[-1].expressions)))})::VARCHAR FROM ({rows})')
+            check = f'SELECT max({hashed(columns(len(steps[-1].expressions)))})::VARCHAR FROM ({rows})'
+            if check in source.checks:  # the same rows fill another store
+                return
+            source.checks.append(check)
         for step in steps:
             passes = f'({step.condition}) IS TRUE' if step.condition else 'true'
             outcome = f'try(CASE WHEN {passes} THEN {hashed(step.expressions)} ELSE 0 END)'
@@ -364,6 +362,12 @@ class Builder:
         _note_results(operator, [self.notes.stores[one.name] for one in self.stores[first:]])
         return self.keyed([(one, key) for one in inputs], output, [frozenset({n}) for n in operator.key])
 
+    def may_level(self, relation: Relation, key: Collection[int]) -> bool:
+        """Whether an operator would keep its rows for later changes, and may use the rules that make those cheap."""
+        is_complete = any(complete.issubset(key) for complete in relation.complete)
+        closes = any(n in relation.floors for n in key)
+        return self.edition >= LEVEL_COST and not (relation.is_static or is_complete or closes)
+
     def _recomputed(self, operator: Recomputation, key: list[str], inputs: Sequence[Relation]) -> Relation:
         shown = [operator.labels[n] for n in operator.key]
         if all(one.is_static for one in inputs):
@@ -376,10 +380,17 @@ class Builder:
         if len(inputs) == 1 and any(n in inputs[0].floors for n in operator.key):
             self.describe(operator.name, 'emits each key once, when the watermark has passed it', shown, 'bounded')
             return self._when_closed(operator, key, self.stamps.on_time(inputs[0], operator.key))
-        rule = operator.rule if operator.key or operator.merge else 'recomputes everything'
-        self.describe(operator.name, rule, shown, 'bounded' if operator.is_small and not shown else 'unbounded')
-        stores = [self.store(one, key, merge=operator.merge) for one in inputs]
-        changed = union_all(f'SELECT h FROM ({store.new})' for store in stores)
+        rule = operator.rule if operator.key or operator.merge or operator.read else 'recomputes everything'
+        state = 'bounded' if operator.is_small and not shown else 'unbounded'
+        all_rows = 'the rows of its key' if key else 'all its rows'
+        self.describe(operator.name, rule, shown, state, all_rows if operator.grows is None else operator.grows)
+        if operator.read:
+            reading = operator.read()
+            rows = reading.rows
+        else:
+            reading = Reading.of([self.store(one, key, merge=operator.merge) for one in inputs], key)
+            rows = [_body_rows(operator, *stored) for stored in zip(inputs, reading.stores, reading.rows)]
+        stores, changed = reading.stores, reading.changed
 
         def affected(store: Store) -> str:
             return with_keys_of(store.all, changed) if key else store.all
@@ -387,8 +398,7 @@ class Builder:
         if operator.difference and key:
             aged = f'SELECT *, step <= {FLUSHED} AS is_old FROM {stores[0].name}'
             term = Term(operator.difference(with_keys_of(aged, changed)), frozenset({stores[0].name}), is_costly=True)
-            return Relation((term,), tuple(operator.labels), False)
-        rows = [_body_rows(operator, one, store, affected(store)) for one, store in zip(inputs, stores)]
+            return Relation((term,), tuple(operator.labels), operator.only_adds)
         causes = frozenset([store.name for store in stores] + [START] * (not key))
         fresh = Term(f'SELECT *, 1::BIGINT AS w FROM ({operator.body(*rows)})', causes)
         output = self.replacing(fresh, len(operator.labels), key, affected, operator.only_adds)
@@ -464,9 +474,9 @@ def _note_results(operator: Recomputation, notes: Sequence[StoreNote]) -> None:
     is_aggregate = operator.name == 'aggregate'
     for note in notes:
         if note.is_output:
-            keeps_columns = len(notes) == 2 and not is_aggregate
+            keeps_columns = (len(notes) == 2 or bool(operator.read)) and not is_aggregate
             note.labels, note.repeated = operator.labels, notes[0].repeated if keeps_columns else frozenset()
-        elif is_aggregate and operator.merge:
+        elif is_aggregate and operator.merge and not operator.read:
             note.labels, note.finals, note.repeated = operator.labels, operator.body(parameter('rows')), frozenset()
 
 

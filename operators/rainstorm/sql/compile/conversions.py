@@ -19,6 +19,7 @@ from ..plan import RESULT, Plan
 from ..read.wider_types import common_type, is_number
 from ..script.script import read_script
 from ..script.windows import HAS_SAME_NAMES
+from .tiers import has_tiers
 
 _OF_ANY_TYPE = frozenset('count first last any_value lag lead first_value last_value'.split())
 _OF_NUMBERS = _OF_ANY_TYPE | frozenset(
@@ -57,6 +58,8 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
             if is_number(narrow) and is_number(wide):
                 numbers.add(name.lower())
             elif only_numbers or not _is_castable(narrow, wide):
+                return False
+            elif wide[0] == 'string' and has_tiers(old):  # all columns sort them, and 9 would now follow 10
                 return False
             else:
                 others.add(name.lower())

@@ -27,6 +27,8 @@ class StoreNote:
     finals: str = ''
     # What the store holds, if that is not simply the operator's input or output.
     title: str = ''
+    # Selects the rows that are shown.
+    condition: str = 'true'
 
 
 class Notes:

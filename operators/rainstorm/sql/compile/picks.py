@@ -40,8 +40,12 @@ class Pick:
 
     def of(self, value: str, test: str, keys: Sequence[str]) -> str:
         """An aggregate for `value` in the winning row. `test` is a condition, and `keys` has the sort keys."""
+        return f'arg_min_null({value}, {self.sort_key(test, keys)})'
+
+    def sort_key(self, test: str, keys: Sequence[str]) -> str:
+        """An expression that is lowest for the winning row, and null for a row that fails the test."""
         order = commas(f'{key}, {literal(direction)}' for key, direction in zip(keys, self.directions))
-        return f'arg_min_null({value}, CASE WHEN {test} THEN create_sort_key({order}) END)'
+        return f'CASE WHEN {test} THEN create_sort_key({order}) END'
 
 
 def is_pick(call: Tree) -> bool:

@@ -16,7 +16,6 @@ from ..duckdb.syntax import (
     columns_in,
     function_name,
     replaced,
-    substituted,
     walk,
 )
 from ..duckdb.text import as_columns, columns, commas, identifier
@@ -323,8 +322,7 @@ class PlanReader:
         lifted = replaced(without_marker_casts(outputs), lambda one: lift_call(one) if _is_window(one) else None)
         if any(map(gap_of, calls)):
             return sessions(self._builder, relation, calls), lifted
-        is_plain = all(column_index(one) is not None for one in lifted)
-        condition = substituted(wanted, lambda n: lifted[n]) if is_plain else None
+        condition = rules.window_condition(self._builder, relation, wanted, lifted, calls)
         if final := ordered_window(self._builder, relation, calls, ties, condition):
             return final, lifted
         calls = [with_tiebreakers(one, ties) for one in calls]

@@ -177,6 +177,11 @@ class Relation:
             joined_key=joined_key,
         )
 
+    def rearranged(self, step: Step, labels: Sequence[str]) -> Relation:
+        """Applies a step that cannot fail, so that no batch is checked for it. Nothing is known about the rows."""
+        terms = tuple(replace(term.then(step), steps=term.steps, complete=()) for term in self.terms)
+        return Relation(terms, tuple(labels), self.append_only)
+
     def pick(self, indexes: Iterable[int], condition: str | None = None) -> Relation:
         return self.then(Step(tuple(f'c{n}' for n in indexes), condition))
 

@@ -9,12 +9,15 @@ from functools import reduce
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Tree, arguments, column, column_index, columns_in, comparisons, substituted
 from ..duckdb.text import as_columns, commas, consolidated, union_all
+from ..plan import LEVEL_COST
 from .builder import Builder, Recomputation
 from .cast_keys import keeps_distinct
 from .event_time import Floor
-from .frames import RANKS
+from .frames import RANKS, direction_of
+from .leaders import with_leaders, with_tied_leaders
 from .relation import Relation, Step, smallest_keys
 from .tags import tagged_keys
+from .tiers import Ranking
 
 # Each input of a UNION ALL has a statement of its own.
 TERMS_MAX = 4096
@@ -34,10 +37,15 @@ def distinct(builder: Builder, relation: Relation) -> Relation:
     """
     if relation.keys:
         return relation
+    output = builder.recompute(distinct_operator(builder, relation), relation)
+    return replace(output, keys=(frozenset(range(relation.width)),), not_null=relation.not_null)
+
+
+def distinct_operator(builder: Builder, relation: Relation) -> Recomputation:
     names, everything = relation.columns, range(relation.width)
     # Values that compare equal are counted apart, so that the result never shows one that was deleted.
     variants = [] if relation.append_only else builder.variants(relation)
-    operator = Recomputation(
+    return Recomputation(
         'distinct',
         lambda rows: f'SELECT {"DISTINCT " * bool(variants)}{commas(names)} FROM ({rows})',
         relation.labels,
@@ -46,8 +54,8 @@ def distinct(builder: Builder, relation: Relation) -> Relation:
         'keeps a count for each row',
         only_adds=relation.append_only,
         is_orderless=True,
+        grows='',
     )
-    return replace(builder.recompute(operator, relation), keys=(frozenset(everything),), not_null=relation.not_null)
 
 
 def with_common_types(builder: Builder, inputs: Sequence[Relation]) -> list[Relation]:
@@ -180,12 +188,39 @@ def window(builder: Builder, relation: Relation, calls: list[Tree], condition: T
     operator = Recomputation('window', body, labels, key, is_orderless=all(map(_treats_ties_alike, calls)))
     if winners and relation.append_only:
         operator = _top(operator, winners)
+    elif winners:
+        operator = _changing_top(builder, operator, stored, calls[0], _last_rank(builder, calls[0], condition, width))
     keys = list(stored.keys)
     for n, call in enumerate(calls):
         if call['function_name'] == 'row_number' and len(call['partitions']) == len(key):
             keys.append(frozenset(key if is_first else [*key, stored.width + n]))
     output = replace(builder.recompute(operator, stored), keys=smallest_keys(keys), not_null=stored.not_null)
     return output.pick([*range(width), *range(stored.width, output.width)])
+
+
+def window_condition(
+    builder: Builder, relation: Relation, wanted: Tree | None, outputs: list[Tree], calls: list[Tree]
+) -> Tree | None:
+    """`wanted`, a condition on `outputs`, in terms of the columns of `relation` and the calls that follow them."""
+
+    def without_own_cast(output: Tree) -> Tree:
+        """DuckDB's plan casts `min` and `max` to their own type."""
+        index = column_index(output['child']) if output['class'] == 'CAST' else None
+        if index is None or index < relation.width:
+            return output
+        call = calls[index - relation.width]
+        if call['function_name'] not in ('min', 'max'):
+            return output
+        texts = [builder.syntax.text(call), builder.syntax.text({**output, 'child': call, 'alias': ''})]
+        own_type, cast_type = builder.expression_types(relation, texts)
+        return output['child'] if own_type == cast_type else output
+
+    if wanted and builder.edition >= LEVEL_COST:
+        outputs = [without_own_cast(output) for output in outputs]
+    if any(column_index(output) is None for output in outputs):
+        return None
+    condition: Tree | None = substituted(wanted, lambda n: outputs[n])
+    return condition
 
 
 def _treats_ties_alike(call: Tree) -> bool:
@@ -230,7 +265,34 @@ def _top(operator: Recomputation, winners: str) -> Recomputation:
         rule='keeps only the leading rows',
         merge=lambda rows: f'SELECT * FROM ({rows}) QUALIFY {winners}',
         is_small=True,
+        grows='',
     )
+
+
+def _changing_top(builder: Builder, operator: Recomputation, rows: Relation, call: Tree, count: int) -> Recomputation:
+    """The window operator of a call whose winners have at most the rank `count`."""
+    text, name = builder.syntax.text, call['function_name']
+    orders = [(text(order['expression']), direction_of(order)) for order in call['orders']]
+    if name in ('min', 'max'):
+        name, orders = 'rank', [(text(arguments(call)[0]), f'{"ASC" if name == "min" else "DESC"} NULLS LAST')]
+    if name == 'row_number':
+        ranking = Ranking(operator.key, [' '.join(order) for order in orders], count)
+        top = with_leaders(builder, operator, rows, ranking)
+    else:
+        top = with_tied_leaders(builder, operator, rows, orders, name, count) if orders else operator
+    return replace(top, name='top-N') if top.read else operator
+
+
+def _last_rank(builder: Builder, call: Tree, condition: Tree | None, width: int) -> int:
+    """A rank beyond which no row meets a condition that has `winning_rows`. 0 if it names none."""
+    if call['function_name'] not in RANKS:
+        return 1
+    bounds = []
+    for left, operator, right in comparisons(condition):
+        if column_index(left) == width and operator in ('<', '<=', '=') and not columns_in(right):
+            bound = builder.syntax.evaluate(f'TRY_CAST({builder.syntax.text(right)} AS BIGINT)')  # it rounds
+            bounds += [int(bound)] if bound else []
+    return min(bounds, default=0)
 
 
 def _total_order(relation: Relation, order: Sequence[str]) -> str:
@@ -257,6 +319,7 @@ def distinct_on(builder: Builder, relation: Relation, key: Sequence[int], order:
     )
     if relation.append_only:
         operator = _top(operator, first)
+    operator = with_leaders(builder, operator, relation, Ranking(key, order, 1))
     if relation.is_static:
         # These rows have no tiebreakers. Unlike a window, DuckDB's own DISTINCT ON gives a tie to the earlier row.
         operator = replace(
@@ -305,10 +368,12 @@ def limit(builder: Builder, relation: Relation, order: Sequence[str], count: int
         def leading(rows: str) -> str:
             return f'SELECT * FROM ({rows}) {ordering} LIMIT {count + offset}'
 
-        operator = replace(operator, merge=leading, rule='keeps only the leading rows', is_small=True)
+        operator = replace(operator, merge=leading, rule='keeps only the leading rows', is_small=True, grows='')
         if not relation.is_static:  # a join may give far more rows in one flush than can be stored
             terms = (replace(one, query=leading(one.query)) if one.is_costly else one for one in relation.terms)
             relation = replace(relation, terms=tuple(terms))
+    if count is not None:
+        operator = with_leaders(builder, operator, relation, Ranking((), order, count + offset))
     output = builder.recompute(replace(operator, only_adds=takes_first), relation)
     keys = (frozenset[int](),) if count == 1 else relation.keys
     return replace(output, keys=keys, not_null=relation.not_null)

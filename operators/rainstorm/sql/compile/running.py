@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from ..duckdb.syntax import Syntax, Tree, arguments
 from ..duckdb.text import commas
 from ..duckdb.types import INTEGERS
-from .aggregates import average
 from .frames import RANKS, has_all_earlier_rows
+from .partials import average
 
 Totals = Mapping[str, str]
 

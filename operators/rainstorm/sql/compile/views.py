@@ -176,7 +176,8 @@ def _stores_by_operator(noted: NotedPlan) -> list[list[ShownStore]]:
             title = 'results' if note.is_output else 'groups'
         else:
             title = f'{("left", "right")[inputs.index(name)]} rows' if len(inputs) == 2 else 'rows'
-        return ShownStore(name, note.title or title, _columns(note, name_of, name in pending), note.key, note.finals)
+        columns = _columns(note, name_of, name in pending)
+        return ShownStore(name, note.title or title, columns, note.key, note.finals, note.condition)
 
     return [[shown(name, operator, own) for name in own] for operator, own in zip(plan.operators, names)]
 

@@ -87,6 +87,8 @@ class Signatures:
         self._syntax, self._plan, self._graph = syntax, plan, graph
         self._trees: dict[str, Tree] = {}
         self._written: dict[str, list[Rows]] = {}
+        # The same for a store in a cycle, by the path to it, and with the `_cycle_start` that it has caused.
+        self._written_in_cycle: dict[tuple[str, ...], tuple[list[Rows], int]] = {}
         self._path: list[str] = []  # the stores whose writers are being read
         self._cycle_start = 0  # the first place in the path to which those have referred
         self._netting = self._value(syntax.parse('SELECT sum(w) <> 0')['select_list'][0], Rows('', ()))
@@ -122,10 +124,14 @@ class Signatures:
         return self._trees[query]
 
     def _writes(self, store: str) -> list[Rows]:
-        """What each writer adds. Inside a cycle that depends on where the cycle was entered, so it is not kept."""
+        """What each writer adds. Inside a cycle that depends on where the cycle was entered, so it is kept by path."""
         if store in self._written:
             return self._written[store]
-        depth, outer_start = len(self._path), self._cycle_start
+        depth, outer_start, path = len(self._path), self._cycle_start, (*self._path, store)
+        if path in self._written_in_cycle:
+            written, start = self._written_in_cycle[path]
+            self._cycle_start = min(outer_start, start)
+            return written
         self._path.append(store)
         self._cycle_start = depth + 1
         written = [self._query(self._tree(writer.query)) for writer in self._graph.writers_to(store)]
@@ -133,6 +139,8 @@ class Signatures:
         is_in_cycle = any(store in self._graph.upstream(other) for other in self._graph.upstream(store) - {store})
         if not is_in_cycle and self._cycle_start >= depth:
             self._written[store] = written
+        else:
+            self._written_in_cycle[path] = written, self._cycle_start
         self._cycle_start = min(outer_start, self._cycle_start)
         return written
 
