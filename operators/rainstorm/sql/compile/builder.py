@@ -159,11 +159,13 @@ class Builder:
 
     def describe(self, name: str, rule: str, key: Sequence[str], state: str, grows: str = '') -> None:
         """Begins an operator. Its stores follow. `grows` completes "cost grows with", if the cost of a change does."""
-        if grows and self.edition >= LEVEL_COST:  # plans of one edition are compared by their rules
-            rule += GROWS + grows
-        self.operators.append(Operator(name, rule, tuple(key), state))
+        self.operators.append(Operator(name, self.with_growth(rule, grows), tuple(key), state))
         self.notes.add_operator()
         self._store_keys = {}
+
+    def with_growth(self, rule: str, grows: str) -> str:
+        """The first edition declares none, because its plans are compared with stored ones by their rules."""
+        return rule + GROWS + grows if grows and self.edition >= LEVEL_COST else rule
 
     def label(self, relation: Relation, expression: Tree) -> str:
         return label_of(self.syntax, relation, expression)

@@ -153,7 +153,8 @@ class _Window:
         waiting, due = self._due(key)
         rows, histories = self._with_calls(due)
         state = 'bounded' if all(one.is_bounded for one in histories) else 'unbounded'
-        builder.operators[-1] = replace(builder.operators[-1], rule=self._rule(histories), state=state)
+        rule = builder.with_growth(self._rule(histories), _growth(histories))
+        builder.operators[-1] = replace(builder.operators[-1], rule=rule, state=state)
         order = commas(f'c{n}' for n in [*([] if self._time is None else [self._time]), *self._ties])
         query = f'SELECT {commas(columns(self._place), "1::BIGINT AS w")} FROM ({rows}) ORDER BY {order}'
         term = Term(query, due.terms[0].causes, is_costly=True)
@@ -238,3 +239,10 @@ def _is_function_of(relation: Relation, index: int, time: int) -> bool:
         needed = {int(n) for one in needed for n in re.findall(r'\bc(\d+)\b', steps[0].expressions[one])}
         source = copied
     return needed == {source}
+
+
+def _growth(histories: Sequence[History]) -> str:
+    """What the cost of a row grows with, if it is not level."""
+    if any(history.keeps_all for history in histories):
+        return 'the rows of its key'
+    return 'the distinct values of its key' if any(history.keeps_values for history in histories) else ''
