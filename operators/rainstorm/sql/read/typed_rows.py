@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import json
+import re
+from collections.abc import Container, Iterable
+from itertools import takewhile
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
@@ -30,6 +33,15 @@ _AMBIGUITY = 'could have thousands or decimals'
 def is_misfit(problem: str, column: str) -> bool:
     """Whether the problem of a row is that its value does not fit the type of this column."""
     return problem.startswith(f'column {column}: ') and (_MISFIT in problem or _AMBIGUITY in problem)
+
+
+def misfit_column(problem: str, names: Container[str]) -> str | None:
+    """The one of `names` for which the problem `is_misfit`."""
+    for colon in re.finditer(': ', problem):  # a name may have one too
+        name = problem[len('column ') : colon.start()]
+        if name in names and is_misfit(problem, name):
+            return name
+    return None
 
 
 def is_ambiguity(problem: str, column: str) -> bool:
@@ -64,6 +76,20 @@ class TypedRows:
         return self.query(raw, unusual)
 
     def query(self, raw: Raw, unusual: Iterable[str]) -> str:
+        kept, problems, rows = self._parts(raw, unusual)
+        return f'SELECT {commas(kept, f"{self._first_of(problems)} AS problem")} FROM ({rows})'
+
+    def all_problems(self, database: Database, blocks: Blocks) -> list[list[str]]:
+        """For each row that has a problem, that one and those which it hides. The query must not be strict."""
+        _, clauses, rows = self._parts(self._format.read(database, blocks, self.types), ())
+        # A clause that gives null exempts its row from the later ones, as for a delete.
+        outcomes = commas(f"CASE {clause} ELSE '' END" for clause in clauses if clause)
+        met = f"list_filter([{outcomes}]::VARCHAR[], lambda problem: problem IS DISTINCT FROM '')"
+        query = f'SELECT to_json(met)::VARCHAR FROM (SELECT {met} AS met FROM ({rows})) WHERE met[1] IS NOT NULL'
+        return [list(takewhile(bool, json.loads(text))) for (text,) in database.rows(query)]
+
+    def _parts(self, raw: Raw, unusual: Iterable[str]) -> tuple[list[str], list[str], str]:
+        """The columns to select, the WHEN clauses of the problems, and the query that both read."""
         spec, names = self._spec, list(self.types)
         raws, values, problems = [], [], []
         for n, (name, data_type) in enumerate(self.types.items()):
@@ -104,7 +130,7 @@ class TypedRows:
             raws.append(f'{raw.problem} AS unreadable')
             problems.insert(0, 'WHEN unreadable IS NOT NULL THEN unreadable')
         rows = f'SELECT {commas("*", values)} FROM (SELECT {commas(raws, "true")} FROM {raw.table})'
-        return f'SELECT {commas(kept, f"{self._first_of(problems)} AS problem")} FROM ({rows})'
+        return kept, problems, rows
 
     def _first_of(self, problems: list[str]) -> str:
         if not any(problems):

@@ -37,7 +37,7 @@ from ..read.maps import MANY_KEYS
 from ..read.members import PATH_SEPARATOR, column_of_path
 from ..read.new_fields import new_fields, warn_of_new_fields
 from ..read.postgres_values import request_for
-from ..read.typed_rows import TypedRows, is_ambiguity, is_misfit, misfit_value
+from ..read.typed_rows import TypedRows, is_ambiguity, is_misfit, misfit_column, misfit_value
 from ..read.watched_values import Watch
 from ..read.wider_types import common_type, is_number, replacements, with_text_for_null
 
@@ -116,29 +116,55 @@ class Misfits:
 
     def check_values(self, problems: Iterable[str]) -> None:
         """Raises NarrowTypes if one of the problems of the rows is due to a guess."""
-        types, found, first = dict(self._spec.columns), list(problems), ''
+        found = list(problems)
         self._check_meanings(found)
         for text in self._spec.spelling.get('cast', ()):
             if ambiguity := next((one for one in found if is_ambiguity(one, text)), None):
                 raise SqlError(f'{self._spec.name}: {ambiguity}')
-        names = [name for name in types if name in self._guesses.columns]
-        # A row has only its first problem, so a column may show its own once another one has been widened.
-        while name := next((name for name in names if _count(name, found)), None):
-            names.remove(name)
-            problem = next(one for one in found if is_misfit(one, name))
-            if is_ambiguity(problem, name) and name in self._spec.spelling.get('commas', ()):
-                raise SqlError(f'{self._spec.name}: {problem}')
-            if with_commas := self._comma_kind(name):
-                raise NarrowTypes({name: with_commas}, f'the column {name} has no decimal comma in the first rows')
-            for kind in self._candidates(name, found):
-                trial = {**types, name: format_type(kind)}
-                left = self._problems(trial)
-                if _count(name, left) < _count(name, found):
-                    types, found, first = trial, left, first or problem
-                if not _count(name, found):
-                    break
+        names = [name for name in self._spec.columns if name in self._guesses.columns]
+        if not _by_column([[problem] for problem in found], names):
+            return
+        types, first = dict(self._spec.columns), ''
+        while misfits := self._misfits(types, names):
+            self._check_commas(misfits)
+            wider, left = self._widened(types, names, misfits)
+            # A row that no type of a column accepts is rejected, so its other values must not widen their columns.
+            unfit = next((name for name in names if name in left), None)
+            for name in misfits if unfit is None else [unfit]:
+                if wider[name] != types[name]:
+                    types[name], first = wider[name], first or misfits[name][0]
+            if unfit is None:
+                break
+            names.remove(unfit)
         if first:
             raise NarrowTypes({name: kind for name, kind in types.items() if kind != self._spec.columns[name]}, first)
+
+    def _check_commas(self, misfits: Mapping[str, list[str]]) -> None:
+        kinds = {}
+        for name, problems in misfits.items():
+            if is_ambiguity(problems[0], name) and name in self._spec.spelling.get('commas', ()):
+                raise SqlError(f'{self._spec.name}: {problems[0]}')
+            has_comma = any(',' in misfit_value(problem, name) for problem in problems)
+            if has_comma and (kind := self._comma_kind(name)):
+                kinds[name] = kind
+        if kinds:
+            raise NarrowTypes(kinds, f'the column {next(iter(kinds))} has no decimal comma in the first rows')
+
+    def _widened(
+        self, types: Mapping[str, str], names: Sequence[str], misfits: Mapping[str, list[str]]
+    ) -> tuple[dict[str, str], dict[str, list[str]]]:
+        """The narrowest types that leave the fewest misfits, and those. All columns try their next type at once."""
+        wider, left = dict(types), dict(misfits)
+        candidates = {name: self._candidates(name, problems) for name, problems in misfits.items()}
+        while tried := {name: format_type(candidates[name].pop(0)) for name in left if candidates[name]}:
+            found = self._misfits({**wider, **tried}, names)
+            for name, kind in tried.items():
+                if name not in found:
+                    wider[name] = kind
+                    del left[name]
+                elif len(found[name]) < len(left[name]):
+                    wider[name], left[name] = kind, found[name]
+        return wider, left
 
     def check_watches(self, watched: Sequence[Watch]) -> list[str]:
         """The columns that leave `Guesses.as_written`. Raises NarrowTypes. Call it after the lenient query."""
@@ -190,10 +216,11 @@ class Misfits:
         found, _ = self._inferred(name, f'{converted("value", kind, name in self._spec.inferred)} IS NULL')
         return [common_type(with_nulls(kind, name, self._guesses.empty), found), ('json',), ('string',)]
 
-    def _problems(self, types: dict[str, str]) -> list[str]:
+    def _misfits(self, types: Mapping[str, str], names: Sequence[str]) -> dict[str, list[str]]:
+        """Reads the batch with these types, and gives the problems of those of `names` that have any."""
         columns = {name: format_type(with_text_for_null(parse_type(kind))) for name, kind in types.items()}
-        rows = TypedRows(replace(self._spec, columns=columns), self._format, False).read(self._database, self._blocks)
-        return [one for (one,) in self._database.texts(f'SELECT problem FROM ({rows}) WHERE problem IS NOT NULL')]
+        typed = TypedRows(replace(self._spec, columns=columns), self._format, False)
+        return _by_column(typed.all_problems(self._database, self._blocks), names)
 
     def check_empty(self, problems: Collection[str]) -> None:
         """Raises FirstValues. The batch must be in the table `staged`, and have these problems."""
@@ -288,6 +315,18 @@ class Misfits:
         doubts = {name + path[1:]: example for path, example in doubts.items()}
         empty = [path for path, example in doubts.items() if not example]
         return with_nulls(parse_type(types.get('v', 'json')), name, empty), doubts
+
+
+def _by_column(rows: Iterable[Sequence[str]], names: Sequence[str]) -> dict[str, list[str]]:
+    """The misfits of these columns, in their order. A row's problems count until one that is none of them."""
+    found: dict[str, list[str]] = {name: [] for name in names}
+    for problems in rows:
+        for problem in problems:
+            name = misfit_column(problem, found)
+            if name is None:
+                break
+            found[name].append(problem)
+    return {name: problems for name, problems in found.items() if problems}
 
 
 def _count(name: str, problems: Iterable[str]) -> int:
