@@ -25,6 +25,9 @@ if TYPE_CHECKING:
 
     MakeSink = Callable[[Context, Sink], Operator]
 
+# The first `pythonApi` whose nodes can restore the lines of `sql/run/row_texts.py`.
+_LINES_API = 6
+
 
 def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], None], sink: MakeSink) -> Builder:
     """Raises IncompatibleJobError if the file has been edited so that the job's stages no longer fit it."""
@@ -65,6 +68,7 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     )
     context.transactions = head.get('transactions', {})
     context.spills_joins = not head.get('spill', {}).get('keepsJoins')
+    context.logs_rows_as_lines = head.get('pythonApi', _LINES_API) >= _LINES_API
     context.queries = head.get('queries', {})
     context.can_rebuild = head.get('canRebuild', False)
     context.dropped = head.get('dropped', {})

@@ -106,6 +106,7 @@ class Context:
         self.watch: Watch | None = None
         self.tap: Tap | None = None
         self.commits_parts = False  # the host can spread a large flush of a query over several commits
+        self.logs_rows_as_lines = True  # no node that may run the job needs a query's changelog as Parquet
         self.started_at = time_ns() // 1000  # `now()` of a bounded query, unless its state has an earlier time
         self.flush_seconds = 0.0  # that all queries have spent in flushes
         self.can_rebuild = False  # the engine can read all input again, and replace the results

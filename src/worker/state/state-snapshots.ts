@@ -33,6 +33,8 @@ import type { TaskContext } from '../tasks/task-context.ts';
 
 /** The fixed cost of reading one log record, expressed in bytes. */
 const RECORD_COST = 1000;
+/** The same in a job with a query, where a record may add a few rows to each of many tables. */
+const QUERY_RECORD_COST = 16_000;
 /** A log cheaper to read than this is not worth a snapshot (N4). */
 const COST_MIN = 8 * 1024 * 1024;
 
@@ -54,6 +56,7 @@ interface Maker {
 
 export class StateSnapshots {
   readonly #options: StateSnapshotsOptions;
+  readonly #recordCost: number;
   readonly #costMin: number;
   #seq: number;
   #length: number;
@@ -72,7 +75,10 @@ export class StateSnapshots {
     this.#seq = options.writer.position.seq;
     this.#length = options.length;
     const { checkpointRecords } = options.context.services;
-    this.#costMin = checkpointRecords === undefined ? COST_MIN : checkpointRecords * RECORD_COST;
+    const hasQuery = options.context.plan.spec.sqlVersion !== undefined;
+    this.#recordCost = hasQuery ? QUERY_RECORD_COST : RECORD_COST;
+    this.#costMin =
+      checkpointRecords === undefined ? COST_MIN : checkpointRecords * this.#recordCost;
   }
 
   /** What a recovery would read: the newest snapshot and the log after it. */
@@ -131,7 +137,7 @@ export class StateSnapshots {
     const { end, snapshot } = this.#options.log;
     if (snapshot?.code !== this.#options.context.plan.spec.code?.id) return true;
     const since = snapshot ?? { offset: 0, seq: 1, from: 0, to: 0 };
-    const cost = end.offset - since.offset + RECORD_COST * (end.seq - since.seq);
+    const cost = end.offset - since.offset + this.#recordCost * (end.seq - since.seq);
     return cost >= Math.max(this.#costMin, snapshot?.resident ?? since.to - since.from);
   }
 

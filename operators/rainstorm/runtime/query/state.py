@@ -28,6 +28,8 @@ VIEW = 'view'
 MEMORY_BYTES_MIN = 256 * 1024 * 1024
 # Counting the stored rows reads all of them.
 COUNT_SECONDS = 5.0
+# Entries of the changelog are restored together, up to about this size.
+RESTORED_BYTES_MAX = 1 << 20
 
 
 class ViewState(StepState):
@@ -38,7 +40,9 @@ class ViewState(StepState):
         self.role: str | None = None
         self.newest_revision = 0  # that of the job's binding
         self.functions: Sequence[PythonFunction] = ()
+        self.writes_lines = True
         self._view: PartView | None = None
+        self._unrestored = bytearray()  # entries that the view gets before its next use
         self._packages: PinnedPackages | None = None
         self._removed: list[int] = []  # since the last changes
         self._last_moved: tuple[bytes, int] | None = None
@@ -56,8 +60,12 @@ class ViewState(StepState):
             memory = self.store.memory and max(self.store.memory, MEMORY_BYTES_MIN)
             # The engine removes it after a kill (src/operator/spill-folders.ts).
             folder = os.path.join(self.store.folder, f'sql-spill-{os.getpgrp()}-{os.urandom(8).hex()}')
-            self._view = PartView(self.binding.plan, self.role, self._threads, memory, folder, functions=self.functions)
+            options = {'functions': self.functions, 'writes_lines': self.writes_lines}
+            self._view = PartView(self.binding.plan, self.role, self._threads, memory, folder, **options)
             self._close_view = weakref.finalize(self, self._view.close)
+        if self._unrestored:
+            entries, self._unrestored = bytes(self._unrestored), bytearray()
+            self._view.restore(entries)
         return self._view
 
     @property
@@ -72,7 +80,7 @@ class ViewState(StepState):
     def close_view(self) -> None:
         if self._view is not None:
             self._close_view()
-            self._view = None
+            self._view, self._unrestored = None, bytearray()
 
     def convert(self, wider: Binding) -> bool:
         """Continue with a plan of which `can_convert` approves. False if a stored value would not survive that."""
@@ -141,11 +149,11 @@ class ViewState(StepState):
 
     def rows(self) -> int:
         if self._view is not None and monotonic() >= self._next_count:
-            self._rows, self._next_count = self._view.state_rows, monotonic() + COUNT_SECONDS
+            self._rows, self._next_count = self.view.state_rows, monotonic() + COUNT_SECONDS
         return self._rows
 
     def is_loading(self) -> bool:
-        return self._view is not None and self._view.is_loading
+        return self._view is not None and self.view.is_loading
 
     def remove(self, slots: list[int]) -> None:
         self.view.remove(slots)
@@ -179,7 +187,7 @@ class ViewState(StepState):
         values: dict[str, Any] = {}
         if self.binding.plan is not None and not self._is_binding_logged:
             values['binding'], self._is_binding_logged = self.binding.encode(), True
-        if self._view is not None and (entry := self._view.checkpoint()):
+        if self._view is not None and (entry := self.view.checkpoint()):
             values['piece'] = entry
         if self._removed:
             values['removed'], self._removed = self._removed, []
@@ -210,11 +218,18 @@ class ViewState(StepState):
             if self.binding.plan is None or logged.generation > self.binding.generation:
                 self.binding, self._is_binding_logged = logged, True
         if 'piece' in values:
-            self.view.restore(values['piece'])
+            self._restore(values['piece'])
         if not self._is_repeated(values):
             self._apply_moved(values)
         if 'widened' in values and (wider := self._decoded(values['widened'])).generation > self.binding.generation:
             self._become(wider, values.get('origins'))
+
+    def _restore(self, piece: bytes) -> None:
+        """The first piece does not wait, so that the state of another query is refused at once."""
+        if self._view is not None and len(self._unrestored) + len(piece) <= RESTORED_BYTES_MAX:
+            self._unrestored += piece
+        else:
+            self.view.restore(piece)
 
     def _decoded(self, text: str) -> Binding:
         """All revisions of a query share a signature, so the first one could otherwise load a later one's state."""

@@ -115,6 +115,7 @@ class QueryTables(StatefulOperator):
         self.state = ViewState(context.store, self.state.name, signature, first, stored.get('threads', 1))
         self.state.role, context.store.steps[self.state.name] = self.role, self.state
         self.state.functions, self.state.newest_revision = node.python_functions, binding.revision
+        self.state.writes_lines = context.logs_rows_as_lines
         self._held = self.state.table('held')  # (1)
         self._queues: dict[int, Queue] = {}  # (2)
         self._split: Split | None = None  # see `absorbing`

@@ -7,16 +7,19 @@
 5. The rows of a large flush are logged in parts, one with each entry. Until the last, entries and snapshots describe
    the state as if the flush had not run, and `restore` keeps its rows aside. After a crash it simply runs again.
 
-An entry or piece is the length of its header (4 bytes, little-endian), the header as JSON, and Parquet files.
+An entry or piece is the length of its header (4 bytes, little-endian), the header as JSON, and for each store a Parquet
+file or a few lines (`row_texts.py`). Releases up to fcae8d84 read only the former.
 """
 
 from __future__ import annotations
 
 import json
 import weakref
+from collections import Counter
 from collections.abc import Generator, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
+from itertools import groupby
 from typing import Any
 
 from ..compile.event_time import BEFORE, NOW
@@ -25,6 +28,7 @@ from ..duckdb.errors import SqlError
 from ..duckdb.kept_plans import CREATE_SEQUENCES
 from ..duckdb.text import variable
 from ..plan import RESULT, START, Plan
+from . import row_texts
 from .stores import StoredRows
 
 PIECE_BYTES = 4 << 20
@@ -47,6 +51,8 @@ _ROWS_PER_ENTRY = 10_000
 _ROWS_PER_PLAN = 100_000
 # Precedes the name of a store for the rows of a large flush (5).
 _STAGED = '+'
+# Precedes the name of a store whose rows are lines.
+_LINES = '='
 
 
 @dataclass
@@ -139,14 +145,17 @@ class LargeFlush:
 
 
 class State:
-    def __init__(self, database: Database, plan: Plan, slack: int) -> None:
+    def __init__(self, database: Database, plan: Plan, slack: int, writes_lines: bool = True) -> None:
         database.run(CREATE_SEQUENCES)
         self._database = database
         self.stores = {layout.name: StoredRows(database, layout, plan.needs_order) for layout in plan.stores}
         self.progress = Progress([TableProgress() for _ in plan.inputs])
         self._fingerprint, self._slack = plan.fingerprint, slack
         self._logged_progress = self.progress.copy()
-        self._unlogged: set[str] = set()
+        self._unlogged: Counter[str] = Counter()  # rows, by store
+        self._writes_lines = writes_lines
+        # By store, what `restore` has yet to load, each with whether it is lines.
+        self._unloaded: dict[str, list[tuple[bool, memoryview]]] = {}
         self._snapshots: weakref.WeakSet[Generator[bytes, None, None]] = weakref.WeakSet()
         self._restored_pieces = self._next_expiry_check = 0
         self._next_merge = MERGE_STEPS
@@ -158,7 +167,7 @@ class State:
         if count:
             self.stores[store].count += count
             self._added_rows += count
-            self._unlogged.add(store)
+            self._unlogged[store] += count
             self.cause(store)
 
     @property
@@ -247,11 +256,20 @@ class State:
         durable = self._durable_progress()
         for name in sorted(self._unlogged):
             if not self.is_spent(name, durable):
-                rows = f'step > {variable(durable.logged)} AND {_apart_from(flush, name)}'
-                files[name] = self.stores[name].export(rows, durable.parameters())
+                files.update(self._unlogged_rows(name, durable, flush))
         self.progress.logged, self.progress.step = self.progress.step, self.progress.step + 1
-        self._unlogged, self._logged_progress = set(), self.progress.copy()
+        self._unlogged, self._logged_progress = Counter(), self.progress.copy()
         return self._framed({**header, 'progress': self._durable_progress().to_json()}, files)
+
+    def _unlogged_rows(self, name: str, durable: Progress, flush: LargeFlush | None) -> dict[str, bytes]:
+        store, unlogged = self.stores[name], f'step > {variable(durable.logged)}'
+        # Lines keep the rows that have died at once, so that the statement need not know the watermarks.
+        if self._writes_lines and store.has_texts and not flush and self._unlogged[name] <= row_texts.ROWS_MAX:
+            with self.keeping_plans():
+                lines = store.export_lines(unlogged)
+            if len(lines) <= row_texts.BYTES_MAX:
+                return {_LINES + name: lines}
+        return {name: store.export(f'{unlogged} AND {_apart_from(flush, name)}', durable.parameters())}
 
     def _next_part(self, flush: LargeFlush) -> dict[str, bytes]:
         files = {}
@@ -317,7 +335,8 @@ class State:
         return b''.join([len(head).to_bytes(4, 'little'), head, *files.values()])
 
     def restore(self, data: bytes) -> None:
-        rest = memoryview(data)
+        """Entries that come in one call are loaded together, which is much faster."""
+        rest, progress = memoryview(data), self.progress
         while rest:
             start = 4 + int.from_bytes(rest[:4], 'little')
             if start > len(rest):
@@ -329,6 +348,19 @@ class State:
             if self._is_next(header):
                 self._apply(header, rest[start:end])
             rest = rest[end:]
+        self._load()
+        if self.progress is not progress:
+            self._logged_progress = self.progress.copy()
+            self.compact()
+
+    def _load(self) -> None:
+        for name, unloaded in self._unloaded.items():
+            store, count = self.stores[name], self.stores[name].count
+            for are_lines, run in groupby(unloaded, key=lambda export: export[0]):
+                load = store.load_lines if are_lines else store.load
+                load(*(data for _, data in run))
+            self._added_rows += store.count - count
+        self._unloaded = {}
 
     def _is_next(self, header: dict[str, Any]) -> bool:
         is_known = 'piece' not in header and header['progress']['logged'] <= self.progress.logged
@@ -348,19 +380,19 @@ class State:
             self.discard_staged()
             self._staged_step = header.get('flush')
         for name, size in header['sizes'].items():
-            store = self.stores[name.removeprefix(_STAGED)]
-            count = store.count
-            (store.stage if name.startswith(_STAGED) else store.load)(files[:size])
-            self._added_rows += store.count - count
+            if name.startswith(_STAGED):
+                self.stores[name.removeprefix(_STAGED)].stage(files[:size])
+            else:
+                unloaded = self._unloaded.setdefault(name.removeprefix(_LINES), [])
+                unloaded.append((name.startswith(_LINES), files[:size]))
             files = files[size:]
         if progress := header.get('progress'):
             self.progress = Progress(**{**progress, 'tables': [TableProgress(**one) for one in progress['tables']]})
-            self._logged_progress = self.progress.copy()
             if self._staged_step == self.progress.flushed:
+                self._load()
                 for store in self.stores.values():
                     store.end_staging(keeps_rows=True)
                 self._staged_step = None
-            self.compact()
 
 
 def _time(microseconds: int | None) -> str:

@@ -10,6 +10,7 @@ from ..duckdb.database import Database
 from ..duckdb.text import bind, commas, literal, parameter, union_all, variable
 from ..duckdb.types import parquet_safe, parse_duck
 from ..plan import StoreLayout
+from .row_texts import have_texts, line_of_row, rows_of_lines
 
 # A lookup reads all rows that have been added since a store was sorted: about 7 ms for each million.
 UNSORTED_ROWS_MIN = 200_000
@@ -57,6 +58,7 @@ class StoredRows:
             f'c{n}::{parquet_safe(parse_duck(kind))} AS c{n}' if _is_inexact(kind) else f'c{n}'
             for n, kind in enumerate(layout.types)
         ]
+        self.has_texts, self._line = have_texts(layout.types), line_of_row(layout.types)
         self._exported = commas('h', exact, 'w', 'step')
 
     def insert(self, query: str, step: int) -> int:
@@ -103,11 +105,27 @@ class StoredRows:
         file = self._database.file
         return file.read() if self._database.run(f'COPY ({rows}) TO {literal(file.path)} ({options})') else b''
 
-    def load(self, data: memoryview) -> None:
-        self._database.file.write(data)
-        self.count += self._database.run(
-            f'INSERT INTO {self._layout.name} FROM read_parquet({literal(self._database.file.path)})'
-        )
+    def export_lines(self, condition: str) -> bytes:
+        """The rows that meet a condition, as in `row_texts.py`. Only a store that `has_texts` can give them."""
+        rows = self._database.rows(f'SELECT {self._line} FROM {self._layout.name} WHERE {condition}')
+        return b''.join(line + b'\n' for (line,) in rows)
+
+    def load(self, *exports: memoryview) -> None:
+        """Appends the rows of Parquet files, in their order."""
+        database = self._database
+        files = database.group_files if len(exports) > 1 and database.group_files else [database.file]
+        for start in range(0, len(exports), len(files)):
+            paths = []
+            for file, data in zip(files, exports[start:]):
+                file.write(data)
+                paths.append(literal(file.path))
+            self.count += database.run(f'INSERT INTO {self._layout.name} FROM read_parquet([{commas(paths)}])')
+
+    def load_lines(self, *exports: memoryview) -> None:
+        file = self._database.file
+        file.write(b''.join(exports))
+        rows = rows_of_lines(self._layout.types, file.path)
+        self.count += self._database.run(f'INSERT INTO {self._layout.name} {rows}')
 
     def stage(self, data: memoryview) -> None:
         """Keeps restored rows aside, until it is known whether their flush was logged to its end."""

@@ -43,6 +43,7 @@ class View(ViewInput):
         spill_directory: A directory for this view alone. It holds nothing that is needed after a restart.
         slack: Overrides how many superfluous rows a store may have.
         functions: The Python functions with which the query was compiled.
+        writes_lines: False if a release that reads only Parquet may have to restore the changelog.
     """
 
     def __init__(
@@ -53,6 +54,7 @@ class View(ViewInput):
         spill_directory: str | None = None,
         slack: int | None = None,
         functions: Sequence[PythonFunction] = (),
+        writes_lines: bool = True,
     ) -> None:
         if plan.version != LIBRARY_VERSION:
             raise SqlError(
@@ -67,7 +69,7 @@ class View(ViewInput):
         with reported():
             database = Database(threads, memory_limit, spill_directory, plan.time_zone or UTC)
             self._calls = PythonCalls(database, [one for one in functions if one.name in plan.functions])
-            state = State(database, plan, SLACK_ROWS if slack is None else slack)
+            state = State(database, plan, SLACK_ROWS if slack is None else slack, writes_lines)
             allow_optimizers(database, FOR_CHANGES)
             # A statement that compiled within DuckDB's 1,000 levels gets deeper once it reads a batch.
             database.run('SET max_expression_depth = 2000')
