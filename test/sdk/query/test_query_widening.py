@@ -280,6 +280,27 @@ class WiderTypes(unittest.TestCase):
         found = self.needed({name: one[0] for name, one in cases.items()}, data, Csv(list(cases)))
         self.assertEqual(found, {name: wide for name, (narrow, _, wide) in cases.items() if wide != narrow})
 
+    def test_many_columns_widen_in_as_many_readings_as_one(self) -> None:
+        readings = []
+        for count in (1, 8):
+            names = [f'y: {number}' for number in range(count)]
+            data = (','.join(['..'] * count) + '\n').encode()
+            with mock.patch.object(Csv, 'read', autospec=True, side_effect=Csv.read) as read:
+                found = self.needed(dict.fromkeys(names, 'int64'), data, Csv(names))
+            self.assertEqual(found, dict.fromkeys(names, 'string'))
+            readings.append(read.call_count)
+        self.assertEqual(readings[0], readings[1])
+
+    def test_a_row_that_is_rejected_anyway_widens_no_later_column(self) -> None:
+        columns = {'a': 'int64', 'declared': 'int64', 'time': 'date', 'b': 'int64', 'c': 'int64'}
+        guessed = ('a', 'time', 'b', 'c')
+        view = View(compile_query('FROM t', {'t': Table(columns, True, time='time', late=0, inferred=guessed)}))
+        self.addCleanup(view.close)
+        data = b'1,x,2026-01-01,x,1\n1,1,never,x,1\n1.5,1,2026-01-01,1,x\n'
+        with self.assertRaises(NarrowTypes) as raised:
+            view.absorb('t', data, Csv(list(columns)), guesses=Guesses(guessed, is_csv=True))
+        self.assertEqual(raised.exception.columns, {'a': 'double', 'c': 'string'})
+
     def test_a_member_widens_before_its_object_becomes_json(self) -> None:
         columns = {'a': 'struct<n:int64,at:date>', 'b': 'list<int64>'}
         found = self.needed(columns, b'{"a":{"n":0.5,"at":null},"b":{"x":1}}\nnot json\n')

@@ -9,6 +9,7 @@ from itertools import takewhile
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
+from ..duckdb.optimizers import keeping_order
 from ..duckdb.text import columns, commas, identifier, literal
 from ..duckdb.types import DataType, to_duck
 from ..plan import COMMIT, Input
@@ -86,7 +87,9 @@ class TypedRows:
         outcomes = commas(f"CASE {clause} ELSE '' END" for clause in clauses if clause)
         met = f"list_filter([{outcomes}]::VARCHAR[], lambda problem: problem IS DISTINCT FROM '')"
         query = f'SELECT to_json(met)::VARCHAR FROM (SELECT {met} AS met FROM ({rows})) WHERE met[1] IS NOT NULL'
-        return [list(takewhile(bool, json.loads(text))) for (text,) in database.rows(query)]
+        with keeping_order(database):  # a join for each column's IN list would also take ten times as long to plan
+            found = database.rows(query)
+        return [list(takewhile(bool, json.loads(text))) for (text,) in found]
 
     def _parts(self, raw: Raw, unusual: Iterable[str]) -> tuple[list[str], list[str], str]:
         """The columns to select, the WHEN clauses of the problems, and the query that both read."""
