@@ -26,6 +26,11 @@ const task = { job: 'j', stage: 1, index: 0 };
 const KEYS = 50;
 const segmentBytes = 8 * 1024;
 const BATCHES = 500;
+/** Snapshots are due after a few records. */
+const OFTEN: { plan: typeof plan; services: object } = {
+  plan,
+  services: { checkpointRecords: 20 },
+};
 
 type Maker = Parameters<StateSnapshots['progressed']>[0];
 
@@ -40,10 +45,10 @@ class Attempt {
   isPlaced = true;
   #keys: string[] | null = null;
 
-  static async open(fs: FileSystem, epoch: number): Promise<Attempt> {
+  static async open(fs: FileSystem, epoch: number, settings = OFTEN): Promise<Attempt> {
     const made = new Attempt();
-    const services = { fs, kernels, checkpointRecords: 20 };
-    const context = { plan, attempt: { ...task, epoch }, services } as TaskContext;
+    const services = { fs, kernels, ...settings.services };
+    const context = { plan: settings.plan, attempt: { ...task, epoch }, services } as TaskContext;
     made.outputs = await openOutputs(context, {
       progressed: () => made.outputs?.strategy.progressed(),
       broken: (error) => {
@@ -106,6 +111,23 @@ async function kept(fs: FileSystem, name: string): Promise<number> {
   const { length, trimmedTo } = await fs.stat(name);
   return length - trimmedTo;
 }
+
+test("a query's small records make a snapshot due long before their bytes would", async (t) => {
+  const hasSnapshot = async (jobPlan: typeof plan): Promise<boolean> => {
+    const attempt = await Attempt.open(await filesOf(t), 1, { plan: jobPlan, services: {} });
+    let isAsked = false;
+    const states = async (): Promise<null> => {
+      isAsked = true;
+      return null;
+    };
+    Object.assign(attempt.maker.operator, { states });
+    for (let i = 0; i < 600; i++) await attempt.commit(i);
+    attempt.isOver = true;
+    return isAsked;
+  };
+  t.false(await hasSnapshot(plan));
+  t.true(await hasSnapshot(planJob('j', { ...spec, stages, sqlVersion: '2.0.0' })));
+});
 
 test('log and snapshots stay short however long a job runs, and each attempt gets the state back', async (t) => {
   const fs = await filesOf(t);

@@ -122,8 +122,9 @@ class FewRows(unittest.TestCase):
                     list(view.results('changes'))
                     view.checkpoint()
             parsed = [call.args[1].partition(b'(')[0] for call in parse.call_args_list]
-            self.assertEqual(parsed, [b'SELECT setval', b'EXECUTE kept0', b'SELECT setval', b'EXECUTE kept1'])
-            self.assertEqual(run.call_count, 2)
+            self.assertEqual(parsed[::2], [b'SELECT setval'] * 3)
+            self.assertEqual(sorted(parsed[1::2]), [b'EXECUTE kept0', b'EXECUTE kept1', b'EXECUTE kept2'])
+            self.assertEqual(run.call_count, 1)
 
 
 if __name__ == '__main__':
