@@ -12,7 +12,7 @@ import {
   withoutParts,
 } from '../job/index.ts';
 import type { JobView, StopMode, TaskView } from '../leader/index.ts';
-import type { TraceStep, Verdict } from '../verify/index.ts';
+import type { SourceVerdict, TraceStep, Verdict } from '../verify/index.ts';
 import type { DryRun } from './dry-run.ts';
 import { manifestSchema, type PackageManifest } from './package-manifest.ts';
 import { answer, answerTo, bytes, items, list, type Requests } from './request.ts';
@@ -56,6 +56,8 @@ export interface JobService {
   /** The committed state of a Python step or a view, as JSON lines. @throws STATE_UNAVAILABLE */
   state(query: StateQuery): AsyncIterable<Uint8Array>;
   verify(job: string): Promise<Verdict>;
+  /** Compares the tables that hold followed views with those views. @throws VERIFY_REFUSED */
+  verifySource(job: string): Promise<SourceVerdict>;
   /** The way of a tuple through a job, from its logs. @throws TUPLE_UNKNOWN, JOB_CLEANED */
   trace(job: string, tuple: string): Promise<readonly TraceStep[]>;
   /**
@@ -321,6 +323,7 @@ export const jobRequests = {
     }),
   ]),
   verify: answer('verify', ['job', text]),
+  verifySource: answer('verify-source', ['job', text]),
   trace: answer('trace', ['job', text], ['tuple', z.string().max(4096)]),
   killTask: answer('kill-task', ['vm', text], ['pid', z.int().nonnegative()]),
   samples: answer('samples', ['job', text]),

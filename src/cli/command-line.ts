@@ -30,6 +30,10 @@ export function readCommandLine(
   const asksAboutOption = argv[0] === 'help' && /^--(?!help$)\w/.test(argv[1] ?? '');
   if (asksAboutOption)
     return { positional: false, words: argv, flags: defaults() as Flags, given: [] };
+  // Only in `verify`, --source takes no value.
+  const switched = argv.map((text) => (text === '--source' ? '--source=true' : text));
+  if (argv.includes('--source') && wordsOf(switched)[0]?.text === 'verify')
+    return { positional: false, ...readFlags(switched) };
   const first = new Set(commands.map((name) => name.split(' ')[0]));
   const isPositional = (i: number): boolean =>
     !first.has(argv[i]) && !followsFlag(argv, i) && looksPositional(argv.slice(i));

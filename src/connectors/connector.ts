@@ -17,6 +17,7 @@ import type {
   MirroredColumns,
   SinkSpec,
   SourceSpec,
+  StoredView,
 } from '../job/index.ts';
 import type { KernelPool } from '../kernels/index.ts';
 import type { FunctionProcess } from '../operator/index.ts';
@@ -26,6 +27,7 @@ import type {
   DestinationOptions,
   GroupDestination,
 } from './destination.ts';
+import type { PinnedCommit, PinnedTable } from './pinned-rows.ts';
 import type { ContentsFound, SavedContents, SinkFingerprint } from './sink-contents.ts';
 import type { Source, SourceOptions, SourcePosition } from './source.ts';
 import type { SourceInput } from './source-input.ts';
@@ -197,6 +199,15 @@ export interface RegisteredFields {
   readonly types: FieldTypes;
 }
 
+/** The URLs of its tables have no options, because they take those of the view. */
+export type FoundView = Omit<StoredView, 'path' | 'tables'> & {
+  readonly tables: readonly {
+    readonly name: string;
+    readonly table: string;
+    readonly url: string;
+  }[];
+};
+
 export interface GroupMember<Options = unknown, Checked = unknown> {
   readonly context: CheckedContext<Options, SourceSpec, Checked>;
   readonly task: SourceOptions;
@@ -217,6 +228,13 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
   describe?(
     context: CheckedContext<Options, SourceSpec, Checked>,
   ): Promise<RegisteredFields | null>;
+  /** For a source that a query follows, before `check`: its definition if it is a view, or else null. */
+  view?(context: ConnectorContext<Options, SourceSpec>): Promise<FoundView | null>;
+  /** For `verify --source`, with the source that reads the tables of these views. */
+  pinCommit?(
+    context: ConnectorContext<Options, SourceSpec>,
+    views: readonly StoredView[],
+  ): Promise<PinnedCommit>;
   /** Whether its records are in order only within each of several partitions. */
   isPartitioned?(checked: Checked): boolean;
   /** True if opening it without a position reads its present content, so that a lookup join can reload it. */
@@ -293,6 +311,8 @@ export interface SinkConnector<Options = unknown, Checked = unknown>
       saved: SavedContents,
     ): Promise<ContentsFound | null>;
   };
+  /** For `verify --source`, if it can hold a followed view. */
+  pinTable?(context: CheckedContext<Options, SinkSpec, Checked>): Promise<PinnedTable>;
   /** Default: `DEFAULT_BATCH`. */
   batch?(endpoint: Endpoint<Options, SinkSpec>): BatchLimits;
   /** Fences every lower epoch, then reads the progress. @throws FENCED if a higher epoch has opened */

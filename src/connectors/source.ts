@@ -108,6 +108,8 @@ export interface SourceEnd {
    * @param hasWaited a step that began after it was found has just answered `waiting`
    */
   isReached(hasWaited: boolean): boolean;
+  /** A query's clock must get `at` itself, which may have a fraction, and not the whole second before it. */
+  readonly isExact?: boolean | undefined;
 }
 
 export interface Source {

@@ -27,6 +27,11 @@ export const savepointFaults = {
     exit: 2,
     says: 'cannot start from the savepoint: {source} does not begin with what the job had read; provide a complete copy of that file (a followed log may instead be empty, or have the copy beside it as a rotated file)',
   },
+  VERIFY_REFUSED: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot compare {name} with its source: {problem}',
+  },
   SAVEPOINT_UNVERIFIABLE: {
     domain: 'user',
     exit: 2,

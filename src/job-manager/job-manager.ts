@@ -36,7 +36,13 @@ import {
   type StopMode,
   type TaskView,
 } from '../leader/index.ts';
-import { type TraceStep, traceTuple, type Verdict, verifyJob } from '../verify/index.ts';
+import {
+  type SourceVerdict,
+  type TraceStep,
+  traceTuple,
+  type Verdict,
+  verifyJob,
+} from '../verify/index.ts';
 import { confirmLeadership } from './accept/unless-refused.ts';
 import { Commands } from './commands.ts';
 import { narrowJob, withStoredStageName } from './inspect/earlier-job.ts';
@@ -48,6 +54,7 @@ import { KnownJobs } from './runs/known-jobs.ts';
 import { withUploadedSavepoint } from './savepoints/restore.ts';
 import { showState } from './savepoints/show-state.ts';
 import { takeSavepoint } from './savepoints/take-savepoint.ts';
+import { verifySource } from './savepoints/verify-source.ts';
 import { JobDisk, readablePlan } from './stored/job-disk.ts';
 import type { NodeTasks } from './stored/node-tasks.ts';
 import { VersionKeeper, type Widening } from './versions/version-keeper.ts';
@@ -176,6 +183,14 @@ export class JobManager implements JobService {
 
   async verify(job: string): Promise<Verdict> {
     return verifyJob({ record: await this.#withLogs(job), fs: this.#options.fs });
+  }
+
+  async verifySource(name: string): Promise<SourceVerdict> {
+    await confirmLeadership(this.#options);
+    const { job } = this.#known.find(name);
+    return verifySource(this.#parts, job, (work) =>
+      this.#inTurn(() => this.#options.leader.whileHeld(job, work)),
+    );
   }
 
   async trace(job: string, tuple: string): Promise<readonly TraceStep[]> {

@@ -63,6 +63,7 @@ export {
   usedFeatures,
   withPythonApi,
 } from './features.ts';
+export { type StoredView, toleranceOf, viewsOf } from './followed-views.ts';
 export { isHeldBehindStage } from './held-queries.ts';
 export { type JobCode, nextCode } from './job-code.ts';
 export {

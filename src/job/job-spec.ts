@@ -13,6 +13,7 @@ import { isAbsolute, join } from 'node:path';
 import type { FieldTypes } from './data-types.ts';
 import type { JobCode } from './job-code.ts';
 import type { StoredQuery } from './queries.ts';
+import type { QuerySink } from './query-sink.ts';
 import type { SlotOwner } from './slot-owner.ts';
 import type { StagePart } from './stage-part.ts';
 import type { Upload } from './uploads.ts';
@@ -247,7 +248,7 @@ export interface StageSpec {
 }
 
 /** Where the records of a stage without consumers go. */
-export interface SinkSpec {
+export interface SinkSpec extends QuerySink {
   /** A local path, `hydfs:NAME` or a URL, see `parseLocation`. */
   readonly file: string;
   readonly connector?: ConnectorSpec | undefined;
@@ -262,19 +263,6 @@ export interface SinkSpec {
   readonly apply?: boolean | undefined;
   /** With `apply` and no step in between: the source's own definitions of its columns. Set when the job is accepted. */
   readonly mirrored?: MirroredColumns | undefined;
-  /** It has `keep: last` and takes the results of a query, whose key may be null or have no columns. */
-  readonly ofQuery?: boolean | undefined;
-  /** With `ofQuery`: a table or topic that holds only those results, so the job begins by emptying it. */
-  readonly isMaintained?: boolean | undefined;
-  /** The job that this one rebuilds has created the table, and inserted at most so many rows, or it is `ALL_ROWS`. They are deleted first. */
-  readonly replacesRows?: number | undefined;
-  /** Of a query's table, while the job is being accepted: the columns of the results. */
-  readonly resultColumns?: readonly string[] | undefined;
-  /** Their types, and whether they are those of a job's new version. Not stored either. */
-  readonly resultTypes?: Readonly<Record<string, string>> | undefined;
-  readonly isOfNewVersion?: boolean | undefined;
-  /** The table has the key or the columns of other results. The first transaction empties it, and keeps only these columns. */
-  readonly reshapedTo?: readonly string[] | undefined;
   /** The job whose table this one continues after a savepoint (`connectors/sql/table-owner.ts`). */
   readonly ownedBy?: string | undefined;
   /** The jobs from which its first transaction may take the table. Without them, it takes the table from any when it starts. */

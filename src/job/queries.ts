@@ -1,5 +1,6 @@
 /** The SQL queries of a job. The Python package compiles each one when the job is accepted. */
 import { z } from 'zod';
+import { storedView } from './followed-views.ts';
 import type { StagePart } from './stage-part.ts';
 
 const texts = z.array(z.string()).readonly();
@@ -16,6 +17,10 @@ const queryResults = z.strictObject({
   appendOnly: z.boolean(),
   /** A table or a topic keeps such results by their key all the same, if they have one. */
   isMaintained: z.literal(true).optional(),
+  /** The query follows a view, and no key identifies these results, so a PostgreSQL table keeps them as a bag of rows. */
+  isBag: z.literal(true).optional(),
+  /** The path of the followed view whose rows and columns these are. */
+  view: z.string().optional(),
 });
 
 const queryPlan = z.strictObject({
@@ -96,12 +101,18 @@ export const compiledQuery = z.strictObject({
   hasClock: z.literal(true).optional(),
   /** It has been edited with `update --from-now`, so only nodes that know this field can restore its state. */
   isEdited: z.literal(true).optional(),
+  /** Those of the views that it follows. */
+  viewPaths: texts.optional(),
   /** It has no plan yet, and may turn out to retract results. */
   mayChange: z.literal(true).optional(),
 });
 
 /** `of` is the written stage of its Python file. */
-export const storedQuery = compiledQuery.extend({ of: z.string(), threads: z.int().min(1) });
+export const storedQuery = compiledQuery.omit({ viewPaths: true }).extend({
+  of: z.string(),
+  threads: z.int().min(1),
+  views: z.array(storedView).readonly().optional(),
+});
 
 export type SourceTable = z.output<typeof sourceTable>;
 export type QueryResults = z.output<typeof queryResults>;

@@ -23,6 +23,8 @@ export interface SinkFeed {
   readonly connectors: readonly string[];
   /** Its lines cross a pass-through stage, which may cut and interleave them anywhere. */
   readonly forwarded: boolean;
+  /** Its sink has no key, and deletes one copy of a whole row. */
+  readonly isBag?: true;
   /** The fields that identify the record to delete, or the reason why it cannot delete. */
   readonly key: readonly FieldRef[] | string;
 }
@@ -39,7 +41,11 @@ export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed
       const copies = typed && sinks?.every(copiesJson) ? { copiesJson: true as const } : {};
       const key = keyOf(spec, sinks, controls);
       const connectors = [...new Set(sinks?.map(({ sink }) => sink.connector?.kind ?? 'file'))];
-      return [name, { controls, typed, ...infinite, ...copies, connectors, forwarded, key }];
+      const bag = sinks?.every(({ sink }) => sink.isBag) ? { isBag: true as const } : {};
+      return [
+        name,
+        { controls, typed, ...infinite, ...copies, ...bag, connectors, forwarded, key },
+      ];
     });
   return Object.fromEntries(feeds);
 }
@@ -145,7 +151,7 @@ function keyOf(spec: JobSpec, sinks: Output['sinks'], controls: boolean): SinkFe
   if (!controls) {
     return 'the sink also takes the results of a stage that is no Python stream; give the stream a sink of its own';
   }
-  const keys = new Set(sinks.map(({ sink }) => JSON.stringify(sink.keyBy)));
+  const keys = new Set(sinks.map(({ sink }) => JSON.stringify([sink.keyBy, sink.isBag])));
   if (keys.size > 1)
     return 'the sinks of this stage have different keys; give them the same `keyBy`';
   return sinks[0].sink.keyBy.filter((field) => field !== NO_FIELD);

@@ -60,6 +60,8 @@ const storedSink = sink.extend({
   infersNested: z.boolean().optional(),
   ofQuery: z.boolean().optional(),
   isMaintained: z.boolean().optional(),
+  isBag: z.literal(true).optional(),
+  view: z.string().optional(),
   replacesRows: z.int().nonnegative().optional(),
   reshapedTo: z.array(z.string()).optional(),
   ownedBy: z.string().optional(),

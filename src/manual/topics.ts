@@ -16,7 +16,7 @@ export const groups = {
   'SQL guides': {
     sql: 'query files, folders and logs, and write the results',
     'live-tables': 'keep a table current as the input changes',
-    'materialized-views': 'replace a materialized view of PostgreSQL',
+    'materialized-views': 'keep a view or materialized view of PostgreSQL current',
     'sql-kafka': 'read and write Kafka topics',
     'sql-time': 'windows, deduplication, now() and lookup joins',
     'column-types': 'see, declare and widen the types of columns',

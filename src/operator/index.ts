@@ -24,6 +24,7 @@ export {
   describeAhead,
   describeStream,
   describeWithSources,
+  describeWithViews,
   endAhead,
   endWaiting,
   type Inspector,

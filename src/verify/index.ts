@@ -12,9 +12,17 @@
  * has run.
  *
  * It cannot check the bytes of records in trimmed logs (a checkpoint still says how far they went),
- * nor whether an operator computed what its author intended.
+ * nor whether an operator computed what its author intended. For a followed view, `compare-rows.ts` checks that.
  */
+export { compareRows } from './compare-rows.ts';
 export { sourceLines } from './source-lines.ts';
+export {
+  comparedTable,
+  type SourceVerdict,
+  skippedTable,
+  sourceVerdict,
+  type TableCheck,
+} from './source-verdict.ts';
 export { type TraceStep, traceTuple } from './trace-tuple.ts';
 export { type Check, type CheckId, checkIds, claims, type Verdict } from './verdict.ts';
 export { type VerifyOptions, verifyJob } from './verify-job.ts';

@@ -236,6 +236,7 @@ def _source(reference: Reference, path: str, follow: bool, has_tombstones: bool,
     form.is_log = form.kind == 'lines'
     node = Source(form, None if path == '-' else path, follow, None, envelope)
     node.is_named, node.queried_columns = True, columns if form.is_detected else ()
+    node.may_be_view = scheme in POSTGRES and follow
     declare(node)
     return node
 

@@ -60,6 +60,7 @@ def _source(graph: Graph, source: Source) -> dict[str, Any]:
         'path': source.path,
         'follow': source.follow,
         **({'isFollowOptional': True} if source.is_follow_optional else {}),
+        **({'mayBeView': True} if source.may_be_view else {}),
         **({'queriedAs': source.queried_as} if source.queried_as else {}),
         **({'queriedColumns': source.queried_columns} if source.queried_columns else {}),
         **({'takesValues': True} if source.form.takes_values else {}),

@@ -26,7 +26,7 @@ from .time import Timed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Callable, Collection, Sequence
 
     from .graph import Graph
     from .query import TableInput
@@ -99,6 +99,12 @@ class Fusions:
             if query.label in stored or not stays_apart:
                 fused.append(query.label)
         self.use(fused)
+
+    def keep_apart(self, is_excluded: Callable[[Query], bool]) -> None:
+        """No group with such a query is fused from now on."""
+        kept = [fused for fused in self._candidates if not any(map(is_excluded, fused.members))]
+        self.use([fused.label for fused in kept if fused.label in self.names])
+        self._candidates = kept
 
     def use(self, names: Collection[str]) -> None:
         chosen = [one for one in self._candidates if one.label in names]

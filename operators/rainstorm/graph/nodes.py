@@ -53,7 +53,7 @@ class Node:
     upgrade: Callable[[Any, int], Any] | None = None
 
     def __init__(self, label: str, inputs: Sequence[Node]) -> None:
-        self.number = next(_numbers)
+        self.number: float = next(_numbers)
         self.label = label
         self.inputs = list(inputs)
         self.is_timed = any(node.is_timed for node in inputs)
@@ -145,6 +145,7 @@ class Source(Node):
     is_looked_up = False  # a query reads it only within lookup(), and does not follow it as a log
     is_watched = False  # it is such a file in a followed query, so the engine sends each version of it
     is_follow_optional = False  # the engine reads it once if it is a file that cannot grow
+    may_be_view = False  # a query follows it in PostgreSQL (`followed_views.py`)
     keeps_digits = False  # it is parsed by formats/exact_json.py
     function: Callable[..., Any] | None = None  # a generator, which the engine knows as python://NAME
 

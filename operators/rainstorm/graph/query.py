@@ -11,6 +11,7 @@ if TYPE_CHECKING:
 
     from ..runtime.query.result_form import ResultReaders
     from ..sql.api import PythonFunction, Spelling
+    from .followed_views import Expansion
 
 # What the records of a table are.
 ROWS = 'rows'  # rows that are added; with a key, each replaces the row with its key
@@ -52,6 +53,7 @@ class TableInput:
         self.is_looked_up = False  # the query reads it within lookup()
         self.takes_inserts = False  # it stands for the inserts among its changes
         self.migration: str | None = None  # the values that lookup() gives to rows from around one: 'old' or 'new'
+        self.is_of_view = False  # the query reads it only through followed views
         self.is_log = False  # the engine has found that its source, whose format is not declared, is a log
 
     @property
@@ -153,6 +155,7 @@ class Query(Node):
     reads_clock = False
     time_zone = 'UTC'
     emit: str | None = None  # ROWS or CHANGES, if the user has chosen the form of its results
+    expansion: Expansion | None = None  # set by the host if it follows views
     result_readers: ResultReaders | None = None  # set by the host that compiles it
     stored_edition: int | None = None  # likewise: that of the rules of its stored plan
 
@@ -168,7 +171,7 @@ class Query(Node):
 
     def as_written(self, error: str) -> str:
         """An error of the compiler, with the place that it has in the user's text."""
-        return error
+        return self.expansion.as_written(error) if self.expansion else error
 
     def use_clock(self, side: int, is_used: bool) -> None:
         table = self.tables[side]

@@ -34,6 +34,7 @@ from ..sql.api import (
     is_number,
     is_row_by_row,
     json_meanings,
+    outline_of,
 )
 from .folders import add_filename, add_logged_columns, add_partitions, unite_schemas, unknown_name, warnings_of_missing
 from .lookup_tables import add_lookup_facts, lookups_of
@@ -138,7 +139,8 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 **source_tables(graph, node, with_earlier_columns(binding), head['sources']),
                 **lookups_of(graph, node, binding),
                 **timed_changes(graph, node, binding.schemas),
-                'plan': binding.plan and summary_of(binding.plan, _output_names(graph, node)),
+                'plan': binding.plan and summary_of(binding.plan, _output_names(graph, node), _copied_views(node)),
+                **({'viewPaths': [view['path'] for view in node.expansion.views.values()]} if node.expansion else {}),
                 'partitioning': _partitioning(graph, node, binding),
                 **({'upserts': topics} if (topics := _upserts(graph, node)) else {}),
                 **({'hasClock': True} if _has_moving_clock(node, binding) else {}),
@@ -207,6 +209,13 @@ def _output_names(graph: Graph, node: Query) -> list[str]:
     """An output goes by the name of its first sink or step."""
     outputs = [one for one, _ in graph.consumers[node] if isinstance(one, QueryOutput)]
     return [graph.names[graph.consumers[one][0][0]] for one in outputs]
+
+
+def _copied_views(node: Query) -> list[str | None] | None:
+    """For each output, the path of the view whose rows it has. None unless the query follows a view."""
+    if node.expansion is None:
+        return None
+    return [name and node.expansion.views[name]['path'] for name in outline_of(node.text).copied_views]
 
 
 def _converts_later(node: Query, stored: Binding, edited: Binding) -> bool:

@@ -48,6 +48,7 @@ class PartOutput:
         if feed := self._feeds.get(context.graph.names[node]):
             sink.key, sink.has_controls, sink.is_forwarded = feed['key'], feed['controls'], feed['forwarded']
             sink.is_typed, sink.keeps_infinity = feed['typed'], feed.get('infinite', False)
+            sink.is_bag = feed.get('isBag', False)
             sink.connectors = feed.get('connectors', sink.connectors)
         return sink
 

@@ -21,7 +21,26 @@ class Planning:
         self.graph = graph
         self.connection = connection
 
+    def on_views(self, head: Head, _: bytes) -> None:
+        from ..sql.api import SqlError
+
+        try:
+            self._use_views(head)
+        except SqlError as error:
+            self.connection.write('described', **describe(self.graph), error=str(error))
+        else:
+            self.connection.write('described', **describe(self.graph))
+
+    def _use_views(self, head: Head) -> None:
+        """Any process may get any frame first, so each one that depends on the followed views lists them."""
+        if 'views' in head or any(getattr(node, 'expansion', None) for node in self.graph.nodes):
+            with kept_bytecode():
+                from ..graph.followed_views import use_views
+
+            use_views(self.graph, head.get('views', ()))
+
     def on_sources(self, head: Head, _: bytes) -> None:
+        self._use_views(head)
         if self.graph.fusions:
             self.graph.fusions.fuse_new(head['queries'])
         choose_clocks(self.graph, head['split'], head['queries'])
@@ -29,6 +48,7 @@ class Planning:
 
     def _use_listed_steps(self, head: Head) -> None:
         """`head` repeats what a description has decided."""
+        self._use_views(head)
         if self.graph.fusions:
             self.graph.fusions.use(head.get('fused', ()))
         if 'clocks' in head:

@@ -124,6 +124,7 @@ class Worker(Planning):
     def on_open(self, head: Head, _: bytes) -> None:
         graph, self.codec = self.graph, Codec()
         is_current = 'part' in head
+        self._use_views(head)
         if graph.fusions:
             graph.fusions.use(head.get('queries', ()))
         keep_stored_clocks(graph, head.get('queries', {}))

@@ -19,13 +19,13 @@ from .compile.copied_columns import copied_columns
 from .compile.doubts import late_order_warnings
 from .compile.filenames import FILENAME
 from .compile.limits import deep_recursion
-from .compile.outline import find_tables, is_row_by_row, outline_of
+from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
 from .compile.references import Reference
 from .compile.time_zones import time_zone_named
 from .compile.views import ShownOperator, ShownStore, ShownView, describe_views, uncompiled_views
 from .duckdb.database import GROUP_FILES
-from .duckdb.errors import LibraryError, MalformedError, SqlError, at_place
+from .duckdb.errors import DataError, LibraryError, MalformedError, SqlError, at_place
 from .duckdb.libc import contains
 from .duckdb.library import LIBRARY_VERSION
 from .duckdb.locate import LIBRARY_VARIABLE
@@ -105,6 +105,7 @@ __all__ = [
     'Absorbed',
     'ColumnBlocks',
     'Csv',
+    'DataError',
     'Declared',
     'Edit',
     'FirstValues',
@@ -119,6 +120,7 @@ __all__ = [
     'NarrowTypes',
     'Obstacle',
     'Operator',
+    'Outline',
     'PartView',
     'Plan',
     'PythonFunction',

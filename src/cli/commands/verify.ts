@@ -1,5 +1,5 @@
 /** `rainstorm verify`. */
-import type { Check, Verdict } from '../../verify/index.ts';
+import type { Check, SourceVerdict, TableCheck, Verdict } from '../../verify/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanCount, renderTable, type Terminal, visible } from '../format/index.ts';
@@ -8,10 +8,38 @@ import { printJson } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 
 async function verify(line: CommandLine, io: Io): Promise<ExitCode> {
+  if (line.given.includes('source')) return verifySource(line, io);
   const verdict = await ask(line, io, (service) => service.verify(line.words[1]));
   if (line.flags.json) await printJson(io, verdict);
   else await write(io.stdout, `${renderVerdict(verdict, io.terminal('stdout'))}\n`);
   return verdict.checks.some(({ outcome }) => outcome === 'refuted') ? 1 : 0;
+}
+
+async function verifySource(line: CommandLine, io: Io): Promise<ExitCode> {
+  const verdict = await ask(line, io, (service) => service.verifySource(line.words[1]));
+  if (line.flags.json) await printJson(io, verdict);
+  else await write(io.stdout, `${renderSourceVerdict(verdict, io.terminal('stdout'))}\n`);
+  return verdict.proved ? 0 : 1;
+}
+
+function renderSourceVerdict(verdict: SourceVerdict, terminal: Terminal): string {
+  const columns = ['TABLE', 'VIEW', 'OUTCOME', 'ROWS', 'DIFFERING'].map((title) => ({ title }));
+  const rows = verdict.checks.map(({ id, view, outcome, examined, violations }) => {
+    const counts = outcome === 'skipped' ? ['', ''] : [examined.tableRows, violations].map(String);
+    return [id, view ?? '', outcome, ...counts];
+  });
+  const paint = verdict.proved ? terminal.style.green : terminal.style.red;
+  const remarks = verdict.checks.flatMap(differencesOf).map(visible);
+  const table = renderTable(columns, rows, terminal);
+  return [table, ...remarks, paint(visible(verdict.summary))].join('\n');
+}
+
+function differencesOf({ id, differences, notes }: TableCheck): string[] {
+  const rows = differences.map(({ onlyIn, copies, row }) => {
+    const times = copies > 1 ? ` (${copies} times)` : '';
+    return `only in the ${`${onlyIn}:`.padEnd('table:'.length)} ${JSON.stringify(row)}${times}`;
+  });
+  return [...rows, ...notes].map((text) => `${id}: ${text}`);
 }
 
 /** A verdict as a table, followed by remarks and one sentence. */
@@ -52,8 +80,14 @@ export const verifyCommand: Command = {
   summary: 'check from its logs that a job processed each record exactly once',
   help: `Rereads the job's logs, sources, sink and dead-letter queue, and checks them against rules that are
 independent of the code that wrote them. If a check fails, its first violation is shown and the exit
-code is 1. For a running job, a consistent snapshot is checked.`,
-  flags: [...REACH_FLAGS, 'json'],
+code is 1. For a running job, a consistent snapshot is checked.
+
+With --source, it instead compares each table that holds a followed PostgreSQL view with that view,
+at the same commit, and prints the rows that differ. The job must be running, and writes may continue.`,
+  flags: [...REACH_FLAGS, 'source', 'json'],
+  optionTexts: {
+    source: { form: '--source', says: 'compare the result tables with the views that they follow' },
+  },
   words: [1, 1],
   run: verify,
 };

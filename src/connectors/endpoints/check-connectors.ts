@@ -10,6 +10,7 @@ import {
   readsNewFiles,
   type SinkSpec,
   type SourceSpec,
+  type StoredView,
   sinksOf,
   withSinks,
 } from '../../job/index.ts';
@@ -144,6 +145,27 @@ function inLanes<T, R>(
     checks.push(i < LANES ? check(item, i) : checks[i - LANES].then(() => check(item, i)));
   }
   return Promise.all(checks);
+}
+
+/**
+ * The views among the sources of a tagged job.
+ * @param paths the sources as they were written, with their options
+ * @throws what `checkConnectors` throws
+ */
+export async function findViews(
+  job: Job,
+  paths: readonly string[],
+  host: ConnectorHost,
+): Promise<StoredView[]> {
+  const found = await inLanes(paths, async (path, i) => {
+    const bound = present(boundSource(job, i), 'only a URL may name a view');
+    const view = await limited(bound, host, async (context) => bound.side.view?.(context));
+    if (!view) return [];
+    const options = path.slice(bound.endpoint.url.length);
+    const tables = view.tables.map(({ url, ...table }) => ({ ...table, path: url + options }));
+    return [{ ...view, path, tables }];
+  });
+  return found.flat();
 }
 
 /** Repeats the check of an external source. @throws what `checkConnectors` throws */

@@ -10,6 +10,7 @@ import { checkFollowing } from './source/check-following.ts';
 import { columnMeanings } from './source/column-meanings.ts';
 import { DatabaseSource } from './source/database-source.ts';
 import { needOfHistory, needsOnlyCurrentRows } from './source/downstream.ts';
+import { findView } from './source/followed-view.ts';
 import { handedOverSlot, releaseSlot, slotNote } from './source/replication-slot.ts';
 import { handoverProblem } from './source/slot-handover.ts';
 import {
@@ -21,6 +22,8 @@ import {
 import { declaredFields } from './source/source-types.ts';
 import { groupKeys, parentsOf } from './source/table-groups.ts';
 import type { FoundTable } from './source/table-state.ts';
+import { pinCommit } from './verify/pinned-commit.ts';
+import { pinTable } from './verify/pinned-table.ts';
 
 const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   options: sourceOptions,
@@ -63,6 +66,10 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
     }
   },
 
+  view: findView,
+
+  pinCommit,
+
   mirrorFacts: ({ mirror }) => mirror,
 
   meanings: ({ meanings }) => meanings,
@@ -102,5 +109,5 @@ export const postgresConnector: Connector = {
   schemes: ['postgres', 'postgresql'],
   secretVariables: ['PGPASSWORD'],
   source,
-  sink: postgresSink,
+  sink: { ...postgresSink, pinTable },
 };

@@ -25,6 +25,8 @@ export interface RowRules {
   readonly mirrored?: MirroredColumns | undefined;
   /** A key may be null, as that of a group. Without `keys`, the table has one row. */
   readonly ofQuery?: boolean;
+  /** In place of `ofQuery`: the table has no key and any number of rows, like the mirror of such a table. */
+  readonly isBag?: boolean | undefined;
 }
 
 interface IndexedRow {
@@ -225,8 +227,8 @@ export class BatchWriter {
   }
 
   async #applyAll(rows: readonly IndexedRow[]): Promise<void> {
-    const { isMirror, ofQuery, keys } = this.#rules;
-    const isKeyless = isMirror && !ofQuery && keys.length === 0;
+    const { isMirror, isBag, ofQuery, keys } = this.#rules;
+    const isKeyless = isBag || (isMirror && !ofQuery && keys.length === 0);
     for (const run of runsOf(isKeyless ? insertsFirst(rows) : rows)) await this.#apply(run);
   }
 

@@ -56,7 +56,7 @@ export class TableWriter {
   #doubtfulFrom = 0;
 
   private constructor({ context, table, epoch, memory }: TableSink, delivered: number) {
-    const { apply, isMaintained, ofQuery, mirrored } = context.spec;
+    const { apply, isMaintained, isBag, ofQuery, mirrored } = context.spec;
     this.context = context;
     this.table = table;
     this.delivered = delivered;
@@ -68,7 +68,8 @@ export class TableWriter {
     this.#rules = {
       reader: new RowReader(context.spec),
       keys: this.keys,
-      ofQuery: ofQuery === true,
+      ofQuery: ofQuery === true && !isBag,
+      isBag,
       isMirror: apply === true,
       mirrored,
     };

@@ -12,6 +12,7 @@ import { dataDir, nodeDisk } from '../../storage/index.ts';
 import { withDefaultArguments } from '../package/default-arguments.ts';
 import { OperatorCommands, pythonEnvironments } from '../package/operators.ts';
 import { checkSources } from '../resolve/checks.ts';
+import { connectorHost } from '../resolve/external-systems.ts';
 import { type ResolvedJob, runPasses } from '../resolve/passes.ts';
 import { resolveJob } from '../resolve/resolve-job.ts';
 import { measureInput } from '../resolve/resolve-order.ts';
@@ -42,7 +43,8 @@ export async function previewJob(
       const commands: OperatorCommand[] = [];
       for (const i of spec.stages.keys())
         commands.push(await operators.of({ id: ID, spec }, i + 1));
-      return describeJob(spec, commands, clock);
+      const host = connectorHost({ operators, clock }, ID);
+      return describeJob(spec, commands, clock, { kind: 'database', id: ID, host });
     });
     const hasQuery = isQueried(described);
     const job: DescribedJob = hasQuery

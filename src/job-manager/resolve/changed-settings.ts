@@ -51,6 +51,7 @@ export async function changedSetting(
     id,
     { ...written, ...(dataFormat && { dataFormat }), ...(uploads && { uploads }) },
     options,
+    stored,
   );
   const job = await withCompleteFiles(opened, options.fs, stored);
   const moved = changedFiles(stored, job.spec);

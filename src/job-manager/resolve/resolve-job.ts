@@ -8,6 +8,7 @@ import type { OperatorCommand } from '../../operator/index.ts';
 import { withDefaultArguments } from '../package/default-arguments.ts';
 import type { JobOperators } from '../package/operators.ts';
 import { type DescribedJob, describeJob } from '../streams/describe-job.ts';
+import type { ViewOrigin } from '../streams/followed-views.ts';
 import type { InputFacts } from '../streams/plan-streams.ts';
 import { connectorHost } from './external-systems.ts';
 import { type ResolvedJob, runPasses } from './passes.ts';
@@ -32,19 +33,28 @@ export interface OpenedJob extends DescribedJob {
   readonly isPreview?: boolean;
 }
 
-/** Finds all sources and sinks of `written`. @throws what `JobOperators` and `describeJob` throw */
+/**
+ * Finds all sources and sinks of `written`.
+ * @param stored the job that it continues, whose views keep their definitions
+ * @throws what `JobOperators` and `describeJob` throw
+ */
 export function openJob(
   id: string,
   written: JobSpec,
   options: ResolveJobOptions,
+  stored?: JobSpec,
 ): Promise<OpenedJob> {
-  return withDefaultArguments(written, (spec) => open(id, spec, options));
+  const views: ViewOrigin = stored
+    ? { kind: 'job', spec: stored }
+    : { kind: 'database', id, host: connectorHost(options, id) };
+  return withDefaultArguments(written, (spec) => open(id, spec, options, views));
 }
 
 async function open(
   id: string,
   written: JobSpec,
   { operators, fs, clock }: ResolveJobOptions,
+  views: ViewOrigin,
 ): Promise<OpenedJob> {
   const commands: OperatorCommand[] = [];
   for (const i of written.stages.keys())
@@ -54,7 +64,7 @@ async function open(
     const isStream = readers.some(({ protocol }) => protocol === 'batch');
     return isStream ? lookAhead({ id, spec: written, fs }, i) : null;
   });
-  const describing = describeJob(written, commands, clock);
+  const describing = describeJob(written, commands, clock, views);
   const [described] = await Promise.all([describing, preloadConnectors(written)]);
   return { ...described, ahead };
 }

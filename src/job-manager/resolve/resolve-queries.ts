@@ -17,6 +17,7 @@ import {
   type StoredQuery,
   sinkSpecs,
   sinksByOutput,
+  viewsOf,
   withSinks,
 } from '../../job/index.ts';
 import { compileQueries } from '../../operator/index.ts';
@@ -136,6 +137,7 @@ export async function withQueries(
         digests,
         clocks: stream.clocks,
         fused: stream.fused,
+        views: stream.views,
         wider,
         sinks: sinksByOutput(planned, of),
         ...(sinkTypes && { sinkTypes }),
@@ -159,11 +161,12 @@ export async function withQueries(
     }
     facts.nameFiles(answer.namedFiles);
     spec = withResultTypes(facts.spec, answer.resultTypes);
-    for (const { upserts: found, ...query } of answer.queries) {
+    for (const { upserts: found, viewPaths, ...query } of answer.queries) {
       // It changes the numbers of a topic's records, so a job keeps what it began with.
       const { upserts } = kept.find(({ step }) => step === query.step) ?? { upserts: found };
       const threads = Math.max(tasks, processes);
-      queries.push({ ...query, ...(upserts && { upserts }), of, threads });
+      const views = viewPaths && stream.views?.filter(({ path }) => viewPaths.includes(path));
+      queries.push({ ...query, ...(upserts && { upserts }), ...(views && { views }), of, threads });
     }
   }
   return queries.length === 0 ? spec : { ...spec, queries, sqlVersion: SQL_VERSION };
@@ -181,7 +184,7 @@ export function sinkTypesOf(spec: JobSpec): FieldTypes | undefined {
 /** `spec` without what only the checks of its sinks need. */
 export function withoutResultShapes(spec: JobSpec): JobSpec {
   const sinks = sinkSpecs(spec).map(
-    ({ resultColumns: _, resultTypes: __, isOfNewVersion: ___, ...sink }) => sink,
+    ({ resultColumns: _, resultTypes: __, isOfNewVersion: ___, resultView: ____, ...sink }) => sink,
   );
   const queries = spec.queries?.map((query) => {
     if (query.plan === null) return query;
@@ -212,6 +215,10 @@ export function sinkOfQuery(spec: JobSpec, given: SinkSpec, plan: QueryResults):
     resultColumns,
     ...(types && { resultTypes: Object.fromEntries(types) }),
     ...(spec.replaces && { isOfNewVersion: true }),
+    ...(plan.view !== undefined && {
+      view: plan.view,
+      resultView: viewsOf(spec.queries).find(({ path }) => path === plan.view),
+    }),
   };
   const sink = namesTable(given.file) ? { ...given, ...results } : given;
   const takesKey = plan.key !== null && (plan.isKeyOptional !== true || isUpsert(sink));
@@ -233,6 +240,9 @@ export function sinkOfQuery(spec: JobSpec, given: SinkSpec, plan: QueryResults):
     ofQuery: true,
     ...(isMaintained && { isMaintained }),
   };
+  const isBag = plan.isBag && sink.connector?.kind === 'postgres' && sink.again !== 'append';
+  if (isBag && sink.keyBy.every((name) => name === NO_FIELD))
+    return { ...kept, keyBy: [NO_FIELD], isBag };
   if (sink.keyBy.length > 0) return kept;
   if (plan.key !== null) {
     return { ...kept, keyBy: plan.key.length > 0 ? plan.key : [NO_FIELD] };

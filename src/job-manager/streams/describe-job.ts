@@ -4,6 +4,7 @@ import { type JobSpec, readsNewFiles, type StageSpec, writtenStage } from '../..
 import { describeStream, type OperatorCommand } from '../../operator/index.ts';
 import { unsupported } from './connect-streams.ts';
 import { expandStreams, singlePartPlan } from './expand-streams.ts';
+import { type ViewOrigin, withFollowedViews } from './followed-views.ts';
 import { withLookupTables } from './lookup-tables.ts';
 import { isParallel } from './part-settings.ts';
 
@@ -24,13 +25,15 @@ export async function describeJob(
   written: JobSpec,
   commands: readonly OperatorCommand[],
   clock: Clock,
+  origin: ViewOrigin,
 ): Promise<DescribedJob> {
   const streams = await Promise.all(
-    commands.map((command, i) =>
-      command.protocol === 'batch'
-        ? describeStream(command, clock, rulesOutOwnState(written.stages[i], written))
-        : null,
-    ),
+    commands.map(async (command, i) => {
+      if (command.protocol !== 'batch') return null;
+      const inspects = rulesOutOwnState(written.stages[i], written);
+      const stream = await describeStream(command, clock, inspects);
+      return withFollowedViews(stream, { written, command, clock, origin });
+    }),
   );
   const expanded = expandStreams(
     written,

@@ -193,6 +193,7 @@ async function planOf(
     mayReplicate,
     clocks: stream.clocks,
     fused: stream.fused,
+    views: stream.views,
   });
   const isReplicated = parts.some(({ mode }) => mode === 'replicated');
   return { stream, request: { ...request, ...(isReplicated && { replicated: true }) }, parts };

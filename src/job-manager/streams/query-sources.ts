@@ -26,7 +26,11 @@ export async function withTableClocks(
     const queries = Object.fromEntries(
       stored.map(({ step, digest, binding }) => [step, { digest, binding }]),
     );
-    const described = await describeWithSources(job.commands[i], clock, { split, queries });
+    const described = await describeWithSources(job.commands[i], clock, {
+      split,
+      queries,
+      views: stream.views,
+    });
     return { ...stream, ...described };
   });
   return { ...job, streams: await Promise.all(streams) };

@@ -151,7 +151,8 @@ export async function planCode(
     return { spec: withCode(stored), canLoadState: true, misfits: [], warnings: [] };
   }
   const opened = await withDefaultArguments(written.spec, async (each) => {
-    const describe = async () => describeJob(each, await load(each), options.clock);
+    const describe = async () =>
+      describeJob(each, await load(each), options.clock, { kind: 'job', spec: stored });
     const first = await describe();
     return (await isStale(first, options.clock)) ? describe() : first;
   });

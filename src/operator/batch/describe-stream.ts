@@ -12,7 +12,7 @@
  *   D6  A task never takes a process whose answer a caller awaits, because the answer would go to the task.
  */
 import { assert, type Clock, fault, present, type Timer } from '../../core/index.ts';
-import type { PlanRequest, StoredQuery } from '../../job/index.ts';
+import type { PlanRequest, StoredQuery, StoredView } from '../../job/index.ts';
 import { queryFault } from '../command/query.ts';
 import { operatorName } from '../command/resolve-operator.ts';
 import { becauseOf } from '../command/why-not-started.ts';
@@ -34,10 +34,14 @@ const WAITING_MAX = 8;
 /** Steps, each with a variable that its source appears to change. */
 export type SuspectedState = readonly (readonly [step: string, variable: string])[];
 
-type QuerySteps = Readonly<Pick<StreamDescription, 'clocks' | 'fused'>>;
+interface FollowedViews {
+  readonly views?: readonly StoredView[] | undefined;
+}
+
+type QuerySteps = Readonly<Pick<StreamDescription, 'clocks' | 'fused'>> & FollowedViews;
 
 /** `split` names the sources with several files or partitions, and `queries` has the stored ones by step. */
-interface SourcesRequest {
+interface SourcesRequest extends FollowedViews {
   readonly split: readonly string[];
   readonly queries: Readonly<Record<string, Pick<StoredQuery, 'digest' | 'binding'>>>;
 }
@@ -60,6 +64,7 @@ interface CompileRequest extends QuerySteps {
 type Question =
   | ({ readonly kind: 'compile' } & CompileRequest)
   | ({ readonly kind: 'plan'; readonly mayReplicate?: boolean } & PlanRequest & QuerySteps)
+  | ({ readonly kind: 'views' } & FollowedViews)
   | ({ readonly kind: 'sources' } & SourcesRequest)
   | { readonly kind: 'measure'; readonly sizes: readonly (number | null)[] };
 
@@ -68,11 +73,12 @@ type StreamRequest = Question | { readonly kind: 'describe'; readonly inspects: 
 /** Has another process call `inspectStream` (D5). */
 export type Inspector = (request: StreamRequest, data: Uint8Array) => Promise<unknown>;
 
-type Described = StreamDescription & {
-  readonly suspected: SuspectedState;
-  /** See `OperatorProcess.startedAt`. */
-  readonly startedAt?: number;
-};
+type Described = StreamDescription &
+  FollowedViews & {
+    readonly suspected: SuspectedState;
+    /** See `OperatorProcess.startedAt`. */
+    readonly startedAt?: number;
+  };
 
 interface Started {
   readonly process: OperatorProcess;
@@ -131,6 +137,21 @@ export async function describeStream(
   const suspected = inspects ? await started.inspected : [];
   keepWaiting(command, started, clock);
   return { ...description, suspected, startedAt: started.process.startedAt };
+}
+
+/**
+ * What the file of `command` says once its queries read the base tables of these views.
+ * @throws OPERATOR_START_FAILED
+ */
+export async function describeWithViews(
+  command: OperatorCommand,
+  clock: Clock,
+  views: readonly StoredView[],
+): Promise<Omit<StreamDescription, 'version'> & { readonly error?: string | undefined }> {
+  const answer = await ask(command, clock, { kind: 'views', views });
+  assert(answer.kind === 'described', 'a views frame is answered with a description');
+  const { kind: _, ...description } = answer;
+  return description;
 }
 
 /**

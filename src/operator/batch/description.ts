@@ -47,6 +47,8 @@ const source = z.object({
   follow: z.boolean().default(false),
   /** A query follows it only if it can grow. */
   isFollowOptional: z.boolean().optional(),
+  /** A query follows it in a database, where it may turn out to be a view. */
+  mayBeView: z.boolean().optional(),
   /** Its records are the rows of a query's table, which has no key, has one, or has one and is in `lookup()`. */
   queriedAs: z.enum(['rows', 'keyed', 'looked up']).optional(),
   /** A query names it without a format, so its rows may be any JSON values. */
@@ -148,9 +150,11 @@ export const streamMessage = z.object({
 });
 
 /** The description once it is decided which queries are fused, and which of their tables have a `timed` step. */
-export const describedMessage = streamMessage
-  .omit({ version: true })
-  .extend({ kind: z.literal('described') });
+export const describedMessage = streamMessage.omit({ version: true }).extend({
+  kind: z.literal('described'),
+  /** For the user, if a `views` frame does not fit the queries. */
+  error: text.optional(),
+});
 
 /** The answer to a `plan` frame: the parts in topological order. */
 export const plannedMessage = z.object({ kind: z.literal('planned'), parts: z.array(part).min(1) });

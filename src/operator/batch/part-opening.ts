@@ -1,5 +1,5 @@
 /** What the `open` frame tells a process about the part that it runs. */
-import type { PlanRequest, SinkFeed, StoredQuery } from '../../job/index.ts';
+import type { PlanRequest, SinkFeed, StoredQuery, StoredView } from '../../job/index.ts';
 import type { BatchTags } from '../batch-tags.ts';
 import type { RecordsFormat } from './records.ts';
 
@@ -52,6 +52,8 @@ export interface PartOpening {
   >;
   /** By step. */
   readonly queries?: Readonly<Record<string, Pick<StoredQuery, 'digest' | 'binding' | 'threads'>>>;
+  /** Those that the queries follow. */
+  readonly views?: readonly StoredView[];
   /** Whether a query may have the job rebuilt with wider types. */
   readonly canRebuild?: boolean;
   /** The file's sources that are followed or read a pipe, whichever part reads them. */

@@ -184,7 +184,8 @@ export class SourceClock {
       end.isReached(isIdle && this.#steps > foundAfter),
     );
     if (last < 0) return null;
-    const readUntil = wholeTicks(this.#ends[last].end.at);
+    const { at, isExact } = this.#ends[last].end;
+    const readUntil = isExact ? at : wholeTicks(at);
     this.#ends.splice(0, last + 1);
     if (readUntil === this.#reported) return null;
     this.#reported = readUntil;

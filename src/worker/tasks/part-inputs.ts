@@ -20,6 +20,7 @@ import {
   stageSpecOf,
   type TaskRef,
   transactionalOutputs,
+  viewsOf,
 } from '../../job/index.ts';
 import { fixedCsvLayout } from '../../kernels/index.ts';
 import type { OpenedInput, PartOpening, RecordsFormat } from '../../operator/index.ts';
@@ -43,6 +44,7 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
     step,
     { digest, binding, threads },
   ]);
+  const views = viewsOf(queriesOf(plan.spec, { part }));
   return {
     part: { name: part.name, plan: part.plan, outputs, ...(code && { names }) },
     ...(code?.dropped && { dropped: code.dropped }),
@@ -51,6 +53,7 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
     ...(dataFormat && { dataFormat }),
     ...(queries.length > 0 && { queries: Object.fromEntries(queries) }),
     ...(queries.length > 0 && canRebuild(plan.spec) && { canRebuild: true }),
+    ...(views.length > 0 && { views }),
     inputs,
     sinks: sinkFeeds(plan.spec, stage),
     ...transactionsOf(plan, stage),

@@ -40,7 +40,7 @@ export const innerLayers: Readonly<Record<string, string>> = {
     schemas commit-logs text files sets results sql http kafka postgres python s3 sqlite registry.ts
     reread-source.ts endpoints lookup reread-logs.ts open-source.ts relocate.ts index.ts`,
   'src/connectors/kafka': '* client source sink kafka-connector.ts',
-  'src/connectors/postgres': '* client views source sink postgres-connector.ts',
+  'src/connectors/postgres': '* client views source sink verify postgres-connector.ts',
   'src/job-manager':
     'streams results package resolve stored runs update retry savepoints resume accept versions decide inspect execute *',
   'src/node': '* hosting node.ts reach.ts guests cluster index.ts',

@@ -50,6 +50,8 @@ def declared_types(node: Query, table: TableInput, schema: Schema) -> dict[str, 
 
 def declared_column(name: str, table: TableInput, schema: Schema) -> str | None:
     """The column that COLUMN or TABLE.COLUMN means in this table. The latter adds one that the sample lacks."""
+    if table.is_of_view:  # another type would change what the view returns
+        return None
     if found := spelled_column(name, schema):
         return found
     for prefix in (f'{table.name}.', f'{default_alias(table.name)}.'):

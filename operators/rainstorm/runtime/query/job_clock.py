@@ -76,7 +76,7 @@ class JobClock:
         if 'startedAt' in notice:
             self._begin(notice['startedAt'] * 1000 - _START_MICROSECONDS)
         known, _ = self._reports.get(name, (None, False))
-        time = max(notice['readUntil'] * 1000, known or 0) if 'readUntil' in notice else known
+        time = max(round(notice['readUntil'] * 1000), known or 0) if 'readUntil' in notice else known
         self._state.task.put('read until', {**self._reports, name: (time, notice.get('isFinal', False))})
 
     def end(self, origin: Input) -> None:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from ...sql.api import (
-    Plan,
-)
+from ...sql.api import Plan
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -12,8 +10,14 @@ if TYPE_CHECKING:
     from typing import Any
 
 
-def summary_of(plan: Plan, names: Sequence[str] = ()) -> dict[str, Any]:
-    """What the engine reads of a plan (`src/job/queries.ts`). `names` are those of its outputs, if it has several."""
+def summary_of(plan: Plan, names: Sequence[str] = (), views: Sequence[str | None] | None = None) -> dict[str, Any]:
+    """What the engine reads of a plan (`src/job/queries.ts`).
+
+    Args:
+        plan: The plan.
+        names: Those of its outputs, if it has several.
+        views: If the query follows views: for each output, the path of the view that it copies.
+    """
     outputs = [
         {
             'name': name,
@@ -23,8 +27,9 @@ def summary_of(plan: Plan, names: Sequence[str] = ()) -> dict[str, Any]:
             'appendOnly': one.append_only,
             **({'isKeyOptional': True} if one.is_key_optional else {}),
             **({'isMaintained': True} if one.is_maintained else {}),
+            **(_view_traits(one, views[number]) if views else {}),
         }
-        for name, one in zip(names, plan.each_output())
+        for number, (name, one) in enumerate(zip(names, plan.each_output()))
     ]
     return {
         'version': plan.version,
@@ -40,4 +45,10 @@ def summary_of(plan: Plan, names: Sequence[str] = ()) -> dict[str, Any]:
         **({'hasNullKeys': True} if any(one.has_null_keys for one in plan.inputs) else {}),
         **({'mayRepeatNulls': True} if plan.may_repeat_nulls else {}),
         **({'outputs': outputs} if plan.outputs else {}),
+        **(_view_traits(plan, views[0]) if views and not plan.outputs else {}),
     }
+
+
+def _view_traits(output: Plan, view: str | None) -> dict[str, Any]:
+    lacks_key = output.key is None or output.may_repeat_nulls
+    return {**({'isBag': True} if lacks_key and not output.append_only else {}), **({'view': view} if view else {})}

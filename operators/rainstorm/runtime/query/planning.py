@@ -21,6 +21,7 @@ from ...sql.api import (
     json_meanings,
 )
 from .declarations import declared_column, declared_types, spelled_column, table_columns
+from .followed_views import view_tables
 from .result_form import check_form, compile_in_form
 from .schema import DIGITS, NUMBER_TYPES, Schema
 
@@ -71,7 +72,8 @@ def compile_final(node: Query, schemas: Sequence[Schema], like: Plan | None = No
 
 def tables_of(node: Query, schemas: Sequence[Schema], extra: dict[str, str] | None = None) -> dict[str, Table]:
     """The tables as the compiler gets them. Those without a sample also have the columns `extra`."""
-    return {table.name: _table(node, table, schema, extra or {}) for table, schema in zip(node.tables, schemas)}
+    tables = {table.name: _table(node, table, schema, extra or {}) for table, schema in zip(node.tables, schemas)}
+    return {**tables, **view_tables(node)}
 
 
 def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like: Plan | None = None) -> Plan:

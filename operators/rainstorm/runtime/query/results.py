@@ -19,6 +19,7 @@ from ..chunk import CHUNK_RECORDS, Chunk
 from ..context import UnsupportedError
 from ..operator import Operator, StatefulOperator
 from ..sinks import LineSink
+from .followed_views import rows_of_changes
 from .merged_keys import MergedKeys
 from .planning import TIME_TYPES
 from .sink_keys import SinkKeys, is_proven
@@ -67,6 +68,7 @@ class Results:
         plans = plan.each_output()
         self._outputs = [_Output(operators[n], one, is_followed, query.state) for n, one in enumerate(plans)]
         sinks = [(n, sink) for n, one in operators.items() for sink, _ in one.outputs if isinstance(sink, LineSink)]
+        sinks = [(n, sink) for n, sink in sinks if not sink.is_bag]
         for applied in query.applied:  # without a key of its own, it takes the plan's
             own = plans[applied.output]
             self._outputs[applied.output].applied.append(applied)
@@ -118,6 +120,8 @@ class _Output:
         self._operator, self._plan = operator, plan
         consumers = [consumer for consumer, _ in operator.outputs]
         sinks = [one for one in consumers if isinstance(one, LineSink)]
+        self._bags = [one for one in sinks if one.is_bag]
+        sinks = [one for one in sinks if not one.is_bag]
         for sink in sinks:
             if isinstance(sink.key, list) and not sink.key:
                 if plan.key is None:
@@ -132,6 +136,8 @@ class _Output:
         for sink in sinks:
             has_rows = plan.append_only or sink in self._upserting
             sink.fields = list(plan.columns) if has_rows else ['op', 'before', 'after']
+        for sink in self._bags:
+            sink.fields = list(plan.columns)
         self._atomic = _sinks_after(operator) if is_followed else []
         self.times = _event_times(operator, plan)
         self._types = json.dumps(plan.columns)
@@ -165,7 +171,8 @@ class _Output:
 
     def begin(self, view: View, is_first: bool) -> None:
         """The first flush empties the tables that hold only these results."""
-        tables = [one for one in (*self._upserting, *self._appending) if self._terms(one).get('isMaintained')]
+        sinks = *self._upserting, *self._appending, *self._bags
+        tables = [one for one in sinks if self._terms(one).get('isMaintained')]
         emptied = [one for one in tables if is_first and self._terms(one)['replaces']]
         for sink in emptied:
             sink.push(0, Chunk([BEGIN] if view.has_begun_results else [BEGIN, TRUNCATE]))
@@ -192,6 +199,7 @@ class _Output:
                 types = self._types if self.form == 'rows' else self._change_types
                 sink.write_lines(lines.count, self._for_sink(sink, lines.data), types)
             self._emit(lines)
+            self._write_to_bags(lines)
             self._changes += [lines.data] if self._upserting else []
 
     def end(self, view: View) -> None:
@@ -206,6 +214,12 @@ class _Output:
             data = b'\xffD' + data[:-1].replace(b'\n', b'\n\xffD') + b'\n'
         for sink in sinks:
             sink.write_lines(count, self._for_sink(sink, data), self._types)
+
+    def _write_to_bags(self, changes: Lines) -> None:
+        """A table without a key deletes one copy of each old row."""
+        for rows, is_delete in zip(rows_of_changes(changes.data), (True, False)) if self._bags else ():
+            if rows:
+                self._write(self._bags, len(rows), b'\n'.join([*rows, b'']), is_delete)
 
     def _for_sink(self, sink: LineSink, data: bytes) -> bytes:
         """Only a sink with typed columns can tell JSON's null from NULL, so others get no marks."""

@@ -18,7 +18,7 @@ from time import monotonic
 
 from ..._warnings import warn
 from ...graph.query import Query
-from ...sql.api import read_marks
+from ...sql.api import DataError, read_marks
 from ..chunk import FOREVER
 from ..sinks import LineSink
 from .job_clock import JobClock
@@ -248,7 +248,12 @@ class QueryOperator(QueryTables):
         self._pending_since, self._rests_until, self._yields_until = None, now + seconds, now + max(seconds, longer)
 
     def _flush_view(self, in_parts: bool = True) -> None:
-        self.state.flush(in_parts and self.context.commits_parts)
+        try:
+            self.state.flush(in_parts and self.context.commits_parts)
+        except DataError as error:
+            if self.node.expansion is None:
+                raise
+            raise self._view_failure(error.cause) from None
         if late := self.state.view.take_late_changes():
             self.context.late[self.node] += late
 

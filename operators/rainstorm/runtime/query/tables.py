@@ -43,6 +43,7 @@ from .binding import Binding
 from .column_history import check_columns, extended
 from .csv_checks import may_have_stray_quote, retried_row
 from .declarations import guessed_columns
+from .followed_views import view_failure
 from .held_batches import joined
 from .held_sample import sample_held
 from .marked_records import marked_records
@@ -385,6 +386,8 @@ class QueryTables(StatefulOperator):
             return self.state.view.absorb(table.name, spelled, layout, *options, guesses)
 
         absorbed = self.widening(side, absorb, given)
+        if absorbed.rejected and table.is_of_view:
+            raise self._view_failure(f'{absorbed.rejected[0][1]} (in {table.name})')
         self.state.note_respelled(table.name, absorbed.respelled)
         if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
             raise UnsupportedError(
@@ -396,6 +399,9 @@ class QueryTables(StatefulOperator):
         elif absorbed.late:
             self.context.late[self.node] += absorbed.late
         return [(index, RowError(message)) for index, message in absorbed.rejected]
+
+    def _view_failure(self, cause: str) -> UnsupportedError:
+        return view_failure(self.node, cause, 'has flushed' in self.state.task.data)
 
     def widening(self, side: int, read: Callable[[Guesses], T], given: DataType = NOT_GIVEN) -> T:
         """What `read` returns for a batch of a table, once the guessed types are wide enough for it."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping
+from dataclasses import replace
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
@@ -15,6 +16,7 @@ from ..duckdb.types import DataType, to_duck
 from ..plan import Table
 from ..read.new_fields import reads_as_json, widened
 from ..script.window_calls import explained
+from ..translate.followed_views import HiddenViews
 from ..translate.translation import Translation, stored_table, translate
 from .aliases import place_of_duplicate
 from .doubts import TYPES_TO_TRY, doubts_in, explain_doubt, remedy_for
@@ -28,6 +30,10 @@ from .suspects import is_about_text, with_owners, with_type
 from .timed_tables import check_time_type, spell_view_times, with_time
 
 
+def _types_of(table: Table) -> dict[str, DataType]:
+    return {column: parse_type(kind) for column, kind in table.columns.items()}
+
+
 class BoundQuery:
     def __init__(self, database: Database, sql: str, tables: Mapping[str, Table]) -> None:
         self.database, self.syntax = database, Syntax(database)
@@ -38,7 +44,9 @@ class BoundQuery:
             self._declare(name, with_numbers(self.query.node, table, self.tables))
         self.query.node = with_filenames(self.syntax, self.query.node, self.tables)
         spell_view_times(database, self.syntax, self.query)
-        self.translation = self._translate() if any(table.meanings for table in self.tables.values()) else None
+        views = {name: tables[name] for name in self.query.script.followed_views if name in tables}
+        has_meanings = any(table.meanings for table in (*self.tables.values(), *views.values()))
+        self.translation = self._translate(views) if has_meanings else None
         if any('_ns' in kind for table in self.tables.values() for kind in table.columns.values()):
             self.query.node = with_microseconds(self.syntax, self.query.node, self._binding_failure)
         self.text = self.syntax.query(self.query.node)
@@ -50,22 +58,32 @@ class BoundQuery:
             self.names = output_columns(database, self.syntax, self.query.node, count)
 
     def _create(self, name: str, types: Mapping[str, DataType] | None = None) -> None:
-        types = types or {column: parse_type(kind) for column, kind in self.tables[name].columns.items()}
-        fields = (f'{identifier(one)} {to_duck(kind)}' for one, kind in zip(distinct_names(types), types.values()))
-        self.database.run(f'CREATE OR REPLACE TABLE {input_name(list(self.tables).index(name))} ({commas(fields)})')
+        self._create_table(input_name(list(self.tables).index(name)), types or _types_of(self.tables[name]))
 
-    def _translate(self) -> Translation:
+    def _create_table(self, name: str, types: Mapping[str, DataType]) -> None:
+        fields = (f'{identifier(one)} {to_duck(kind)}' for one, kind in zip(distinct_names(types), types.values()))
+        self.database.run(f'CREATE OR REPLACE TABLE {name} ({commas(fields)})')
+
+    def _translate(self, views: Mapping[str, Table]) -> Translation:
         """Gives the tables the types in which their columns are stored, and rewrites the query for those."""
+        written, hidden = self.query.node, HiddenViews(self.syntax, self.query.node, views)
+        for stand_in, name in hidden.names.items():
+            self._create_table(stand_in, _types_of(views[name]))
         try:
-            declared = self.database.describe(self.syntax.query(self.query.node))
+            declared = self.database.describe(self.syntax.query(hidden.query))
         except DuckError:
             declared = []  # such as a product with too many decimal places
         for name, table in self.tables.items():
             self._declare(name, stored_table(table))
         inputs = {input_name(n): named for n, named in enumerate(self.tables.items())}
-        translation = translate(self.database, self.syntax, self.query.node, inputs, declared)
-        self.query.node = translation.query
-        return translation
+        for stand_in, name in hidden.names.items():
+            inputs[stand_in] = name, stored_table(views[name])
+            self._create_table(stand_in, _types_of(inputs[stand_in][1]))
+        translation = translate(self.database, self.syntax, hidden.query, inputs, declared)
+        self.query.node = hidden.restored(translation.query)
+        read = {node['table_name'] for node in walk(hidden.query) if node.get('type') == 'BASE_TABLE'}
+        unread = [name for n, name in enumerate(self.tables) if views and input_name(n) not in read]
+        return replace(translation, query=self.query.node, original=written, views=list(views), view_inputs=unread)
 
     def _describe(self) -> list[tuple[str, ...]]:
         while True:

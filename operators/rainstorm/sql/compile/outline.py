@@ -49,6 +49,8 @@ class Outline:
     reads_clock: bool = False
     # Every name that may mean a column, in lower case, and '*' if it may read columns without naming them.
     column_names: Sequence[str] = ()
+    # As in `Script`.
+    copied_views: Sequence[str | None] = ()
 
     @property
     def is_script(self) -> bool:
@@ -74,7 +76,8 @@ def outline_of(sql: str) -> Outline:
     strings = [(one['literal']['text'], one['query_location']) for one in constants]
     reads = query.looked_up, query.read_directly, bool(clock_calls(query.node))
     names = column_names(query.node)
-    return Outline(references, places, script.destinations, script.is_plain, view_text, *traits, strings, *reads, names)
+    written = references, places, script.destinations, script.is_plain, view_text
+    return Outline(*written, *traits, strings, *reads, names, script.copied_views)
 
 
 def _depends_on_order(node: Tree) -> bool:

@@ -21,6 +21,14 @@ class SqlError(Exception):
         return _without_passwords(super().__str__())
 
 
+class DataError(SqlError):
+    """A value has failed a running query. `cause` is DuckDB's message, without a remedy."""
+
+    def __init__(self, message: str, cause: str) -> None:
+        super().__init__(message)
+        self.cause = cause
+
+
 class LibraryError(SqlError):
     """DuckDB cannot be found or loaded on this machine."""
 

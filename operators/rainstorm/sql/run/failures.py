@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ..duckdb.errors import DuckError, SqlError
+from ..duckdb.errors import DataError, DuckError, SqlError
 
 _SUM_OVERFLOW = re.compile('Overflow in (HUGEINT addition|SUM of DECIMAL)')
 
@@ -23,4 +23,5 @@ def reported() -> Iterator[None]:
             remedy = ' No single input row is to blame. Wrap the expression in try(...) to get null instead.'
         elif str(error).startswith('Out of Memory'):
             remedy = ' Allow the job more memory.'
-        raise SqlError(f'the query failed: {error.summary.rstrip(".")}.{remedy}') from error
+        message = f'the query failed: {error.summary.rstrip(".")}.{remedy}'
+        raise DataError(message, error.summary) if error.is_about_data else SqlError(message) from error

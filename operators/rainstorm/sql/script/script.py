@@ -21,6 +21,7 @@ from ..duckdb.errors import SqlError, at_place
 from ..duckdb.syntax import Syntax, Tree, function_name, walk
 from ..duckdb.text import commas, identifier
 from .copies import Destination, read_copy
+from .followed_views import copied_view, with_followed_views
 from .lookups import mark_lookups
 from .macros import Macros
 from .statements import NAME, Span, statements_of
@@ -54,6 +55,9 @@ class Script:
     is_plain: bool
     # The statement of each view and output, by the name of its CTE.
     texts: Mapping[str, str]
+    # The views that stand for those of PostgreSQL, and for each output, the one that it only copies.
+    followed_views: Sequence[str] = ()
+    copied_views: Sequence[str | None] = ()
 
 
 def read_script(syntax: Syntax, sql: str) -> Script:
@@ -72,7 +76,8 @@ def read_script(syntax: Syntax, sql: str) -> Script:
         reader.read(statement, is_last=statement is statements[-1])
     if not reader.outputs:
         raise SqlError("the SQL writes nothing. End it with a SELECT, or add COPY view TO 'url'.")
-    return Script(reader.combined(), reader.destinations, is_plain=False, texts=reader.texts)
+    views = reader.followed_views, reader.copied_views
+    return Script(reader.combined(), reader.destinations, False, reader.texts, *views)
 
 
 class _Reader:
@@ -82,12 +87,15 @@ class _Reader:
         self.outputs: list[Tree] = []
         self.destinations: list[Destination] = []
         self.texts: dict[str, str] = {}
+        self.followed_views: list[str] = []
+        self.copied_views: list[str | None] = []
         self._text = ''  # of the statement that is being read
 
     def read(self, statement: Span, is_last: bool) -> None:
         self._text = statement.text
         readers: dict[str, Callable[[Span], None]] = {
             _CREATE.format('VIEW'): self._view,
+            r'CREATE FOLLOWED VIEW\b': self._followed_view,
             _CREATE.format('MACRO|FUNCTION'): self._macros.define,
             r'COPY\b': lambda rest: self._output(*read_copy(self._syntax, rest)),
         }
@@ -120,10 +128,15 @@ class _Reader:
             tree['from_table']['subquery']['node'] = inner
         self._views[name.name.lower()], self.texts[name.name] = self._cte(name.name, tree), self._text
 
+    def _followed_view(self, definition: Span) -> None:
+        self._view(definition)
+        self.followed_views.append(definition.take(NAME)[0].name)
+
     def _output(self, query: Tree, destination: Destination) -> None:
         self.texts[output_name(len(self.outputs))] = self._text
         self.outputs.append(self._checked(query))
         self.destinations.append(destination)
+        self.copied_views.append(copied_view(self.outputs[-1], self.followed_views, self._views.values()))
 
     def _checked(self, query: Tree) -> Tree:
         for call in (one for one in walk(query) if function_name(one) == 'source'):
@@ -132,6 +145,7 @@ class _Reader:
                     problem = f'source() takes a path or a URL, and {name} is a view. Move the call into it.'
                     raise at_place(problem, self._sql, argument['query_location'])
         expanded = mark_lookups(self._syntax, self._sql, self._macros.expanded(query))
+        expanded = with_followed_views(expanded, self.followed_views)
         return with_windows(self._syntax, self._sql, expanded, self._views)
 
     def _cte(self, name: str, query: Tree) -> Tree:

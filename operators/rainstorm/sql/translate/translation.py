@@ -54,17 +54,24 @@ class Translation:
     findings: Findings
     results: Sequence[Meaning | None] | None
     declared: Sequence[str]
+    views: Sequence[str] = ()  # those among `tables` that are followed views, and so no inputs of the plan
+    view_inputs: Sequence[str] = ()  # those that only these views read
 
     def complete(self, plan: Plan) -> None:
         for one in plan.inputs:
             for name, meaning in self.tables[one.name].meanings.items():
                 if meaning.depth and name in one.columns:
                     meaning = with_array_uses(meaning, self.original, name)
+                    if one.name in self.view_inputs:  # its SQL takes each array for a plain list
+                        meaning = replace(meaning, needs_bounds=True, is_iterated=True)
                 is_limited = (one.name, name) in self.findings.limited
                 if name in one.columns and (is_limited or meaning.is_number or meaning.is_marked):
                     one.meanings[name] = meaning if is_limited else replace(meaning, arithmetic='', labels=())
                 if name in one.columns:
                     plan.warnings += self._warnings(one.name, name)
+        for view in self.views:
+            for name in self.tables[view].meanings if view in self.tables else ():
+                plan.warnings += self._warnings(view, name)
         results = self.results or [Meaning('decimal', 'numeric')] * len(plan.columns)
         for n, (name, result) in enumerate(zip(list(plan.columns), results)):
             if written := result and self._written(result, plan.stores[-1].types[n], n):

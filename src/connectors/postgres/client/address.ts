@@ -81,3 +81,8 @@ export function nameProblem(name: string): string | null {
 export function quoteTable({ schema, table }: TableName): string {
   return schema === '' ? quoteName(table) : `${quoteName(schema)}.${quoteName(table)}`;
 }
+
+/** A string constant, for a statement that cannot have parameters. */
+export function quoteText(text: string): string {
+  return `E'${text.replace(/['\\]/g, '$&$&')}'`;
+}

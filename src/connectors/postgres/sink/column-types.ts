@@ -1,6 +1,12 @@
 /** Gives the columns of a table that a sink created the types of another query. */
 import { present } from '../../../core/index.ts';
-import { type DataType, type FieldTypes, parseType, type SinkSpec } from '../../../job/index.ts';
+import {
+  type DataType,
+  type FieldTypes,
+  parseType,
+  type SinkSpec,
+  type StoredView,
+} from '../../../job/index.ts';
 import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import type { TableColumn, TableDefinition } from '../client/catalog.ts';
@@ -29,8 +35,12 @@ const PLAIN_TYPES: readonly DataType[] = [
 export function changedTypes(
   { columns }: TableDefinition,
   { resultTypes: results = {}, isOfNewVersion }: SinkSpec,
+  viewTypes?: ReadonlyMap<string, string>,
 ): FieldTypes {
   const isChanged = (column: TableColumn): boolean => {
+    const viewType = viewTypes?.get(column.name);
+    if (viewType !== undefined)
+      return !hasType(column, viewType) || column.comment === UNTYPED_MARK;
     const type = Object.hasOwn(results, column.name) ? parseType(results[column.name]) : null;
     const own = ownType(column);
     if (type === null || type.kind === 'null' || own === null) return false;
@@ -40,6 +50,20 @@ export function changedTypes(
     return sqlType(type) !== column.sqlType && (isOfNewVersion === true || !widens);
   };
   return Object.fromEntries(columns.filter(isChanged).map(({ name }) => [name, results[name]]));
+}
+
+/** The column's type is spelled without its schema if that is in the search path. */
+function hasType({ sqlType }: TableColumn, type: string): boolean {
+  return type === sqlType || type.endsWith(`.${sqlType}`);
+}
+
+/** The SQL type of each column of a view, for a table in the database with this `databaseIdentity`. */
+export function typesOfView(view: StoredView, database: string): [string, string][] {
+  const isSameDatabase = view.database === database;
+  return view.columns.map(({ name, sqlType, portableType }) => [
+    name,
+    isSameDatabase ? sqlType : portableType,
+  ]);
 }
 
 function ownType(column: TableColumn): DataType | null {
@@ -57,11 +81,14 @@ export async function changeTypes(
   table: TableDefinition,
   types: FieldTypes,
   { lock, alter }: Altering,
+  viewTypes?: ReadonlyMap<string, string>,
 ): Promise<void> {
   const quoted = quoteTable(table);
   for (const before of table.columns.filter(({ name }) => Object.hasOwn(types, name))) {
     const type = present(parseType(types[before.name]), 'the check has parsed it');
-    const [column, name, comment] = [quoteName(before.name), sqlType(type), columnComment(type)];
+    const viewType = viewTypes?.get(before.name);
+    const [column, name] = [quoteName(before.name), viewType ?? sqlType(type)];
+    const comment = viewType === undefined ? columnComment(type) : null;
     await lock(before.name);
     if (before.sqlType !== name) {
       const change = `ALTER COLUMN ${column} TYPE ${name} USING ${column}::text::${name}`;

@@ -42,6 +42,8 @@ export interface Widening {
   readonly isMirror: boolean;
   /** The table was created with the columns of a mirror's source. */
   readonly hasSourceColumns?: boolean;
+  /** The table holds a followed view. These are the SQL types of its columns, which hold all of their values. */
+  readonly viewTypes?: ReadonlyMap<string, string> | undefined;
 }
 
 export function isOwnTable(table: TableDefinition | null): boolean {
@@ -239,6 +241,9 @@ export function changesFor(
   return [...names].flatMap((name): Change[] => {
     const column = columns.get(name);
     const fields = () => rows.map((row) => row.get(name) ?? NULL);
+    const viewType = widening.viewTypes?.get(name);
+    if (viewType !== undefined)
+      return column ? [] : [{ kind: 'add', name, type: { kind: 'string' }, sql: viewType }];
     if (column === undefined) {
       checkColumnName(name);
       return [{ kind: 'add', name, type: commonType(fields()) }];

@@ -28,7 +28,7 @@ import { Connection, serverError } from '../client/connection.ts';
 import { type ConnectionOptions, connectionOptions } from '../client/connection-options.ts';
 import { Alterations } from './alterations.ts';
 import { CatalogCache } from './catalog-cache.ts';
-import { changedTypes } from './column-types.ts';
+import { changedTypes, typesOfView } from './column-types.ts';
 import { copiedType } from './copied-types.ts';
 import { CrashMarker, isUnlogged, mayKeepMarker } from './crash-marker.ts';
 import { DroppedOffsets } from './dropped-offsets.ts';
@@ -47,6 +47,8 @@ interface CheckedTarget extends TableFindings {
   readonly database?: string;
   /** The types that columns get when the table is reshaped. */
   readonly newTypes?: FieldTypes;
+  /** If the table holds a followed view, the SQL type of each column. */
+  readonly viewTypes?: readonly (readonly [string, string])[];
 }
 
 /** The schema is fixed at submission, so that a changed search path cannot move the table. */
@@ -67,11 +69,10 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
     const connection = await Connection.open(context);
     try {
       const target = await checkTarget(context, connection);
-      return {
-        ...target,
-        ...declaredColumns(context.spec),
-        database: await databaseIdentity(connection),
-      };
+      const database = await databaseIdentity(connection);
+      const { resultView } = context.spec;
+      const ofView = resultView && { viewTypes: typesOfView(resultView, database) };
+      return { ...target, ...declaredColumns(context.spec), ...ofView, database };
     } finally {
       connection.close();
     }
@@ -128,6 +129,7 @@ async function connectTables(
       isReshaped: context.spec.reshapedTo !== undefined,
       isOfNewVersion: context.spec.isOfNewVersion === true,
       newTypes: context.checked.newTypes,
+      viewTypes: context.checked.viewTypes && new Map(context.checked.viewTypes),
       kernels: context.kernels,
     };
     const memory = new SinkMemory(writer);
@@ -256,9 +258,11 @@ async function withNewTypes(
   if (findings.parentId !== undefined) return findings;
   const viewProblems = [...(findings.viewProblems ?? [])];
   const changed: [string, string][] = [];
-  for (const [name, type] of Object.entries(changedTypes(table, spec))) {
+  const viewTypes =
+    spec.resultView && new Map(typesOfView(spec.resultView, await databaseIdentity(connection)));
+  for (const [name, type] of Object.entries(changedTypes(table, spec, viewTypes))) {
     const user = await userOfColumn(connection, quoteTable(table), name);
-    const problem = `the column '${name}' must get the type ${type}, but ${user} uses it`;
+    const problem = `the column '${name}' must get the type ${viewTypes?.get(name) ?? type}, but ${user} uses it`;
     if (user === null) changed.push([name, type]);
     else viewProblems.push(`${problem}; drop that, or cast the result to the column's type`);
   }

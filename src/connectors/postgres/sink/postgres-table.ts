@@ -264,7 +264,9 @@ export class PostgresTable implements SqlTable {
     const shape = { keys: isUpsert ? keys : null, columns, keepsViewed: !isOfNewVersion };
     await dropOldShape(this.#connection, table, shape, this.#lock);
     const types = this.#target.newTypes ?? {};
-    await this.#altering((how) => changeTypes(this.#connection, table, types, how));
+    await this.#altering((how) =>
+      changeTypes(this.#connection, table, types, how, this.#target.viewTypes),
+    );
     this.#altered();
     await this.describe();
   }

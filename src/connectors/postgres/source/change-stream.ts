@@ -8,6 +8,7 @@
  *    no transaction is open.
  * 4. For mirrors and queries, the tables are also checked before changes are decoded, if a migration may precede
  *    these. Otherwise a result could combine them with rows that the migration has rewritten.
+ * 5. With followed views, `verify --source` may stop the stream at a commit (`commit-gate.ts`).
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -19,6 +20,7 @@ import type { Inbox } from '../client/inbox.ts';
 import { ChangeDecoder } from './change-decoder.ts';
 import { ChangeRecords } from './change-records.ts';
 import { ChangeStep } from './change-step.ts';
+import { GateWatch } from './gate-watch.ts';
 import { type Lsn, parseLsn, parseWalMessage, statusUpdate } from './pgoutput.ts';
 import { checkSlot, publicationLiteral } from './replication-slot.ts';
 import { slotName } from './slot-names.ts';
@@ -71,6 +73,7 @@ export class ChangeStream {
   readonly #tables: readonly SourceTable[];
   /** That of the catalog when it was last checked for changes that had arrived (4). */
   #version: string | null = null;
+  readonly #gate: GateWatch | null;
   readonly #inbox: Inbox<Buffer>;
   #frames: Buffer[] = [];
   #next = 0;
@@ -119,6 +122,7 @@ export class ChangeStream {
     this.#inbox = sessions.data.frames(
       `START_REPLICATION SLOT ${slotName(context)} LOGICAL ${from.lsn} (proto_version '1', publication_names ${publicationLiteral(context)})`,
     );
+    this.#gate = GateWatch.of(tables, sessions.control, events);
     this.#timer = context.clock.timer(TICK_MS, () => this.#tick());
     this.#receive();
   }
@@ -131,11 +135,18 @@ export class ChangeStream {
     // The next changes of a table that must be copied again may have types that it no longer has.
     const limit = this.#hasNewMarks && !continues ? 0 : most;
     while (step.count < limit && !step.isFull && !hasCommitted && this.#next < frames.length) {
-      await this.#decoder.decode(parseWalMessage(frames[this.#next]));
+      const message = parseWalMessage(frames[this.#next]);
+      if (this.#gate?.blocks(message)) {
+        await this.#decoder.decode(this.#gate.substitute);
+        break;
+      }
+      await this.#decoder.decode(message);
       this.#next += 1;
       hasCommitted = continues && (!this.#decoder.isInTransaction || this.#decoder.isCopyDue); // (3)
     }
-    const isDue = limit === 0 || hasCommitted || (this.#mayAdvance && this.#hasMoved);
+    const stop = this.#gate?.stopAt(this.#decoder.position); // (5)
+    const hasStopped = stop !== undefined && stop !== this.#taken.stop;
+    const isDue = limit === 0 || hasCommitted || hasStopped || (this.#mayAdvance && this.#hasMoved);
     if (step.count === 0 && !isDue) {
       // Not sooner: a task that waits for its query would find the first few changes in a step of their own.
       if (frames.length > 0 && this.#next === frames.length) this.#receive();
@@ -143,7 +154,8 @@ export class ChangeStream {
     }
     this.#mayAdvance = false;
     this.#markPassed();
-    this.#taken = { ...this.#decoder.position, timeline: this.#taken.timeline, ...this.#marks };
+    const { timeline } = this.#taken;
+    this.#taken = { ...this.#decoder.position, timeline, ...this.#marks, ...(stop && { stop }) };
     return { shares: step.take(isBetweenTransactions(this.#taken)), position: this.#taken };
   }
 
@@ -152,6 +164,9 @@ export class ChangeStream {
    * nothing to take proves no such thing: the server may still be decoding a backlog, or a large transaction.
    */
   async findEnd(wall: number): Promise<SourceEnd> {
+    await this.#gate?.look();
+    const stop = this.#gate?.end(() => parseLsn(this.#decoder.position.lsn));
+    if (stop) return stop;
     const [{ flushed, behind_ms }] = await this.#sessions.control.run((connection) =>
       connection.query(END_OF_LOG),
     );
@@ -173,6 +188,7 @@ export class ChangeStream {
   }
 
   close(): void {
+    this.#gate?.close();
     this.#timer.cancel();
   }
 
@@ -212,6 +228,7 @@ export class ChangeStream {
         await this.#checking;
         this.#version = version;
       }
+      await this.#gate?.look();
     }
     this.#frames = frames;
     this.#events.arrived();

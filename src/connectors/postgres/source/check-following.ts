@@ -45,7 +45,9 @@ export async function checkFollowing(
       ofTable(
         "relpersistence = 'p' AND (relkind = 'p' OR relkind = 'r' AND NOT EXISTS (SELECT FROM pg_inherits WHERE inhparent = oid))",
       ),
-      'views, unlogged tables and tables with inheritance children cannot be followed; read it without `follow`',
+      ['v', 'm'].includes(table.kind)
+        ? `only a query can follow a view; name it there, as in SELECT * FROM '${context.url}', or read it without \`follow\``
+        : 'foreign tables, unlogged tables and tables with inheritance children cannot be followed; read it without `follow`',
     ],
     [
       String(!table.hasRowSecurity),

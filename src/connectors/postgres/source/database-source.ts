@@ -129,8 +129,8 @@ export class DatabaseSource implements Source {
   async findEnd(wall: number): Promise<SourceEnd | null> {
     const phase = this.#phase;
     if (phase.kind !== 'changes') return null;
-    const { at, isReached } = await phase.stream.findEnd(wall);
-    return { at, isReached: (hasWaited) => this.#phase === phase && isReached(hasWaited) };
+    const { isReached, ...end } = await phase.stream.findEnd(wall);
+    return { ...end, isReached: (hasWaited) => this.#phase === phase && isReached(hasWaited) };
   }
 
   async take(first: number, most: number): Promise<SourceStep> {

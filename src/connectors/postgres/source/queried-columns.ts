@@ -124,8 +124,8 @@ export function rekeyed(context: CheckedSource, problem: string): Error {
 }
 
 /** The failure that asks for a rebuild (`job/wider-types.ts`). */
-function needsRebuild(
-  { url }: CheckedSource,
+export function needsRebuild(
+  { url }: Pick<CheckedSource, 'url'>,
   columns: readonly (readonly [string, string])[],
   problem: string,
   declaration?: string,

@@ -71,6 +71,8 @@ export interface ChangePosition extends CatalogMarks {
   /** How many changes of the next transaction have been read. */
   readonly partial: { readonly commit: string; readonly count: number } | null;
   readonly copied?: CopiedTables | undefined;
+  /** The source has stopped at this LSN for `verify --source` (`commit-gate.ts`). */
+  readonly stop?: string | undefined;
 }
 
 export interface StartPosition {

@@ -18,6 +18,9 @@ const OUTPUT_FORMATS = Object.entries({
   bytea_output: 'hex',
 });
 
+/** The settings that decide how values are spelled. */
+export const OUTPUT_SETTINGS = OUTPUT_FORMATS.map(([name]) => name);
+
 /** Each timeout, with the first release that has it. */
 const TIMEOUTS = Object.entries({
   statement_timeout: 0,
@@ -44,10 +47,13 @@ export async function serverVersion(connection: Connection): Promise<number> {
 
 /** The statements that prepare a session for reading the table (2). */
 export function readingSettings(scope: 'LOCAL' | 'SESSION', version: number): string {
-  const timeouts = TIMEOUTS.filter(([, since]) => since <= version).map(([name]) => [name, '0']);
-  return [...timeouts, ...OUTPUT_FORMATS]
-    .map(([name, value]) => `SET ${scope} ${name} = '${value}'`)
-    .join('; ');
+  const formats = OUTPUT_FORMATS.map(([name, value]) => `SET ${scope} ${name} = '${value}'`);
+  return [withoutTimeouts(scope, version), ...formats].join('; ');
+}
+
+export function withoutTimeouts(scope: 'LOCAL' | 'SESSION', version: number): string {
+  const timeouts = TIMEOUTS.filter(([, since]) => since <= version);
+  return timeouts.map(([name]) => `SET ${scope} ${name} = '0'`).join('; ');
 }
 
 /** Runs short queries on a connection that is opened again after the server has ended it (3). */

@@ -1,5 +1,5 @@
 /** One of the tables that a task reads, and its share of each step. */
-import { type FieldTypes, type JobWarning, recordTypes } from '../../../job/index.ts';
+import { type FieldTypes, type JobSpec, type JobWarning, recordTypes } from '../../../job/index.ts';
 import { LINE_BYTES_MAX } from '../../../tuples/index.ts';
 import { failed } from '../../external/errors.ts';
 import { type JoinedLines, routeOrReject, routeText } from '../../external/route-lines.ts';
@@ -53,6 +53,10 @@ export class SourceTable {
     this.#task = task;
   }
 
+  get job(): JobSpec {
+    return this.#task.plan.spec;
+  }
+
   get oid(): number {
     return this.context.checked.oid;
   }
@@ -88,10 +92,9 @@ export class SourceTable {
   }
 
   /** Stores the first warning of each topic. */
-  async warn({ topic, message }: JobWarning): Promise<void> {
+  async warn({ topic, message }: JobWarning, url = this.context.url): Promise<void> {
     if (this.#warned.has(topic)) return;
     this.#warned.add(topic);
-    const { url } = this.context;
     await this.#task.warn?.({ topic: `${topic} ${url}`, message: `${url}: ${message}` });
   }
 

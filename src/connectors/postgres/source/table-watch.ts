@@ -41,6 +41,7 @@ import {
   unreportedRows,
   type WatchedTable,
 } from './table-state.ts';
+import { ViewWatch } from './view-watch.ts';
 
 /** How many checks in a row must find writes broken (3). A migration may replace a key in two steps. */
 const BROKEN_CHECKS_MAX = 3;
@@ -59,9 +60,11 @@ export type WatchedSessions = Sessions & { readonly watch: DatabaseWatch };
 
 export class DatabaseWatch {
   readonly #watches: readonly (readonly [number, TableWatch])[];
+  readonly #views: ViewWatch;
 
   constructor(tables: readonly SourceTable[], options: WatchOptions) {
     this.#watches = tables.map((table) => [table.oid, new TableWatch(table, options)]);
+    this.#views = new ViewWatch(tables);
   }
 
   /**
@@ -69,6 +72,8 @@ export class DatabaseWatch {
    * @throws CONNECTOR_FAILED
    */
   async check(connection: Connection, before: CatalogMarks): Promise<CatalogMarks> {
+    // The views come first: a rebuild for a new definition also covers what the migration has done to their tables.
+    if (this.#views.isNeeded) await this.#views.check(await this.version(connection));
     const tables = new Map<number, TableMarks>();
     for (const [oid, watch] of this.#watches) {
       const marks = await watch.check(connection, marksOfTable(before, oid));
@@ -79,7 +84,7 @@ export class DatabaseWatch {
     return catalogMarks([...tables]);
   }
 
-  /** Changes with every migration of a table. It takes one short query, where `check` takes one for each table. */
+  /** Changes with every migration of a table or view. It takes one short query, where `check` takes one for each table. */
   async version(connection: Connection): Promise<string> {
     const versions = (rows: string): string =>
       `(SELECT count(*) || '/' || coalesce(sum(xmin::text::bigint), 0) FROM ${rows})`;
@@ -88,7 +93,7 @@ export class DatabaseWatch {
          SELECT unnest($1::oid[]) UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)
        SELECT concat_ws(' ', ${versions('pg_class WHERE oid = ANY (ARRAY(TABLE tree))')},
          ${versions('pg_attribute WHERE attrelid = ANY ($1::oid[]) AND attnum > 0')},
-         ${versions('pg_enum')}) AS version`,
+         ${['pg_enum', ...this.#views.definitions].map(versions)}) AS version`,
       [`{${this.#watches.map(([oid]) => oid)}}`],
     );
     return version;

@@ -1,0 +1,135 @@
+"""Replaces the source of each followed PostgreSQL view with its base tables.
+
+Only the engine can tell a view from a table, so a query first declares `FROM 'postgres://db/shop/sales'` as one source.
+The engine then sends the view's definition in our SQL, and the query becomes a script:
+
+    CREATE FOLLOWED VIEW "postgres://db/shop/sales" AS SELECT ... FROM 'db/shop/public.orders' GROUP BY ...;
+    FROM 'postgres://db/shop/sales'
+
+The views of one query share their tables. A table that the query also names itself stays a separate input, because
+the user's types, keys and event time for it must not change what a view returns.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from .._files import Format
+from ..sql.api import SqlError, outline_of
+from .nodes import Source
+from .query import CHANGES, Query, TableInput
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from typing import Any
+
+    from ..sql.api import Outline
+    from .graph import Graph
+    from .nodes import Node
+
+    # The engine's `StoredView` (`src/job/queries.ts`).
+    Definition = Mapping[str, Any]
+
+_PLACE = re.compile(r'\n\nLINE (\d+): (.*)\n( *)\^')
+
+
+@dataclass(frozen=True)
+class Expansion:
+    """The views that a query follows, by their names in it, and the query as it was written."""
+
+    views: Mapping[str, Definition]
+    text: str
+    tables: Sequence[TableInput]
+    inputs: Sequence[Node]
+
+    def as_written(self, error: str) -> str:
+        """An error of the compiler, with its place in the user's text, or else with the view that it is about."""
+        place = _PLACE.search(error)
+        if place is None:
+            return error
+        line = int(place[1])
+        for name, view in self.views.items():
+            line -= _statement(name, view).count('\n')
+            if line <= 0:
+                return f'cannot follow the view {view["name"]}: {error[: place.start()]}'
+        indent = place[3][len(place[1]) - len(str(line)) :]
+        return f'{error[: place.start()]}\n\nLINE {line}: {place[2]}\n{indent}^{error[place.end() :]}'
+
+
+def use_views(graph: Graph, definitions: Sequence[Definition]) -> None:
+    """Expand the sources with the paths of these views, and no others. Raises SqlError."""
+    by_path = {view['path']: view for view in definitions}
+    if graph.fusions:
+        graph.fusions.keep_apart(lambda query: bool(_views_of(query, by_path)))
+    for query in [node for node in graph.nodes if isinstance(node, Query)]:
+        views = _views_of(query, by_path)
+        if views == (query.expansion.views if query.expansion else {}):
+            continue
+        _restore(query)
+        if views:
+            _expand(query, views)
+        graph.reconnect()
+
+
+def _views_of(query: Query, by_path: Mapping[str, Definition]) -> dict[str, Definition]:
+    views = {}
+    for table in query.expansion.tables if query.expansion else query.tables:
+        source = table.origin
+        if isinstance(source, Source) and source.may_be_view and source.path and source.path in by_path:
+            views[table.name] = by_path[source.path]
+    return views
+
+
+def _restore(query: Query) -> None:
+    if (written := query.expansion) is not None:
+        query.text, query.tables, query.inputs = written.text, list(written.tables), list(written.inputs)
+        query.expansion = None
+
+
+def _statement(name: str, view: Definition) -> str:
+    quoted = name.replace('"', '""')
+    return f'CREATE FOLLOWED VIEW "{quoted}" AS {view["sql"]};\n'
+
+
+def _expand(query: Query, views: Mapping[str, Definition]) -> None:
+    expansion = Expansion(views, query.text, query.tables, query.inputs)
+    written = {table.name: table for table in query.tables}
+    for name, view in views.items():
+        _refuse_options(written[name], view)
+    text = ''.join(_statement(name, view) for name, view in views.items()) + query.text
+    try:
+        outline = outline_of(text)
+    except SqlError as error:
+        raise SqlError(expansion.as_written(str(error))) from None
+
+    tables = {name: table for name, table in written.items() if name not in views}
+    for name, view in views.items():
+        for position, base in enumerate(view['tables']):
+            if base['name'] not in tables:
+                table = _base_table(base, written[name], outline)
+                # Nodes are ordered by their numbers, and these take the place of the view's source.
+                table.node.number = written[name].origin.number + position / len(view['tables'])
+                tables[base['name']] = table
+    query.tables = [tables[reference.name] for reference in outline.references]
+    query.inputs = [table.node for table in query.tables]
+    query.text, query.reads_clock, query.expansion = text, outline.reads_clock, expansion
+
+
+def _refuse_options(table: TableInput, view: Definition) -> None:
+    """These describe the changes of a table, and a view has none of its own."""
+    options = {'types': table.types, 'a key': table.key, 'inserts': table.takes_inserts, 'an idle time': table.clock}
+    for option, value in options.items():
+        if value:
+            raise SqlError(f'{view["name"]} is a view, so {option} cannot be declared for it. Remove the option.')
+
+
+def _base_table(base: Mapping[str, str], view: TableInput, outline: Outline) -> TableInput:
+    form = Format('jsonl')
+    form.is_log = False
+    source = Source(form, base['path'], follow=True, name=base['table'], envelope=True)
+    table = TableInput(base['name'], source, {}, (), CHANGES)
+    table.is_looked_up = table.name in outline.looked_up
+    table.is_of_view, table.migration = True, view.migration
+    return table

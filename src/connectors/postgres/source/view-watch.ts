@@ -1,0 +1,84 @@
+/**
+ * Notices when a followed view gets another definition, which PostgreSQL does not report.
+ *
+ * 1. Whenever the catalog has changed, the view is translated again. So an inner view or a function counts too, and a
+ *    statement that leaves the meaning as it was does not.
+ * 2. Another definition asks for a rebuild. One that cannot be matched fails the job, until the user has corrected it.
+ * 3. A missing view keeps its last definition, because a materialized view is changed by dropping and creating it.
+ */
+import { type JobWarning, type StoredView, viewsOf } from '../../../job/index.ts';
+import { quoteTable, quoteText } from '../client/address.ts';
+import { readView } from './followed-view.ts';
+import { needsRebuild } from './queried-columns.ts';
+import type { SourceTable } from './source-table.ts';
+
+/** Lower OIDs belong to what comes with the server. */
+const FIRST_USER_OID = 16_384;
+
+interface Watched {
+  readonly view: StoredView;
+  /** One of its base tables, which has the connection options. */
+  readonly table: SourceTable;
+}
+
+/** The views of the job whose base tables are among these. */
+export function followedViews(tables: readonly SourceTable[]): Watched[] {
+  return viewsOf(tables[0].job.queries).flatMap((view) => {
+    const [url] = view.tables[0].path.split('?');
+    const table = tables.find(({ context }) => context.url === url);
+    return table === undefined ? [] : { view, table };
+  });
+}
+
+export class ViewWatch {
+  /** The rows of the catalog that define the views, each as the end of a `SELECT ... FROM`. */
+  readonly definitions: readonly string[];
+  readonly #watched: readonly Watched[];
+  #version: string | null = null;
+
+  constructor(tables: readonly SourceTable[]) {
+    this.#watched = followedViews(tables);
+    const named = this.#watched.map(({ view }) => {
+      const name = quoteTable({ schema: view.schema, table: view.name });
+      return `to_regclass(${quoteText(name)})`;
+    });
+    this.definitions = this.isNeeded
+      ? [
+          `pg_class WHERE oid IN (${named})`,
+          `pg_rewrite WHERE oid >= ${FIRST_USER_OID}`,
+          `pg_proc WHERE oid >= ${FIRST_USER_OID}`,
+          'pg_db_role_setting',
+        ]
+      : [];
+  }
+
+  get isNeeded(): boolean {
+    return this.#watched.length > 0;
+  }
+
+  /** @param version changes with the `definitions` and the base tables @throws CONNECTOR_FAILED */
+  async check(version: string): Promise<void> {
+    if (version === this.#version) return;
+    for (const watched of this.#watched) await checkView(watched, version);
+    this.#version = version;
+  }
+}
+
+async function checkView({ view, table }: Watched, version: string): Promise<void> {
+  const state = await readView(table.context, { schema: view.schema, table: view.name });
+  const [url] = view.path.split('?');
+  if (state.kind === 'missing') return table.warn(missing(view), url);
+  if (state.kind === 'refused')
+    throw needsRebuild({ url }, [], `the view has a new definition: ${state.problem}`);
+  // The engine rebuilds only for a request that differs from the previous one, and a change may be undone and repeated.
+  if (state.view.digest !== view.digest)
+    throw needsRebuild({ url }, [[view.name, version]], 'the view has a new definition');
+}
+
+function missing({ schema, name }: StoredView): JobWarning {
+  return {
+    topic: `missing view ${schema}.${name}`,
+    message:
+      'the view has been dropped or renamed; the job keeps its last definition until a view has that name again',
+  };
+}

@@ -1,0 +1,233 @@
+/**
+ * Compares the tables that hold followed views with those views, at the same commit, while the database is written to.
+ *
+ *   snapshot of the source -> the source stops at its commit -> consistent cut -> snapshots of the tables -> compare
+ *
+ * The job stands still from the first snapshot until the last, and runs again while the rows are compared.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import {
+  boundSink,
+  boundSource,
+  connectorPosition,
+  type PinnedCommit,
+  type PinnedTable,
+} from '../../connectors/index.ts';
+import { fault, isFault, present, sleep } from '../../core/index.ts';
+import { lengthOf } from '../../hydfs/index.ts';
+import {
+  type JobPlan,
+  type JobSink,
+  outputFileName,
+  readerOfSource,
+  type StoredView,
+  sinksOf,
+  viewsOf,
+} from '../../job/index.ts';
+import { isResting } from '../../leader/index.ts';
+import {
+  comparedTable,
+  compareRows,
+  type SourceVerdict,
+  skippedTable,
+  sourceVerdict,
+  type TableCheck,
+} from '../../verify/index.ts';
+import { connectorHost } from '../resolve/external-systems.ts';
+import { hasEnded } from '../stored/job-disk.ts';
+import { type Cut, inconsistency, readCut } from './cut.ts';
+import type { SavepointOptions } from './take-savepoint.ts';
+
+const POLL_MS = 50;
+/** How long the job may commit nothing on its way to the snapshot. */
+const STALLED_MS = 60_000;
+
+/** Holds the job's sources while `work` runs, in turn with savepoints and updates. */
+export type WhileHeld = <T>(work: (checkHeld: () => void) => Promise<T>) => Promise<T>;
+
+/** A sink that holds a view, and the source task that reads the view's tables. */
+interface Pair {
+  readonly output: JobSink;
+  readonly view: StoredView;
+  readonly reader: number;
+}
+
+/** @throws VERIFY_REFUSED, and the faults of the connectors */
+export async function verifySource(
+  options: SavepointOptions,
+  job: string,
+  whileHeld: WhileHeld,
+): Promise<SourceVerdict> {
+  const plan = options.known.planOf(job);
+  const comparison = new Comparison(options, plan, whileHeld);
+  const pairings = sinksOf(plan).map((output) => pairOf(plan, output));
+  const pairs = pairings.filter((pairing) => 'view' in pairing);
+  if (pairs.length === 0) {
+    const reasons = pairings.map((pairing) => 'reason' in pairing && pairing.reason);
+    throw comparison.refused(`${subjectOf(pairings[0].output).id} is not compared: ${reasons[0]}`);
+  }
+  const checks = new Map<JobSink, TableCheck>();
+  for (const [reader, own] of Map.groupBy(pairs, (pair) => pair.reader)) {
+    for (const [i, check] of (await comparison.run(reader, own)).entries())
+      checks.set(own[i].output, check);
+  }
+  const all = pairings.map((pairing) =>
+    'reason' in pairing
+      ? skippedTable(subjectOf(pairing.output), pairing.reason)
+      : present(checks.get(pairing.output), 'each pair has been compared'),
+  );
+  const { name, state } = options.known.record(job);
+  return sourceVerdict({ job, name, state }, all);
+}
+
+function pairOf(
+  { spec }: JobPlan,
+  output: JobSink,
+): Pair | { readonly output: JobSink; readonly reason: string } {
+  const skipped = (reason: string) => ({ output, reason });
+  const { view: path, columns, again } = output.sink;
+  const view = viewsOf(spec.queries).find((known) => known.path === path);
+  if (view === undefined || boundSink(output)?.side.pinTable === undefined)
+    return skipped("it is no PostgreSQL table that holds a followed view, as after FROM 'URL'");
+  if (columns.length > 0 || again === 'append')
+    return skipped('it has only some columns of its view, or other rows too');
+  const [url] = view.tables[0].path.split('?');
+  const source = spec.sources.findIndex(({ file, follow }) => follow && file === url);
+  const reader = readerOfSource(spec, source);
+  const hasOtherClock = spec.sources.some(
+    ({ follow }, i) => follow && readerOfSource(spec, i) !== reader,
+  );
+  if (hasOtherClock && /\bnow\(\)/.test(view.sql))
+    return skipped("its view reads the current time, which also waits for the job's other sources");
+  return { output, view, reader };
+}
+
+function subjectOf(
+  { sink }: JobSink,
+  view?: StoredView,
+): Pick<TableCheck, 'id' | 'table' | 'view'> {
+  const id = sink.connector === undefined ? sink.file : (sink.file.split('/').at(-1) ?? '');
+  return { id, table: sink.file, view: view?.name ?? null };
+}
+
+class Comparison {
+  readonly #options: SavepointOptions;
+  readonly #plan: JobPlan;
+  readonly #whileHeld: WhileHeld;
+
+  constructor(options: SavepointOptions, plan: JobPlan, whileHeld: WhileHeld) {
+    this.#options = options;
+    this.#plan = plan;
+    this.#whileHeld = whileHeld;
+  }
+
+  refused(problem: string): Error {
+    return fault('VERIFY_REFUSED', { name: this.#plan.spec.name, problem });
+  }
+
+  /** Compares the tables whose views one source task follows. */
+  async run(reader: number, pairs: readonly Pair[]): Promise<TableCheck[]> {
+    const host = connectorHost(this.#options, this.#plan.id);
+    const source = present(boundSource(this.#plan, reader), 'a view is in a database');
+    const pinCommit = present(source.side.pinCommit, 'a source with views can pin a commit');
+    const ended = new AbortController();
+    await this.#until(() => this.#obstacleToStart(pairs));
+    try {
+      const views = pairs.map(({ view }) => view);
+      const pinned = await pinCommit(source.context(host, ended.signal), views);
+      await this.#until(async (cut) => this.#obstacleInSource(cut, reader, pinned));
+      const tables = await this.#whileHeld(async (checkHeld) => {
+        await this.#untilDelivered(reader, pinned, checkHeld);
+        const found: PinnedTable[] = [];
+        for (const { output } of pairs) {
+          const sink = present(boundSink(output), 'a table has a connector');
+          const pinTable = present(sink.side.pinTable, 'only such sinks are paired');
+          found.push(await pinTable(sink.context(host, ended.signal)));
+        }
+        return found;
+      });
+      await pinned.release(); // it fails if its session has ended, and the source has continued too early
+      const checks: TableCheck[] = [];
+      for (const [i, { output, view }] of pairs.entries()) {
+        const sides = { view: pinned.rows(view), table: tables[i].rows(view, pinned.formats) };
+        const compared = await compareRows(view, sides);
+        checks.push(comparedTable(subjectOf(output, view), pinned.commit, compared, view));
+      }
+      return checks;
+    } finally {
+      ended.abort();
+    }
+  }
+
+  /** Until its first results, a table is missing or has the rows of an earlier job. */
+  async #obstacleToStart(pairs: readonly Pair[]): Promise<string | null> {
+    for (const { output } of pairs) {
+      if (!(await lengthOf(this.#options.fs, outputFileName(output))))
+        return `${output.sink.file} has no results yet`;
+    }
+    return null;
+  }
+
+  #obstacleInSource(cut: Cut, reader: number, pinned: PinnedCommit): string | null {
+    if (pinned.isAt(connectorPosition(cut.sources[reader].position))) return null;
+    return `${this.#plan.spec.sources[reader].file} has not been read up to ${pinned.commit}`;
+  }
+
+  /** Two equal readings show one moment (`cut.ts`). */
+  async #untilDelivered(
+    reader: number,
+    pinned: PinnedCommit,
+    checkHeld: () => void,
+  ): Promise<void> {
+    await this.#until(async (cut, isStill) => {
+      checkHeld();
+      const obstacle =
+        this.#obstacleInSource(cut, reader, pinned) ?? inconsistency(this.#plan, cut);
+      return obstacle ?? (isStill ? null : 'its tasks have not come to rest');
+    });
+  }
+
+  /** Waits until there is no obstacle, for as long as the job makes progress. */
+  async #until(obstacleIn: (cut: Cut, isStill: boolean) => Promise<string | null>): Promise<void> {
+    const { clock, known } = this.#options;
+    let before: Cut | null = null;
+    let [progress, movedAt] = ['', clock.now()];
+    for (;;) {
+      const { state } = known.record(this.#plan.id);
+      if (isResting(state) || hasEnded({ state }))
+        throw this.refused(`it is ${state}, and only a running job can be compared`);
+      const began = clock.now();
+      const cut = await this.#cut();
+      const obstacle = cut
+        ? await obstacleIn(cut, isDeepStrictEqual(before, cut))
+        : 'its tasks keep restarting';
+      if (obstacle === null) return;
+      const now = cut === null ? progress : progressOf(cut);
+      if (now !== progress) [progress, movedAt] = [now, clock.now()];
+      if (clock.now() - movedAt > STALLED_MS) {
+        const stalled = `nothing has moved for ${STALLED_MS / 1000} s`;
+        throw this.refused(`${obstacle}, and ${stalled}; see \`rainstorm jobs\`, then try again`);
+      }
+      before = cut;
+      // Reading long logs must not take the processor from the tasks that are to catch up.
+      await sleep(clock, POLL_MS + 2 * (clock.now() - began));
+    }
+  }
+
+  /** Null if a task has trimmed or reopened its log meanwhile. */
+  async #cut(): Promise<Cut | null> {
+    const { fs, known, letters } = this.#options;
+    const { id } = this.#plan;
+    try {
+      return await readCut(fs, this.#plan, known.record(id), await letters.entries(id));
+    } catch (error) {
+      if (isFault(error, 'FILE_TRIMMED') || isFault(error, 'FENCED')) return null;
+      throw error;
+    }
+  }
+}
+
+/** Positions and clock ticks move even while a sink is down, so they do not count. */
+function progressOf({ sources, deliveries }: Cut): string {
+  return JSON.stringify([sources.map(({ records }) => records), deliveries]);
+}

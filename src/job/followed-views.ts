@@ -1,0 +1,61 @@
+/** The PostgreSQL views that a job's queries follow through their base tables. */
+import { z } from 'zod';
+
+/** A view as it was defined when the job was accepted. Every process of the job gets this, and asks no database. */
+export const storedView = z.strictObject({
+  /** The source as the query has it, with its options. */
+  path: z.string(),
+  schema: z.string(),
+  name: z.string(),
+  /** Its definition in our SQL. */
+  sql: z.string(),
+  /** Changes with anything that changes its result for the same rows. */
+  digest: z.string(),
+  /** Each with its `name` in `sql`, and its source. */
+  tables: z.array(z.strictObject({ name: z.string(), table: z.string(), path: z.string() })),
+  columns: z.array(
+    z.strictObject({
+      name: z.string(),
+      /** As in `FieldTypes`. */
+      type: z.string(),
+      /** The type of such a column in the view's database, and in any other. */
+      sqlType: z.string(),
+      portableType: z.string(),
+    }),
+  ),
+  /** The `ColumnMeanings` of its result. */
+  meanings: z.record(z.string(), z.unknown()),
+  /** Why its result may differ from one that PostgreSQL returns, although both are right. */
+  latitudes: z.array(z.enum(['quotient', 'float', 'order'])).readonly(),
+  /** Equal for all addresses of its database. */
+  database: z.string(),
+});
+
+export type StoredView = z.output<typeof storedView>;
+
+/** The digits to which an inexact number agrees with PostgreSQL's. They leave room for the errors of further arithmetic. */
+const QUOTIENT_DIGITS = 12;
+const DOUBLE_DIGITS = 9;
+const REAL_DIGITS = 4;
+
+/** The digits to which the numbers of a column agree with PostgreSQL's; null if their text does. */
+export function toleranceOf(
+  { latitudes }: StoredView,
+  { type, portableType }: StoredView['columns'][number],
+): number | null {
+  const hasFloats = latitudes.includes('float');
+  const isInexact = hasFloats || latitudes.includes('quotient');
+  if (isInexact && portableType.startsWith('real')) return REAL_DIGITS;
+  if (isInexact && portableType.startsWith('double')) return DOUBLE_DIGITS;
+  const hasAnyScale = /^numeric(?:\[\])?$/.test(portableType) && !/decimal\(\d+,\d\)/.test(type);
+  if (isInexact && hasAnyScale) return hasFloats ? DOUBLE_DIGITS : QUOTIENT_DIGITS;
+  return portableType === 'numeric[]' ? Number.POSITIVE_INFINITY : null; // its elements may have trailing zeros
+}
+
+/** Each view once, although several queries may follow it. */
+export function viewsOf(
+  queries: readonly { readonly views?: readonly StoredView[] | undefined }[] = [],
+): StoredView[] {
+  const views = queries.flatMap((query) => query.views ?? []);
+  return [...new Map(views.map((view) => [view.path, view])).values()];
+}
