@@ -25,7 +25,7 @@ def walk(tree: Any) -> Iterator[Tree]:
         if isinstance(node, dict):
             yield node
             if not is_constant(node):
-                pending += [one for one in reversed(node.values()) if one and isinstance(one, (dict, list))]
+                pending += [member for member in reversed(node.values()) if member and isinstance(member, (dict, list))]
         elif isinstance(node, list):
             pending += reversed(node)
 
@@ -38,12 +38,14 @@ def is_constant(node: Tree) -> bool:
 def replaced(tree: Any, change: Callable[[Tree], Tree | None]) -> Any:
     """A copy in which the outermost nodes for which `change` returns a tree are replaced."""
     if isinstance(tree, list):
-        return [replaced(one, change) for one in tree]
+        return [replaced(item, change) for item in tree]
     if not isinstance(tree, dict):
         return tree
     if changed := change(tree):
         return changed
-    return dict(tree) if is_constant(tree) else {name: replaced(one, change) for name, one in tree.items()}
+    if is_constant(tree):
+        return dict(tree)
+    return {name: replaced(member, change) for name, member in tree.items()}
 
 
 def column(index: int) -> Tree:
@@ -52,8 +54,11 @@ def column(index: int) -> Tree:
 
 def column_index(tree: Tree) -> int | None:
     """The N of a reference to the column cN."""
-    names = tree['column_names'] if tree.get('class') == 'COLUMN_REF' else []
-    return int(names[0][1:]) if len(names) == 1 and names[0][:1] == 'c' and names[0][1:].isdigit() else None
+    if tree.get('class') != 'COLUMN_REF' or len(tree['column_names']) != 1:
+        return None
+    name = tree['column_names'][0]
+    is_numbered = name.startswith('c') and name[1:].isdigit()
+    return int(name[1:]) if is_numbered else None
 
 
 def columns_in(tree: Any) -> list[int]:
@@ -62,7 +67,12 @@ def columns_in(tree: Any) -> list[int]:
 
 def substituted(tree: Any, expression: Callable[[int], Tree]) -> Any:
     """A copy with `expression(N)` in place of each column cN."""
-    return replaced(tree, lambda one: None if (index := column_index(one)) is None else expression(index))
+
+    def change(node: Tree) -> Tree | None:
+        index = column_index(node)
+        return None if index is None else expression(index)
+
+    return replaced(tree, change)
 
 
 def function_name(tree: Tree) -> str:
@@ -71,21 +81,45 @@ def function_name(tree: Tree) -> str:
 
 
 def arguments(call: Tree) -> list[Tree]:
-    return [one['expression'] for one in call.get('arguments') or ()]
+    return [argument['expression'] for argument in call.get('arguments') or ()]
+
+
+def case_results(case: Tree) -> list[Tree]:
+    """The expressions from which a CASE chooses its value, beginning with its ELSE."""
+    return [case['else_expr'], *(check['then_expr'] for check in case['case_checks'])]
+
+
+def ctes_of(node: Tree) -> list[Tree]:
+    """The CTEs of a query's own WITH clause. Any other node has none."""
+    ctes: list[Tree] = node.get('cte_map', {}).get('map', [])
+    return ctes
+
+
+def order_keys(node: Tree) -> list[Tree]:
+    """The expressions of a query's own ORDER BY. Any other node has none."""
+    keys = []
+    for modifier in node.get('modifiers', ()):
+        keys += [order['expression'] for order in modifier.get('orders', ())]
+    return keys
 
 
 def constant_of(node: Tree) -> Any:
     """A string, boolean or integer, or a list or struct of strings. None for any other expression."""
-    if function_name(node) in ('list_value', 'struct_pack'):
-        items = [constant_of(one) for one in arguments(node)]
-        if not all(isinstance(one, str) for one in items):
+    function = function_name(node)
+    if function in ('list_value', 'struct_pack'):
+        items = [constant_of(argument) for argument in arguments(node)]
+        if not all(isinstance(item, str) for item in items):
             return None
-        names = [one['name'] for one in node['arguments']]
-        return items if function_name(node) == 'list_value' else dict(zip(names, items))
-    kind, text = (node.get('literal', {}).get(name) for name in ('kind', 'text'))
+        names = [argument['name'] for argument in node['arguments']]
+        return items if function == 'list_value' else dict(zip(names, items))
+    constant = node.get('literal', {})
+    kind = constant.get('kind')
+    text = constant.get('text')
     if kind == 'INTEGER':
         return int(text)
-    return {'STRING': text, 'BOOLEAN': str(text).lower() == 'true'}.get(kind)
+    if kind == 'BOOLEAN':
+        return str(text).lower() == 'true'
+    return text if kind == 'STRING' else None
 
 
 def member_name(tree: Tree) -> str:
@@ -107,14 +141,20 @@ def conjuncts(condition: Tree | None) -> list[Tree]:
     if condition is None:
         return []
     if condition['type'] == 'CONJUNCTION_AND':
-        return [one for child in condition['children'] for one in conjuncts(child)]
+        parts = []
+        for child in condition['children']:
+            parts += conjuncts(child)
+        return parts
     if condition['type'] == 'COMPARE_BETWEEN':
-        bounds = ('COMPARE_GREATERTHANOREQUALTO', 'lower'), ('COMPARE_LESSTHANOREQUALTO', 'upper')
         shared = {'class': 'COMPARISON', 'alias': '', 'left': condition['input']}
-        return [{**shared, 'type': kind, 'right': condition[bound]} for kind, bound in bounds]
+        return [
+            {**shared, 'type': 'COMPARE_GREATERTHANOREQUALTO', 'right': condition['lower']},
+            {**shared, 'type': 'COMPARE_LESSTHANOREQUALTO', 'right': condition['upper']},
+        ]
     return [condition]
 
 
+# The operator of each comparison, and the one that means the same with its operands swapped.
 _OPERATORS = {
     'COMPARE_EQUAL': ('=', '='),
     'COMPARE_NOT_DISTINCT_FROM': ('is', 'is'),
@@ -127,18 +167,19 @@ _OPERATORS = {
 
 def comparisons(condition: Tree | None) -> Iterator[tuple[Tree, str, Tree]]:
     """Each comparison that must hold, in both directions. 'is' stands for IS NOT DISTINCT FROM."""
-    for one in conjuncts(condition):
-        if one['class'] == 'COMPARISON' and one['type'] in _OPERATORS:
-            operator, mirrored = _OPERATORS[one['type']]
-            yield one['left'], operator, one['right']
-            yield one['right'], mirrored, one['left']
+    for part in conjuncts(condition):
+        if part['class'] == 'COMPARISON' and part['type'] in _OPERATORS:
+            operator, mirrored = _OPERATORS[part['type']]
+            yield part['left'], operator, part['right']
+            yield part['right'], mirrored, part['left']
 
 
 class Syntax:
     """Parses and prints with DuckDB's own parser."""
 
     def __init__(self, database: Database) -> None:
-        self._database, self.time_zone = database, database.time_zone
+        self._database = database
+        self.time_zone = database.time_zone
         self._template = self.parse('SELECT 1')
         self._texts: dict[str, str] = {}
 
@@ -150,12 +191,12 @@ class Syntax:
 
     def parse_part(self, sql: str, start: int, end: int, before: str = '', after: str = '') -> Tree:
         """The node of the query `before + sql[start:end] + after`. Its places, and that of an error, are in `sql`."""
-        shift = len(sql[:start].encode()) - len(before)
-        node = self._parse(before + sql[start:end] + after, sql, shift)
-        for one in walk(node):
-            if one.get('query_location', _NOWHERE) != _NOWHERE:
-                one['query_location'] = max(0, one['query_location'] + shift)
-        return node
+        shift = len(sql[:start].encode()) - len(before)  # DuckDB counts places in bytes
+        query = self._parse(before + sql[start:end] + after, sql, shift)
+        for node in walk(query):
+            if node.get('query_location', _NOWHERE) != _NOWHERE:
+                node['query_location'] = max(0, node['query_location'] + shift)
+        return query
 
     def _parse(self, query: str, sql: str, shift: int) -> Tree:
         parsed = self._serialized_tree(query)

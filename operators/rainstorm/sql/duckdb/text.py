@@ -28,11 +28,17 @@ def columns(count: int, start: int = 0) -> list[str]:
 
 
 def commas(*parts: str | Iterable[str]) -> str:
-    return ', '.join(one for part in parts for one in ([part] if isinstance(part, str) else part))
+    items: list[str] = []
+    for part in parts:
+        if isinstance(part, str):
+            items.append(part)
+        else:
+            items.extend(part)
+    return ', '.join(items)
 
 
 def as_columns(expressions: Iterable[str]) -> list[str]:
-    return [f'{one} AS c{n}' for n, one in enumerate(expressions)]
+    return [f'{expression} AS c{n}' for n, expression in enumerate(expressions)]
 
 
 def union_all(queries: Iterable[str]) -> str:
@@ -55,15 +61,25 @@ def text_variable(text: str) -> str:
 
 
 def bind(statement: str, values: Mapping[str, str]) -> str:
-    parts = statement.split('\0')
-    parts[1::2] = [parameter(name) if name[0] == '#' else values[name] for name in parts[1::2]]
+    parts = statement.split('\0')  # text and the names of parameters, in turn
+    for position in range(1, len(parts), 2):
+        name = parts[position]
+        is_variable = name[0] == '#'
+        parts[position] = parameter(name) if is_variable else values[name]
     return ''.join(parts)
 
 
 def split_variables(statement: str) -> tuple[tuple[str, ...], list[int | str]]:
     """The texts around the variables of a bound statement, and their values."""
     parts = statement.split('\0')
-    return tuple(parts[::2]), [one[2:-1].replace("''", "'") if one[1] == "'" else int(one[1:]) for one in parts[1::2]]
+    values: list[int | str] = []
+    for marked in parts[1::2]:
+        written = marked[1:]  # without the #
+        if written[0] == "'":
+            values.append(written[1:-1].replace("''", "'"))
+        else:
+            values.append(int(written))
+    return tuple(parts[::2]), values
 
 
 def with_variables(statement: str) -> str:
@@ -95,7 +111,8 @@ def distinct_names(names: Iterable[str]) -> list[str]:
     """Renames empty and repeated names as DuckDB does, ignoring case: `id`, `id_1`."""
     found: dict[str, str] = {}
     for position, name in enumerate(names):
-        candidate, number = name or f'column{position}', 0
+        candidate = name or f'column{position}'
+        number = 0
         while candidate.lower() in found:
             number += 1
             candidate = f'{name}_{number}'

@@ -64,8 +64,12 @@ class Span:
     tables: Sequence[int]
 
     def contains(self, start: str) -> str:
-        limits = [(self.after, '>'), (self.until, '<=')]
-        return ' AND '.join(f'epoch_us({start}) {sign} {limit}' for limit, sign in limits if limit is not None)
+        tests = []
+        if self.after is not None:
+            tests.append(f'epoch_us({start}) > {self.after}')
+        if self.until is not None:
+            tests.append(f'epoch_us({start}) <= {self.until}')
+        return ' AND '.join(tests)
 
     def awaited_query(self, plan: Plan) -> str:
         """A query for the open sessions that must close before the span can be forgotten."""
@@ -73,7 +77,8 @@ class Span:
         assert layout.merge is not None
         awaited = self if self.until is not None else replace(self, after=None, until=self.after)
         merged = layout.merge.replace(parameter('rows'), f'SELECT * EXCLUDE (step) FROM {self.extents}')
-        return f'FROM ({merged}) WHERE {awaited.contains(f"c{len(layout.types) - 2}")}'
+        start = f'c{len(layout.types) - 2}'
+        return f'FROM ({merged}) WHERE {awaited.contains(start)}'
 
 
 @dataclass(frozen=True)
@@ -108,23 +113,33 @@ class Handover:
 
     def nulled_columns(self, output: int) -> list[str]:
         """The columns of an output that some emitting version lacks, and therefore sets to null (4)."""
-        versions = [version for version in self.versions if version.output == output]
-        emitted = [{column.name for column in version.columns} for version in versions]
         own = set(self.plan.each_output()[output].columns)
-        if any(version.session for version in versions):
-            emitted.append(own)
-        return [name for name in sorted(own.union(*emitted)) if any(name not in names for names in emitted)]
+        emitted = []  # the columns of each version that emits rows
+        for version in self.versions:
+            if version.output != output:
+                continue
+            emitted.append({column.name for column in version.columns})
+            if version.session:  # the edited query emits too (2)
+                emitted.append(own)
+        every_column = own.union(*emitted)
+        always_filled = every_column.intersection(*emitted)
+        return sorted(every_column - always_filled)
 
     def without(self, versions: Collection[Version], spans: Collection[Span], skips: Collection[Skip]) -> Handover:
         """Also without the stores that only those versions need."""
-        graph, own = self.graph(), [store.name for store in self.plan.stores]
+        graph = self.graph()
+        own = {store.name for store in self.plan.stores}
         kept = [version for version in self.versions if version not in versions]
-        needed = {name for version in kept for name in (version.store, *graph.upstream(version.store, own))}
+        needed = set()
+        for version in kept:
+            needed.add(version.store)
+            needed.update(graph.upstream(version.store, own))
+        remaining = own | needed
         return replace(
             self,
             versions=kept,
-            spans=[span for span in self.spans if span not in spans and span.emitted in (*needed, *own)],
-            skips=[skip for skip in self.skips if skip not in skips and skip.store in (*needed, *own)],
+            spans=[span for span in self.spans if span not in spans and span.emitted in remaining],
+            skips=[skip for skip in self.skips if skip not in skips and skip.store in remaining],
             stores=[store for store in self.stores if store.name in needed],
             writers=[writer for writer in self.writers if writer.store in needed],
             reads=self.reads if kept else (),
@@ -136,7 +151,8 @@ class Handover:
             return self.plan
         layout = _ResultLayout(self.plan, self.versions)
         inputs = [_with_columns(spec, read) for spec, read in zip(self.plan.inputs, self.reads or self._no_reads)]
-        silent = {output_store(version.output) for version in self.versions if not version.session}  # (1)
+        # While an earlier version finishes its windows, the edited query emits nothing to that output (1).
+        silent = {output_store(version.output) for version in self.versions if not version.session}
         statements = []
         for writer in (*writers_of(self.plan), *self.writers):
             if writer.store in silent:
@@ -162,7 +178,7 @@ class Handover:
         return [[] for _ in self.plan.inputs]
 
     def _with_whole_windows(self, writer: Writer) -> str:
-        """(2) and (5). The rows of every session are still freed."""
+        """Its query, reading only the sessions (2) and windows (5) that count. Every session's rows are still freed."""
         layouts = {store.name: store for store in (*self.plan.stores, *self.stores)}
         filtered = {}
         for span in self.spans:
@@ -210,7 +226,8 @@ def _with_columns(spec: Input, read: Sequence[OldColumn]) -> Input:
 
 def _reading(query: str, writer: Writer, spec: Input) -> str:
     """An insertion that finds its columns where the batch of `spec` has them."""
-    names, batch = list(spec.columns), parameter(f'batch{writer.table}')
+    names = list(spec.columns)
+    batch = parameter(f'batch{writer.table}')
     if names[: len(writer.columns)] == list(writer.columns):
         return query
     moved = as_columns(f'c{names.index(name)}' for name in writer.columns)
@@ -223,35 +240,50 @@ class _ResultLayout:
 
     def __init__(self, plan: Plan, versions: Sequence[Version]) -> None:
         self._versions = {version.store: version for version in versions}
-        self._is_tagged, self._shown = bool(plan.outputs), len(plan.columns)
-        whole = Output(list(plan.columns), list(range(len(plan.stores[-1].types))), None, True, '', plan.time)
+        self._is_tagged = bool(plan.outputs)
+        self._shown = len(plan.columns)
+        own_types = plan.stores[-1].types
+        whole = Output(list(plan.columns), list(range(len(own_types))), None, True, '', plan.time)
         outputs = plan.outputs or [whole]
-        extra: dict[tuple[int, str], OldColumn] = {}
+
+        extra: dict[tuple[int, str], OldColumn] = {}  # by output and name
         for version in versions:
-            missing = (column for column in version.columns if column.name not in outputs[version.output].names)
-            extra.update(((version.output, column.name), column) for column in missing)
+            for column in version.columns:
+                if column.name not in outputs[version.output].names:
+                    extra[version.output, column.name] = column
         self._added = [column.stored_as for column in extra.values()]
-        self._types = list(plan.stores[-1].types)
-        self._types[self._shown : self._shown] = self._added
+        self._types = [*own_types[: self._shown], *self._added, *own_types[self._shown :]]
         self._outputs = [self._extended(output, number, list(extra)) for number, output in enumerate(outputs)]
-        named = {f'{number}.{name}' if plan.outputs else name: column for (number, name), column in extra.items()}
-        meanings = {name: Meaning.from_json(column.meaning) for name, column in named.items() if column.meaning}
+
+        shown_columns = dict(plan.columns)
+        meanings = dict(plan.meanings)
+        for (number, own_name), column in extra.items():
+            name = f'{number}.{own_name}' if plan.outputs else own_name
+            shown_columns[name] = column.type
+            if column.meaning:
+                meanings[name] = Meaning.from_json(column.meaning)
         self.plan = replace(
             plan,
-            columns={**plan.columns, **{name: column.type for name, column in named.items()}},
-            meanings={**plan.meanings, **meanings},
+            columns=shown_columns,
+            meanings=meanings,
             stores=[replace(plan.stores[-1], types=self._types)],
             outputs=self._outputs if plan.outputs else [],
             time=plan.time if plan.outputs else self._outputs[0].time,
         )
 
     def _extended(self, output: Output, number: int, extra: Sequence[tuple[int, str]]) -> Output:
+        """An output with its own among the `extra` columns, which all outputs' hidden ones now follow."""
         width = len(output.names)
-        own = {name: self._shown + offset for offset, (owner, name) in enumerate(extra) if owner == number}
+        added = {}  # the position of each in the store
+        for offset, (owner, name) in enumerate(extra):
+            if owner == number:
+                added[name] = self._shown + offset
         hidden = [position + len(extra) for position in output.positions[width:]]
-        time = output.time if output.time is None or output.time < width else output.time + len(own)
-        positions = [*output.positions[:width], *own.values(), *hidden]
-        return replace(output, names=[*output.names, *own], positions=positions, time=time)
+        time = output.time
+        if time is not None and time >= width:  # it is in a hidden column
+            time += len(added)
+        positions = [*output.positions[:width], *added.values(), *hidden]
+        return replace(output, names=[*output.names, *added], positions=positions, time=time)
 
     def written(self, store: str, query: str) -> tuple[str, str]:
         """The store and the query of a writer in the combined plan."""
@@ -267,7 +299,8 @@ class _ResultLayout:
         return RESULT, f'SELECT 0::UBIGINT AS h, {commas(as_columns(values))}, w FROM ({query})'
 
     def _values_of(self, version: Version) -> list[str]:
-        output, values = self._outputs[version.output], [f'NULL::{kind}' for kind in self._types]
+        output = self._outputs[version.output]
+        values = [f'NULL::{kind}' for kind in self._types]
         if output.time is not None and output.time >= len(output.names) and version.time is not None:
             position = output.positions[output.time]
             values[position] = f'TRY_CAST(c{version.time} AS {self._types[position]})'

@@ -19,17 +19,20 @@ from .store_graph import StoreGraph, output_store
 
 class KeptStores:
     def __init__(self, syntax: Syntax, running: Handover, plan: Plan) -> None:
-        self._running, self._plan = running, plan
-        self.old, self.new = running.graph(), StoreGraph.of(plan)
+        self._running = running
+        self._plan = plan
+        self.old = running.graph()
+        self.new = StoreGraph.of(plan)
         self.old_signatures = Signatures(syntax, running.plan, self.old)
         self.new_signatures = Signatures(syntax, plan, self.new)
-        unmatched: dict[str, list[str]] = {}
+        unmatched: dict[str, list[str]] = {}  # the running plan's stores, by signature
         for layout in running.plan.stores[:-1]:
             unmatched.setdefault(self.old_signatures.of_store(layout.name), []).append(layout.name)
         # For each store of the edited plan that is carried, its name in the running one (1).
         self.origins: dict[str, str] = {}
         for store in self.new.stores:
             if equal := unmatched.get(self.new_signatures.of_store(store)):
+                # Equal stores are paired in order. The last one stays, for any further new store with its signature.
                 self.origins[store] = equal.pop(0) if len(equal) > 1 else equal[0]
         self.dropped: set[str] = set()
 
@@ -39,7 +42,7 @@ class KeptStores:
 
     @property
     def reloads(self) -> bool:
-        """(2)"""
+        """Whether the engine must send the looked-up files again (2)."""
         return any(self.is_reloaded(self.new, store) and store not in self.origins for store in self.new.stores)
 
     def state_of(self, graph: StoreGraph, store: str) -> set[str]:
@@ -53,24 +56,36 @@ class KeptStores:
 
     def differences(self, output: int) -> tuple[set[str], set[str]]:
         """The state that an output has only in the running plan, and only in the edited one."""
-        before, after = (self.state_of(graph, output_store(output)) for graph in (self.old, self.new))
+        before = self.state_of(self.old, output_store(output))
+        after = self.state_of(self.new, output_store(output))
         lost = before.difference(self.origins.get(store) for store in after)
-        return lost, {store for store in after if self.origins.get(store) not in before}
+        gained = {store for store in after if self.origins.get(store) not in before}
+        return lost, gained
 
     def drop(self, stores: Iterable[str]) -> None:
-        """(3). An `output_store` counts as one that gets retractions."""
-        waiting, seen = list(stores), set[str]()
+        """Lets stores start empty, with those that must follow them (3)."""
+        emptied = self._with_senders_of_retractions(stores)
+        for store in emptied:
+            if store in self.origins and not self.new.is_transient(store):
+                self.dropped.add(store)
+        downstream = {store for store in self.origins if not self.dropped.isdisjoint(self.new.upstream(store))}
+        if downstream - self.dropped - emptied:
+            self.dropped |= downstream
+            self.drop(store for store in downstream if not self.new.is_transient(store))
+
+    def _with_senders_of_retractions(self, stores: Iterable[str]) -> set[str]:
+        """An `output_store` counts as one that gets retractions."""
+        found = set()
+        waiting = list(stores)
         while waiting:
             store = waiting.pop()
-            if store not in seen:
-                seen.add(store)
-                if store not in self._plan.insert_only:
-                    waiting += [name for writer in self.new.writers_to(store) for name in writer.follows]
-        self.dropped |= {store for store in seen if store in self.origins and not self.new.is_transient(store)}
-        further = {store for store in self.origins if not self.dropped.isdisjoint(self.new.upstream(store))}
-        if further - self.dropped - seen:
-            self.dropped |= further
-            self.drop(store for store in further if not self.new.is_transient(store))
+            if store in found:
+                continue
+            found.add(store)
+            if store not in self._plan.insert_only:
+                for writer in self.new.writers_to(store):
+                    waiting += writer.follows
+        return found
 
     @property
     def carried(self) -> dict[str, str]:

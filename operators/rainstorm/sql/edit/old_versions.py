@@ -13,11 +13,11 @@ from dataclasses import asdict, replace
 
 from ..._time import iso
 from ..duckdb.syntax import Syntax
-from ..plan import Plan
+from ..plan import Closing, Plan
 from .handover import Handover, OldColumn, Span, Version
 from .kept_stores import KeptStores
 from .partial_windows import PartialWindows
-from .store_graph import Session, StoreGraph, output_store
+from .store_graph import Session, StoreGraph, Writer, output_store
 from .window_ends import WindowEnds
 
 _NEEDS_HISTORY = 'needs earlier rows, as a deduplication, a running total or a join does, and the edit changes it'
@@ -34,7 +34,10 @@ class OldVersions:
         self, syntax: Syntax, running: Handover, plan: Plan, stores: KeptStores, newest: Sequence[int | None]
     ) -> None:
         self._ends = WindowEnds(syntax)
-        self._running, self._plan, self._stores, self._newest = running, plan, stores, newest
+        self._running = running
+        self._plan = plan
+        self._stores = stores
+        self._newest = newest
         self._versions: list[Version] = []
         self._spans = {span.emitted: span for span in running.spans}
         self.partial = PartialWindows(self._ends, running, plan, stores, newest)
@@ -59,11 +62,13 @@ class OldVersions:
         """Lets the running version of an output finish, and describes that. Raises Inexact."""
         stores = self._stores
         lost, gained = stores.differences(output)
-        tables = sorted(stores.old.tables(output_store(output), True) | stores.new.tables(output_store(output), True))
-        tables = [table for table in tables if self._plan.inputs[table].is_timed]
+        old_tables = stores.old.tables(output_store(output), only_followed=True)
+        new_tables = stores.new.tables(output_store(output), only_followed=True)
+        tables = [table for table in sorted(old_tables | new_tables) if self._plan.inputs[table].is_timed]
         # With no rows so far, the checks must still hold for those that arrive before the switch.
         times = [time for table in tables if (time := self._newest[table]) is not None]
-        old_sessions, new_sessions = stores.old.sessions(lost), stores.new.sessions(gained)
+        old_sessions = stores.old.sessions(lost)
+        new_sessions = stores.new.sessions(gained)
         if not (old_sessions or new_sessions):
             versions = [self._finish_windows(output, tables, max(times, default=0))]
         elif _is_one_session(old_sessions, lost) and _is_one_session(new_sessions, gained):
@@ -78,14 +83,18 @@ class OldVersions:
 
     def _finish_windows(self, output: int, tables: list[int], newest: int) -> Version:
         """If an earlier edit is still pending, the version before it continues, and the one between is dropped."""
-        stores, pending = self._stores, self._pending(output)
+        stores = self._stores
+        pending = self._pending(output)
         lost, gained = stores.differences(output)
-        if not all(map(stores.old.window_bounds, lost)) or not all(store in self._plan.closings for store in gained):
+        loses_only_windows = all(stores.old.window_bounds(store) for store in lost)
+        gains_only_windows = all(store in self._plan.closings for store in gained)
+        if not (loses_only_windows and gains_only_windows):
             raise Inexact(_NEEDS_HISTORY)
         if any(version.session for version in pending):
             raise Inexact('is still finishing the sessions of an earlier edit')
         version = pending[0] if pending else self._version(output, tables)
-        old, new = _windows(stores.old, version.store), _windows(stores.new, output_store(output))
+        old = _windows(stores.old, version.store)
+        new = _windows(stores.new, output_store(output))
         if not (old and new):
             raise Inexact('would switch between single rows and windows')
         start = max(newest, version.until) if pending else newest
@@ -97,7 +106,9 @@ class OldVersions:
         until = self._ends.common_end([*old.values(), *new.values()], start)
         if until is None:
             raise Inexact('would have windows that never end together with the present ones')
-        if self._open_keys(stores.old, old, until).isdisjoint(self._open_keys(stores.new, new, until)):
+        old_keys = self._open_keys(stores.old, old, until)
+        new_keys = self._open_keys(stores.new, new, until)
+        if old_keys.isdisjoint(new_keys):  # the new windows would not continue where the old ones stop
             until = self._end_before_longer(old, new, newest) if len(tables) == 1 else None
         if until is None:
             raise Inexact('would have windows of another length or offset, which repeat or skip some starts')
@@ -105,21 +116,32 @@ class OldVersions:
 
     def _end_before_longer(self, old: Mapping[str, Sequence[str]], new: Collection[str], newest: int) -> int | None:
         """For a single operator with a single bound. Its store must begin empty, so that it skips the old starts."""
-        bounds = [bound for own in old.values() for bound in own]
-        closings = [closing for store in new for closing in self._plan.closings.get(store, ())]
-        if len(bounds) != 1 or len(closings) != 1 or any(store in self._stores.carried for store in new):
+        bounds: list[str] = []
+        for store_bounds in old.values():
+            bounds += store_bounds
+        closings: list[Closing] = []
+        for store in new:
+            closings += self._plan.closings.get(store, ())
+        begins_empty = self._stores.carried.keys().isdisjoint(new)
+        if len(bounds) != 1 or len(closings) != 1 or not begins_empty:
             return None
         return self._ends.end_before_longer(bounds[0], closings[0], newest)
 
     def _open_keys(self, graph: StoreGraph, windows: Mapping[str, Sequence[str]], time: int) -> set[str | None]:
         """The bounds of the first window that is still open at a time, in the last operators."""
-        earlier = {name for store in windows for name in graph.upstream(store)}
-        return {value for store in windows.keys() - earlier for value in self._ends.values(windows[store], time)}
+        earlier = set()
+        for store in windows:
+            earlier.update(graph.upstream(store))
+        keys = set()
+        for store in windows.keys() - earlier:
+            keys.update(self._ends.values(windows[store], time))
+        return keys
 
     def _finish_sessions(
         self, output: int, sessions: tuple[Session, Session], tables: list[int], times: Sequence[int]
     ) -> Version:
-        stores, (old, new) = self._stores, sessions
+        stores = self._stores
+        old, new = sessions
         is_shared = old.held in stores.origins.values() or new.held in stores.origins
         if is_shared or stores.old_signatures.of_session(old) != stores.new_signatures.of_session(new):
             raise Inexact('would find other sessions, because their rows, key or gap change')
@@ -136,7 +158,8 @@ class OldVersions:
 
     def _version(self, output: int, tables: list[int]) -> Version:
         plan = self._running.plan
-        described, types = plan.each_output()[output], plan.stores[-1].types
+        described = plan.each_output()[output]
+        types = plan.stores[-1].types
         places = plan.outputs[output].positions if plan.outputs else range(len(types))
         shown = []
         for place, (name, kind) in zip(places, described.columns.items()):
@@ -147,43 +170,72 @@ class OldVersions:
 
     def handover(self) -> tuple[Handover, dict[str, str]]:
         """Also returns, for each of its stores that starts with rows, the name in the running plan."""
-        graph, carried = self._stores.old, self._stores.carried
+        graph = self._stores.old
+        carried = self._stores.carried
+        # From each name in the running plan to that in the combined one. Of several heirs of a store, the first counts.
         names = {origin: store for store, origin in reversed(carried.items())}
-        needed = {name for version in self._versions for name in graph.upstream(version.store, names)}
-        in_order = [store for store in graph.stores if store in needed]
-        own = {store: f'earlier{number}' for number, store in enumerate(in_order)}
+        own = self._own_stores(shared=names)
         roots = {version.store: f'version{number}' for number, version in enumerate(self._versions)}
-        names.update({**own, **roots})
+        names.update(own)
+        names.update(roots)
+
+        versions = []
+        for version in self._versions:
+            versions.append(replace(version, store=names[version.store], session=names.get(version.session, '')))
         writers = [writer.renamed(names) for writer in graph.writers if writer.store in own or writer.store in roots]
         spans = [_renamed(span, names) for span in self._spans.values() if span.emitted in own]
         skips = [replace(skip, store=own[skip.store]) for skip in self._running.skips if skip.store in own]
-        versions = [replace(one, store=names[one.store], session=names.get(one.session, '')) for one in self._versions]
-        functions = {**self._running.functions, **self._running.plan.functions}
-        called = {name: code for name, code in functions.items() if any(_calls(one.query, name) for one in writers)}
         handover = Handover(
-            self._plan,
-            versions,
-            [*spans, *self.partial.spans],
-            [replace(graph.stores[store], name=name) for store, name in own.items()],
-            writers,
-            self._reads() if versions else (),
-            bool(versions) and (self._running.needs_order or self._running.plan.needs_order),
-            called,
-            [*skips, *self.partial.skips],
+            plan=self._plan,
+            versions=versions,
+            spans=[*spans, *self.partial.spans],
+            stores=[replace(graph.stores[store], name=name) for store, name in own.items()],
+            writers=writers,
+            reads=self._reads() if versions else (),
+            needs_order=bool(versions) and (self._running.needs_order or self._running.plan.needs_order),
+            functions=self._functions_called_by(writers),
+            skips=[*skips, *self.partial.skips],
         )
-        return handover, {**carried, **{name: store for store, name in own.items()}}
+        origins = dict(carried)
+        for store, name in own.items():
+            origins[name] = store
+        return handover, origins
+
+    def _own_stores(self, shared: Collection[str]) -> dict[str, str]:
+        """A new name for each store that the versions need, apart from those that they share with the edited plan."""
+        graph = self._stores.old
+        needed = set()
+        for version in self._versions:
+            needed.update(graph.upstream(version.store, stops_at=shared))
+        in_order = [store for store in graph.stores if store in needed]
+        return {store: f'earlier{number}' for number, store in enumerate(in_order)}
+
+    def _functions_called_by(self, writers: Sequence[Writer]) -> dict[str, str]:
+        functions = {**self._running.functions, **self._running.plan.functions}
+        called = {}
+        for name, code in functions.items():
+            if any(_calls(writer.query, name) for writer in writers):
+                called[name] = code
+        return called
 
     def _reads(self) -> list[list[OldColumn]]:
         """For each table, the columns of the batches from which the versions get their rows."""
-        graph, running = self._stores.old, self._running.combined()
-        used = {name for version in self._versions for name in (version.store, *graph.upstream(version.store))}
+        graph = self._stores.old
+        used = set()
+        for version in self._versions:
+            used.add(version.store)
+            used.update(graph.upstream(version.store))
         reads = []
-        for table, spec in enumerate(running.inputs):
-            writers = (writer for writer in graph.writers if writer.table == table and writer.store in used)
-            names = dict.fromkeys(name for writer in writers for name in writer.columns)
-            meanings = {name: asdict(meaning) for name, meaning in spec.meanings.items()}
-            read = (OldColumn(name, spec.columns[name], meanings.get(name), name in spec.inferred) for name in names)
-            reads.append(list(read))
+        for table, spec in enumerate(self._running.combined().inputs):
+            names: list[str] = []
+            for writer in graph.writers:
+                if writer.table == table and writer.store in used:
+                    names += writer.columns
+            read = []
+            for name in dict.fromkeys(names):
+                meaning = asdict(spec.meanings[name]) if name in spec.meanings else None
+                read.append(OldColumn(name, spec.columns[name], meaning, name in spec.inferred))
+            reads.append(read)
         return reads
 
 

@@ -26,11 +26,16 @@ class PartialWindows:
     def __init__(
         self, ends: WindowEnds, running: Handover, plan: Plan, stores: KeptStores, newest: Sequence[int | None]
     ) -> None:
-        self._ends, self._running, self._plan, self._stores, self._newest = ends, running, plan, stores, newest
+        self._ends = ends
+        self._running = running
+        self._plan = plan
+        self._stores = stores
+        self._newest = newest
 
     @cached_property
     def skips(self) -> list[Skip]:
-        carried, earlier = self._stores.carried, {skip.store: skip for skip in self._running.skips}
+        carried = self._stores.carried
+        earlier = {skip.store: skip for skip in self._running.skips}
         skips = [replace(earlier[origin], store=store) for store, origin in carried.items() if origin in earlier]
         for store, closings in self._plan.closings.items():
             newest = self._newest_in(store)
@@ -43,7 +48,8 @@ class PartialWindows:
 
     @cached_property
     def spans(self) -> list[Span]:
-        carried, earlier = self._stores.carried, {span.extents: span for span in self._running.spans}
+        carried = self._stores.carried
+        earlier = {span.extents: span for span in self._running.spans}
         spans = []
         for session in self._stores.new.sessions(self._stores.new.stores):
             if session.extents in carried:
@@ -64,7 +70,8 @@ class PartialWindows:
         due = self._ends.passing(closing, last, newest)
         if due is None:
             return None
-        after, tables = self._ends.microseconds(last), self._timed_tables(session.extents)
+        after = self._ends.microseconds(last)
+        tables = self._timed_tables(session.extents)
         return Span(session.held, session.extents, session.emitted, after, None, due, tables)
 
     def describe(self, output: int) -> list[str]:

@@ -59,12 +59,15 @@ class Rows:
     @property
     def selection(self) -> str:
         """Which rows there are. DuckDB adds the OR of a view's readers to the view, so an implied OR does not count."""
-        certain = frozenset[str]().union(*(min(condition) for condition in self.conditions if len(condition) == 1))
-        open_choices = [
-            sorted(map(sorted, condition))
-            for condition in self.conditions
-            if not any(tests <= certain for tests in condition)
-        ]
+        certain: set[str] = set()  # the tests that every row has passed
+        for condition in self.conditions:
+            if len(condition) == 1:
+                certain.update(*condition)
+        open_choices = []
+        for condition in self.conditions:
+            is_implied = any(tests <= certain for tests in condition)
+            if not is_implied:
+                open_choices.append(sorted(map(sorted, condition)))
         return digest(self.source, sorted(certain), sorted(open_choices))
 
     @property
@@ -72,19 +75,23 @@ class Rows:
         return digest(self.selection, [(column.name, column.value) for column in self.columns])
 
     def value(self, *path: str) -> str:
+        """The signature of a reference such as `t.c0.field` or `c0.field`."""
         for column in self.columns:
             if (column.table, column.name) == path[:2]:
                 return digest(column.value, path[2:]) if path[2:] else column.value
         for column in self.columns:
             if column.name == path[0]:
                 return digest(column.value, path[1:]) if path[1:] else column.value
-        is_parameter = path[0].startswith('$')
-        return digest(path, [column.value for column in self.columns if column.name == _OTHERS and not is_parameter])
+        if path[0].startswith('$'):  # a parameter depends on no column
+            return digest(path, [])
+        return digest(path, [column.value for column in self.columns if column.name == _OTHERS])
 
 
 class Signatures:
     def __init__(self, syntax: Syntax, plan: Plan, graph: StoreGraph) -> None:
-        self._syntax, self._plan, self._graph = syntax, plan, graph
+        self._syntax = syntax
+        self._plan = plan
+        self._graph = graph
         self._trees: dict[str, Tree] = {}
         self._written: dict[str, list[Rows]] = {}
         # The same for a store in a cycle, by the path to it, and with the `_cycle_start` that it has caused.
@@ -101,7 +108,10 @@ class Signatures:
         described = self._plan.each_output()[number]
         positions = self._plan.outputs[number].positions if self._plan.outputs else range(len(described.columns))
         shown = [f'c{position}' for position, _ in zip(positions, described.columns)]
-        written = [[rows.selection, *map(rows.value, [*shown, 'w'])] for rows in self._writes(output_store(number))]
+        written = []
+        for rows in self._writes(output_store(number)):
+            values = [rows.value(name) for name in (*shown, 'w')]
+            written.append([rows.selection, *values])
         return digest(list(described.columns.items()), written)
 
     def of_session(self, session: Session) -> str:
@@ -117,6 +127,7 @@ class Signatures:
         return self._query(self._tree(query)).whole
 
     def _tree(self, query: str) -> Tree:
+        """Parses a statement. Each parameter becomes a name that begins with $."""
         if query not in self._trees:
             parts = query.split('\0')
             parts[1::2] = [identifier(f'${name}') for name in parts[1::2]]
@@ -136,7 +147,8 @@ class Signatures:
         self._cycle_start = depth + 1
         written = [self._query(self._tree(writer.query)) for writer in self._graph.writers_to(store)]
         self._path.pop()
-        is_in_cycle = any(store in self._graph.upstream(other) for other in self._graph.upstream(store) - {store})
+        others = self._graph.upstream(store) - {store}
+        is_in_cycle = any(store in self._graph.upstream(other) for other in others)
         if not is_in_cycle and self._cycle_start >= depth:
             self._written[store] = written
         else:
@@ -145,7 +157,8 @@ class Signatures:
         return written
 
     def _store(self, store: str) -> Rows:
-        layout, writers = self._graph.stores[store], self._graph.writers_to(store)
+        layout = self._graph.stores[store]
+        writers = self._graph.writers_to(store)
         names = ['h', *columns(len(layout.types)), 'w', 'step']
         tables = self._graph.tables(store)
         is_reloaded = bool(tables) and all(self._plan.inputs[table].is_versioned for table in tables)
@@ -169,7 +182,7 @@ class Signatures:
     def _batch(self, table: int) -> Rows:
         spec = self._plan.inputs[table]
         names = list(spec.columns)
-        key = [names[position] for position in spec.key if spec.changing]
+        key = [names[position] for position in spec.key] if spec.changing else []
         source = digest(spec.name, key, spec.changing, spec.has_null_keys, bool(spec.other_changes))
         typed = [Column('', f'c{place}', digest(source, *item)) for place, item in enumerate(spec.columns.items())]
         return Rows(source, (*typed, Column('', _OTHERS, source)))
@@ -187,14 +200,17 @@ class Signatures:
         rows = self._table(node['from_table'], Rows('', ()))
         tests = [self._condition(test, rows) for test in conjuncts(node['where_clause'])]
         rows = replace(rows, conditions=rows.conditions.union(tests))
-        selected = [column for item in node['select_list'] for column in self._selected(item, rows)]
+        selected = []
+        for item in node['select_list']:
+            selected += self._selected(item, rows)
         if self._only_nets(node):
             kept = [Column('', column.name, rows.value(column.name)) for column in selected]
             return replace(rows, columns=tuple(kept))
         if not _changes_rows(node):
             return replace(rows, columns=tuple(selected))
-        clauses = self._value([node[name] for name in (*_GROUPING_CLAUSES, 'aggregate_handling')], rows)
-        return Rows.opaque(digest(rows.selection, selected, clauses), [column.name for column in selected])
+        clauses = [node[name] for name in (*_GROUPING_CLAUSES, 'aggregate_handling')]
+        source = digest(rows.selection, selected, self._value(clauses, rows))
+        return Rows.opaque(source, [column.name for column in selected])
 
     def _only_nets(self, node: Tree) -> bool:
         """Whether it is `text.consolidated`, which leaves the weight of each row as it is."""
@@ -205,7 +221,11 @@ class Signatures:
 
     def _condition(self, test: Tree, rows: Rows) -> Condition:
         choices = test['children'] if test['type'] == 'CONJUNCTION_OR' else [test]
-        return frozenset(frozenset(self._value(part, rows) for part in conjuncts(choice)) for choice in choices)
+        alternatives = set()
+        for choice in choices:
+            tests = frozenset(self._value(part, rows) for part in conjuncts(choice))
+            alternatives.add(tests)
+        return frozenset(alternatives)
 
     def _selected(self, item: Tree, rows: Rows) -> list[Column]:
         if item['class'] != 'STAR':
@@ -232,12 +252,15 @@ class Signatures:
             rows = self._named(table['table_name'])
         else:
             rows = Rows.opaque(self._value({**table, 'column_name_alias': []}, outer))
-        aliases, found = table.get('column_name_alias', []), list(rows.columns)
-        if any(column.name == _OTHERS for column in found[: len(aliases)]):
+        aliases = table.get('column_name_alias', [])
+        renames_unknown_columns = any(column.name == _OTHERS for column in rows.columns[: len(aliases)])
+        if renames_unknown_columns:
             rows = Rows.opaque(rows.whole, [*aliases, _OTHERS])
-            found = list(rows.columns)
-        found[: len(aliases)] = [column._replace(name=name) for column, name in zip(found, aliases)]
-        return replace(rows, columns=tuple(column._replace(table=table['alias']) for column in found))
+        renamed = []
+        for position, column in enumerate(rows.columns):
+            name = aliases[position] if position < len(aliases) else column.name
+            renamed.append(Column(table['alias'], name, column.value))
+        return replace(rows, columns=tuple(renamed))
 
     def _named(self, name: str) -> Rows:
         if name.startswith('$batch'):
@@ -245,7 +268,8 @@ class Signatures:
         return self._store(name) if name in self._graph.stores else Rows.opaque(name)
 
     def _join(self, table: Tree) -> Rows:
-        kind, left = table['join_type'], self._table(table['left'], Rows('', ()))
+        kind = table['join_type']
+        left = self._table(table['left'], Rows('', ()))
         if kind == 'SEMI' and table['using_columns'] == ['h']:  # `text.with_keys_of` only saves work
             return left
         right = self._table(table['right'], left)
@@ -260,6 +284,7 @@ class Signatures:
         return replace(left if kind in ('SEMI', 'ANTI') else both, source=source)
 
     def _value(self, tree: Any, rows: Rows) -> str:
+        """The signature of an expression over `rows`, whatever names it uses for their columns."""
         if isinstance(tree, list):
             return digest([self._value(item, rows) for item in tree])
         if not isinstance(tree, dict):
@@ -272,6 +297,7 @@ class Signatures:
         return digest(members, self._code_of(tree))
 
     def _literally(self, tree: Any) -> str:
+        """The signature of a tree that is not understood. Only its tables are resolved."""
         if isinstance(tree, list):
             return digest([self._literally(item) for item in tree])
         if not isinstance(tree, dict):
@@ -283,13 +309,20 @@ class Signatures:
 
     def _code_of(self, call: Tree) -> str | None:
         """The digest of a Python function."""
-        name = function_name(call)
-        return next((code for own, code in self._plan.functions.items() if own.lower() == name), None)
+        called = function_name(call)
+        for name, code in self._plan.functions.items():
+            if name.lower() == called:
+                return code
+        return None
 
 
 def _changes_rows(select: Tree) -> bool:
     """Whether a SELECT does more than filter and project. The `copy` of `text.expanded` only spells out a weight."""
     if any(select[name] for name in _GROUPING_CLAUSES) or select['aggregate_handling'] != 'STANDARD_HANDLING':
         return True
-    nodes = walk([item for item in select['select_list'] if item['alias'] != 'copy'])
-    return any(node.get('class') == 'WINDOW' or function_name(node) in (*AGGREGATES, *_UNNESTING) for node in nodes)
+    items = [item for item in select['select_list'] if item['alias'] != 'copy']
+    for node in walk(items):
+        name = function_name(node)
+        if node.get('class') == 'WINDOW' or name in AGGREGATES or name in _UNNESTING:
+            return True
+    return False

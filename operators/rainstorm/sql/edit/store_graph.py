@@ -67,6 +67,7 @@ def writers_of(plan: Plan) -> list[Writer]:
     for table, spec in enumerate(plan.inputs):
         writers += [Writer(store, query, (), table, list(spec.columns)) for store, query in spec.inserts]
     writers += [Writer(statement.store, statement.query, statement.causes) for statement in plan.statements]
+    # With several outputs, the last column of the result's store has the number of a row's output.
     tag = re.compile(rf'(\d+)::INTEGER AS c{len(plan.stores[-1].types) - 1}, w FROM ')
     for position, writer in enumerate(writers):
         if writer.store == RESULT:
@@ -108,7 +109,8 @@ class StoreGraph:
     def upstream(self, store: str, stops_at: Iterable[str] = (), only_followed: bool = False) -> set[str]:
         """The stores on which the rows of one depend, apart from `stops_at` and what only those read."""
         found: set[str] = set()
-        waiting, stops = [store], set(stops_at)
+        waiting = [store]
+        stops = set(stops_at)
         while waiting:
             for writer in self.writers_to(waiting.pop()):
                 further = set(writer.follows if only_followed else writer.reads) - found - stops
@@ -119,7 +121,12 @@ class StoreGraph:
     def tables(self, store: str, only_followed: bool = False) -> set[int]:
         """The numbers of the tables on which the rows of a store depend."""
         names = {store, *self.upstream(store, only_followed=only_followed)}
-        return {writer.table for name in names for writer in self.writers_to(name) if writer.table is not None}
+        tables = set()
+        for name in names:
+            for writer in self.writers_to(name):
+                if writer.table is not None:
+                    tables.add(writer.table)
+        return tables
 
     def is_transient(self, store: str) -> bool:
         """Whether each of its rows dies in its flush."""
@@ -128,7 +135,9 @@ class StoreGraph:
     def window_bounds(self, store: str) -> list[str]:
         """For a store whose keys are emitted once and then freed: the floors of its key, in terms of `WATERMARK`."""
         dead = self.stores[store].dead or ''
-        closing = f'FROM {store} WHERE {dead.replace(f"{BEFORE}.", f"{NOW}.")} AND NOT {dead}'
+        # Such a store has a reader that selects the rows which die in this flush.
+        dead_now = dead.replace(f'{BEFORE}.', f'{NOW}.')
+        closing = f'FROM {store} WHERE {dead_now} AND NOT {dead}'
         if not dead or not any(closing in writer.query for writer in self.writers):
             return []
         return [_ANY_WATERMARK.sub(WATERMARK, bound) for bound in _BOUND.findall(dead)]
@@ -140,5 +149,6 @@ class StoreGraph:
                 summary = self.writers_to(extents)[0]
                 (held,) = summary.reads
                 (emitted,) = self.writers_to(held)[-1].reads
-                found.append(Session(held, extents, emitted, _SESSION_TIME.findall(summary.query)[0], int(gap[1])))
+                time = _SESSION_TIME.findall(summary.query)[0]
+                found.append(Session(held, extents, emitted, time, int(gap[1])))
         return found

@@ -97,7 +97,8 @@ def plan_transition(edit: Edit) -> Transition:
 
 def _obstacles_in_shape(old: Plan, new: Plan) -> list[Obstacle]:
     problems = []
-    before, after = ([spec.name for spec in plan.inputs] for plan in (old, new))
+    before = [spec.name for spec in old.inputs]
+    after = [spec.name for spec in new.inputs]
     if before != after:
         problems.append(f'the query read {", ".join(before)}, and would now read {", ".join(after)}')
     if len(old.each_output()) != len(new.each_output()):
@@ -109,32 +110,38 @@ def _obstacles_in_shape(old: Plan, new: Plan) -> list[Obstacle]:
 
 class _Decision:
     def __init__(self, syntax: Syntax, edit: Edit) -> None:
-        self._edit, self._stores = edit, KeptStores(syntax, edit.running, edit.plan)
+        self._edit = edit
+        self._stores = KeptStores(syntax, edit.running, edit.plan)
         self._versions = OldVersions(syntax, edit.running, edit.plan, self._stores, edit.newest)
         self._obstacles: list[Obstacle] = []
         self._described = list(zip(edit.running.plan.each_output(), edit.plan.each_output()))
 
     def transition(self) -> Transition:
-        edit, stores = self._edit, self._stores
         self._check_tables()
+        self._drop_state()
+        changes = [self._output(number) for number in range(len(self._edit.outputs))]
+        handover, origins = self._versions.handover()
+        self._check_old_versions(handover)
+        outputs = [replace(change, nulled=handover.nulled_columns(number)) for number, change in enumerate(changes)]
+
+        stores = self._stores
+        # Each reader must get a waiting row exactly once, which only a store of the edited plan guarantees.
+        shared = set(origins.values()).intersection(stores.carried.values())
+        transient = {store for store in stores.old.stores if stores.old.is_transient(store)}
+        if stores.reloads:
+            reloaded = {store for store in stores.old.stores if stores.is_reloaded(stores.old, store)}
+            origins = {store: origin for store, origin in origins.items() if origin not in reloaded}
+        obstacles = list(dict.fromkeys(self._obstacles))
+        return Transition(handover, outputs, obstacles, origins, needs_flush=transient - shared, reloads=stores.reloads)
+
+    def _drop_state(self) -> None:
+        edit, stores = self._edit, self._stores
         # Only a change drops state, so that a repeated command does not drop it again.
         changed = [number for number in range(len(edit.outputs)) if self._is_changed(number)]
         for number in changed:
             stores.drop(stores.new.upstream(output_store(number)).intersection(edit.named_stores))
             if number in edit.named or number in edit.covered:
                 self._drop_output(number)
-        outputs = [self._output(number) for number in range(len(edit.outputs))]
-        handover, origins = self._versions.handover()
-        self._check_old_versions(handover)
-        outputs = [replace(change, nulled=handover.nulled_columns(number)) for number, change in enumerate(outputs)]
-        carried = set(origins.values())
-        reloaded = {store for store in stores.old.stores if stores.reloads and stores.is_reloaded(stores.old, store)}
-        # Each reader must get a waiting row exactly once, which only a store of the edited plan guarantees.
-        shared = carried.intersection(stores.carried.values())
-        needs_flush = {store for store in stores.old.stores if stores.old.is_transient(store)} - shared
-        origins = {store: origin for store, origin in origins.items() if origin not in reloaded}
-        obstacles = list(dict.fromkeys(self._obstacles))
-        return Transition(handover, outputs, obstacles, origins, needs_flush, stores.reloads)
 
     def _refuse(self, problem: str, remedy: str = UNDO) -> None:
         self._obstacles.append(Obstacle(problem, remedy))
@@ -164,7 +171,8 @@ class _Decision:
             stores.drop([store])
 
     def _output(self, number: int) -> OutputChange:
-        edit, stores, name = self._edit, self._stores, self._edit.outputs[number]
+        edit, stores = self._edit, self._stores
+        name = edit.outputs[number]
         is_changed = self._is_changed(number)
         has_lost_state = not stores.dropped.isdisjoint(stores.new.upstream(output_store(number)))
         self._check_lookups(number)
@@ -199,7 +207,8 @@ class _Decision:
         """They change which rows an output gets, but none of its statements."""
         notes = []
         for table in sorted(self._stores.new.tables(output_store(number))):
-            name, (old, new) = self._edit.plan.inputs[table].name, self._edit.lateness[table]
+            name = self._edit.plan.inputs[table].name
+            old, new = self._edit.lateness[table]
             if old is not None and new is not None and old != new:
                 notes.append(f'the lateness of {name} changes from {old / 1e6:.15g}s to {new / 1e6:.15g}s')
         return notes
@@ -225,24 +234,28 @@ class _Decision:
 
     def _can_restart(self, number: int) -> bool:
         """Whether the rows from now on are enough to give a changed output a meaning."""
-        edit, name, count = self._edit, self._edit.outputs[number], len(self._obstacles)
+        edit = self._edit
+        name = edit.outputs[number]
+        earlier_obstacles = len(self._obstacles)
         old, new = self._described[number]
         if old.append_only != new.append_only:
             self._refuse(f'{name} would switch between plain rows and results that change')
         elif old.key != new.key and (new.is_maintained or not new.append_only):
             self._refuse(f'the rows of {name} would be identified by other columns')
         tables = sorted(self._stores.new.tables(output_store(number), only_followed=True))
-        for spec in (edit.plan.inputs[table] for table in tables):
+        for table in tables:
+            spec = edit.plan.inputs[table]
             if spec.changing or spec.is_versioned:
                 problem = f'{name} depends on the present rows of {spec.name}, which may still be updated or deleted'
                 self._refuse(problem, 'run `rainstorm update` without --from-now to build a new version')
         if not any(edit.followed[table] for table in tables):
             self._refuse(f'{name} reads no followed source, so the edit would have no effect on it')
-        return len(self._obstacles) == count
+        return len(self._obstacles) == earlier_obstacles
 
     def _check_lookups(self, number: int) -> None:
         """A table that is not sent again must keep its stores."""
-        edit, stores, store = self._edit, self._stores, output_store(number)
+        edit, stores = self._edit, self._stores
+        store = output_store(number)
         looked_up = stores.looked_up(number)
         for name in sorted(stores.new.upstream(store).difference(stores.carried)):
             tables = sorted(stores.new.tables(name))
@@ -251,29 +264,47 @@ class _Decision:
                 listed = ', '.join(edit.plan.inputs[table].name for table in tables)
                 problem = f'the job has stored only the rows and columns of {listed} that the running query needs'
                 self._refuse(problem, f'read {listed} with the same columns, filter and join key as before')
-        for table in sorted(stores.new.tables(store, only_followed=True)) if stores.reloads else ():
-            if edit.plan.inputs[table].is_versioned:
-                self._refuse(f'{edit.plan.inputs[table].name} is also read outside lookup(), so its columns must stay')
+        if not stores.reloads:
+            return
+        for table in sorted(stores.new.tables(store, only_followed=True)):
+            spec = edit.plan.inputs[table]
+            if spec.is_versioned:
+                self._refuse(f'{spec.name} is also read outside lookup(), so its columns must stay')
 
     def _check_old_versions(self, handover: Handover) -> None:
+        """They run beside the edited query, so they get its input columns and functions, and write to its outputs."""
+        self._check_old_inputs(handover)
+        self._check_old_functions(handover)
+        self._check_old_outputs(handover)
+
+    def _check_old_inputs(self, handover: Handover) -> None:
         edit = self._edit
-        names = ' '.join(dict.fromkeys(f'--drop-state {edit.outputs[one.output]}' for one in handover.versions))
-        remedy = f'{UNDO}, or pass {names} to give up the open windows'
-        if not all(self._is_changed(version.output) for version in handover.versions):
+        if all(self._is_changed(version.output) for version in handover.versions):
+            options = dict.fromkeys(f'--drop-state {edit.outputs[version.output]}' for version in handover.versions)
+            remedy = f'{UNDO}, or pass {" ".join(options)} to give up the open windows'
+        else:  # --drop-state applies only to what this edit changes
             remedy = f'{UNDO} until those windows have closed'
         for spec, read in zip(edit.plan.inputs, handover.reads):
-            for column in (column for column in read if spec.columns.get(column.name, column.type) != column.type):
-                self._refuse(f'the open windows need {column.name} of {spec.name} as {column.type}', remedy)
+            for column in read:
+                if spec.columns.get(column.name, column.type) != column.type:
+                    self._refuse(f'the open windows need {column.name} of {spec.name} as {column.type}', remedy)
+
+    def _check_old_functions(self, handover: Handover) -> None:
         for function, code in handover.functions.items():
-            if edit.plan.functions.get(function) != code:
+            if self._edit.plan.functions.get(function) != code:
                 problem = f'the open windows need the function {function} as it was'
-                remedy_for_function = f'keep the old {function} in functions=, and add the new one under another name'
-                self._refuse(problem, remedy_for_function)
+                remedy = f'keep the old {function} in functions=, and add the new one under another name'
+                self._refuse(problem, remedy)
+
+    def _check_old_outputs(self, handover: Handover) -> None:
         for version in handover.versions:
-            kinds = self._described[version.output][1].columns
-            for column in (one for one in version.columns if not _widens(one.type, kinds.get(one.name, one.type))):
-                problem = f'{edit.outputs[version.output]}.{column.name} is {column.type} until {iso(version.until)}'
-                self._refuse(f'{problem}, and would be {kinds[column.name]}', 'cast it, or give it another name')
+            output = self._edit.outputs[version.output]
+            _, edited = self._described[version.output]
+            for column in version.columns:
+                new_type = edited.columns.get(column.name, column.type)
+                if not _widens(column.type, new_type):
+                    problem = f'{output}.{column.name} is {column.type} until {iso(version.until)}'
+                    self._refuse(f'{problem}, and would be {new_type}', 'cast it, or give it another name')
 
 
 def _widens(old: str, new: str) -> bool:

@@ -29,10 +29,12 @@ class Outbox:
 
     def __init__(self, plan: Plan) -> None:
         assert plan.partitioning is not None
-        self._slots, self._keyed = plan.partitioning.slots, plan.partitioning.stores
-        filled = {store for one in plan.inputs for store, _ in one.inserts}
-        filled |= {one.store for one in plan.statements if is_read(plan, one)}
-        self.types = ['SMALLINT', 'SMALLINT']
+        self._slots = plan.partitioning.slots
+        self._keyed = plan.partitioning.stores
+        filled = {statement.store for statement in plan.statements if is_read(plan, statement)}
+        for table in plan.inputs:
+            filled.update(store for store, _ in table.inserts)
+        self.types = ['SMALLINT', 'SMALLINT']  # of STORE and SLOT
         self.columns: dict[str, list[str]] = {}  # by store
         for store in plan.stores:
             if store.name in filled and store.name in self._keyed:
@@ -43,8 +45,9 @@ class Outbox:
         """The insertion that takes the place of one into `store`."""
         if store not in self.columns:
             return store, query
-        own = dict(zip(self.columns[store], columns(len(self.columns[store]))))
-        values = [own.get(name, 'NULL') for name in columns(len(self.types))[2:]]
+        own_columns = self.columns[store]
+        sources = dict(zip(own_columns, columns(len(own_columns))))
+        values = [sources.get(name, 'NULL') for name in columns(len(self.types))[2:]]  # null for the other stores
         number = str(list(self.columns).index(store))
         return RESULT, f'SELECT {commas("h", number, self._slots[store], values, "w")} FROM ({query})'
 
@@ -58,38 +61,41 @@ class Outbox:
 def is_read(plan: Plan, statement: Statement) -> bool:
     """Whether the reading part runs a statement, because it fills or reads the stores of a changing table."""
     assert plan.partitioning is not None
-    tables = {one.name for one in plan.stores}.difference(plan.partitioning.stores)
+    tables = {store.name for store in plan.stores}.difference(plan.partitioning.stores)
     return statement.store in tables or not tables.isdisjoint(statement.causes)
 
 
 def _reading(plan: Plan) -> Plan:
     assert plan.partitioning is not None
-    outbox, keyed = Outbox(plan), plan.partitioning.stores
-    statements = [one for one in plan.statements if is_read(plan, one)]
-    return replace(
-        plan,
-        inputs=[replace(one, inserts=[outbox.redirected(*each) for each in one.inserts]) for one in plan.inputs],
-        stores=[*(one for one in plan.stores if one.name not in keyed), replace(plan.stores[-1], types=outbox.types)],
-        statements=[Statement(*outbox.redirected(one.store, one.query), one.causes) for one in statements],
-        waits_for=[],
-        order='',
-    )
+    outbox = Outbox(plan)
+    inputs = []
+    for table in plan.inputs:
+        inserts = [outbox.redirected(store, query) for store, query in table.inserts]
+        inputs.append(replace(table, inserts=inserts))
+    statements = []
+    for statement in plan.statements:
+        if is_read(plan, statement):
+            store, query = outbox.redirected(statement.store, statement.query)
+            statements.append(Statement(store, query, statement.causes))
+    stores = [layout for layout in plan.stores if layout.name not in plan.partitioning.stores]
+    stores.append(replace(plan.stores[-1], types=outbox.types))
+    return replace(plan, inputs=inputs, stores=stores, statements=statements, waits_for=[], order='')
 
 
 def _keyed(plan: Plan) -> Plan:
     assert plan.partitioning is not None
     return replace(
         plan,
-        inputs=[replace(one, inserts=[]) for one in plan.inputs],
-        stores=[one for one in plan.stores if one.name in plan.partitioning.stores],
-        statements=[one for one in plan.statements if not is_read(plan, one)],
+        inputs=[replace(table, inserts=[]) for table in plan.inputs],
+        stores=[store for store in plan.stores if store.name in plan.partitioning.stores],
+        statements=[statement for statement in plan.statements if not is_read(plan, statement)],
         order='',
     )
 
 
 def _merging(plan: Plan) -> Plan:
     result = plan.stores[-1]
-    number = f'c{len(result.types)}'
+    number = f'c{len(result.types)}'  # the round of a row, which `PartView.receive` adds
     is_released = f'{number} <= coalesce({parameter(f"{BEFORE}.watermark0")}, 0)'
     is_due = f'{number} <= {parameter(f"{NOW}.watermark0")} AND NOT {is_released}'
     query = f'SELECT * EXCLUDE ({number}, step) FROM {ARRIVED} WHERE {is_due}'

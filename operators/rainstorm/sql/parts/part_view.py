@@ -43,8 +43,9 @@ class PartView(SwitchingView):
 
     def __init__(self, plan: Plan, role: str | None, *arguments: Any, **options: Any) -> None:
         super().__init__(plan if role is None else part_plan(plan, role), *arguments, **options)
-        self._whole, self._role = plan, role
-        self._layouts = {one.name: one for one in self._plan.stores}
+        self._whole = plan
+        self._role = role
+        self._layouts = {layout.name: layout for layout in self._plan.stores}
         self._block_rows = FIRST_BLOCK_ROWS
 
     @property
@@ -90,7 +91,7 @@ class PartView(SwitchingView):
 
     def blocks(self, owners: Sequence[int] | None) -> Iterator[Block]:
         """Takes the place of `results`. `owners` has the target of each slot; without it, all rows go to target 0."""
-        progress, store = self._state.progress, self._state.stores[RESULT]
+        progress = self._state.progress
         if not self._has_results:
             progress.sent = None
             return
@@ -98,15 +99,18 @@ class PartView(SwitchingView):
         shares = {0: 'true'} if owners is None else _conditions(Outbox.SLOT, owners)
         with reported():
             start = self._database.value(f'SELECT rowid FROM {RESULT} WHERE {rows} LIMIT 1 OFFSET {progress.sent or 0}')
+            if start is None:  # no row is left to send
+                start = self._state.stores[RESULT].count
             size = 0
-            for blocks in self._exported(self._layouts[RESULT], rows, shares, store.count if start is None else start):
+            for blocks in self._exported(self._layouts[RESULT], rows, shares, start):
                 yield from blocks
                 size += sum(len(block.data) for block in blocks)
                 if progress.sent is not None:
                     progress.sent += sum(block.count for block in blocks)
                     if size >= PART_BYTES:
                         return
-        progress.sent, progress.released = None, progress.flushed
+        progress.sent = None
+        progress.released = progress.flushed
         if RESULT not in progress.causes:
             progress.unreleased = 0
             with reported():
@@ -133,19 +137,25 @@ class PartView(SwitchingView):
         self, layout: StoreLayout, condition: str, shares: dict[int, str], start: int = 0, selection: str = '{}'
     ) -> Iterator[list[Block]]:
         """For each range of a store's rows from `start` on, the blocks of those that meet the condition of a share."""
-        exact = [f'c{n}::{_exact(kind)} AS c{n}' if _exact(kind) else f'c{n}' for n, kind in enumerate(layout.types)]
+        exact = []
+        for position, kind in enumerate(layout.types):
+            name = f'c{position}'
+            exact_type = _exact(kind)
+            exact.append(f'{name}::{exact_type} AS {name}' if exact_type else name)
         file = self._database.file
         options = 'FORMAT parquet, USE_TMP_FILE false, DICTIONARY_SIZE_LIMIT 0, PARQUET_VERSION V2'
         while start < self._state.stores[layout.name].count:
-            size, blocks = self._block_rows, []
+            size = self._block_rows
+            blocks = []
             for target, share in shares.items():
                 where = f'rowid >= {start} AND rowid < {start + size} AND {condition} AND {share}'
                 rows = selection.replace('{}', f'SELECT {commas("h", exact, "w")} FROM {layout.name} WHERE {where}')
                 if count := self._database.run(f'COPY ({rows}) TO {literal(file.path)} ({options})'):
                     blocks.append(Block(target, count, file.read()))
             total = sum(len(block.data) for block in blocks)
-            self._block_rows = max(1, min(4 * size, size * BLOCK_BYTES // max(total, 1), BLOCK_ROWS_MAX))
-            if total <= 4 * BLOCK_BYTES or size == 1:
+            fitting_rows = size * BLOCK_BYTES // max(total, 1)
+            self._block_rows = max(1, min(4 * size, fitting_rows, BLOCK_ROWS_MAX))
+            if total <= 4 * BLOCK_BYTES or size == 1:  # otherwise the range is exported again, with fewer rows
                 start += size
                 yield blocks
 
@@ -153,10 +163,12 @@ class PartView(SwitchingView):
 
     def slots_in_use(self) -> set[int]:
         assert self._whole.partitioning is not None
-        slots = self._whole.partitioning.slots
-        queries = [f'SELECT DISTINCT {slot}::BIGINT FROM {name}' for name, slot in slots.items()]
+        used: set[int] = set()
         with reported():
-            return {slot for query in queries for (slot,) in self._database.rows(query)}
+            for store, slot in self._whole.partitioning.slots.items():
+                rows = self._database.rows(f'SELECT DISTINCT {slot}::BIGINT FROM {store}')
+                used.update(number for (number,) in rows)
+        return used
 
     def leaving(self, owners: Sequence[int | None]) -> Iterator[tuple[str, bool, Block]]:
         """The rows that are still needed, each block with its store and whether it was flushed.
@@ -164,8 +176,10 @@ class PartView(SwitchingView):
         `owners` has the target of each slot, or None if it stays. The rows of other stores go to target 0.
         """
         assert self._whole.partitioning is not None
-        progress, slots = self._state.progress, self._whole.partitioning.slots
-        values, flushed = progress.parameters(), parameter('flushed')
+        progress = self._state.progress
+        slots = self._whole.partitioning.slots
+        values = progress.parameters()
+        flushed = parameter('flushed')
         with reported():
             for name, layout in self._layouts.items():
                 if self._state.is_spent(name, progress) or name == ARRIVED:
@@ -174,19 +188,27 @@ class PartView(SwitchingView):
                     yield from self._unreleased(layout, owners)
                     continue
                 shares = _conditions(slots[name], owners) if name in slots else {0: 'true'}
-                old = f'step <= {flushed}' + (f' AND NOT ({layout.dead})' if layout.dead else '')
+                old = f'step <= {flushed}'
+                if layout.dead:
+                    old += f' AND NOT ({layout.dead})'
                 for is_flushed, condition in ((True, old), (False, f'step > {flushed}')):
                     for blocks in self._exported(layout, bind(condition, values), shares):
-                        yield from ((name, is_flushed, block) for block in blocks)
+                        for block in blocks:
+                            yield name, is_flushed, block
 
     def _unreleased(self, layout: StoreLayout, owners: Sequence[int | None]) -> Iterator[tuple[str, bool, Block]]:
-        selections, shares = {RESULT: '{}'}, {0: 'true'}
+        """The results that have not left yet. Those of the reading part move as rows of the stores they are for."""
         if self._role == READ:
-            outbox, shares = Outbox(self._whole), _conditions(Outbox.SLOT, owners)
+            outbox = Outbox(self._whole)
+            shares = _conditions(Outbox.SLOT, owners)
             selections = {name: outbox.rows_for(name, '{}') for name in outbox.columns}
+        else:
+            shares = {0: 'true'}
+            selections = {RESULT: '{}'}
         for name, selection in selections.items():
             for blocks in self._exported(layout, f'step > {self._state.progress.released}', shares, 0, selection):
-                yield from ((name, False, block) for block in blocks)
+                for block in blocks:
+                    yield name, False, block
 
     def adopt(self, store: str, is_flushed: bool, data: bytes) -> None:
         """Adds a block of `leaving`. The caller logs it, and the view must have no other unlogged changes."""
@@ -195,7 +217,8 @@ class PartView(SwitchingView):
             self._state.stores[store].count += count
             if not is_flushed:
                 self._state.cause(store)
-                self._state.progress.unreleased += count * (store == RESULT)
+                if store == RESULT:
+                    self._state.progress.unreleased += count
 
     def remove(self, slots: Sequence[int]) -> None:
         """Deletes the rows of some slots. The caller logs that."""
@@ -207,20 +230,24 @@ class PartView(SwitchingView):
     @property
     def is_between_rounds(self) -> bool:
         """Whether `leaving` has all of its state."""
-        if self.has_parts or self._role != MERGE:
-            return not self.has_parts
+        if self.has_parts:
+            return False
+        if self._role != MERGE:
+            return True
         return not self._state.stores[ARRIVED].live_count(self._state.progress.parameters())
 
     def positions(self) -> tuple[list[dict[str, Any]], list[str]]:
         """How far the tables have been read, and what else the next flush must know, for `resume`."""
         progress = self._state.progress
-        return [asdict(one) for one in progress.tables], [one for one in progress.causes if one not in self._layouts]
+        tables = [asdict(table) for table in progress.tables]
+        causes = [cause for cause in progress.causes if cause not in self._layouts]
+        return tables, causes
 
     def resume(self, tables: list[dict[str, Any]], causes: list[str]) -> None:
         """Continues to read where another view has stopped. The caller logs that."""
         unflushed = {'flushed_watermark': None, 'had_ended': False}  # the keyed tasks may not have got that far
         with self._state.logged_by_caller():
-            self._state.progress.tables = [TableProgress(**{**one, **unflushed}) for one in tables]
+            self._state.progress.tables = [TableProgress(**{**table, **unflushed}) for table in tables]
             for cause in (*causes, TIME):
                 self._state.cause(cause)
 
@@ -232,9 +259,14 @@ def _exact(kind: str) -> str | None:
 
 
 def _conditions(slot: str, owners: Sequence[int | None]) -> dict[int, str]:
-    targets = sorted({one for one in owners if one is not None})
-    return {target: _is_among(slot, {n for n, one in enumerate(owners) if one == target}) for target in targets}
+    """For each target, the condition for the rows of its slots. `slot` is the expression for a row's slot."""
+    slots_by_target: dict[int, set[int]] = {}
+    for number, target in enumerate(owners):
+        if target is not None:
+            slots_by_target.setdefault(target, set()).add(number)
+    return {target: _is_among(slot, slots_by_target[target]) for target in sorted(slots_by_target)}
 
 
 def _is_among(slot: str, slots: set[int]) -> str:
-    return f"get_bit('{''.join('01'[n in slots] for n in range(SLOTS))}'::BIT, {slot}) = 1"
+    bits = ''.join('1' if number in slots else '0' for number in range(SLOTS))
+    return f"get_bit('{bits}'::BIT, {slot}) = 1"

@@ -41,31 +41,43 @@ def read_copy(syntax: Syntax, copy: Span) -> tuple[Tree, Destination]:
     url, rest = rest.take("'_+'")
     if not (keyword and url):
         raise rest.error(f'invalid COPY; {_USAGE}')
-    listed, rest = rest.take(r'WITH\b')[1].take_group()
+    _, rest = rest.take(r'WITH\b')
+    listed, rest = rest.take_group()
     if rest:
         raise rest.error('invalid SQL: the COPY has ended before this. Is a semicolon missing?')
-    options: dict[str, Any] = {}
-    for item in listed.items() if listed else ():
-        name, value = _option(syntax, item)
-        if name in options:
-            raise item.error(f'COPY has the option {name} twice')
-        options[name] = value
-    tree = syntax.parse_part(view.sql, view.start, view.end, 'FROM ') if query is None else query.query(syntax)
-    return tree, Destination(constant_of(url.expression(syntax)), options, len(url.sql[: url.start].encode()))
+    options = _options(syntax, listed) if listed else {}
+    if query is None:
+        tree = syntax.parse_part(view.sql, view.start, view.end, 'FROM ')
+    else:
+        tree = query.query(syntax)
+    place = len(url.sql[: url.start].encode())
+    return tree, Destination(constant_of(url.expression(syntax)), options, place)
 
 
 def check_key(sql: str, destination: Destination, columns: Sequence[str]) -> None:
     """Raises SqlError unless the key is among the `columns` of the results, even if the sink needs no key."""
     key = destination.options.get('key', [])
-    for name in [key] if isinstance(key, str) else key:
+    names = [key] if isinstance(key, str) else key
+    for name in names:
         if name not in columns:
             problem = f"the key of COPY is '{name}', but the query has only {', '.join(columns)}"
             raise at_place(problem, sql, destination.place)
 
 
+def _options(syntax: Syntax, listed: Span) -> dict[str, Any]:
+    options: dict[str, Any] = {}
+    for item in listed.items():
+        name, value = _option(syntax, item)
+        if name in options:
+            raise item.error(f'COPY has the option {name} twice')
+        options[name] = value
+    return options
+
+
 def _option(syntax: Syntax, item: Span) -> tuple[str, Any]:
     word, rest = item.take(NAME)
-    name, written = word.name.lower(), rest.take(':?=')[1]
+    name = word.name.lower()
+    _, written = rest.take(':?=')
     if name not in _KINDS:
         raise item.error(f'COPY has no option {word.name}. Its options are: {", ".join(_KINDS)}.')
     if name in _CHOICES:
@@ -83,6 +95,6 @@ def _option(syntax: Syntax, item: Span) -> tuple[str, Any]:
 def _value(node: Tree) -> Any:
     """The names of columns need no quotes."""
     if function_name(node) in ('row', 'list_value'):
-        items = [_value(one) for one in arguments(node)]
-        return items if all(isinstance(one, str) for one in items) else None
+        items = [_value(argument) for argument in arguments(node)]
+        return items if all(isinstance(item, str) for item in items) else None
     return '.'.join(node['column_names']) if node['class'] == 'COLUMN_REF' else constant_of(node)

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..duckdb.errors import at_place
-from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, function_name, is_constant, walk
+from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, ctes_of, function_name, is_constant, walk
 from ..duckdb.text import default_alias
 
 _PREFIX = '__lookup'
@@ -22,8 +22,10 @@ _JOIN_TYPES = ('INNER', 'LEFT', 'SEMI', 'ANTI')
 
 def mark_lookups(syntax: Syntax, sql: str, query: Tree) -> Tree:
     """Changes `query` in place, and returns it. Raises SqlError."""
-    for node in walk(query) if 'lookup' in sql.lower() else ():
-        if _is_call(node):
+    if 'lookup' not in sql.lower():
+        return query
+    for node in walk(query):
+        if _is_call(node):  # its parent came first, and would have replaced it in a valid place
             problem = 'lookup() must be the right side of a JOIN or LEFT JOIN'
             raise at_place(f'{problem}; {_USAGE}', sql, node['query_location'])
         if node.get('type') == 'JOIN' and _is_call(node['right']):
@@ -37,21 +39,23 @@ def _is_call(table: Tree) -> bool:
 
 
 def _marked(syntax: Syntax, sql: str, call: Tree) -> Tree:
-    given, place = call['function']['arguments'], call['query_location']
+    given = call['function']['arguments']
+    place = call['query_location']
     source = given[0]['expression'] if len(given) == 1 and not given[0]['name'] else {}
     if not (name := _name_of(source)):
         raise at_place(f'lookup() takes one source or view; {_USAGE}', sql, place)
     cte = f'{_PREFIX}{place}'
     marked: Tree = syntax.parse(f'FROM (WITH {cte} AS MATERIALIZED (FROM t) FROM {cte})')['from_table']
     for node in walk(marked):
-        node.update({'query_location': place} if 'query_location' in node else {})
+        if 'query_location' in node:
+            node['query_location'] = place
     query = marked['subquery']['node']['cte_map']['map'][0]['value']['query_node']
     if function_name(source):
         query['from_table'] = {**call, 'function': source, 'alias': '', 'column_name_alias': [], 'sample': None}
     else:
         path = {'table_name': name, 'qualified_name': {'path': [name]}}
         query['from_table'].update(path, query_location=source['query_location'])
-    kept = {one: call[one] for one in ('sample', 'column_name_alias') if one in call}
+    kept = {member: call[member] for member in ('sample', 'column_name_alias') if member in call}
     return {**marked, **kept, 'alias': call['alias'] or default_alias(name)}
 
 
@@ -64,7 +68,10 @@ def _name_of(source: Tree) -> str:
 
 
 def count_lookups(query: Tree) -> int:
-    return sum(cte['key'].startswith(_PREFIX) for one in walk(query) for cte in one.get('cte_map', {}).get('map', ()))
+    count = 0
+    for node in walk(query):
+        count += sum(cte['key'].startswith(_PREFIX) for cte in ctes_of(node))
+    return count
 
 
 def is_lookup(table: Tree) -> bool:
@@ -76,26 +83,34 @@ def is_lookup(table: Tree) -> bool:
 
 def tables_by_side(query: Tree) -> tuple[set[str], set[str]]:
     """The names of the tables that a query reads within a lookup, and those that it reads elsewhere."""
-    found: dict[bool, set[str]] = {True: set(), False: set()}
-    visited: set[tuple[int, bool]] = set()
+    within: set[str] = set()
+    elsewhere: set[str] = set()
+    visited: set[tuple[int, bool]] = set()  # a CTE is visited once for each side that reads it
 
     def visit(tree: Any, ctes: Mapping[str, Any], is_within: bool) -> None:
+        """`ctes` has the definition of each visible CTE, and the CTEs that are visible from that."""
         if isinstance(tree, list):
-            for one in tree:
-                visit(one, ctes, is_within)
+            for item in tree:
+                visit(item, ctes, is_within)
         elif isinstance(tree, dict) and tree.get('type') == 'BASE_TABLE':
             name = '.'.join(tree['qualified_name']['path'])
-            is_within = is_within or name.startswith(_PREFIX)
-            if name.lower() not in ctes:
-                found[is_within].add(name)
-            elif (key := (id(ctes[name.lower()][0]), is_within)) not in visited:
-                visited.add(key)
-                definition, outer = ctes[name.lower()]
-                visit(definition, outer, is_within)
+            visit_table(name, ctes, is_within or name.startswith(_PREFIX))
         elif isinstance(tree, dict) and not is_constant(tree):
-            for cte in tree.get('cte_map', {}).get('map', ()):
+            for cte in ctes_of(tree):
                 ctes = {**ctes, cte['key'].lower(): (cte['value'], ctes)}
-            visit([one for name, one in tree.items() if name != 'cte_map'], ctes, is_within)
+            members = [member for name, member in tree.items() if name != 'cte_map']
+            visit(members, ctes, is_within)
+
+    def visit_table(name: str, ctes: Mapping[str, Any], is_within: bool) -> None:
+        if name.lower() not in ctes:
+            side = within if is_within else elsewhere
+            side.add(name)
+            return
+        definition, outer_ctes = ctes[name.lower()]
+        key = (id(definition), is_within)
+        if key not in visited:
+            visited.add(key)
+            visit(definition, outer_ctes, is_within)
 
     visit(query, {}, False)
-    return found[True], found[False]
+    return within, elsewhere

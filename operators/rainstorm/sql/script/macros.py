@@ -32,7 +32,8 @@ class _Macro:
 
 class Macros:
     def __init__(self, syntax: Syntax, sql: str) -> None:
-        self._syntax, self._sql = syntax, sql
+        self._syntax = syntax
+        self._sql = sql
         self._macros: dict[str, _Macro] = {}
         self._lambdas = count()
         self._called: set[str] = set()  # by the statements so far
@@ -52,27 +53,40 @@ class Macros:
             raise name.error(f'an earlier statement calls {name.name}. Move the macro before it.')
         if len(bodies := body.items()) > 1:
             raise bodies[1].error('a macro has a single body. Give its parameters defaults, or use another name.')
+        parameters = self._parameters(listed)
+        self._macros[name.name.lower()] = _Macro(parameters, self._closed(body, parameters))
+
+    def _parameters(self, listed: Span) -> dict[str, Tree | None]:
         parameters: dict[str, Tree | None] = {}
         for item in listed.items():
             parameter, rest = item.take(NAME)
             sign, default = rest.take(':=|=>')
-            if not parameter or (rest and not sign) or parameter.name.lower() in parameters:
+            name = parameter.name.lower()
+            has_type = rest and not sign
+            if not parameter or has_type or name in parameters:
                 raise item.error(f'a parameter needs a name of its own, and has no type; {_USAGE}')
-            parameters[parameter.name.lower()] = self._closed(default, ()) if sign else None
-        self._macros[name.name.lower()] = _Macro(parameters, self._closed(body, parameters))
+            parameters[name] = self._closed(default, ()) if sign else None
+        return parameters
 
     def _closed(self, expression: Span, parameters: Collection[str]) -> Tree:
         """An expression that names only `parameters`. Any other name would mean something else at each call."""
         tree: Tree = self.expanded(expression.expression(self._syntax))
-        if any(one.get('class') == 'SUBQUERY' for one in walk(tree)):  # its columns could hide those of an argument
+        # The columns of a subquery could hide those of an argument.
+        if any(node.get('class') == 'SUBQUERY' for node in walk(tree)):
             raise expression.error('a macro cannot contain a subquery. Create a view, and join it.')
+        # With NULL in place of each parameter, only the other names are left.
         null = self._syntax.parse('SELECT NULL')['select_list'][0]
-        for node in walk(self._substituted(tree, dict.fromkeys(parameters, null))):
-            owner = node['qualified_name']['path'][:-1] if function_name(node) else []
-            for name in node.get('column_names', owner)[:1]:
-                if not (name.lower() in (_SCHEMAS if owner else CLOCK_KEYWORDS) or name.startswith(_LAMBDA_PARAMETER)):
-                    problem = f'the macro cannot use the name {name} here. Pass a column as an argument.'
-                    raise at_place(problem, self._sql, node['query_location'])
+        without_parameters = self._substituted(tree, dict.fromkeys(parameters, null))
+        for node in walk(without_parameters):
+            owner = _owner_of(node) if function_name(node) else []
+            path = node.get('column_names', owner)
+            if not path:
+                continue
+            name = path[0]
+            allowed = _SCHEMAS if owner else CLOCK_KEYWORDS
+            if name.lower() not in allowed and not name.startswith(_LAMBDA_PARAMETER):
+                problem = f'the macro cannot use the name {name} here. Pass a column as an argument.'
+                raise at_place(problem, self._sql, node['query_location'])
         return tree
 
     def expanded(self, tree: Any) -> Any:
@@ -85,28 +99,40 @@ class Macros:
 
     def _expanded_node(self, node: Tree) -> Tree | None:
         if 'select_list' in node:
-            selected = self._expanded([self._named(one) for one in node['select_list']])
-            groups = [self._key(one, _POSITIONS) for one in node['group_expressions']]
-            own = {'select_list': selected, 'group_expressions': groups}
-            return {name: own[name] if name in own else self._expanded(one) for name, one in node.items()}
-        if node.get('type') == 'ORDER_MODIFIER':
-            return {**node, 'orders': [{**one, 'expression': self._key(one['expression'])} for one in node['orders']]}
-        if node.get('type') == 'DISTINCT_MODIFIER':
-            return {**node, 'distinct_on_targets': [self._key(one) for one in node['distinct_on_targets']]}
-        if node.get('type') == 'TABLE_FUNCTION':
+            return self._expanded_select(node)
+        kind = node.get('type')
+        if kind == 'ORDER_MODIFIER':
+            orders = [{**order, 'expression': self._key(order['expression'])} for order in node['orders']]
+            return {**node, 'orders': orders}
+        if kind == 'DISTINCT_MODIFIER':
+            keys = [self._key(key) for key in node['distinct_on_targets']]
+            return {**node, 'distinct_on_targets': keys}
+        if kind == 'TABLE_FUNCTION':  # no macro returns a table, so only the arguments can be calls
             call = node['function']
             return {**node, 'function': {**call, 'arguments': self._expanded(call['arguments'])}}
-        if not self._is_call(node):
-            return None
-        name = node['function_name']
-        if node['class'] == 'WINDOW' or node['distinct'] or node.get('filter') or node['order_bys']['orders']:
+        return self._expanded_call(node) if self._is_call(node) else None
+
+    def _expanded_select(self, select: Tree) -> Tree:
+        items = [self._named(item) for item in select['select_list']]
+        done = {
+            'select_list': self._expanded(items),
+            'group_expressions': [self._key(key, _POSITIONS) for key in select['group_expressions']],
+        }
+        result = {}
+        for name, member in select.items():
+            result[name] = done[name] if name in done else self._expanded(member)
+        return result
+
+    def _expanded_call(self, call: Tree) -> Tree:
+        name = call['function_name']
+        if call['class'] == 'WINDOW' or call['distinct'] or call.get('filter') or call['order_bys']['orders']:
             problem = f'{name} is a macro, so it takes no OVER, DISTINCT, FILTER or ORDER BY'
-            raise at_place(problem, self._sql, node['query_location'])
+            raise at_place(problem, self._sql, call['query_location'])
         macro = self._macros[name.lower()]
-        body = self._substituted(macro.body, self._arguments(macro, node))
+        body = self._substituted(macro.body, self._arguments(macro, call))
         if any(number > NODES_MAX for number, _ in enumerate(walk(body))):
-            raise at_place(f'the macro {name} expands to too large an expression', self._sql, node['query_location'])
-        return {**body, 'alias': node['alias']}
+            raise at_place(f'the macro {name} expands to too large an expression', self._sql, call['query_location'])
+        return {**body, 'alias': call['alias']}
 
     def _key(self, key: Tree, special: Collection[str] = _POSITIONS_AND_NAMES) -> Tree:
         """A key of ORDER BY, GROUP BY or DISTINCT ON. A call that gives 2 does not mean the second column."""
@@ -123,22 +149,40 @@ class Macros:
         return node.get('class') in ('FUNCTION', 'WINDOW') and node['function_name'].lower() in self._macros
 
     def _named(self, item: Tree) -> Tree:
+        """An item of a select list, with its text as its alias if expanding a macro would change its name."""
+        if item['alias']:
+            return item
         nodes = list(walk(item))
-        is_star = any(one.get('class') == 'STAR' and (one is item or one['columns']) for one in nodes)
-        if item['alias'] or is_star or not any(map(self._is_call, nodes)):
+        for node in nodes:
+            if node.get('class') == 'STAR' and (node is item or node['columns']):
+                return item  # `*` and COLUMNS() stand for several columns, which need several names
+        if not any(map(self._is_call, nodes)):
             return item
         return {**item, 'alias': self._syntax.text(item)}
 
     def _arguments(self, macro: _Macro, call: Tree) -> dict[str, Tree]:
-        given = [(one['name'].lower(), one['expression']) for one in self._expanded(call['arguments'])]
-        if (owner := call['qualified_name']['path'][:-1]) not in ([], ['main']):  # price.net()
+        """The value of each parameter in a call."""
+        given = []  # the name of each argument, which is empty for a positional one, and its value
+        for argument in self._expanded(call['arguments']):
+            given.append((argument['name'].lower(), argument['expression']))
+        owner = _owner_of(call)
+        if owner not in ([], ['main']):  # price.net()
             given.insert(0, ('', _reference(owner, call)))
+
         names = list(macro.parameters)
-        values = {name or ''.join(names[n : n + 1]): {**one, 'alias': ''} for n, (name, one) in enumerate(given)}
-        defaults = {name: one for name, one in macro.parameters.items() if one is not None}
+        values = {}
+        for position, (name, value) in enumerate(given):
+            if not name and position < len(names):
+                name = names[position]
+            values[name] = {**value, 'alias': ''}
+        defaults = {name: default for name, default in macro.parameters.items() if default is not None}
+
         are_named = [bool(name) for name, _ in given]
-        is_unclear = are_named != sorted(are_named) or any(one['type'] == 'OPERATOR_UNPACK' for _, one in given)
-        if is_unclear or len(values) < len(given) or {*values, *defaults} != set(names):
+        is_out_of_order = are_named != sorted(are_named)  # a positional argument follows a named one
+        unpacks_columns = any(value['type'] == 'OPERATOR_UNPACK' for _, value in given)
+        repeats_parameter = len(values) < len(given)
+        fills_parameters = {*values, *defaults} == set(names)
+        if is_out_of_order or unpacks_columns or repeats_parameter or not fills_parameters:
             problem = f'the arguments do not fit the macro {function_name(call)}({", ".join(names)})'
             raise at_place(problem, self._sql, call['query_location'])
         return {**defaults, **values}
@@ -147,7 +191,7 @@ class Macros:
         def change(node: Tree) -> Tree | None:
             if node.get('class') == 'LAMBDA' and 'KEYWORD' in node['syntax_type']:
                 return self._with_own_parameters(node, values)
-            if node.get('class') == 'FUNCTION' and (owner := node['qualified_name']['path'][:-1]):
+            if node.get('class') == 'FUNCTION' and (owner := _owner_of(node)):
                 if owner[0].lower() in values:  # text.lower()
                     arguments = [{'name': '', 'expression': _reference(owner, node)}, *node['arguments']]
                     plain = {'qualified_name': {'path': [node['function_name']]}, 'schema': '', 'catalog': ''}
@@ -167,10 +211,23 @@ class Macros:
 
     def _with_own_parameters(self, function: Tree, values: Mapping[str, Tree]) -> Tree:
         """Renames the parameters of a lambda, which could hide the columns of an argument."""
-        names = [one['column_names'][0].lower() for one in walk(function['lhs']) if 'column_names' in one]
-        own = {name: _reference([f'{_LAMBDA_PARAMETER}{next(self._lambdas)}'], function) for name in names}
-        renamed = {**values, **own}
-        return {**function, **{side: self._substituted(function[side], renamed) for side in ('lhs', 'expr')}}
+        new_names = {}
+        for node in walk(function['lhs']):
+            if 'column_names' in node:
+                name = node['column_names'][0].lower()
+                new_names[name] = _reference([f'{_LAMBDA_PARAMETER}{next(self._lambdas)}'], function)
+        inner_values = {**values, **new_names}
+        return {
+            **function,
+            'lhs': self._substituted(function['lhs'], inner_values),
+            'expr': self._substituted(function['expr'], inner_values),
+        }
+
+
+def _owner_of(call: Tree) -> list[str]:
+    """What precedes the name of a function: a schema as in `main.f()`, or a first argument as in `price.f()`."""
+    owner: list[str] = call['qualified_name']['path'][:-1]
+    return owner
 
 
 def _reference(names: list[str], place: Tree) -> Tree:

@@ -67,8 +67,16 @@ class Span:
 
     def items(self) -> list[Span]:
         """The parts between its outermost commas."""
-        cuts = [position for position, mark, depth in self._punctuation() if depth == 0 and mark == ',']
-        return [self.between(a + 1, b) for a, b in zip([self.start - 1, *cuts], [*cuts, self.end])] if self else []
+        if not self:
+            return []
+        items = []
+        start = self.start
+        for position, mark, depth in self._punctuation():
+            if depth == 0 and mark == ',':
+                items.append(self.between(start, position))
+                start = position + 1
+        items.append(self.between(start, self.end))
+        return items
 
     def query(self, syntax: Syntax) -> Tree:
         if not self:
@@ -98,15 +106,22 @@ class Span:
 def statements_of(sql: str) -> list[Span]:
     whole = Span(sql, _masked(sql), 0, len(sql))
     statements = (whole.between(*found.span()) for found in re.finditer('[^;]+', whole.mask))
-    return [one for one in statements if one]
+    return [statement for statement in statements if statement]
 
 
 def _masked(sql: str) -> str:
-    parts, position = [], 0
+    """A text of the same length, in which no pattern can match inside a comment, a string or a quoted name."""
+    parts = []
+    position = 0
     while found := _OPAQUE.search(sql, position):
         end = _end_of_comment(sql, found.start()) if found[0] == '/*' else found.end()
-        size, quote = end - found.start(), '"' if found['name'] else "'"
-        parts += [sql[position : found.start()], ' ' * size if found['comment'] else quote + '_' * (size - 2) + quote]
+        size = end - found.start()
+        parts.append(sql[position : found.start()])
+        if found['comment']:
+            parts.append(' ' * size)
+        else:
+            quote = '"' if found['name'] else "'"
+            parts.append(quote + '_' * (size - 2) + quote)
         position = end
     return ''.join(parts) + sql[position:]
 

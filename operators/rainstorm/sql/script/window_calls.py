@@ -43,20 +43,30 @@ def read_call(sql: str, table: Tree) -> WindowCall | None:
     if name not in _PARAMETERS:
         return None
     required, optional = _PARAMETERS[name]
-    passed = [(one['name'].lower(), one['expression']) for one in table['function']['arguments']]
-    named = [key for key, _ in passed if key]
-    positional = [one for key, one in passed if not key]
-    free = [one for one in ('source', 'column', *required) if one not in named]
-    if len(positional) < len(free) and 'column' in free:
-        free.remove('column')
-    given = {**dict(zip(free, positional)), **{key: one for key, one in passed if key}}
-    known = {'source', 'column', *required, optional}
-    if len(given) < len(passed) or not {'source', *required} <= given.keys() <= known:
-        problem = f'{name}() takes a table, its time column, {" and ".join(f"a {one}" for one in required)}'
-        raise at_place(f'{problem}, and optionally {optional} :=; {usage_of(name)}', sql, table['query_location'])
+    passed = table['function']['arguments']
+    positional = []
+    by_name = {}
+    for argument in passed:
+        if argument['name']:
+            by_name[argument['name'].lower()] = argument['expression']
+        else:
+            positional.append(argument['expression'])
+
+    unfilled = [parameter for parameter in ('source', 'column', *required) if parameter not in by_name]
+    if len(positional) < len(unfilled) and 'column' in unfilled:
+        unfilled.remove('column')
+    given = {**dict(zip(unfilled, positional)), **by_name}
+
+    has_surplus = len(given) < len(passed)
+    has_required = given.keys() >= {'source', *required}
+    has_only_known = given.keys() <= {'source', 'column', *required, optional}
+    if has_surplus or not has_required or not has_only_known:
+        lengths = ' and '.join(f'a {parameter}' for parameter in required)
+        problem = f'{name}() takes a table, its time column, {lengths}, and optionally {optional} :='
+        raise at_place(f'{problem}; {usage_of(name)}', sql, table['query_location'])
     if table['with_ordinality'] == 'WITH_ORDINALITY':
         raise at_place(f'{name}() cannot be used WITH ORDINALITY', sql, table['query_location'])
-    return WindowCall(name, table, given, named)
+    return WindowCall(name, table, given, list(by_name))
 
 
 def refuse_table_arguments(statement: Span) -> None:
@@ -72,7 +82,9 @@ def explained(sql: str, message: str, position: int | None) -> str:
     if found := _AS_SCALAR.search(message):  # as in GROUP BY TUMBLE(...) and TUMBLE_START(...)
         name = found[1].lower()
         return f'{name}() belongs in the FROM clause; {usage_of(name)} GROUP BY window_start, window_end'
-    call, operand = re.match(_NAMES.encode(), sql.encode()[position or 0 :].lower()), _NO_TIME.search(message)
+    from_error = sql.encode()[position or 0 :].lower()  # errors in the expansion of a call point at its name
+    call = re.match(_NAMES.encode(), from_error)
+    operand = _NO_TIME.search(message)
     if call and operand:
         remedy = 'Convert it in a view, as with epoch_ms(ms) or ts::TIMESTAMPTZ, and give that view to timed().'
         return f'the time of {call[0].decode()}() has the type {operand[1]}, and must be a timestamp. {remedy}'

@@ -9,7 +9,7 @@ from typing import Any
 from ..duckdb.database import UTC
 from ..duckdb.errors import DuckError, SqlError, at_place
 from ..duckdb.functions import CLOCK_KEYWORDS, VOLATILE
-from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, function_name, is_constant, replaced, walk
+from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, ctes_of, function_name, is_constant, replaced, walk
 from ..duckdb.text import literal
 from .event_columns import alias_of, event_columns
 from .window_bounds import DAY, HOUR, KEY, ROWS, TIME, Length, session_query, sliding_query
@@ -32,7 +32,9 @@ _DAYLIGHT_SAVING_MINUTES = "(timezone(TIMESTAMPTZ '2026-07-01') - timezone(TIMES
 
 def with_windows(syntax: Syntax, sql: str, query: Tree, views: Mapping[str, Tree]) -> Tree:
     """`views` has the CTE of each earlier view, by its name in lower case."""
-    if not (re.search('tumble|hop|session', sql, re.IGNORECASE) and any(read_call(sql, one) for one in walk(query))):
+    if not re.search('tumble|hop|session', sql, re.IGNORECASE):  # saves most queries the walk
+        return query
+    if not any(read_call(sql, node) for node in walk(query)):
         return query
     result: Tree = _Expansion(syntax, sql).expanded(query, views)
     return result
@@ -40,23 +42,26 @@ def with_windows(syntax: Syntax, sql: str, query: Tree, views: Mapping[str, Tree
 
 class _Expansion:
     def __init__(self, syntax: Syntax, sql: str) -> None:
-        self._syntax, self._sql = syntax, sql
+        self._syntax = syntax
+        self._sql = sql
 
     def expanded(self, tree: Any, ctes: Mapping[str, Tree]) -> Any:
         if isinstance(tree, list):
-            return [self.expanded(one, ctes) for one in tree]
+            return [self.expanded(item, ctes) for item in tree]
         if not isinstance(tree, dict) or is_constant(tree):
             return tree
         if call := read_call(self._sql, tree):
             return self._subquery(call, ctes)
-        own = {}
-        if 'cte_map' in tree:
-            definitions = []
-            for cte in tree['cte_map']['map']:
-                definitions.append(self.expanded(cte, ctes))
-                ctes = {**ctes, cte['key'].lower(): definitions[-1]}
-            own['cte_map'] = {'map': definitions}
-        return {name: own[name] if name in own else self.expanded(one, ctes) for name, one in tree.items()}
+        # The CTEs come first, because a call may take its time column from one.
+        definitions = []
+        for cte in ctes_of(tree):
+            definition = self.expanded(cte, ctes)
+            definitions.append(definition)
+            ctes = {**ctes, cte['key'].lower(): definition}
+        result = {}
+        for name, member in tree.items():
+            result[name] = {'map': definitions} if name == 'cte_map' else self.expanded(member, ctes)
+        return result
 
     def _error(self, call: WindowCall, problem: str) -> SqlError:
         return at_place(problem, self._sql, call.table[_PLACE])
@@ -65,10 +70,14 @@ class _Expansion:
         source = self.expanded(self._source(call), ctes)
         key = self._key(call)
         text = session_query(self._gap(call), len(key)) if call.name == 'session' else self._sliding(call)
-        operands = {TIME: self._time(call, source, ctes), **{f'{KEY}{n}': one for n, one in enumerate(key)}}
+        operands = {TIME: self._time(call, source, ctes)}
+        for position, part in enumerate(key):
+            operands[f'{KEY}{position}'] = part
         alias = alias_of(source)
         is_read_twice = text.count(ROWS) > 1
-        table = self._template(f'FROM ({f"WITH {ROWS} AS (SELECT * FROM __source) " * is_read_twice}{text})', call)
+        if is_read_twice:
+            text = f'WITH {ROWS} AS (SELECT * FROM __source) {text}'
+        table = self._template(f'FROM ({text})', call)
         for node in walk(table):
             if node.get('type') == 'SUBQUERY':  # a key may name its table
                 node['alias'] = node['alias'] or alias
@@ -119,22 +128,42 @@ class _Expansion:
         if (key := call.given.get('key')) is None:
             return []
         parts = arguments(key) if function_name(key) in ('list_value', 'row') else [key]
-        return [self._column(call, one, 'key') for one in parts]
+        return [self._column(call, part, 'key') for part in parts]
 
     def _column(self, call: WindowCall, given: Tree, role: str) -> Tree:
         if isinstance(name := constant_of(given), str):
             return _reference(name, given)
-        if function_name(given) == 'descriptor' or not any(one.get('class') == 'COLUMN_REF' for one in walk(given)):
+        reads_column = any(node.get('class') == 'COLUMN_REF' for node in walk(given))
+        if function_name(given) == 'descriptor' or not reads_column:
             raise self._error(call, f'the {role} of {call.name}() must be a column; {usage_of(call.name)}')
         return {**given, 'alias': ''}
 
     def _length(self, call: WindowCall, name: str) -> Length:
+        """The argument `name`: a size, slide, gap or offset."""
+        length = self._evaluated(call, name)
+        subject = f'the {name} of {call.name}()'
+        if abs(length.months) > 12 * YEARS_MAX or abs(length.fixed) > 366 * DAY * YEARS_MAX:
+            raise self._error(call, f'{subject} can be at most {YEARS_MAX} years')
+        if name == 'offset':
+            return length
+        if length.months and length.fixed:
+            raise self._error(call, f'{subject} cannot mix months with days or shorter units')
+        if (length.months or length.fixed) <= 0:
+            raise self._error(call, f'{subject} must be positive')
+        return length
+
+    def _evaluated(self, call: WindowCall, name: str) -> Length:
         given = call.given[name]
         word = constant_of(given)
-        text = literal(re.sub(r'(?<=\d) ?mo$', ' months', word)) if isinstance(word, str) else self._syntax.text(given)
+        if isinstance(word, str):
+            text = literal(re.sub(r'(?<=\d) ?mo$', ' months', word))
+            is_unitless = not re.search('[a-z:]', word, re.IGNORECASE)
+        else:
+            text = self._syntax.text(given)
+            is_unitless = False
+        varies = any(function_name(node) in VOLATILE or _is_clock(node) for node in walk(given))
         problem = f"the {name} of {call.name}() must be a constant interval, such as INTERVAL '5 minutes'"
-        is_unitless = isinstance(word, str) and not re.search('[a-z:]', word, re.IGNORECASE)
-        if is_unitless or any(function_name(one) in VOLATILE or _is_clock(one) for one in walk(given)):
+        if is_unitless or varies:
             raise self._error(call, problem)
         try:
             parts = self._syntax.evaluate(f'SELECT {_PARTS} FROM (SELECT ({text})::INTERVAL AS __x)')
@@ -142,16 +171,10 @@ class _Expansion:
             raise self._error(call, problem) from None
         if not parts:
             raise self._error(call, problem)
-        in_months, in_days, in_microseconds = map(int, parts.split())
-        is_weekly = bool(_WEEKS.search(text)) and not (in_days % 7 or in_microseconds)
-        length = Length(in_months, in_days, in_microseconds, is_weekly)
-        if abs(length.months) > 12 * YEARS_MAX or abs(length.fixed) > 366 * DAY * YEARS_MAX:
-            raise self._error(call, f'the {name} of {call.name}() can be at most {YEARS_MAX} years')
-        if name != 'offset' and length.months and length.fixed:
-            raise self._error(call, f'the {name} of {call.name}() cannot mix months with days or shorter units')
-        if name != 'offset' and (length.months or length.fixed) <= 0:
-            raise self._error(call, f'the {name} of {call.name}() must be positive')
-        return length
+        months, days, microseconds = map(int, parts.split())
+        # An interval keeps weeks as days, so only its text tells '1 week' from '7 days'.
+        is_weekly = bool(_WEEKS.search(text)) and days % 7 == 0 and microseconds == 0
+        return Length(months, days, microseconds, is_weekly)
 
     def _gap(self, call: WindowCall) -> int:
         gap = self._length(call, 'gap')
