@@ -12,8 +12,11 @@ def place_of_duplicate(query: Tree, message: str) -> int | None:
     """None if `message` is about something else."""
     if not (found := re.search(r'duplicate alias "(.*)", explicitly', message)):
         return None
-    for join in (one for one in walk(query) if one.get('type') == 'JOIN'):
-        named = [one for one in _tables_of(join) if alias_of(one).lower() == found[1].lower()]
+    alias = found[1].lower()
+    for node in walk(query):
+        if node.get('type') != 'JOIN':
+            continue
+        named = [table for table in _tables_of(node) if alias_of(table).lower() == alias]
         if len(named) > 1:
             return named[1].get('query_location')
     return None

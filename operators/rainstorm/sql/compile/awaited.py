@@ -20,20 +20,30 @@ from .event_time import NOW
 
 def awaited_tables(plan: Plan) -> list[str]:
     """The names of the timed tables whose watermarks limit the clock."""
-    held: list[str] = []
-    for last in (one for one in plan.statements if plan.has_clock and one.store == RESULT):
+    if not plan.has_clock:
+        return []
+    clock = parameter(f'{NOW}.clock')
+    waiting_queries: list[str] = []
+    for last in plan.statements:
+        if last.store != RESULT:
+            continue
         statements = _leading_to(plan, last)
-        if any(parameter(f'{NOW}.clock') in one.query for one in statements):
-            held += [one.query for one in statements if TIME in one.causes]
-    watermarks = {one.name: parameter(f'{NOW}.watermark{n}') for n, one in enumerate(plan.inputs)}
-    return [name for name, watermark in watermarks.items() if any(watermark in query for query in held)]
+        if any(clock in statement.query for statement in statements):
+            waiting_queries += [statement.query for statement in statements if TIME in statement.causes]
+    names = []
+    for number, table in enumerate(plan.inputs):
+        watermark = parameter(f'{NOW}.watermark{number}')
+        if any(watermark in query for query in waiting_queries):
+            names.append(table.name)
+    return names
 
 
 def _leading_to(plan: Plan, last: Statement) -> list[Statement]:
     """`last`, and the statements that fill the stores on which it depends."""
-    found, seen = [last], set[str]()
-    for statement in found:
+    found = [last]
+    seen: set[str] = set()
+    for statement in found:  # which grows meanwhile
         stores = set(re.findall(r'\bstore\d+\b', statement.query)) - seen
         seen |= stores
-        found += [one for one in plan.statements if one.store in stores]
+        found += [writer for writer in plan.statements if writer.store in stores]
     return found

@@ -74,30 +74,40 @@ def filtered(builder: Builder, relation: Relation, condition: Tree | None) -> Re
     """
     if not has_marker(condition):
         return builder.filter(relation, condition)
-    marked = [one for one in conjuncts(condition) if has_marker(one)]
-    for one in (one for one in conjuncts(condition) if not has_marker(one)):
-        relation = builder.filter(relation, one)
+    marked = []
+    for part in conjuncts(condition):
+        if has_marker(part):
+            marked.append(part)
+        else:
+            relation = builder.filter(relation, part)
     rows, markers, tests = _with_values(builder, relation, marked, lambda _: True)
-    required = [tests[markers.index(builder.syntax.text(one))] for one in marked if is_marker(one)]
-    expiring = [one for one in required if one.expires]
+    # A marker that is not under an OR or a NOT must hold by itself, so a row is gone for good once that has expired.
+    required = [tests[markers.index(builder.syntax.text(part))] for part in marked if is_marker(part)]
+    expiring = [test for test in required if test.expires]
     if expiring:
-        rows = rows.pick(range(rows.width), ' AND '.join(f'NOT {one.is_final(NOW)}' for one in expiring))
+        is_live = ' AND '.join(f'NOT {test.is_final(NOW)}' for test in expiring)
+        rows = rows.pick(range(rows.width), is_live)
     store = _store(builder, rows, tests, expiring)
 
     def passes(first_outcome: int) -> str:
         return ' AND '.join(map(builder.syntax.text, _lifted(builder, marked, markers, first_outcome)))
 
-    outcomes = Step((*relation.columns, *(one.outcome(when) for when in (NOW, BEFORE) for one in tests)))
-    now, before = passes(relation.width), passes(relation.width + len(tests))
-    change = f'(({now}) IS TRUE)::BIGINT - (({before}) IS TRUE)::BIGINT'
-    arriving = Step(tuple(relation.columns), now).applied_to(outcomes.applied_to(store.new))
+    own_columns = tuple(relation.columns)
+    outcomes_now = [test.outcome(NOW) for test in tests]
+    outcomes_before = [test.outcome(BEFORE) for test in tests]
+    outcomes = Step((*own_columns, *outcomes_now, *outcomes_before))
+    passes_now = passes(relation.width)
+    passed_before = passes(relation.width + len(tests))
+    change = f'(({passes_now}) IS TRUE)::BIGINT - (({passed_before}) IS TRUE)::BIGINT'
+
+    arriving = Step(own_columns, passes_now).applied_to(outcomes.applied_to(store.new))
     crossing = outcomes.applied_to(_crossing(store, tests))
-    moving = Step(tuple(relation.columns), f'{change} <> 0').applied_to(crossing, f'w * ({change}) AS w')
+    moving = Step(own_columns, f'{change} <> 0').applied_to(crossing, f'w * ({change}) AS w')
     terms = (
-        _checked(Term(arriving, frozenset({store.name})), rows, Step(tuple(relation.columns))),
+        _checked(Term(arriving, frozenset({store.name})), rows, Step(own_columns)),
         Term(moving, frozenset({CLOCK}), is_costly=True),
     )
-    only_adds = len(required) == len(marked) and all(one.only_begins for one in required)
+    only_adds = len(required) == len(marked) and all(test.only_begins for test in required)
     return _output(relation, terms, relation.append_only and only_adds)
 
 
@@ -114,16 +124,19 @@ def with_outcomes(
         result += SELECT k, ts < $now.clock, w FROM new(T)
         result += SELECT k, ts < $now.clock, w FROM crossing UNION ALL SELECT k, ts < $before.clock, -w FROM crossing
     """
-    if not any(is_marker(one) and is_wanted(one) for one in walk(trees)):
+    if not any(is_marker(node) and is_wanted(node) for node in walk(trees)):
         return relation, trees
     rows, markers, tests = _with_values(builder, relation, trees, is_wanted)
     store = _store(builder, rows, tests, ())
-    present = Step((*relation.columns, *(one.outcome(NOW) for one in tests)))
-    final = Step((*relation.columns, *(one.final_outcome for one in tests)))
-    differs = ' OR '.join(f'{one.outcome(NOW)} <> {one.outcome(BEFORE)}' for one in tests)
+    present = Step((*relation.columns, *(test.outcome(NOW) for test in tests)))
+    final = Step((*relation.columns, *(test.final_outcome for test in tests)))
+
+    # A crossing row is emitted twice: it is retracted with its old outcomes, and inserted with its new ones.
+    differs = ' OR '.join(f'{test.outcome(NOW)} <> {test.outcome(BEFORE)}' for test in tests)
     signed = f'SELECT *, unnest([-1, 1]) AS sign FROM ({_crossing(store, tests)}) WHERE {differs}'
-    either = (f'CASE WHEN sign > 0 THEN {one.outcome(NOW)} ELSE {one.outcome(BEFORE)} END' for one in tests)
-    moving = f'SELECT {commas(as_columns([*relation.columns, *either]), "w * sign AS w")} FROM ({signed})'
+    outcomes = [f'CASE WHEN sign > 0 THEN {test.outcome(NOW)} ELSE {test.outcome(BEFORE)} END' for test in tests]
+    selected = commas(as_columns([*relation.columns, *outcomes]), 'w * sign AS w')
+    moving = f'SELECT {selected} FROM ({signed})'
     terms = (
         _checked(Term(present.applied_to(store.new), frozenset({store.name})), rows, present),
         _checked(Term(moving, frozenset({CLOCK}), is_costly=True), rows, final),
@@ -135,8 +148,10 @@ def with_outcomes(
 
 def check_no_marker(builder: Builder) -> None:
     """Raises SqlError if a marker has stayed in a place for which there is no rule."""
-    queries = [query for one in builder.inputs for _, query in one.inserts] + [one.query for one in builder.statements]
-    if any(f'{MARKER}(' in one for one in queries):
+    queries = [statement.query for statement in builder.statements]
+    for table in builder.inputs:
+        queries += [query for _, query in table.inserts]
+    if any(f'{MARKER}(' in query for query in queries):
         raise SqlError(
             'a comparison with the current time cannot be part of this join condition or correlated subquery. '
             "Filter the table first, as in LEFT JOIN (FROM payments WHERE ts > now() - INTERVAL '1 hour') p, "
@@ -148,19 +163,28 @@ def _with_values(
     builder: Builder, relation: Relation, trees: Any, is_wanted: Callable[[Tree], bool]
 ) -> tuple[Relation, list[str], list[_Test]]:
     """The relation with a further column for each wanted marker, the text of each marker, and its test."""
-    syntax, found = builder.syntax, dict[str, Tree]()
+    syntax = builder.syntax
+    markers: dict[str, Tree] = {}  # by their text
 
     def note(node: Tree) -> Tree | None:
-        return found.setdefault(syntax.text(node), node) if is_marker(node) and is_wanted(node) else None
+        """Returning a tree keeps `replaced` from looking for markers inside this one."""
+        if is_marker(node) and is_wanted(node):
+            return markers.setdefault(syntax.text(node), node)
+        return None
 
     replaced(trees, note)
-    inner, values = with_outcomes(builder, relation, [arguments(one)[0] for one in found.values()])
-    tests, texts = [ClockTest.of(one) for one in found.values()], list(map(syntax.text, values))
+    # A compared value may contain markers itself.
+    inner, values = with_outcomes(builder, relation, [arguments(marker)[0] for marker in markers.values()])
+    tests = [ClockTest.of(marker) for marker in markers.values()]
+    texts = [syntax.text(value) for value in values]
     # Both sides get one type now, so that a tick casts no stored value, and can skip most of them.
-    types = builder.expression_types(inner, [f'coalesce({a}, {at_clock(b.bound, NOW)})' for a, b in zip(texts, tests)])
-    step = Step((*relation.columns, *(f'CAST({text} AS {kind})' for text, kind in zip(texts, types))))
-    rows = inner.then(step, [*relation.labels, *(builder.label(inner, one) for one in values)])
-    return rows, list(found), [_Test(f'c{relation.width + n}', one) for n, one in enumerate(tests)]
+    both_sides = [f'coalesce({text}, {at_clock(test.bound, NOW)})' for text, test in zip(texts, tests)]
+    types = builder.expression_types(inner, both_sides)
+    casts = [f'CAST({text} AS {kind})' for text, kind in zip(texts, types)]
+    labels = [builder.label(inner, value) for value in values]
+    rows = inner.then(Step((*relation.columns, *casts)), [*relation.labels, *labels])
+    stored_tests = [_Test(f'c{position}', test) for position, test in enumerate(tests, relation.width)]
+    return rows, list(markers), stored_tests
 
 
 def _lifted(builder: Builder, trees: Any, markers: Sequence[str], first: int) -> Any:
@@ -175,18 +199,23 @@ def _lifted(builder: Builder, trees: Any, markers: Sequence[str], first: int) ->
 
 def _store(builder: Builder, rows: Relation, tests: Sequence[_Test], expiring: Sequence[_Test]) -> Store:
     builder.describe('clock', 'keeps each row until now() has passed it', (), 'bounded')
-    are_final = ' AND '.join(one.is_final(BEFORE) for one in tests)
-    return builder.store(rows, dead=f'({" OR ".join([are_final, *(one.is_final(BEFORE) for one in expiring)])})')
+    are_all_final = ' AND '.join(test.is_final(BEFORE) for test in tests)
+    have_expired = [test.is_final(BEFORE) for test in expiring]
+    dead = ' OR '.join([are_all_final, *have_expired])
+    return builder.store(rows, dead=f'({dead})')
 
 
 def _crossing(store: Store, tests: Sequence[_Test]) -> str:
-    return store.merge(f'{store.old} AND ({" OR ".join(one.is_crossing for one in tests)})')
+    is_crossing = ' OR '.join(test.is_crossing for test in tests)
+    return store.merge(f'{store.old} AND ({is_crossing})')
 
 
 def _checked(term: Term, stored: Relation, step: Step) -> Term:
     """If the stored rows come straight from a table, one that would fail a later expression becomes a dead letter."""
     origin, *others = stored.terms
-    return term if others or origin.table is None else replace(term, table=origin.table, steps=(*origin.steps, step))
+    if others or origin.table is None:
+        return term
+    return replace(term, table=origin.table, steps=(*origin.steps, step))
 
 
 def _output(relation: Relation, terms: tuple[Term, ...], append_only: bool) -> Relation:

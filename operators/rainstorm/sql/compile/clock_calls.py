@@ -30,7 +30,7 @@ from ..duckdb.syntax import (
     substituted,
     walk,
 )
-from ..duckdb.text import literal, parameter
+from ..duckdb.text import columns, literal, parameter
 from .event_time import rising_step
 from .time_zones import is_whole_days, may_fall_in_zone
 
@@ -99,7 +99,9 @@ class ClockTest:
 
     @staticmethod
     def of(marker: Tree) -> ClockTest:
-        text = next(one for one in map(constant_of, walk(arguments(marker)[1])) if isinstance(one, str))
+        # The string may be inside a cast, or beside a pin (`clock_pins.py`).
+        constants = map(constant_of, walk(arguments(marker)[1]))
+        text = next(constant for constant in constants if isinstance(constant, str))
         return ClockTest(*json.loads(text))
 
 
@@ -114,14 +116,20 @@ def has_marker(tree: Any) -> bool:
 def at_clock(text: str, when: str, seconds_earlier: int = 0) -> str:
     """`text` with the clock of the running flush or of the previous one (`event_time.py`)."""
     earlier = f' - {seconds_earlier * 1_000_000}' if seconds_earlier else ''
-    return text.replace(CLOCK_TIME, f'make_timestamptz({parameter(f"{when}.clock")}{earlier})')
+    clock = parameter(f'{when}.clock')
+    return text.replace(CLOCK_TIME, f'make_timestamptz({clock}{earlier})')
 
 
 def clock_calls(query: Tree, column_names: Collection[str] = ()) -> list[Tree]:
     """The nodes that read the clock. A column or an alias hides a keyword such as `current_date`."""
-    calls = [one for one in walk(query) if _definition(one)]
-    hidden = {*column_names, *(str(one.get('alias')).lower() for one in walk(query) if calls and not _definition(one))}
-    return [one for one in calls if function_name(one) or one['column_names'][0].lower() not in hidden]
+    calls = [node for node in walk(query) if _definition(node)]
+    if not calls:
+        return []
+    hidden = set(column_names)
+    for node in walk(query):
+        if not _definition(node):
+            hidden.add(str(node.get('alias')).lower())
+    return [call for call in calls if function_name(call) or call['column_names'][0].lower() not in hidden]
 
 
 def _definition(node: Tree) -> str | None:
@@ -142,12 +150,12 @@ def with_clock_time(syntax: Syntax, query: Tree, calls: Collection[Tree]) -> Tre
             return None
         given = replaced(arguments(node), change)
         tree = _expression(syntax, str(_definition(node)))
-        for one in walk(tree):
-            one['query_location'] = node.get('query_location')
+        for part in walk(tree):
+            part['query_location'] = node.get('query_location')
         return {**substituted(tree, lambda n: given[n]), 'alias': node.get('alias', '')}
 
     def named(before: Tree, after: Tree) -> Tree:
-        if after == before or before.get('alias') or any(one.get('class') == 'STAR' for one in walk(before)):
+        if after == before or before.get('alias') or any(node.get('class') == 'STAR' for node in walk(before)):
             return after
         return {**after, 'alias': syntax.text(before)}
 
@@ -181,27 +189,40 @@ def _expression(syntax: Syntax, text: str) -> Tree:
     return tree
 
 
+def _is_comparison(node: Tree) -> bool:
+    return 'class' in node and node.get('type') in (*_OPERATORS, 'COMPARE_BETWEEN', 'COMPARE_IN', 'COMPARE_NOT_IN')
+
+
+def _simple_comparisons(node: Tree) -> tuple[list[Tree], str]:
+    """Spells out BETWEEN and IN as comparisons of two values. Also returns the word that connects them."""
+    if node['type'] == 'COMPARE_IN':
+        kind, connective = 'COMPARE_EQUAL', ' OR '
+    elif node['type'] == 'COMPARE_NOT_IN':
+        kind, connective = 'COMPARE_NOTEQUAL', ' AND '
+    else:
+        return conjuncts(node), ' AND '
+    left, *items = node['children']
+    comparison = {'class': 'COMPARISON', 'type': kind, 'alias': '', 'left': left}
+    return [{**comparison, 'right': item} for item in items], connective
+
+
 class _Marking:
     def __init__(self, syntax: Syntax, error: Callable[[str, Tree], SqlError]) -> None:
-        self._syntax, self._error = syntax, error
+        self._syntax = syntax
+        self._error = error
 
     def marked(self, tree: Any) -> Any:
         """Inner comparisons come first, because the row's side may have a subquery or a CASE."""
         if isinstance(tree, list):
-            return [self.marked(one) for one in tree]
+            return [self.marked(item) for item in tree]
         if not isinstance(tree, dict) or is_constant(tree):
             return tree
-        node = {name: self.marked(one) for name, one in tree.items()}
-        kind = node.get('type') if 'class' in node else None
-        if kind not in (*_OPERATORS, 'COMPARE_BETWEEN', 'COMPARE_IN', 'COMPARE_NOT_IN') or not _has_clock(node):
+        node = {name: self.marked(member) for name, member in tree.items()}
+        if not (_is_comparison(node) and _has_clock(node)):
             return node
-        parts, word = conjuncts(node), ' AND '
-        if kind in ('COMPARE_IN', 'COMPARE_NOT_IN'):
-            left, *items = node['children']
-            each, word = ('COMPARE_EQUAL', ' OR ') if kind == 'COMPARE_IN' else ('COMPARE_NOTEQUAL', ' AND ')
-            parts = [{'class': 'COMPARISON', 'type': each, 'alias': '', 'left': left, 'right': one} for one in items]
-        parts = [self._marker(one) if _has_clock(one) else one for one in parts]
-        whole = _expression(self._syntax, word.join(f'c{n}' for n in range(len(parts))))
+        comparisons, connective = _simple_comparisons(node)
+        parts = [self._marker(part) if _has_clock(part) else part for part in comparisons]
+        whole = _expression(self._syntax, connective.join(columns(len(parts))))
         return {**substituted(whole, lambda n: parts[n]), 'alias': node.get('alias', '')}
 
     def _marker(self, comparison: Tree) -> Tree:
@@ -212,7 +233,8 @@ class _Marking:
         place = next(filter(_is_clock, walk(bound)))
         if _has_clock(value) or any(map(_reads_rows, walk(bound))):
             raise self._error(_MIXED, place)
-        margin = self._margin(replaced(bound, lambda one: column(0) if _is_clock(one) else None), place)
+        bound_of_c0 = replaced(bound, lambda node: column(0) if _is_clock(node) else None)
+        margin = self._margin(bound_of_c0, place)
         test = ClockTest(operator, self._syntax.text(bound), margin)
         # A string takes the type of the other side.
         row = f'coalesce(c0, {_sample(test.bound)})' if is_constant(value) else 'c0'
@@ -222,20 +244,28 @@ class _Marking:
 
     def _margin(self, bound: Tree, place: Tree) -> int:
         """That of `ClockTest`, for an expression of c0."""
-        syntax, name, given = self._syntax, function_name(bound), arguments(bound)
+        """That of `ClockTest`, for an expression of c0. Raises SqlError unless each of its steps is known to rise."""
+        syntax = self._syntax
         if bound['class'] == 'COLUMN_REF':
             return 0
-        variable = [n for n, one in enumerate(given) if columns_in(one)]
         if step := rising_step(syntax, bound):
-            may_fall = may_fall_in_zone(syntax, step[1], self._sample(step[0]))
-            return max(self._margin(step[0], place), LOCAL_MARGIN_SECONDS * may_fall)
-        if name == 'timezone' and variable == [1]:
+            operand, rising = step
+            own_margin = LOCAL_MARGIN_SECONDS if may_fall_in_zone(syntax, rising, self._sample(operand)) else 0
+            return max(self._margin(operand, place), own_margin)
+        name = function_name(bound)
+        given = arguments(bound)
+        with_clock = [position for position, argument in enumerate(given) if columns_in(argument)]
+        if name == 'timezone' and with_clock == [1]:
             return max(self._margin(given[1], place), LOCAL_MARGIN_SECONDS)
-        if name in ('date_part', 'datepart') and variable == [1]:
+        if name in ('date_part', 'datepart') and with_clock == [1]:
             if str(syntax.evaluate(syntax.text(given[0]))).lower() in ('epoch', 'year'):
                 return self._margin(given[1], place)
-        if len(given) == 2 and (variable == [0] and name == '-' or len(variable) == 1 and name == '+'):
-            operand, length = given[variable[0]], syntax.text(given[1 - variable[0]])
+        # `rising_step` has taken the shifts by a fixed length, which leaves those by months.
+        subtracts_constant = name == '-' and with_clock == [0]
+        adds_constant = name == '+' and len(with_clock) == 1
+        if len(given) == 2 and (subtracts_constant or adds_constant):
+            operand = given[with_clock[0]]
+            length = syntax.text(given[1 - with_clock[0]])
             if syntax.evaluate(f'{length} IS NOT NULL') == 'true':
                 if not self._is_midnight(operand):
                     raise self._error(_MONTHS, place)

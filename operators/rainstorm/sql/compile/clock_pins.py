@@ -8,7 +8,7 @@ A marker stays in its SELECT if it reads a scalar subquery, because that is join
 
 from __future__ import annotations
 
-from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, replaced, substituted, walk
+from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, ctes_of, replaced, substituted, walk
 from ..script.lookups import is_lookup
 from .clock_calls import MARKER, is_marker
 
@@ -43,12 +43,17 @@ def is_pin(table: Tree) -> bool:
 
 def _enriched_ctes(query: Tree) -> set[str]:
     """The names of the CTEs whose rows have passed a lookup."""
-    ctes, found = [cte for one in walk(query) for cte in one.get('cte_map', {}).get('map', ())], set[str]()
-    while more := {one['key'].lower() for one in ctes if _reads_lookup(one['value'], found)} - found:
-        found |= more
-    return found
+    ctes = []
+    for node in walk(query):
+        ctes += ctes_of(node)
+    found: set[str] = set()
+    while True:  # until no further CTE reads an enriched one
+        readers = {cte['key'].lower() for cte in ctes if _reads_lookup(cte['value'], found)}
+        if readers <= found:
+            return found
+        found |= readers
 
 
 def _reads_lookup(tree: Tree, enriched: set[str]) -> bool:
-    tables = (one for one in walk(tree) if one.get('type') == 'BASE_TABLE')
-    return any(is_lookup(one) or one['table_name'].lower() in enriched for one in tables)
+    tables = (node for node in walk(tree) if node.get('type') == 'BASE_TABLE')
+    return any(is_lookup(table) or table['table_name'].lower() in enriched for table in tables)

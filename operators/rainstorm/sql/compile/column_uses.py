@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Sequence
 from contextlib import closing
 from itertools import compress
@@ -10,11 +9,11 @@ from typing import NamedTuple
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
-from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, function_name, member_name, walk
+from ..duckdb.syntax import Syntax, Tree, arguments, case_results, constant_of, function_name, member_name, walk
 from ..duckdb.text import commas, literal
 from ..duckdb.types import DataType, to_duck
 from ..script.script import read_script
-from .conversions import uses_of
+from .dependent_nodes import row_names, uses_of
 from .limits import deep_recursion
 from .lists import only_copies
 
@@ -33,7 +32,7 @@ def column_names(query: Tree) -> list[str]:
     """As in `Outline`."""
     nodes = list(walk(query))
     counted = _counted(nodes)
-    rows = _row_names(nodes)
+    rows = row_names(nodes)
     names: set[str] = set()
     for node in nodes:
         names.update(name.lower() for name in (*node.get('column_names', ()), *node.get('using_columns', ())))
@@ -47,35 +46,43 @@ def column_names(query: Tree) -> list[str]:
 
 def _counted(nodes: Sequence[Tree]) -> set[int]:
     """The ids of the arguments of count(), which shows nothing of their values."""
-    counts = (node for node in nodes if function_name(node).startswith('count'))
-    return {id(argument) for node in counts for argument in arguments(node)}
-
-
-def _row_names(nodes: Sequence[Tree]) -> set[str]:
-    """A row that is used as a value has the name of its table."""
-    tables = (str(node.get('alias') or node.get('table_name', '')) for node in nodes if 'class' not in node)
-    return {re.sub(r'.*/|\..*', '', name).lower() for name in tables} - {''}
+    counted: set[int] = set()
+    for node in nodes:
+        if function_name(node).startswith('count'):
+            counted.update(map(id, arguments(node)))
+    return counted
 
 
 @deep_recursion()
 def text_uses(sql: str, column: str, kind: str, known: Collection[str]) -> TextUses:
     """For a column that is text or has the type `kind`. `known` are the columns of its table."""
-    name, others = column.lower(), {other.lower() for other in known}
+    name = column.lower()
+    others = {other.lower() for other in known}
     with closing(Database()) as database:
         query = read_script(Syntax(database), sql).node
         uses = list(uses_of(query, [name], others))
         dependent = set(map(id, uses))
-        strings = list(dict.fromkeys(text for node in uses for text in _strings_beside(node, dependent)))
-        target = to_duck(parse_type(kind))
-        casts = commas(f'(TRY_CAST({literal(text)} AS {target}) IS NULL)::BIGINT' for text in strings)
-        misfits = list(compress(strings, database.rows(f'SELECT {casts}')[0])) if strings else []
+        strings = []
+        for use in uses:
+            strings += _strings_beside(use, dependent)
+        strings = list(dict.fromkeys(strings))
+        misfits = _misfits(database, strings, to_duck(parse_type(kind)))
     return TextUses(strings, misfits, only_copies(query, name, others))
+
+
+def _misfits(database: Database, strings: list[str], target: str) -> list[str]:
+    """The strings that cannot be cast to the type `target`."""
+    if not strings:
+        return []
+    tests = commas(f'(TRY_CAST({literal(text)} AS {target}) IS NULL)::BIGINT' for text in strings)
+    failures = database.rows(f'SELECT {tests}')[0]
+    return list(compress(strings, failures))
 
 
 def _strings_beside(node: Tree, dependent: Collection[int]) -> list[str]:
     """The strings that a node compares with a dependent operand, or chooses instead of one."""
     if node.get('class') == 'CASE':
-        operands = [node['else_expr'], *(check['then_expr'] for check in node['case_checks'])]
+        operands = case_results(node)
     elif function_name(node) in ('nullif', 'ifnull', 'if', 'least', 'greatest'):
         operands = arguments(node)
     elif node.get('class') in _COMPARING_CLASSES:
@@ -102,9 +109,12 @@ def reads_only_members(sql: str, column: str, kind: str) -> bool:
         nodes = list(walk(read_script(Syntax(database), sql).node))
     holders = set(_map_holders(column, parse_type(kind)))
     extracted = {id(node['children'][0]) for node in nodes if node.get('type') in ('ARRAY_EXTRACT', 'STRUCT_EXTRACT')}
-    rows, counted = _row_names(nodes) - holders, _counted(nodes)
-    for node in (node for node in nodes if id(node) not in counted):
-        is_whole = id(node) not in extracted and member_name(node) in holders | rows
+    wholes = holders | row_names(nodes)  # the names of the values that contain a whole map
+    counted = _counted(nodes)
+    for node in nodes:
+        if id(node) in counted:
+            continue
+        is_whole = id(node) not in extracted and member_name(node) in wholes
         if is_whole or node.get('class') == 'STAR':
             return False
     return True
@@ -114,6 +124,8 @@ def _map_holders(name: str, kind: DataType) -> list[str]:
     """The names, in lower case, of the column and of its fields that are maps or hold maps."""
     if kind[0] == 'list':
         return _map_holders(name, kind[1])
-    fields = kind[1].items() if kind[0] == 'struct' else ()
-    inner = [holder for field, member in fields for holder in _map_holders(field, member)]
+    inner = []
+    if kind[0] == 'struct':
+        for field, member in kind[1].items():
+            inner += _map_holders(field, member)
     return [name.lower(), *inner] if inner or kind[0] == 'map' else []

@@ -13,12 +13,12 @@ from contextlib import closing
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
-from ..duckdb.syntax import Syntax, Tree, function_name, member_name, walk
+from ..duckdb.syntax import Syntax, Tree, case_results, function_name, member_name
 from ..duckdb.types import DataType
 from ..plan import RESULT, Plan
 from ..read.wider_types import common_type, is_number
 from ..script.script import read_script
-from ..script.windows import HAS_SAME_NAMES
+from .dependent_nodes import is_joined_by_name, uses_of
 from .tiers import has_tiers
 
 _OF_ANY_TYPE = frozenset('count first last any_value lag lead first_value last_value'.split())
@@ -48,10 +48,15 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
         return list(old.columns) == list(new.columns)
     if _shape(old) != _shape(new):
         return False
-    numbers, others = set(), set()
+    # The columns with a wider type: numbers that stay numbers, and the rest.
+    numbers: set[str] = set()
+    others: set[str] = set()
     for before, after in zip(old.inputs, new.inputs):
-        for name in (name for name, kind in before.columns.items() if kind != after.columns[name]):
-            narrow, wide = parse_type(before.columns[name]), parse_type(after.columns[name])
+        for name, kind in before.columns.items():
+            if kind == after.columns[name]:
+                continue
+            narrow = parse_type(kind)
+            wide = parse_type(after.columns[name])
             is_wider = common_type(narrow, wide) == wide or ('int' in narrow[0] and wide[0] == 'decimal')
             if not is_wider:
                 return False
@@ -66,18 +71,20 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
     with closing(Database()) as database:
         syntax = Syntax(database)
         query = read_script(syntax, sql).node
-        is_numeric = all(_is_numeric(one, syntax) for one in uses_of(query, numbers))
+        is_numeric = all(_is_numeric(use, syntax) for use in uses_of(query, numbers))
     return is_numeric and all(map(_is_blind, uses_of(query, others)))
 
 
 def needed_spellings(old: Plan, new: Plan) -> Iterator[tuple[str, str]]:
     """The table and name of each column that `new` reads differently unless all its values have been as written."""
-    is_forgotten = _is_stateless(old) and (old.append_only or old.key is not None)
+    forgets_rows = _is_stateless(old) and (old.append_only or old.key is not None)
     for before, after in zip(old.inputs, new.inputs):
-        commas = set(after.spelling.get('commas', ())).difference(before.spelling.get('commas', ()))
+        new_commas = set(after.spelling.get('commas', ())).difference(before.spelling.get('commas', ()))
         for name, kind in before.columns.items():
-            is_text = after.columns.get(name) == 'string'
-            if is_text and (name in commas if kind == 'string' else not is_forgotten):
+            if after.columns.get(name) != 'string':
+                continue
+            is_read_differently = name in new_commas if kind == 'string' else not forgets_rows
+            if is_read_differently:
                 yield before.name, name
 
 
@@ -92,10 +99,12 @@ def can_give_types(sql: str, old: Plan, new: Plan) -> bool:
         syntax = Syntax(database)
         uses = list(uses_of(read_script(syntax, sql).node, changed))
         dependent = set(map(id, uses))
-        if not any(_has_default(one, dependent) for one in uses):
+        if not any(_has_default(use, dependent) for use in uses):
             return True
-        are_numbers = all(is_number(parse_type(kind)) for kinds in changed.values() for kind in kinds)
-        return are_numbers and all(_is_numeric(one, syntax) for one in uses)
+        for before, after in changed.values():
+            if not (is_number(parse_type(before)) and is_number(parse_type(after))):
+                return False
+        return all(_is_numeric(use, syntax) for use in uses)
 
 
 def needs_text(sql: str, old: Plan, new: Plan, empty: Collection[str]) -> bool:
@@ -105,35 +114,44 @@ def needs_text(sql: str, old: Plan, new: Plan, empty: Collection[str]) -> bool:
     """
     if _failing_casts(new) > _failing_casts(old):
         return True
-    changed = {name for name, (before, _) in _changed(old, new).items() if before == 'string'}
-    columns = (column for one in new.inputs for column in one.columns.items())
-    texts = {name.lower() for name, kind in columns if kind == 'string' and name not in empty}
+    were_text = {name for name, (before, _) in _changed(old, new).items() if before == 'string'}
+    texts: set[str] = set()
+    for table in new.inputs:
+        texts.update(name.lower() for name, kind in table.columns.items() if kind == 'string' and name not in empty)
     with closing(Database()) as database:
         query = read_script(Syntax(database), sql).node
-    joined = {name.lower() for one in walk(query) for name in one.get('using_columns', ())}
-    if changed & texts & (changed if any(one.get('ref_type') == 'NATURAL' for one in walk(query)) else joined):
+    # A name in both sets belongs to two tables, whose columns a join may compare without naming both.
+    if any(is_joined_by_name(query, name) for name in were_text & texts):
         return True
 
-    def is_text(node: Tree) -> bool:
-        is_literal = node.get('literal', {}).get('kind') == 'STRING'
-        return member_name(node) in texts or (is_literal and new.is_whole)  # which has not been planned
-
-    return any(is_text(operand) for one in uses_of(query, changed) for operand in _matched(one))
+    for use in uses_of(query, were_text):
+        for operand in _matched(use):
+            is_literal = operand.get('literal', {}).get('kind') == 'STRING'
+            # A query that is recomputed whole has not been planned, so `_failing_casts` has not seen its literals.
+            if member_name(operand) in texts or (is_literal and new.is_whole):
+                return True
+    return False
 
 
 def _changed(old: Plan, new: Plan) -> dict[str, tuple[str, str]]:
     """Both types of each input column that has another one in `new`, by its name in lower case."""
-    return {
-        name.lower(): (kind, after.columns[name])
-        for before, after in zip(old.inputs, new.inputs)
-        for name, kind in before.columns.items()
-        if kind != after.columns.get(name, kind)
-    }
+    changed = {}
+    for before, after in zip(old.inputs, new.inputs):
+        for name, old_type in before.columns.items():
+            new_type = after.columns.get(name, old_type)
+            if new_type != old_type:
+                changed[name.lower()] = old_type, new_type
+    return changed
 
 
 def _failing_casts(plan: Plan) -> int:
-    queries = [query for one in plan.inputs for _, query in one.inserts] + [one.query for one in plan.statements]
-    return len({found for query in queries for found in _FAILING_CAST.findall(query)})
+    casts = set()
+    queries = [statement.query for statement in plan.statements]
+    for table in plan.inputs:
+        queries += [query for _, query in table.inserts]
+    for query in queries:
+        casts.update(_FAILING_CAST.findall(query))
+    return len(casts)
 
 
 def _matched(node: Tree) -> list[Tree]:
@@ -148,14 +166,13 @@ def _matched(node: Tree) -> list[Tree]:
 def _has_default(node: Tree, dependent: Collection[int]) -> bool:
     """Whether a value that is not null takes its type from one of the nodes with these ids."""
     if node.get('class') == 'CASE':
-        results = [node['else_expr'], *(one['then_expr'] for one in node['case_checks'])]
-        return any(id(one) in dependent for one in results)
+        return any(id(result) in dependent for result in case_results(node))
     return node.get('type') == 'OPERATOR_COALESCE' or str(node.get('function_name')).lower() in _WITH_DEFAULT
 
 
 def _is_stateless(plan: Plan) -> bool:
     """Whether no later result depends on an earlier row. ORDER BY compares the results of a bounded query."""
-    return [one.name for one in plan.stores] == [RESULT] and not plan.statements and not plan.order
+    return [store.name for store in plan.stores] == [RESULT] and not plan.statements and not plan.order
 
 
 def _is_castable(narrow: DataType, wide: DataType) -> bool:
@@ -167,47 +184,17 @@ def _is_castable(narrow: DataType, wide: DataType) -> bool:
 
 def _shape(plan: Plan) -> object:
     """What two plans of a query have in common if their stores mean the same. A flush may compute in another way."""
-    inserts = [(store, query) for one in plan.inputs for store, query in one.inserts]
-    statements = [(store, _CASTS.sub('', query)) for store, query in inserts]
-    statements += [(one.store, ' '.join(sorted(set(_STORE.findall(one.query))))) for one in plan.statements]
-    inputs = [(list(one.columns), one.key, one.time, one.is_timed) for one in plan.inputs]
-    stores = [(one.name, len(one.types)) for one in plan.stores]
-    rules = [(one.name, one.rule, len(one.key)) for one in plan.operators]
-    results = [(list(one.columns), one.key, one.append_only) for one in plan.each_output()]
-    return plan.version, results, inputs, rules, stores, statements
-
-
-def uses_of(query: Tree | list[Tree], columns: Collection[str], others: Collection[str] = ()) -> Iterator[Tree]:
-    """The nodes whose value may depend on the type of the columns. Names are matched in any scope.
-
-    `others` are known to be columns, which DuckDB prefers to a table of the same name.
-    """
-    if not columns:
-        return
-    nodes, names = list(walk(query)), set(columns)
-    is_renamed = any(map(_renames_by_position, nodes))
-    # A row that is used as a value has the name of its table.
-    tables = (one.get('alias') or one.get('table_name', '') for one in nodes if 'class' not in one)
-    rows = {re.sub(r'.*/|\..*', '', name).lower() for name in tables if isinstance(name, str) and name}
-    names |= rows.difference(others)
-
-    def depends(node: Tree) -> bool:
-        return any(
-            (one.get('class') == 'STAR' and not function_name(node).startswith('count'))
-            or (one.get('class') == 'COLUMN_REF' and (is_renamed or one['column_names'][-1].lower() in names))
-            for one in walk(node)
-        )
-
-    while aliases := {one['alias'].lower() for one in nodes if one.get('alias') and depends(one)} - names:
-        names |= aliases
-    yield from (one for one in nodes if ('class' in one or one.get('type') == 'ORDER_MODIFIER') and depends(one))
-
-
-def _renames_by_position(node: Tree) -> bool:
-    is_star = node.get('class') == 'STAR' and (node.get('columns') or node.get('rename_list'))
-    is_other = node.get('class') == 'POSITIONAL_REFERENCE' or node.get('type') in ('SET_OPERATION_NODE', 'PIVOT')
-    is_other &= not node.get(HAS_SAME_NAMES)
-    return bool(is_star or is_other or node.get('column_name_alias') or node.get('aliases'))
+    writers = []
+    for table in plan.inputs:
+        writers += [(store, _CASTS.sub('', query)) for store, query in table.inserts]
+    for statement in plan.statements:
+        stores_read = sorted(set(_STORE.findall(statement.query)))
+        writers.append((statement.store, ' '.join(stores_read)))
+    inputs = [(list(table.columns), table.key, table.time, table.is_timed) for table in plan.inputs]
+    stores = [(store.name, len(store.types)) for store in plan.stores]
+    rules = [(operator.name, operator.rule, len(operator.key)) for operator in plan.operators]
+    results = [(list(output.columns), output.key, output.append_only) for output in plan.each_output()]
+    return plan.version, results, inputs, rules, stores, writers
 
 
 def _is_numeric(node: Tree, syntax: Syntax) -> bool:

@@ -21,26 +21,29 @@ def copied_columns(sql: str, columns: Collection[str]) -> dict[str, str]:
         query = Query(Syntax(database), sql)
         if not query.is_row_by_row():
             return {}
-    node, by_name = query.node, {name.lower(): name for name in columns}
+    node = query.node
+    by_name = {name.lower(): name for name in columns}
     if len(by_name) < len(columns) or node['from_table']['column_name_alias']:
         return {}
     table = node['from_table']['alias'].lower()
-    pairs: list[tuple[str, str]] = []
+    pairs: list[tuple[str, str]] = []  # each selected column, and the name of its result
     expressions: list[Tree] = [node['where_clause']]
     for item in node['select_list']:
-        *owners, name = [one.lower() for one in item.get('column_names', [item.get('relation_name', ''), '*'])]
+        path = item.get('column_names', [item.get('relation_name', ''), '*'])
+        *owners, name = [part.lower() for part in path]
         is_of_table = owners in ([], [''], [table])
         if is_of_table and item['class'] == 'STAR' and not any(map(item.get, _STAR_OPTIONS)):
-            excluded = {one.lower() for one in item['exclude_list']}
+            excluded = {column.lower() for column in item['exclude_list']}
             pairs += [(column, column) for column in columns if column.lower() not in excluded]
         elif is_of_table and item['class'] == 'COLUMN_REF' and name in by_name:
             pairs.append((by_name[name], item['alias'] or by_name[name]))
         else:
             expressions.append(item)
     used: set[str] = set()
-    for one in walk(expressions):
-        names = [name.lower() for name in one.get('column_names', ())]
-        if one.get('class') in ('STAR', 'POSITIONAL_REFERENCE') or names == [table]:
+    for expression in walk(expressions):
+        names = [name.lower() for name in expression.get('column_names', ())]
+        may_read_any_column = expression.get('class') in ('STAR', 'POSITIONAL_REFERENCE') or names == [table]
+        if may_read_any_column:
             return {}
         used.update(names)
     sources = [column for column, _ in pairs]

@@ -9,7 +9,7 @@ from contextlib import closing
 from dataclasses import replace
 
 from ..duckdb.database import Database
-from ..duckdb.syntax import Syntax, Tree, arguments, member_name, walk
+from ..duckdb.syntax import Syntax, Tree, arguments, member_name, order_keys, walk
 from ..duckdb.text import distinct_names
 from ..plan import Plan, Table
 from ..read.members import PATH_SEPARATOR, column_of_path
@@ -52,27 +52,36 @@ def _is_ambiguous(table: Table, column: str) -> bool:
 
 def cast_warnings(query: Tree, tables: Mapping[str, Table]) -> list[str]:
     """DuckDB's casts give each text one meaning. Columns are recognized by name, without regard to the scope."""
-    casts = (one for one in walk(query) if one.get('class') == 'CAST')
-    cast = {_name(one['child']) for one in casts if 'VARCHAR' not in json.dumps({**one, 'child': None}).upper()}
-    return [
-        f'{explain_doubt(name, column, tables[name].doubts[column])}, which a cast may misread. '
-        f'{remedy_for(tables[name], column)}'
-        for name, column, spelled in _doubts(tables)
-        if spelled in cast
-        if _is_ambiguous(tables[name], column) or re.match(_SHORT_DATE, tables[name].doubts[column])
-    ]
+    cast_names = set()
+    for node in walk(query):
+        if node.get('class') != 'CAST':
+            continue
+        is_to_text = 'VARCHAR' in json.dumps({**node, 'child': None}).upper()
+        if not is_to_text:
+            cast_names.add(_name(node['child']))
+    warnings = []
+    for name, column, spelled in _doubts(tables):
+        table = tables[name]
+        example = table.doubts[column]
+        if spelled in cast_names and (_is_ambiguous(table, column) or re.match(_SHORT_DATE, example)):
+            problem = f'{explain_doubt(name, column, example)}, which a cast may misread'
+            warnings.append(f'{problem}. {remedy_for(table, column)}')
+    return warnings
 
 
 def doubts_in(tree: Tree | list[Tree], tables: Mapping[str, Table]) -> list[tuple[str, str]]:
     """The table and column of each doubt that an expression names."""
-    names = {_name(one) for one in walk(tree)}
+    names = {_name(node) for node in walk(tree)}
     return [(name, column) for name, column, spelled in _doubts(tables) if spelled in names]
 
 
 def text_order_warnings(query: Tree, tables: Mapping[str, Table], plan: Plan) -> list[str]:
     """Text puts 10 before 9. A column without values may still get another type."""
-    doubts = {name: {path: one for path, one in table.doubts.items() if one} for name, table in tables.items()}
-    return _order_warnings(query, {name: replace(table, doubts=doubts[name]) for name, table in tables.items()}, plan)
+    with_values = {}
+    for name, table in tables.items():
+        doubts = {path: example for path, example in table.doubts.items() if example}
+        with_values[name] = replace(table, doubts=doubts)
+    return _order_warnings(query, with_values, plan)
 
 
 def late_order_warnings(sql: str, name: str, table: Table, plan: Plan) -> list[str]:
@@ -85,24 +94,36 @@ def _order_warnings(query: Tree, tables: Mapping[str, Table], plan: Plan) -> lis
     if not any(table.doubts for table in tables.values()):
         return []
     ordered = ordered_names(query, plan)
-    return [
-        f'{explain_doubt(name, column, tables[name].doubts[column])}, and the query compares it alphabetically. '
-        f'{remedy_for(tables[name], column)} Declare VARCHAR to keep the text.'
-        for name, column, spelled in _doubts(tables)
-        if spelled in ordered and column_of_path(column) in plan.used[name]
-    ]
+    warnings = []
+    for name, column, spelled in _doubts(tables):
+        if spelled in ordered and column_of_path(column) in plan.used[name]:
+            table = tables[name]
+            problem = f'{explain_doubt(name, column, table.doubts[column])}, and the query compares it alphabetically'
+            warnings.append(f'{problem}. {remedy_for(table, column)} Declare VARCHAR to keep the text.')
+    return warnings
 
 
 def ordered_names(query: Tree, plan: Plan) -> set[str]:
     """The columns whose order matters. They are recognized by name, without regard to the scope."""
-    ordered = set(_ordered(query, list(plan.columns)))
-    computed = [one for one in walk(query) if one.get('class') and one.get('alias') and not _name(one)]
+    computed = set()  # the aliases of computed values
+    ordered_within: set[str] = set()  # the names whose order those computations depend on
+    renamings = []  # the alias and the name of each `name AS alias`
+    for node in walk(query):
+        if not node.get('alias'):
+            continue
+        if name := _name(node):
+            renamings.append((node['alias'].lower(), name))
+        elif node.get('class'):
+            computed.add(node['alias'].lower())
+            ordered_within.update(_ordered(node, ()))
     # In `replace(fee, ',', '')::DOUBLE AS fee`, the alias hides the column. In `max(fee) AS fee`, it is too late.
-    ordered -= {one['alias'].lower() for one in computed} - {name for one in computed for name in _ordered(one, ())}
-    nodes = [one for one in walk(query) if one.get('alias') and _name(one)]
-    while renamed := {_name(one) for one in nodes if one['alias'].lower() in ordered} - ordered:
-        ordered |= renamed
-    return ordered
+    hidden = computed - ordered_within
+    ordered = set(_ordered(query, list(plan.columns))) - hidden
+    while True:
+        originals = {name for alias, name in renamings if alias in ordered}
+        if originals <= ordered:
+            return ordered
+        ordered |= originals
 
 
 def _doubts(tables: Mapping[str, Table]) -> Iterator[tuple[str, str, str]]:
@@ -128,11 +149,14 @@ def _ordered(query: Tree, result: Sequence[str]) -> Iterator[str]:
             yield from map(_name, (node['left'], node['right']))
         elif node.get('class') == 'BETWEEN':
             yield _name(node['input'])
-        yield from (_name(one['expression']) for name in ('orders', 'arg_orders') for one in node.get(name) or ())
-        selected = [_name(one) for one in node.get('select_list', ())]
+        for clause in ('orders', 'arg_orders'):
+            for order in node.get(clause) or ():
+                yield _name(order['expression'])
+        # ORDER BY may also mean selected columns without naming them.
+        selected = [_name(item) for item in node.get('select_list', ())]
         if node is query and (not selected or '*' in selected):
             selected = [name.lower() for name in result]
-        for key in (one['expression'] for modifier in node.get('modifiers', ()) for one in modifier.get('orders', ())):
+        for key in order_keys(node):
             if key['class'] == 'STAR':  # ORDER BY ALL
                 yield from selected
             elif key.get('literal', {}).get('kind') == 'INTEGER':

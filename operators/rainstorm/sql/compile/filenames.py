@@ -18,13 +18,11 @@ def with_filenames(syntax: Syntax, query: Tree, tables: Mapping[str, Table]) -> 
     names = {input_name(n): table.filename for n, table in enumerate(tables.values()) if table.filename is not None}
     if not names:
         return query
-    for node in [one for one in walk(query) if one.get('type') == 'SELECT_NODE']:
-        aliases = [one['alias'] for one in _joined(node['from_table']) if _name_of(one) in names]
-        for star in _stars(node['select_list']):
-            owners = [one for one in aliases if star['relation_name'].lower() in ('', one.lower())]
-            excluded = ({'catalog': '', 'schema': '', 'table': one, 'column': FILENAME} for one in owners)
-            if FILENAME not in map(str.lower, star['exclude_list']):
-                star['qualified_exclude_list'] += excluded
+    selects = [node for node in walk(query) if node.get('type') == 'SELECT_NODE']
+    for select in selects:
+        aliases = [table['alias'] for table in _joined(select['from_table']) if _name_of(table) in names]
+        for star in _stars(select['select_list']):
+            _exclude_filenames(star, aliases)
 
     def with_constant(node: Tree) -> Tree | None:
         if not (path := names.get(_name_of(node))):
@@ -35,20 +33,34 @@ def with_filenames(syntax: Syntax, query: Tree, tables: Mapping[str, Table]) -> 
     return dict(replaced(query, with_constant))
 
 
+def _exclude_filenames(star: Tree, aliases: list[str]) -> None:
+    """Changes a star in place, so that it leaves out the column of the tables with these aliases."""
+    if FILENAME in map(str.lower, star['exclude_list']):
+        return
+    for alias in aliases:
+        if star['relation_name'].lower() in ('', alias.lower()):
+            star['qualified_exclude_list'].append({'catalog': '', 'schema': '', 'table': alias, 'column': FILENAME})
+
+
 def _name_of(table: Tree) -> str:
     return '.'.join(table['qualified_name']['path']) if table.get('type') == 'BASE_TABLE' else ''
 
 
 def _joined(table: Tree) -> list[Tree]:
+    """The tables of a FROM clause whose columns a star shows."""
     if table['type'] != 'JOIN':
         return [table]
-    return _joined(table['left']) + ([] if table['join_type'] in ('SEMI', 'ANTI') else _joined(table['right']))
+    if table['join_type'] in ('SEMI', 'ANTI'):
+        return _joined(table['left'])
+    return _joined(table['left']) + _joined(table['right'])
 
 
 def _stars(tree: Any) -> Iterator[Tree]:
     """Those of a subquery belong to its own tables."""
-    if isinstance(tree, dict) and tree.get('class') == 'STAR':
+    if isinstance(tree, list):
+        for item in tree:
+            yield from _stars(item)
+    elif isinstance(tree, dict) and tree.get('class') == 'STAR':
         yield tree
-    elif isinstance(tree, list) or (isinstance(tree, dict) and tree.get('class') != 'SUBQUERY'):
-        for child in tree.values() if isinstance(tree, dict) else tree:
-            yield from _stars(child)
+    elif isinstance(tree, dict) and tree.get('class') != 'SUBQUERY':
+        yield from _stars(list(tree.values()))

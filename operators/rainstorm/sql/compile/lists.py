@@ -10,9 +10,9 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from ..duckdb.syntax import Tree, arguments, constant_of, function_name, walk
+from ..duckdb.syntax import Tree, arguments, case_results, constant_of, function_name, order_keys, walk
 from ..plan import Plan, Table
-from .conversions import uses_of
+from .dependent_nodes import is_joined_by_name, uses_of
 from .number_casts import is_cast_to
 
 _COPYING = frozenset('count first last any_value lag lead list array_agg string_agg concat ||'.split())
@@ -22,7 +22,11 @@ _COPYING_TYPES = ('COLUMN_REF', 'STAR', 'OPERATOR_IS_NULL', 'OPERATOR_IS_NOT_NUL
 
 def with_numbers(query: Tree, table: Table, tables: Mapping[str, Table]) -> Table:
     """`tables` are all that the query reads. Names are matched in any scope."""
-    known = {name.lower() for one in tables.values() for name in one.columns} if table.lists else set()
+    if not table.lists:
+        return table
+    known: set[str] = set()
+    for other in tables.values():
+        known.update(name.lower() for name in other.columns)
     numbers = {name: kind for name, kind in table.lists.items() if not only_copies(query, name.lower(), known)}
     if not numbers:
         return table
@@ -44,30 +48,34 @@ def as_text(table: Table, column: str) -> Table:
 
 def list_warnings(tables: Mapping[str, Table], plan: Plan) -> Iterator[str]:
     for name, table in tables.items():
-        for column in (one for one in table.lists if one in plan.used[name]):
-            is_number = column in numbers_of(table)
-            chosen, other, mark = ('decimals', 'lists', '.') if is_number else ('text', 'decimals', ',')
-            yield (
-                f'values such as 2,4 in {column} of {name} are read as {chosen}; '
-                f"if they are {other}, read the file with csv(..., decimal := '{mark}')"
-            )
+        for column in table.lists:
+            if column not in plan.used[name]:
+                continue
+            if column in numbers_of(table):
+                reading = "decimals; if they are lists, read the file with csv(..., decimal := '.')"
+            else:
+                reading = "text; if they are decimals, read the file with csv(..., decimal := ',')"
+            yield f'values such as 2,4 in {column} of {name} are read as {reading}'
 
 
 def only_copies(query: Tree, column: str, known: set[str]) -> bool:
-    nodes = list(walk(query))
-    joined = {name.lower() for one in nodes for name in one.get('using_columns', ())}
-    if column in joined or any(one.get('ref_type') == 'NATURAL' for one in nodes):
+    if is_joined_by_name(query, column):
         return False
-    named = [query, *(key for one in nodes for key in _numbered_keys(one))]
-    return all(map(_copies, uses_of(named, [column], known)))
+    trees = [query]
+    for node in walk(query):
+        trees += _numbered_keys(node)
+    return all(_copies(use) for use in uses_of(trees, [column], known))
 
 
 def _numbered_keys(node: Tree) -> Iterator[Tree]:
     """For `ORDER BY 2`, a modifier with what it may mean."""
     selected = node.get('select_list', [])
-    keys = (one['expression'] for modifier in node.get('modifiers', ()) for one in modifier.get('orders', ()))
-    for position in (one for one in map(constant_of, keys) if isinstance(one, int)):
-        is_known = selected and not any(one['class'] == 'STAR' for one in selected[:position])
+    for key in order_keys(node):
+        position = constant_of(key)
+        if not isinstance(position, int):
+            continue
+        # After a star, the position may be that of any column.
+        is_known = selected and not any(item['class'] == 'STAR' for item in selected[:position])
         meant = selected[position - 1 : position] if is_known else [{'class': 'STAR', 'type': 'STAR'}]
         yield {'type': 'ORDER_MODIFIER', 'orders': meant}
 
@@ -75,7 +83,8 @@ def _numbered_keys(node: Tree) -> Iterator[Tree]:
 def _copies(node: Tree) -> bool:
     """Mixing it with a string such as '2,4' or 'none' counts, because that is no number."""
     if operands := _alternatives(node):
-        return any(not _NUMBER.fullmatch(one) for one in map(constant_of, operands) if isinstance(one, str))
+        constants = map(constant_of, operands)
+        return any(isinstance(constant, str) and not _NUMBER.fullmatch(constant) for constant in constants)
     if node.get('class') == 'CAST':
         return is_cast_to(node, 'VARCHAR|TEXT|STRING')
     if node.get('class') == 'SUBQUERY':
@@ -89,5 +98,5 @@ def _alternatives(node: Tree) -> list[Tree]:
     if node['type'] in ('COMPARE_EQUAL', 'COMPARE_NOTEQUAL', 'COMPARE_IN', 'COMPARE_NOT_IN', 'OPERATOR_COALESCE'):
         return node.get('children') or [node['left'], node['right']]
     if node.get('class') == 'CASE':
-        return [node['else_expr'], *(one['then_expr'] for one in node['case_checks'])]
+        return case_results(node)
     return arguments(node) if function_name(node) in ('nullif', 'ifnull', 'if') else []

@@ -39,14 +39,14 @@ def with_kept_sinks(read: Read, like: Plan | None, prefers_changes: bool) -> tup
         earlier = _without_final_rows(read)
         if earlier and _rules_of(earlier[0]) == _rules_of(like):
             return earlier
-    if builder.has_final_rows and any(one.append_only for one in plan.each_output()):
+    if builder.has_final_rows and any(output.append_only for output in plan.each_output()):
         changing, _ = _without_final_rows(read) or (_as_changes(plan), builder)
         plan = replace(_marked(plan, changing), outputs=list(map(_marked, plan.outputs, changing.outputs)))
     return plan, builder
 
 
 def _rules_of(plan: Plan) -> list[tuple[str, str]]:
-    return [(one.name, one.rule) for one in plan.operators]
+    return [(operator.name, operator.rule) for operator in plan.operators]
 
 
 def _without_final_rows(read: Read) -> tuple[Plan, Builder] | None:
@@ -57,7 +57,8 @@ def _without_final_rows(read: Read) -> tuple[Plan, Builder] | None:
 
 
 def _as_changes(plan: Plan) -> Plan:
-    return replace(plan, append_only=False, outputs=[replace(one, append_only=False) for one in plan.outputs])
+    outputs = [replace(output, append_only=False) for output in plan.outputs]
+    return replace(plan, append_only=False, outputs=outputs)
 
 
 def _with_keys(read: Read, allows_final_rows: bool) -> tuple[Plan, Builder]:

@@ -28,6 +28,6 @@ def trying_money_as_text(attempt: Callable[[Mapping[str, Table]], T], tables: Ma
 
 
 def _without_money(table: Table) -> Table:
-    meanings = {name: one for name, one in table.meanings.items() if one.kind != 'money'}
+    meanings = {name: meaning for name, meaning in table.meanings.items() if meaning.kind != 'money'}
     texts = {name: Meaning('other', 'money') for name in table.meanings if name not in meanings}
     return replace(table, meanings={**meanings, **texts})

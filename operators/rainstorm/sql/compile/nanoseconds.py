@@ -36,14 +36,19 @@ _MISSING_CASTS = re.compile(r'CAST\(c0 AS "?(TIMESTAMP|DATETIME|TIME)"?\)', re.I
 def with_microseconds(syntax: Syntax, query: Tree, bind: Bind) -> Tree:
     """The query with such operands rounded down. Its result columns keep their names."""
     rewriter = _Rewriter(syntax, bind)
-    while (failure := bind(query)) and (named := _types_in(failure[0])):
-        failed = [one for one in walk(query) if 'class' in one and one.get('query_location') == failure[1]]
-        changed = next(filter(None, (rewriter.rounded(query, one, named) for one in failed)), None)
+    # First the expressions that DuckDB refuses, in the order of its errors.
+    while failure := bind(query):
+        message, place = failure
+        types = _types_in(message)
+        if not types:
+            break
+        changed = rewriter.rounded_at(query, place, types)
         if changed is None:
             return query
         query = changed
+    # Then those that it accepts, but gets wrong.
     seen: set[str] = set()
-    while node := next((one for one in walk(query) if rewriter.risks(one) and syntax.text(one) not in seen), None):
+    while node := rewriter.next_risk(query, seen):
         seen.add(syntax.text(node))
         changed = rewriter.rounded(query, node, rewriter.risks(node))
         if changed and bind(changed) is None:
@@ -57,7 +62,8 @@ def _types_in(message: str) -> tuple[str, ...]:
 
 class _Rewriter:
     def __init__(self, syntax: Syntax, bind: Bind) -> None:
-        self._syntax, self._bind = syntax, bind
+        self._syntax = syntax
+        self._bind = bind
 
     def risks(self, node: Tree) -> tuple[str, ...]:
         """The types of operands with which an expression binds, but does not work."""
@@ -65,14 +71,35 @@ class _Rewriter:
             return (_ZONED,)
         return ('TIMESTAMP_NS',) if function_name(node) in _PERIODS else ()
 
+    def next_risk(self, query: Tree, seen: set[str]) -> Tree | None:
+        """The first expression with `risks` whose text has not been seen."""
+        for node in walk(query):
+            if self.risks(node) and self._syntax.text(node) not in seen:
+                return node
+        return None
+
+    def rounded_at(self, query: Tree, place: int | None, types: tuple[str, ...]) -> Tree | None:
+        """As `rounded`, for the first expression at the place of an error that has such operands."""
+        for node in walk(query):
+            if 'class' in node and node.get('query_location') == place:
+                if changed := self.rounded(query, node, types):
+                    return changed
+        return None
+
     def rounded(self, query: Tree, node: Tree, types: tuple[str, ...]) -> Tree | None:
         """The query with the operands of `node` that have these types rounded down. None if it has none."""
-        found = {id(one): kind for one in _operands(node) if (kind := self._type(query, node, one)) in types}
-        if not found:
+        targets = {}  # the coarser type, by the id of an operand
+        for operand in _operands(node):
+            kind = self._type(query, node, operand)
+            if kind is not None and kind in types:
+                targets[id(operand)] = _MICROSECONDS[kind]
+        if not targets:
             return None
 
-        def change(one: Tree) -> Tree | None:
-            return self._applied(f'c0::VARCHAR::{_MICROSECONDS[found[id(one)]]}', one) if id(one) in found else None
+        def change(operand: Tree) -> Tree | None:
+            if id(operand) not in targets:
+                return None
+            return self._applied(f'c0::VARCHAR::{targets[id(operand)]}', operand)
 
         result: Tree = self._replaced(query, node, replaced(node, change))
         return result
@@ -81,7 +108,8 @@ class _Rewriter:
         """The type of an operand in its scope, from the error of a function that takes no time."""
         if operand['class'] == 'CONSTANT':
             return None
-        message, _ = self._bind(self._replaced(query, node, self._applied('chr(c0)', operand))) or ('', None)
+        probe = self._replaced(query, node, self._applied('chr(c0)', operand))
+        message, _ = self._bind(probe) or ('', None)
         found = re.search(r"'chr\((\w+)\)'", message)
         return found[1] if found else None
 
@@ -92,25 +120,26 @@ class _Rewriter:
     def _replaced(self, tree: Any, old: Tree, new: Tree) -> Any:
         """Replaces all expressions that equal `old`, so that a select list still matches its GROUP BY."""
 
-        def change(one: Tree) -> Tree | None:
-            if one.get('class') == old['class'] and self._syntax.text(one) == self._syntax.text(old):
-                return {**new, 'alias': one.get('alias', '')}
-            if 'select_list' not in one:
+        def change(node: Tree) -> Tree | None:
+            if node.get('class') == old['class'] and self._syntax.text(node) == self._syntax.text(old):
+                return {**new, 'alias': node.get('alias', '')}
+            if 'select_list' not in node:
                 return None
-            query = {name: replaced(part, change) for name, part in one.items()}
-            return {**query, 'select_list': list(map(self._named, one['select_list'], query['select_list']))}
+            query = {name: replaced(part, change) for name, part in node.items()}
+            return {**query, 'select_list': list(map(self._named, node['select_list'], query['select_list']))}
 
         return replaced(tree, change)
 
     def _named(self, before: Tree, after: Tree) -> Tree:
-        if after == before or before.get('alias') or any(one.get('class') == 'STAR' for one in walk(before)):
+        if after == before or before.get('alias') or any(node.get('class') == 'STAR' for node in walk(before)):
             return after
         return {**after, 'alias': self._syntax.text(before)}
 
 
 def _operands(tree: Any) -> Iterator[Tree]:
     """The expressions directly below a node."""
-    for part in tree.values() if isinstance(tree, dict) else tree:
+    parts = tree.values() if isinstance(tree, dict) else tree
+    for part in parts:
         if isinstance(part, dict) and 'class' in part:
             yield part
         elif isinstance(part, (dict, list)):

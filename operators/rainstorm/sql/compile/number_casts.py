@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Iterator
 
-from ..duckdb.syntax import Tree, arguments, walk
+from ..duckdb.syntax import Tree, arguments, case_results, walk
 from ..plan import Table
 
 # These return a value of their first argument.
@@ -17,11 +17,21 @@ _NUMBER_TYPES = r'DOUBLE|FLOAT\d?|REAL|DEC(IMAL)?|NUMERIC|LONG|SHORT|SIGNED|U?(T
 def cast_texts(query: Tree, table: Table) -> list[str]:
     """Names are matched in any scope."""
     texts = [name for name, kind in table.columns.items() if kind == 'string']
-    nodes = list(walk(query)) if texts else []
-    names = {name for one in nodes if is_cast_to(one, _NUMBER_TYPES) for name in _origins(one['child'])}
-    while more := {name for one in nodes if str(one.get('alias')).lower() in names for name in _origins(one)} - names:
-        names |= more
-    return [name for name in texts if name.lower() in names or '*' in names]
+    if not texts:
+        return []
+    nodes = list(walk(query))
+    cast_names: set[str] = set()
+    for node in nodes:
+        if is_cast_to(node, _NUMBER_TYPES):
+            cast_names.update(_origins(node['child']))
+    # A name may be an alias for a value of other columns, whose names may be aliases in turn.
+    known_count = 0
+    while len(cast_names) > known_count:
+        known_count = len(cast_names)
+        for node in nodes:
+            if str(node.get('alias')).lower() in cast_names:
+                cast_names.update(_origins(node))
+    return [name for name in texts if name.lower() in cast_names or '*' in cast_names]
 
 
 def is_cast_to(node: Tree, types: str) -> bool:
@@ -39,10 +49,10 @@ def _origins(node: Tree) -> Iterator[str]:
     elif node.get('class') == 'STAR':
         yield '*'
     elif node.get('class') == 'CASE':
-        sources = [node['else_expr'], *(one['then_expr'] for one in node['case_checks'])]
+        sources = case_results(node)
     elif node.get('type') == 'OPERATOR_COALESCE':
         sources = node['children']
     elif str(node.get('function_name')).lower() in _PICKING:
         sources = arguments(node)[:1]
-    for one in sources:
-        yield from _origins(one)
+    for source in sources:
+        yield from _origins(source)

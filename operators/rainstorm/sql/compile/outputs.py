@@ -31,23 +31,35 @@ def cte_columns(database: Database, syntax: Syntax, query: Tree, cte: str) -> li
 
 def combined(builder: Builder, outputs: Sequence[Relation], widths: Sequence[int]) -> tuple[Relation, list[list[int]]]:
     """The rows of all outputs, and where the columns of each are. Those beyond its width are hidden, and come last."""
-    types = [builder.expression_types(one, one.columns) for one in outputs]
-    shown = [(owner, n) for owner, width in enumerate(widths) for n in range(width)]
-    layout = shown + [(owner, n) for owner, width in enumerate(widths) for n in range(width, outputs[owner].width)]
-    padded, positions = [], []
+    types = [builder.expression_types(output, output.columns) for output in outputs]
+    shown = []  # the number of an output, and the position of a column in it
+    hidden = []
+    for owner, width in enumerate(widths):
+        shown += [(owner, column) for column in range(width)]
+        hidden += [(owner, column) for column in range(width, outputs[owner].width)]
+    padded = []
+    positions = []
     for number, output in enumerate(outputs):
-        values = (f'c{n}' if owner == number else f'NULL::{types[owner][n]}' for owner, n in layout)
+        values = []
+        own_positions = []
+        for position, (owner, column) in enumerate(shown + hidden):
+            if owner == number:
+                values.append(f'c{column}')
+                own_positions.append(position)
+            else:
+                values.append(f'NULL::{types[owner][column]}')
         padded.append(output.then(Step((*values, f'{number}::INTEGER'))))
-        positions.append([position for position, (owner, _) in enumerate(layout) if owner == number])
+        positions.append(own_positions)
     return replace(concatenate(padded), floors={}), positions
 
 
 def tagged_query(syntax: Syntax, query: Tree, widths: Sequence[int], types: Sequence[str]) -> str:
     """For a script that is recomputed as a whole: a query for the columns of all outputs, and the number of one."""
-    parts, start = [], 0
+    parts = []
+    start = 0
     for number, width in enumerate(widths):
         values = [f'NULL::{kind}' for kind in types]
-        values[start : start + width] = [f'output.{one}' for one in columns(width)]
+        values[start : start + width] = [f'output.{name}' for name in columns(width)]
         source = f'{output_name(number)} AS output({commas(columns(width))})'
         parts.append(f'SELECT {commas(as_columns([*values, str(number)]))} FROM {source}')
         start += width
@@ -56,9 +68,13 @@ def tagged_query(syntax: Syntax, query: Tree, widths: Sequence[int], types: Sequ
 
 def untagged(rows: Relation, widths: Sequence[int]) -> list[Relation]:
     """The outputs in the rows of `tagged_query`."""
-    starts = [sum(widths[:number]) for number in range(len(widths))]
-    spans = (range(start, start + width) for start, width in zip(starts, widths))
-    return [rows.pick(span, f'c{rows.width - 1} = {number}') for number, span in enumerate(spans)]
+    tag = f'c{rows.width - 1}'
+    outputs = []
+    start = 0
+    for number, width in enumerate(widths):
+        outputs.append(rows.pick(range(start, start + width), f'{tag} = {number}'))
+        start += width
+    return outputs
 
 
 def _with_ctes(syntax: Syntax, query: Tree, body: str) -> str:

@@ -55,7 +55,9 @@ class Query:
     """A parsed query. In `node`, the Nth of the `references` is the table `input_name(N)`."""
 
     def __init__(self, syntax: Syntax, sql: str) -> None:
-        self.sql, self._syntax, self.time_zone = sql, syntax, syntax.time_zone
+        self.sql = sql
+        self._syntax = syntax
+        self.time_zone = syntax.time_zone
         self.references: dict[str, Reference] = {}
         self.places: dict[str, Tree] = {}
         check_size(sql)
@@ -66,9 +68,14 @@ class Query:
         self._views.check_readers(self.node, [(input_name(n), name) for n, name in enumerate(self.references)])
 
     @cached_property
-    def _sides(self) -> list[list[str]]:
-        sides = tables_by_side(self.node) if 'lookup' in self.sql.lower() else ((), ())
-        return [[name for n, name in enumerate(self.references) if input_name(n) in side] for side in sides]
+    def _sides(self) -> tuple[list[str], list[str]]:
+        if 'lookup' not in self.sql.lower():
+            return [], []
+        within, elsewhere = tables_by_side(self.node)
+        return self._written_names(within), self._written_names(elsewhere)
+
+    def _written_names(self, inputs: Collection[str]) -> list[str]:
+        return [name for number, name in enumerate(self.references) if input_name(number) in inputs]
 
     @property
     def looked_up(self) -> list[str]:
@@ -98,25 +105,34 @@ class Query:
 
     def is_row_by_row(self) -> bool:
         """Whether it only filters and converts the rows of one table, whatever their columns are."""
-        node = self.node
-        if node['type'] != 'SELECT_NODE' or node['from_table']['type'] != 'BASE_TABLE' or node['cte_map']['map']:
+        query = self.node
+        if query['type'] != 'SELECT_NODE' or query['from_table']['type'] != 'BASE_TABLE' or query['cte_map']['map']:
             return False
-        is_grouped = node['aggregate_handling'] != 'STANDARD_HANDLING' or node['group_expressions'] or node['having']
-        names = AGGREGATES | AGGREGATE_MACROS
-        combines = (one.get('class') in ('SUBQUERY', 'WINDOW') or function_name(one) in names for one in walk(node))
-        return not (is_grouped or node['modifiers'] or any(combines) or clock_calls(node))
+        is_grouped = query['aggregate_handling'] != 'STANDARD_HANDLING' or query['group_expressions'] or query['having']
+        if is_grouped or query['modifiers']:
+            return False
+        aggregates = AGGREGATES | AGGREGATE_MACROS
+        for node in walk(query):
+            if node.get('class') in ('SUBQUERY', 'WINDOW') or function_name(node) in aggregates:
+                return False
+        return not clock_calls(query)
 
     def collated_key(self) -> Tree | None:
         """The first COLLATE outside of filters and sort orders. Even in a select list it may reach a key."""
         if 'collate' not in self.sql.lower():
             return None
-        clauses = (one.get(name) for one in walk(self.node) for name in _WITHOUT_KEYS)
-        harmless = {id(one) for clause in clauses for one in walk(clause)}
-        return next((one for one in walk(self.node) if one.get('class') == 'COLLATE' and id(one) not in harmless), None)
+        harmless: set[int] = set()
+        for node in walk(self.node):
+            for clause in _WITHOUT_KEYS:
+                harmless.update(map(id, walk(node.get(clause))))
+        for node in walk(self.node):
+            if node.get('class') == 'COLLATE' and id(node) not in harmless:
+                return node
+        return None
 
     def _rewritten(self, tree: Any, ctes: frozenset[str]) -> Any:
         if isinstance(tree, list):
-            return [self._rewritten(one, ctes) for one in tree]
+            return [self._rewritten(item, ctes) for item in tree]
         if not isinstance(tree, dict) or is_constant(tree):
             return tree
         if 'cte_map' in tree:
@@ -129,7 +145,8 @@ class Query:
                 self._views.note_reader(name, tree)
                 return tree
             start = tree['query_location']
-            return self._input(tree, Reference(name, self.sql.encode()[start : start + 1] == b"'" or _is_path(name)))
+            is_quoted = self.sql.encode()[start : start + 1] == b"'" or _is_path(name)
+            return self._input(tree, Reference(name, is_quoted))
         if kind == 'TABLE_FUNCTION':
             name = function_name(tree['function'])
             if name == 'timed':
@@ -147,7 +164,7 @@ class Query:
             raise self.error('SHOW is not available, because a job has no catalog.', tree)
         if tree.get('class') == 'PARAMETER':
             raise self.error('the query has a parameter. Write its value into the query.', tree)
-        return {name: self._rewritten(one, ctes) for name, one in tree.items()}
+        return {name: self._rewritten(member, ctes) for name, member in tree.items()}
 
     def _query(self, node: Tree, ctes: frozenset[str]) -> Tree:
         if node['type'] not in _QUERY_NODES:
@@ -159,32 +176,51 @@ class Query:
             ctes |= {cte['key'].lower()}
         if node['type'] == 'RECURSIVE_CTE_NODE':
             ctes |= {node['cte_name'].lower(), f'recurring.{node["cte_name"].lower()}'}
+        # Tables are numbered as they are found, so those of the FROM clause precede those of other subqueries.
         names = sorted(node.keys() - {'cte_map'}, key=lambda name: (name != 'from_table', name))
-        return {**{name: self._rewritten(node[name], ctes) for name in names}, 'cte_map': {'map': definitions}}
+        members = {name: self._rewritten(node[name], ctes) for name in names}
+        return {**members, 'cte_map': {'map': definitions}}
 
     def _timed(self, table: Tree, ctes: frozenset[str]) -> Tree:
+        given = self._timed_arguments(table)
+        late = self._duration('late', given['late'], table) if 'late' in given else None
+        idle = self._duration('idle', given['idle'], table) if 'idle' in given else None
+        time = self._word(given['column'])
+        source = given['source']
+        if function_name(source) == 'csv':
+            reference = self._csv(source, table)
+        elif function_name(source) == 'source':
+            reference = self._source(source, table)
+        else:
+            name = self._word(source)
+            is_quoted = 'literal' in source
+            if not is_quoted and name.lower() in ctes:
+                return self._timed_view(table, name, time, late, idle)
+            reference = Reference(name, is_quoted)
+        return self._input(table, replace(reference, time=time, late=late, idle=idle))
+
+    def _timed_arguments(self, table: Tree) -> dict[str, Tree]:
         given = {}
-        for position, one in enumerate(table['function']['arguments']):
-            name = (one.get('name') or (*_TIMED_ARGUMENTS, '')[min(position, 4)]).lower()
+        for position, argument in enumerate(table['function']['arguments']):
+            name = (argument.get('name') or '').lower()
+            if not name and position < len(_TIMED_ARGUMENTS):
+                name = _TIMED_ARGUMENTS[position]
             if name not in _TIMED_ARGUMENTS or name in given:
                 raise self.error(f'timed() has an unknown or repeated argument; {_TIMED_USAGE}', table)
-            given[name] = one['expression']
-        if not {'source', 'column'} <= given.keys():
+            given[name] = argument['expression']
+        if 'source' not in given or 'column' not in given:
             raise self.error(f'timed() needs a source and a column; {_TIMED_USAGE}', table)
-        late, idle = (self._duration(one, given[one], table) if one in given else None for one in ('late', 'idle'))
-        source, time = given['source'], self._word(given['column'])
-        if read := {'csv': self._csv, 'source': self._source}.get(function_name(source)):
-            reference = read(source, table)
-        elif 'literal' in source or (view := self._word(source)).lower() not in ctes:
-            reference = Reference(self._word(source), 'literal' in source)
-        else:
-            index = [input_name(n) for n in range(len(self.references))].index(self._views.source_of(view, table))
-            reference = list(self.references.values())[index]
-            if reference.time is not None and reference.view is None:
-                raise self.error(f'{reference.name} already has event time. Read {view} without timed().', table)
-            self._give_time(replace(reference, time=time, late=late, idle=idle, view=view.lower()), table)
-            return self._views.timed(view, time, index, table)
-        return self._input(table, replace(reference, time=time, late=late, idle=idle))
+        return given
+
+    def _timed_view(self, table: Tree, view: str, time: str, late: str | None, idle: str | None) -> Tree:
+        """Gives the event time to the table that the view reads."""
+        inputs = [input_name(number) for number in range(len(self.references))]
+        index = inputs.index(self._views.source_of(view, table))
+        reference = list(self.references.values())[index]
+        if reference.time is not None and reference.view is None:
+            raise self.error(f'{reference.name} already has event time. Read {view} without timed().', table)
+        self._give_time(replace(reference, time=time, late=late, idle=idle, view=view.lower()), table)
+        return self._views.timed(view, time, index, table)
 
     def _csv(self, call: Tree, table: Tree) -> Reference:
         try:
@@ -203,9 +239,12 @@ class Query:
             options = source_options(call)
         except ValueError as error:
             raise self.error(str(error), table) from None
-        first = next((one['expression'] for one in call['arguments'][:1] if not one['name']), dict[str, Any]())
-        if read := {'csv': self._csv, 'lines': self._lines}.get(function_name(first)):
-            return replace(read(first, table), source=options)
+        given = call['arguments']
+        first: Tree = given[0]['expression'] if given and not given[0]['name'] else {}
+        if function_name(first) == 'csv':
+            return replace(self._csv(first, table), source=options)
+        if function_name(first) == 'lines':
+            return replace(self._lines(first, table), source=options)
         if not isinstance(path := constant_of(first), str):
             raise self.error(f'source() needs a path or a URL in quotes; {SOURCE_USAGE}', table)
         return Reference(path, True, source=options)
@@ -222,14 +261,15 @@ class Query:
             return '.'.join(node['column_names'])
         if node['class'] == 'CONSTANT' and node['literal']['kind'] == 'STRING':
             return str(node['literal']['text'])
-        is_computed = any(one.get('class') == 'COLUMN_REF' for one in walk(node))
+        is_computed = any(part.get('class') == 'COLUMN_REF' for part in walk(node))
         remedy = _VIEW_USAGE if is_computed else _TIMED_USAGE
         raise self.error(f'this argument of timed() must be a name or a string; {remedy}', node)
 
     def _duration(self, name: str, node: Tree, table: Tree) -> str:
         is_interval = function_name(node).startswith('to_') or node['class'] == 'CAST'
         if is_interval and not columns_in(node):
-            text = f'{self._syntax.evaluate(f"epoch(({self._syntax.text(node)})::INTERVAL)")}s'
+            seconds = self._syntax.evaluate(f'epoch(({self._syntax.text(node)})::INTERVAL)')
+            text = f'{seconds}s'
         else:
             text = self._word(node)
         try:
@@ -241,7 +281,8 @@ class Query:
         return text
 
     def _give_time(self, reference: Reference, table: Tree) -> None:
-        known, name = self.references[reference.name], reference.name
+        name = reference.name
+        known = self.references[name]
         if known.time is not None and known.view != reference.view:
             remedy = 'Call timed() once, in a view, and filter that for each reader.'
             raise self.error(f'{name} is timed twice, but a source has one event time. {remedy}', table)
@@ -260,7 +301,7 @@ class Query:
             self._give_time(reference, table)
         self.places.setdefault(reference.name, table)
         name = input_name(list(self.references).index(reference.name))
-        kept = {one: table[one] for one in ('sample', 'column_name_alias', 'query_location') if one in table}
+        kept = {key: table[key] for key in ('sample', 'column_name_alias', 'query_location') if key in table}
         alias = table.get('alias') or default_alias(reference.name)
         return {**kept, 'type': 'BASE_TABLE', 'alias': alias, 'table_name': name, 'qualified_name': {'path': [name]}}
 

@@ -35,13 +35,13 @@ def projected_bounds(
     floors, domains = {}, {}
     # Several lists are unnested side by side, and the shorter ones are padded with null.
     is_padded = sum(map(is_unnest, walk(list(expressions)))) > 1
-    for n, one in enumerate(expressions):
-        if is_padded and any(map(is_unnest, walk(one))):
+    for position, expression in enumerate(expressions):
+        if is_padded and any(map(is_unnest, walk(expression))):
             continue
-        if floor := _floor(syntax, one, relation):
-            floors[n] = floor
-        elif domain := _domain(syntax, one, relation.domains):
-            domains[n] = domain
+        if floor := _floor(syntax, expression, relation):
+            floors[position] = floor
+        elif domain := _domain(syntax, expression, relation.domains):
+            domains[position] = domain
     return floors, domains
 
 
@@ -73,10 +73,11 @@ def _extreme(syntax: Syntax, expression: Tree, relation: Relation, is_least: boo
     """The floor of the earliest window of a row, or of the latest."""
     if is_unnest(expression) and len(arguments(expression)) == 1:
         items = _extreme_items(syntax, arguments(expression)[0], is_least)
-        floors = [_extreme(syntax, one, relation, is_least) for one in items]
+        floors = [_extreme(syntax, item, relation, is_least) for item in items]
         return reduce(Floor.lowered_to, filter(None, floors)) if floors and all(floors) else None
-    if sum(column_index(one) in relation.domains for one in walk(expression)) == 1:
-        expression = replaced(expression, lambda one: _at_extreme_offset(syntax, one, relation.domains, is_least))
+    offset_count = sum(column_index(node) in relation.domains for node in walk(expression))
+    if offset_count == 1:
+        expression = replaced(expression, lambda node: _at_extreme_offset(syntax, node, relation.domains, is_least))
     return floor_of(syntax, expression, relation.floors)
 
 
@@ -86,15 +87,19 @@ def _extreme_items(syntax: Syntax, items: Tree, is_least: bool) -> list[Tree]:
         target = syntax.text({**items, 'child': column(0)})
         kind = target.removeprefix('CAST(c0 AS ').removesuffix(')').strip().removesuffix('[]')
         inner = _extreme_items(syntax, items['child'], is_least)
-        casts = (f'SELECT CAST({syntax.text(one)} AS {kind})' for one in inner)
-        return [syntax.parse(one)['select_list'][0] for one in casts]
+        casts = [f'SELECT CAST({syntax.text(item)} AS {kind})' for item in inner]
+        return [syntax.parse(cast)['select_list'][0] for cast in casts]
     name, given = function_name(items), arguments(items)
     if name == 'list_value':
         return given
     if name not in ('range', 'generate_series') or len(given) < 2 or columns_in(given[2:]):
         return []
     step = syntax.text(given[2]) if given[2:] else '1'
-    return [given[0 if is_least else 1]] if syntax.evaluate(f'{step} > {step} * 0') == 'true' else []
+    is_rising = syntax.evaluate(f'{step} > {step} * 0') == 'true'  # the step may be a number or an interval
+    if not is_rising:
+        return []
+    start, stop = given[:2]
+    return [start if is_least else stop]
 
 
 def _at_extreme_offset(syntax: Syntax, node: Tree, domains: Mapping[int, str], is_least: bool) -> Tree | None:

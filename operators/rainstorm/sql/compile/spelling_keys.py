@@ -18,24 +18,37 @@ def spelling_calls(
 ) -> dict[int, int]:
     """For each group `lower(x)`, the position of `min(x)` after the groups. DuckDB computes groups in a subquery."""
     items = table['subquery']['node'].get('select_list', ()) if table['type'] == 'SUBQUERY' else ()
-    kept = {scope.index(name): one for name, one in zip(scope_of(table), items) if name in scope}
-    if not any(function_name(one) == 'lower' for one in kept.values()):
+    # How the subquery computes each column that the groups and calls can read.
+    definitions = {scope.index(name): item for name, item in zip(scope_of(table), items) if name in scope}
+    if not any(function_name(item) == 'lower' for item in definitions.values()):
         return {}
 
-    def text(tree: Tree) -> str:
-        """DuckDB casts constants and results in one place, and not in another."""
-        inner = replaced(tree, lambda one: one['child'] if _is_text_cast(one) and 'literal' in one['child'] else None)
-        return syntax.text(inner['child'] if _is_text_cast(inner) else inner)
+    minimums = {}  # the position of each min(x), by the text of x
+    for position, call in enumerate(calls, len(groups)):
+        operands = arguments(call)
+        is_plain_minimum = function_name(call) == 'min' and len(operands) == 1 and not call['filter']
+        if is_plain_minimum and definitions.keys() >= set(columns_in(operands)):
+            operand = substituted(operands[0], definitions.__getitem__)
+            minimums[_uncast_text(syntax, operand)] = position
 
-    minimums = {
-        text(substituted(arguments(one)[0], kept.__getitem__)): len(groups) + n
-        for n, one in enumerate(calls)
-        if function_name(one) == 'min' and len(arguments(one)) == 1 and not one['filter']
-        if set(columns_in(arguments(one))) <= set(kept)
-    }
-    sources = {n: kept[place] for n, place in enumerate(map(column_index, groups)) if place in kept}
-    lowered = {n: text(arguments(one)[0]) for n, one in sources.items() if function_name(one) == 'lower'}
-    return {n: minimums[one] for n, one in lowered.items() if one in minimums}
+    found = {}
+    for number, group in enumerate(groups):
+        index = column_index(group)
+        if index in definitions and function_name(definitions[index]) == 'lower':
+            lowered = _uncast_text(syntax, arguments(definitions[index])[0])
+            if lowered in minimums:
+                found[number] = minimums[lowered]
+    return found
+
+
+def _uncast_text(syntax: Syntax, tree: Tree) -> str:
+    """DuckDB casts constants and results in one place, and not in another."""
+
+    def bare_constant(node: Tree) -> Tree | None:
+        return node['child'] if _is_text_cast(node) and 'literal' in node['child'] else None
+
+    inner = replaced(tree, bare_constant)
+    return syntax.text(inner['child'] if _is_text_cast(inner) else inner)
 
 
 def _is_text_cast(node: Tree) -> bool:
@@ -52,5 +65,7 @@ def with_spelling_key(grouped: Relation, outputs: list[Tree], calls: Mapping[int
     def uncast(node: Tree) -> Tree | None:
         return node['child'] if _is_text_cast(node) and column_index(node['child']) in spellings.values() else None
 
-    keys = [frozenset(spellings.get(n, n) for n in key) for key in grouped.keys]
-    return replace(grouped, keys=smallest_keys([*grouped.keys, *keys])), replaced(outputs, uncast)
+    keys = list(grouped.keys)
+    for key in grouped.keys:
+        keys.append(frozenset(spellings.get(group, group) for group in key))
+    return replace(grouped, keys=smallest_keys(keys)), replaced(outputs, uncast)

@@ -16,11 +16,15 @@ def is_about_text(message: str) -> bool:
 
 def with_owners(query: Tree) -> list[Tree]:
     """The query, and a reference to `o` for each `o.x` in it."""
-    return [query, *({**one, 'column_names': [name]} for one in walk(query) for name in one.get('column_names', ()))]
+    trees = [query]
+    for node in walk(query):
+        trees += [{**node, 'column_names': [name]} for name in node.get('column_names', ())]
+    return trees
 
 
 def with_type(table: Table, path: str, kind: str) -> Table:
-    column, doubts = column_of_path(path), {name: example for name, example in table.doubts.items() if name != path}
+    column = column_of_path(path)
+    doubts = {name: example for name, example in table.doubts.items() if name != path}
     if (table.columns[column], kind) == ('string', 'list<string>'):
         doubts[path] = ''  # its items may need another type
     member = {tuple(path.split(PATH_SEPARATOR)): parse_type(kind)}

@@ -22,21 +22,33 @@ def tagged_keys(builder: Builder, parts: Sequence[Relation]) -> tuple[frozenset[
     `SELECT 'in' AS kind, k, sum(v) FROM t GROUP BY k UNION ALL SELECT 'out', k, sum(v) FROM u GROUP BY k` has the key
     (kind, k).
     """
-    shared = [n for n in parts[0].constants if all(n in one.constants for one in parts)]
-    if not shared or len(parts) > PARTS_MAX or not all(one.keys for one in parts):
+    if len(parts) > PARTS_MAX or not all(part.keys for part in parts):
+        return ()
+    constant_columns = list(parts[0].constants)
+    for part in parts[1:]:
+        constant_columns = [column for column in constant_columns if column in part.constants]
+    if not constant_columns:
         return ()
     types = builder.expression_types(parts[0], parts[0].columns)
-    values = {n: [_values(builder, one.constants[n]) for one in parts] for n in shared if types[n] in _TAG_TYPES}
+    values = {}  # for each column that can be a tag, its values in each part
+    for column in constant_columns:
+        if types[column] in _TAG_TYPES:
+            values[column] = [_values(builder, part.constants[column]) for part in parts]
 
-    def separate(tags: Sequence[int]) -> bool:
-        pairs = combinations(range(len(parts)), 2)
-        return all(any(values[n][a].isdisjoint(values[n][b]) for n in tags) for a, b in pairs)
+    def tell_parts_apart(tags: Sequence[int]) -> bool:
+        for first, second in combinations(range(len(parts)), 2):
+            if not any(values[tag][first].isdisjoint(values[tag][second]) for tag in tags):
+                return False
+        return True
 
-    choices = [[n] for n in values if separate([n])] or [tags for tags in [list(values)] if separate(tags)]
-    own = frozenset().union(*(one.keys[0] for one in parts))
-    return smallest_keys(own.union(tags) for tags in choices)
+    # Each single tag that suffices gives a key. Failing that, all tags together may.
+    choices = [[tag] for tag in values if tell_parts_apart([tag])]
+    if not choices and tell_parts_apart(list(values)):
+        choices = [list(values)]
+    own_keys = frozenset[int]().union(*(part.keys[0] for part in parts))
+    return smallest_keys(own_keys.union(tags) for tags in choices)
 
 
 def _values(builder: Builder, constants: Sequence[Tree]) -> set[str | None]:
     """A cast that fails for a constant fails for each row too, so the query cannot have such a row."""
-    return {builder.syntax.evaluate(f'try({builder.syntax.text(one)})') for one in constants}
+    return {builder.syntax.evaluate(f'try({builder.syntax.text(constant)})') for constant in constants}

@@ -20,11 +20,11 @@ def time_zone_named(name: str) -> str:
     if name.upper() == UTC:
         return UTC
     with closing(Database()) as database:
-        known = {one.lower(): one for (one,) in database.texts('SELECT name FROM pg_timezone_names()')}
+        known = {zone.lower(): zone for (zone,) in database.texts('SELECT name FROM pg_timezone_names()')}
     if name.lower() in known:
         return known[name.lower()]
-    cities = [one for one in known if one.endswith(f'/{name.lower()}')]
-    near = cities or get_close_matches(name.lower(), known, 1, 0.8)
+    cities = [zone for zone in known if zone.endswith(f'/{name.lower()}')]
+    near = cities or get_close_matches(name.lower(), known, n=1, cutoff=0.8)
     remedy = f'Did you mean {known[near[0]]}?' if near else 'Use a name such as Europe/Berlin or America/New_York.'
     raise SqlError(f'there is no time zone {name!r}. {remedy}')
 
@@ -34,13 +34,14 @@ def may_fall_in_zone(syntax: Syntax, rising: str, operand: str) -> bool:
     if syntax.time_zone == UTC:
         return False
     step, sample = syntax.parse(f'SELECT {rising}, {operand}')['select_list']
-    values = sample, substituted(step, lambda _: sample)
-    types = [str(syntax.evaluate(f'typeof({syntax.text(one)})')) for one in values]
+    result = substituted(step, lambda _: sample)
+    types = [str(syntax.evaluate(f'typeof({syntax.text(value)})')) for value in (sample, result)]
     if not any(map(_is_zoned, types)):
         return False
     if step['class'] == 'CAST':
-        return not all(_is_zoned(one) or one == 'DATE' for one in types)
-    name, constants = function_name(step), [one for one in arguments(step) if not columns_in(one)]
+        return not all(_is_zoned(kind) or kind == 'DATE' for kind in types)
+    name = function_name(step)
+    constants = [argument for argument in arguments(step) if not columns_in(argument)]
     if name in ('date_trunc', 'datetrunc'):
         return not (is_whole_days(syntax, constants[0]) or _is_whole_local_hours(syntax, constants[0]))
     if name == 'strftime':

@@ -10,7 +10,7 @@ from ...formats.data_types import parse_type
 from ..duckdb.database import UTC, Database
 from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
 from ..duckdb.optimizers import FOR_PLANNING, allow_optimizers
-from ..duckdb.syntax import Syntax, Tree, walk
+from ..duckdb.syntax import Syntax, Tree, ctes_of, walk
 from ..duckdb.text import as_columns, columns, commas, identifier, literal, parameter
 from ..plan import ComputedTime, Input, Table
 from ..read.wider_types import is_number
@@ -28,7 +28,7 @@ def with_time(query: Query, reference: Reference, table: Table) -> Table:
     place = query.places[reference.name]
     if table.changing and not table.key:
         raise query.error(f'timed() needs a key for {reference.name}, because its rows change.', place)
-    spelled = [one for one in table.columns if one.lower() == reference.time.lower()]
+    spelled = [name for name in table.columns if name.lower() == reference.time.lower()]
     time = reference.time if reference.time in table.columns or not spelled else spelled[0]
     return replace(table, time=None if reference.view else time, late=duration(reference.late or '0s') / 1e6)
 
@@ -67,7 +67,10 @@ class ViewTime:
     """
 
     def __init__(self, database: Database, syntax: Syntax, query: Query, index: int) -> None:
-        self._database, self._syntax, self._query, self._name = database, syntax, query, input_name(index)
+        self._database = database
+        self._syntax = syntax
+        self._query = query
+        self._name = input_name(index)
         self._reference = list(query.references.values())[index]
         self._label = f'the event time {self._reference.time} of {self._reference.view}'
         tree = _selecting(syntax, query.node, f'{TIMED_CTE}{index}', TIME_COLUMN)
@@ -91,7 +94,8 @@ class ViewTime:
         try:
             tables = {self._name: (source(builder, 0, is_static=False), positions)}
             relation = PlanReader(builder, tables).query(self._plan).relation
-            term, (kind,) = relation.terms[0], builder.expression_types(relation, ['c0'])
+            term = relation.terms[0]
+            (kind,) = builder.expression_types(relation, ['c0'])
             if builder.stores or term.table is None or any(step.joined for step in term.steps):
                 raise self._refusal()
             if (time_type := time_type_of(kind)) is None:
@@ -116,33 +120,41 @@ def spell_view_times(database: Database, syntax: Syntax, query: Query) -> None:
         except DuckError:
             continue  # binding the whole query reports this, or gives an empty column another type
         names = {name.lower(): name for name, _ in reversed(described)}
-        for reader in (one for one in walk(query.node) if one.get('from_table', {}).get('table_name') == cte):
-            (replacement,) = reader['select_list'][0]['replace_list']
-            replacement['key'] = names.get(replacement['key'].lower(), replacement['key'])
+        for node in walk(query.node):
+            if node.get('from_table', {}).get('table_name') == cte:  # the subquery of `TimedViews.timed`
+                (replacement,) = node['select_list'][0]['replace_list']
+                replacement['key'] = names.get(replacement['key'].lower(), replacement['key'])
 
 
 def _selecting(syntax: Syntax, query: Tree, cte: str, selected: str) -> Tree:
     """A query for columns of a CTE, which may be anywhere in another query."""
-    *outer, (*earlier, own) = _clauses_around(query, cte)
+    *outer, own_clause = _clauses_around(query, cte)
+    *earlier, own = own_clause
     inlined = {**own, 'value': {**own['value'], 'materialized': 'CTE_MATERIALIZE_DEFAULT'}}
     tree = {**syntax.parse(f'SELECT {selected} FROM {cte}'), 'cte_map': {'map': [*earlier, inlined]}}
     for ctes in reversed(outer):
-        inner, tree = tree, {**syntax.parse('FROM (SELECT 1)'), 'cte_map': {'map': ctes}}
-        tree['from_table']['subquery']['node'] = inner
+        wrapper = {**syntax.parse('FROM (SELECT 1)'), 'cte_map': {'map': ctes}}
+        wrapper['from_table']['subquery']['node'] = tree
+        tree = wrapper
     return tree
 
 
 def _clauses_around(tree: Any, name: str) -> list[list[Tree]]:
     """The CTEs that the one with this name can see, by WITH clause, outermost first. It is the last of them."""
-    if not isinstance(tree, (dict, list)):
+    if isinstance(tree, dict):
+        ctes = ctes_of(tree)
+        children = [member for key, member in tree.items() if key != 'cte_map']
+    elif isinstance(tree, list):
+        ctes = []
+        children = tree
+    else:
         return []
-    ctes: list[Tree] = tree['cte_map']['map'] if isinstance(tree, dict) and 'cte_map' in tree else []
     for n, cte in enumerate(ctes):
         if cte['key'] == name:
             return [ctes[: n + 1]]
         if inner := _clauses_around(cte, name):
             return [ctes[:n], *inner]
-    for child in (one for key, one in tree.items() if key != 'cte_map') if isinstance(tree, dict) else tree:
+    for child in children:
         if inner := _clauses_around(child, name):
             return [ctes, *inner] if ctes else inner
     return []
@@ -161,13 +173,13 @@ def _times(steps: tuple[Step, ...], width: int, time_type: str) -> str:
     """
     rows = f'SELECT {commas(columns(width), "n", "true AS is_valid")} FROM {parameter("batch")} WHERE is_put'
     for step in steps:
-        values = as_columns([one if plain_column(one) is not None else f'try({one})' for one in step.expressions])
+        values = as_columns(f'try({text})' if plain_column(text) is None else text for text in step.expressions)
         passes = f'try(({step.condition}) IS TRUE)' if step.condition else 'true'
         rows = (
             f'SELECT {commas(values, "n", "is_valid AND passes IS NOT NULL AS is_valid")} '
             f'FROM (SELECT *, {passes} AS passes FROM ({rows})) WHERE passes IS NOT FALSE'
         )
-    is_finite = f'isfinite(c0{"::TIMESTAMP_NS" * (time_type == "timestamptz_ns")})'
+    is_finite = 'isfinite(c0::TIMESTAMP_NS)' if time_type == 'timestamptz_ns' else 'isfinite(c0)'
     time = microseconds_of('c0', time_type)
     return f'SELECT n, try(CASE WHEN is_valid AND {is_finite} THEN {time} END) AS time FROM ({rows})'
 

@@ -40,7 +40,8 @@ class TimedViews:
     """Follows the CTEs while `references.py` rewrites a query. All trees that it gets have been rewritten."""
 
     def __init__(self, syntax: Syntax, error: Callable[[str, Tree], SqlError]) -> None:
-        self._syntax, self._error = syntax, error
+        self._syntax = syntax
+        self._error = error
         self._scope: dict[str, _Definition] = {}
         self._targets: dict[int, _Definition] = {}  # by the id of a table that names a CTE
         # By the number of a source: the views from the timed one to the source, and the call.
@@ -90,7 +91,9 @@ class TimedViews:
 
     def timed(self, name: str, column: str, source: int, call: Tree) -> Tree:
         """The table that takes the place of the call. `source` is the number of the view's input."""
-        (chain, _), cte, time = self._chain(name, call), f'{TIMED_CTE}{source}', identifier(column)
+        chain, _ = self._chain(name, call)
+        cte = f'{TIMED_CTE}{source}'
+        time = identifier(column)
         if source not in self._chains:
             self._chains[source] = chain, call
             body = f'SELECT {time} AS {TIME_COLUMN}, * FROM {identifier(chain[0].cte["key"])}'
@@ -99,7 +102,7 @@ class TimedViews:
             raise self._error(f'two views called {name} time the same source. Use one.', call)
         selected = f'* EXCLUDE ({TIME_COLUMN}) REPLACE ({TIME_COLUMN} AS {time})'
         table = self._parsed(f'FROM (SELECT {selected} FROM {cte} WHERE {TIME_COLUMN} IS NOT NULL)', call)['from_table']
-        kept = {one: call[one] for one in ('sample', 'column_name_alias') if one in call}
+        kept = {member: call[member] for member in ('sample', 'column_name_alias') if member in call}
         return {**table, **kept, 'alias': call.get('alias') or name}
 
     def _parsed(self, sql: str, call: Tree) -> Tree:
@@ -114,8 +117,12 @@ class TimedViews:
         """`inputs` has the name of each source in the rewritten query, and in the user's."""
         for source, ((view, *earlier), call) in self._chains.items():
             name, written = inputs[source]
-            shared = [one.cte['key'] for one in earlier if one.readers > 1] + [view.cte['key']] * bool(view.readers)
-            if sum(one.get('type') == 'BASE_TABLE' and one['table_name'] == name for one in walk(query)) > 1:
+            # The chain itself reads the source and each earlier view once.
+            shared = [definition.cte['key'] for definition in earlier if definition.readers > 1]
+            if view.readers:
+                shared.append(view.cte['key'])
+            readers = sum(node.get('type') == 'BASE_TABLE' and node['table_name'] == name for node in walk(query))
+            if readers > 1:
                 shared.append(written)
             if shared:
                 problem = f'{shared[0]} is read with and without timed(), but its late rows would be missing from both'
@@ -129,12 +136,19 @@ def _obstacle(node: Tree) -> str:
     table = node['from_table']
     if table['type'] not in ('BASE_TABLE', 'SUBQUERY'):
         return 'a join' if table['type'] == 'JOIN' else 'no source'
-    found = [text for clause, text in _CLAUSES.items() if node.get(clause) or table.get(clause)]
-    found += [_MODIFIERS.get(one['type'], 'LIMIT') for one in node['modifiers']]
-    found += ['GROUP BY'] * (node['aggregate_handling'] != 'STANDARD_HANDLING')
-    for one in walk([node['select_list'], node['where_clause']]):
-        if one.get('class') in ('SUBQUERY', 'WINDOW'):
-            found.append('a subquery' if one['class'] == 'SUBQUERY' else 'a window function')
-        elif any(function_name(one) in names for names in (AGGREGATES, AGGREGATE_MACROS, VOLATILE)):
-            found.append(f'{function_name(one)}()')
-    return found[0] if found else ''
+    for clause, description in _CLAUSES.items():
+        if node.get(clause) or table.get(clause):
+            return description
+    if node['modifiers']:
+        return _MODIFIERS.get(node['modifiers'][0]['type'], 'LIMIT')
+    if node['aggregate_handling'] != 'STANDARD_HANDLING':
+        return 'GROUP BY'
+    for expression in walk([node['select_list'], node['where_clause']]):
+        if expression.get('class') == 'SUBQUERY':
+            return 'a subquery'
+        if expression.get('class') == 'WINDOW':
+            return 'a window function'
+        name = function_name(expression)
+        if name in AGGREGATES or name in AGGREGATE_MACROS or name in VOLATILE:
+            return f'{name}()'
+    return ''

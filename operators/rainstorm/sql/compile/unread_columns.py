@@ -13,14 +13,27 @@ from ..plan import Table
 
 def readable_columns(query: Tree, table: Table) -> set[int]:
     """The positions of those that the query names, and of those without a meaning. There is at least one."""
-    nodes = list(walk(query))
-    names = {name.lower() for one in nodes for name in (*one.get('column_names', ()), *one.get('using_columns', ()))}
-    bare = {one['column_names'][0].lower() for one in nodes if len(one.get('column_names', ())) == 1}
-    tables = {(one['alias'] or one['table_name']).lower() for one in nodes if one.get('type') == 'BASE_TABLE'}
-    reads_all = bool(bare & tables) or any(map(_reads_without_names, nodes))
-    spelled = enumerate(zip(table.columns, distinct_names(table.columns)))
-    found = {n for n, (column, name) in spelled if reads_all or name.lower() in names or column not in table.meanings}
-    return found or {0}
+    names: set[str] = set()
+    bare_names = set()
+    table_names = set()
+    reads_all = False
+    for node in walk(query):
+        path = node.get('column_names', ())
+        names.update(name.lower() for name in (*path, *node.get('using_columns', ())))
+        if len(path) == 1:
+            bare_names.add(path[0].lower())
+        if node.get('type') == 'BASE_TABLE':
+            table_names.add((node['alias'] or node['table_name']).lower())
+        if _reads_without_names(node):
+            reads_all = True
+    if bare_names & table_names:  # the name of a table stands for its whole row
+        reads_all = True
+
+    positions = set()
+    for position, (column, spelled) in enumerate(zip(table.columns, distinct_names(table.columns))):
+        if reads_all or spelled.lower() in names or column not in table.meanings:
+            positions.add(position)
+    return positions or {0}
 
 
 def _reads_without_names(node: Tree) -> bool:
@@ -32,5 +45,10 @@ def _reads_without_names(node: Tree) -> bool:
 
 def with_unread_columns(table: Table, kept: Sequence[int]) -> list[str]:
     """An expression for each column, from rows that have only those at the positions `kept`."""
-    kinds = enumerate(table.columns.values())
-    return [f'c{kept.index(n)}' if n in kept else f'NULL::{to_duck(parse_type(kind))}' for n, kind in kinds]
+    expressions = []
+    for position, kind in enumerate(table.columns.values()):
+        if position in kept:
+            expressions.append(f'c{kept.index(position)}')
+        else:
+            expressions.append(f'NULL::{to_duck(parse_type(kind))}')
+    return expressions
