@@ -48,15 +48,17 @@ class Edits:
     """`edited` is the binding that the job has stored."""
 
     def __init__(self, query: QueryOperator, edited: Binding) -> None:
-        self._query, self._state, self._edited = query, query.state, edited
-        self._is_postponed = False  # (3)
+        self._query = query
+        self._state = query.state
+        self._edited = edited
+        self._is_postponed = False  # the switch waits for a flush (3)
 
     @property
     def is_pending(self) -> bool:
         return self._state.binding.revision < self._edited.revision
 
     def fixed_columns(self, side: int) -> Collection[str]:
-        """(4)"""
+        """The columns of a table whose types cannot widen now, because an earlier plan reads them (4)."""
         binding = self._state.binding
         if self.is_pending:
             return self._query.columns(side)
@@ -72,25 +74,33 @@ class Edits:
 
     def report(self) -> dict[str, Any]:
         """What `apply` would do now, for the `checked` frame."""
-        query, names = self._query, output_names(self._query)
-        report: dict[str, Any] = {'step': query.name, 'views': [], 'obstacles': []}
+        query = self._query
+        names = output_names(query)
         if self._state.binding.plan is None:
-            started = {'action': AT_POSITION, 'detail': 'the query has not begun', 'added': [], 'removed': []}
-            return {**report, 'outputs': [{'name': name, **started, 'retyped': [], 'nulled': []} for name in names]}
+            unchanged: dict[str, list[str]] = {'added': [], 'removed': [], 'retyped': [], 'nulled': []}
+            started = {'action': AT_POSITION, 'detail': 'the query has not begun', **unchanged}
+            outputs = [{'name': name, **started} for name in names]
+            return {'step': query.name, 'views': [], 'obstacles': [], 'outputs': outputs}
         with refusing():
             binding = self._compiled()
             views = self._views(binding)
             transition = self._decide(binding, views)
         written = [view for view in views if view.kind == 'view' and not isinstance(query.node, FusedQuery)]
-        report['views'] = [_view_change(view, views, transition) for view in written]
         obstacles = [*transition.obstacles, *self._obstacles_around(transition)]
-        return {**report, 'outputs': [*map(asdict, transition.outputs)], 'obstacles': [*map(asdict, obstacles)]}
+        return {
+            'step': query.name,
+            'views': [_view_change(view, views, transition) for view in written],
+            'obstacles': [asdict(obstacle) for obstacle in obstacles],
+            'outputs': [asdict(output) for output in transition.outputs],
+        }
 
     def apply(self) -> None:
         """Call this before each batch, and after each flush."""
         state, query = self._state, self._query
-        if not self.is_pending or (self._is_postponed and (state.view.has_changed or query.has_parts)):
+        if not self.is_pending:
             return
+        if self._is_postponed and (state.view.has_changed or query.has_parts):
+            return  # the flush that the switch waits for is still to come, or its results are still leaving
         with refusing():
             if not state.has_view:
                 state.begin_with(self._compiled() if state.binding.plan else self._revised())
@@ -112,8 +122,15 @@ class Edits:
         """The running binding, which may know wider types than the job does, under the number of the edit."""
         running = self._state.binding
         schemas = [own.extended_by(edited) for own, edited in zip(running.schemas, self._edited.schemas)]
-        revised = replace(running, schemas=schemas, untyped=self._edited.untyped, revision=self._edited.revision)
-        return replace(revised, generation=running.generation + 1, handover=None, lateness=self._edited.lateness)
+        return replace(
+            running,
+            schemas=schemas,
+            untyped=self._edited.untyped,
+            revision=self._edited.revision,
+            lateness=self._edited.lateness,
+            generation=running.generation + 1,
+            handover=None,
+        )
 
     def _compiled(self) -> Binding:
         """The plan has the rules of the job's, for which the engine has prepared the sinks."""
@@ -129,14 +146,20 @@ class Edits:
         return [name for name, revision in self._edited.origin.dropped.items() if revision > applied]
 
     def _views(self, binding: Binding) -> list[ShownView]:
-        node, names = self._query.node, output_names(self._query)
+        node = self._query.node
+        names = output_names(self._query)
         assert binding.plan is not None
         return describe_views(node.text, tables_of(node, binding.schemas), node.python_functions, binding.plan, names)
 
     def _decide(self, binding: Binding, views: Sequence[ShownView]) -> Transition:
-        running, names, dropped = self._state.binding, output_names(self._query), self._dropped
+        running = self._state.binding
+        names = output_names(self._query)
+        dropped = self._dropped
         assert running.plan is not None and binding.plan is not None
         named_views = [view for view in views if view.kind == 'view' and view.name in dropped]
+        named_stores = []
+        for view in named_views:
+            named_stores += _stores_of(view)
         outputs = [view for view in views if view.kind == 'output']
         sides = self._sides(binding.plan)
         edit = Edit(
@@ -148,24 +171,29 @@ class Edits:
             lateness=list(zip(_lateness(running), _lateness(binding))),
             named=[number for number, name in enumerate(names) if name in dropped],
             covered=[number for number, view in enumerate(outputs) if _reads_any(view, named_views, views)],
-            named_stores=[store for view in named_views for store in _stores_of(view)],
+            named_stores=named_stores,
         )
         return plan_transition(edit)
 
     def _newest(self, table: int, side: int) -> int | None:
         """The highest event time that has reached a table, or a clock before it."""
-        own, upstream = self._state.view.newest_time(table), self._query.upstream.get(side)
+        own = self._state.view.newest_time(table)
         times = [NEVER if own is None else own]
-        for clock in (one for one in _operators_before(upstream) if isinstance(one, Clock)):
-            times += [clock.state.task.data.get('closed', NEVER), *map(newest_in, clock.splits.data.values())]
-        return max(times) if max(times) > -END // 2 else None
+        for operator in _operators_before(self._query.upstream.get(side)):
+            if isinstance(operator, Clock):
+                times.append(operator.state.task.data.get('closed', NEVER))
+                times += map(newest_in, operator.splits.data.values())
+        newest = max(times)
+        return newest if newest > -END // 2 else None
 
     def _obstacles_around(self, transition: Transition) -> list[Obstacle]:
         """Those that lie in the steps after the query, and in how its tables arrive."""
-        query, graph, operators = self._query, self._query.context.graph, output_operators(self._query)
+        query = self._query
+        graph = query.context.graph
+        operators = output_operators(query)
         obstacles = []
         for number, change in enumerate(transition.outputs):
-            later = reachable([operators[number].node], lambda node: [one for one, _ in graph.consumers[node]])
+            later = reachable([operators[number].node], lambda node: [step for step, _ in graph.consumers[node]])
             readers = [node for node in later if isinstance(node, Query) and node is not query.node]
             if readers and change.action != KEEP_STATE:
                 reader = graph.names[readers[0]]
@@ -176,7 +204,9 @@ class Edits:
         return obstacles
 
     def _switch(self, binding: Binding, transition: Transition) -> None:
-        state, task, running = self._state, self._state.task, self._state.binding.plan
+        state = self._state
+        task = state.task
+        running = state.binding.plan
         assert running is not None
         state.replace_plan(binding.with_handover(transition.handover), transition.origins)
         state.view.fill_constants(transition.origins)
@@ -194,7 +224,8 @@ class Edits:
 
     def _forget_keys(self, output: int) -> None:
         """The results of a dropped output replace those that its sinks hold."""
-        state, names = self._state, self._query.context.graph.names
+        state = self._state
+        names = self._query.context.graph.names
         sinks = [names[sink.node] for sink, _ in output_operators(self._query)[output].outputs]
         for name, table in list(state.tables.items()):
             if any(str(name).startswith(f'{TABLE_PREFIX}{sink} by ') for sink in sinks):
@@ -204,24 +235,31 @@ class Edits:
 
     def next_limit(self) -> int | None:
         """The lowest watermark that has been reached, and at which an earlier version has finished its windows."""
-        handover, view = self._state.binding.handover, self._state.view
-        windowed = [version for version in handover.versions if not version.session] if handover else []
-        return min((one.until for one in windowed if view.has_reached(one.tables, one.until)), default=None)
+        handover = self._state.binding.handover
+        view = self._state.view
+        if handover is None:
+            return None
+        reached = []
+        for version in handover.versions:
+            if not version.session and view.has_reached(version.tables, version.until):
+                reached.append(version.until)
+        return min(reached, default=None)
 
     def retire(self) -> None:
         """Call this once the results of a flush have left. It removes the versions that have finished."""
-        binding, view = self._state.binding, self._state.view
+        binding = self._state.binding
+        view = self._state.view
         if (handover := binding.handover) is None:
             return
         assert binding.plan is not None
         due = [span for span in handover.spans if view.has_reached(span.tables, span.due, is_flushed=True)]
         spans = [span for span in due if not view.has_rows(span.awaited_query(binding.plan))]
-        versions = [
-            version
-            for version in handover.versions
-            if view.has_reached(version.tables, version.until, is_flushed=True)
-            if not version.session or any(span.emitted == version.session for span in spans)
-        ]
+        finished_sessions = {span.emitted for span in spans}
+        versions = []
+        for version in handover.versions:
+            has_open_sessions = version.session and version.session not in finished_sessions
+            if view.has_reached(version.tables, version.until, is_flushed=True) and not has_open_sessions:
+                versions.append(version)
         skips = [skip for skip in handover.skips if view.has_reached(skip.tables, skip.until, is_flushed=True)]
         # Each new plan copies the stores, so a skip that is over waits for a version to finish.
         if versions or spans or (skips and not handover.versions):
@@ -239,9 +277,10 @@ _WAITING_FOR_TABLE = Obstacle(
 
 def _refuse(name: str, obstacles: Sequence[Obstacle]) -> None:
     """The state may have changed since the engine checked the edit."""
-    for obstacle in obstacles:
+    if obstacles:
+        first = obstacles[0]
         raise UnsupportedError(
-            f'{name} cannot switch to its edited query, because {obstacle.problem}; {obstacle.remedy}, '
+            f'{name} cannot switch to its edited query, because {first.problem}; {first.remedy}, '
             'and run `rainstorm update --from-now` again'
         )
 
@@ -259,27 +298,38 @@ def _same_stores(plan: Plan | None) -> dict[str, str]:
 def _operators_before(last: Operator | None) -> list[Operator]:
     """Up to another query, whose results have times of their own."""
     found = [last] if last else []
-    for operator in found:
+    for operator in found:  # which grows meanwhile
         if not isinstance(operator, Clock) and not isinstance(operator.node, Query):
             found += [earlier for earlier in operator.upstream.values() if earlier not in found]
     return found
 
 
 def _stores_of(view: ShownView) -> list[str]:
-    operators = (operator for operator in view.operators if not operator.name.startswith(('table ', 'lookup ')))
-    return [store.name for operator in operators for store in operator.stores]
+    """Those of its own operators, without the tables that it reads."""
+    stores = []
+    for operator in view.operators:
+        if not operator.name.startswith(('table ', 'lookup ')):
+            stores += [store.name for store in operator.stores]
+    return stores
 
 
 def _reads_any(reader: ShownView, wanted: Sequence[ShownView], views: Sequence[ShownView]) -> bool:
-    read = (view for view in views if view.kind == 'view' and view.name in reader.reads and view is not reader)
-    return any(view in wanted or _reads_any(view, wanted, views) for view in read)
+    """Whether it reads one of the `wanted` views, directly or through others."""
+    for view in views:
+        is_read = view.kind == 'view' and view.name in reader.reads and view is not reader
+        if is_read and (view in wanted or _reads_any(view, wanted, views)):
+            return True
+    return False
 
 
 def _view_change(view: ShownView, views: Sequence[ShownView], transition: Transition) -> dict[str, str]:
     """A view whose state is not carried shares the fate of the outputs that read it."""
     stores = _stores_of(view)
-    outputs = zip((one for one in views if one.kind == 'output'), transition.outputs)
-    changed = [change for one, change in outputs if change.action != KEEP_STATE and _reads_any(one, [view], views)]
+    outputs = [shown for shown in views if shown.kind == 'output']
+    changed = []
+    for output, change in zip(outputs, transition.outputs):
+        if change.action != KEEP_STATE and _reads_any(output, [view], views):
+            changed.append(change)
     if not stores:
         return {'name': view.name, 'action': AT_POSITION if changed else KEEP_STATE, 'detail': 'it has no state'}
     # The view may still have changed: sum() and avg() keep the same state.

@@ -38,13 +38,14 @@ class EmptyColumns(Widening):
         if not columns:
             return
         wider = self._accepted(side, columns)
-        if wider is None:  # (2)
+        if wider is None:  # the query does not accept the types of the values (2)
             refused = [name for name, kind in columns.items() if not self._accepted(side, {name: kind})]
-            paths = dict.fromkeys((one for name in refused or list(columns)[-1:] for one in found.paths[name]), '')
+            # If only their combination is refused, the last column stays, and the next try has one fewer.
+            paths = _doubts_about(refused or list(columns)[-1:], found)
             self._keep(side, paths)
             self._warn_of_order(side, paths)
             return
-        paths = dict.fromkeys((one for name in columns for one in found.paths[name]), '')
+        paths = _doubts_about(columns, found)
         empty = self._state.empty_paths(side, columns)
         has_markers = any(empty[path] for path in paths) and self._types(side, wider) != self._types(side)
         if not has_markers and self._can_take(wider) and self._state.convert(wider):  # (3)
@@ -67,7 +68,9 @@ class EmptyColumns(Widening):
             return None
         binding = self._state.binding
         assert binding.plan is not None and wider.plan is not None
-        empty = {path for n, one in enumerate(binding.schemas) for path in self._state.empty_paths(n, one.guessed)}
+        empty: set[str] = set()
+        for number, schema in enumerate(binding.schemas):
+            empty.update(self._state.empty_paths(number, schema.guessed))
         return None if needs_text(self._node.text, binding.plan, wider.plan, empty) else wider
 
     def _can_take(self, wider: Binding) -> bool:
@@ -81,12 +84,22 @@ class EmptyColumns(Widening):
         return any(old != new and 'string' in old for old, new in kinds) or bool(self._order_warnings(side, paths))
 
     def _order_warnings(self, side: int, doubts: Mapping[str, str]) -> list[str]:
-        binding, table, types = self._state.binding, self._node.tables[side], self._types(side)
+        binding = self._state.binding
         assert binding.plan is not None
-        texts = {path: one for path, one in doubts.items() if 'string' in types[column_of_path(path)]}
+        table = self._node.tables[side]
+        types = self._types(side)
+        texts = {path: example for path, example in doubts.items() if 'string' in types[column_of_path(path)]}
         known = Table(types, doubts=texts, spelling=binding.schemas[side].spelling(table.spelling))
         return late_order_warnings(self._node.text, table.name, known, binding.plan) if texts else []
 
     def _warn_of_order(self, side: int, doubts: Mapping[str, str]) -> None:
         for message in self._order_warnings(side, doubts):
             warn(message, message)
+
+
+def _doubts_about(columns: Collection[str], found: FirstValues) -> dict[str, str]:
+    """The paths in these columns that have got their first values, as `Table.doubts` without examples."""
+    doubts: dict[str, str] = {}
+    for name in columns:
+        doubts.update(dict.fromkeys(found.paths[name], ''))
+    return doubts

@@ -22,12 +22,15 @@ def joined(held: Iterable[tuple[Any, ...]]) -> Iterator[tuple[int, SplitId | Non
     """The side, split, lines and given type of each. Small ones are joined, because each costs a statement."""
     owner: tuple[int, SplitId | None] = 0, None
     data, given = b'', NOT_GIVEN
-    for one in held:
-        own = one[0], one[5] if len(one) > 5 else None
-        if data and (own != owner or len(data) >= SAMPLE_BYTES):
+    for batch in held:
+        side, lines = batch[:2]
+        split = batch[5] if len(batch) > 5 else None
+        if data and ((side, split) != owner or len(data) >= SAMPLE_BYTES):
             yield *owner, data, given
             data, given = b'', NOT_GIVEN
-        owner, data, given = own, data + one[1], merged_given(given, given_of(one))
+        owner = side, split
+        data += lines
+        given = merged_given(given, given_of(batch))
     if data:
         yield *owner, data, given
 

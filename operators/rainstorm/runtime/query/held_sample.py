@@ -18,14 +18,19 @@ if TYPE_CHECKING:
 
 def sample_held(node: Query, side: int, schema: Schema, held: list[tuple[Any, ...]], has_ended: bool) -> bool:
     """Completes `schema`. False if that needs more records."""
-    data = b''.join(one[1] for one in held)
-    declared = {name: kind for one in held for name, kind in one[3].items()}
-    schema.is_csv = any(one[2] for one in held)
+    data = b''.join(lines for _, lines, *_ in held)
+    declared: dict[str, str] = {}
+    schema.is_csv = False
+    for _, _, is_csv, types, *_ in held:
+        declared.update(types)
+        if is_csv:
+            schema.is_csv = True
     table = node.tables[side]
     origin = table.origin
     if isinstance(origin, Source) and origin.form.dialect and origin.form.dialect.layout:
         schema.take_layout(table, origin.form.dialect.layout)
-    sample = data[: data.find(b'\n', SAMPLE_BYTES) + 1 or None]
+    last_line_end = data.find(b'\n', SAMPLE_BYTES)
+    sample = data if last_line_end < 0 else data[: last_line_end + 1]
     sample_is_all = len(sample) == len(data)
     given = reduce(merged_given, map(given_of, held), NOT_GIVEN)
     sample = spelled_lines(sample, given, NOT_GIVEN, schema.form != ROWS)

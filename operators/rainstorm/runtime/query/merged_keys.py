@@ -66,14 +66,19 @@ class MergedKeys:
     """`output` is the number of the output that has this `plan`."""
 
     def __init__(self, state: ViewState, plan: Plan, output: int, sink: LineSink, connector: str) -> None:
-        self.output, self._state, self._plan, self._connector = output, state, plan, connector
+        self.output = output
+        self._state = state
+        self._plan = plan
+        self._connector = connector
         self._sink = sink.context.graph.names[sink.node]
         is_known = connector in _FORMS and not isinstance(sink.key, str) and set(sink.key) <= set(plan.columns)
-        self._key = [name for name in plan.columns if is_known and name in sink.key]
+        self._key = [name for name in plan.columns if name in sink.key] if is_known else []
         self._json = list(json_meanings({name: plan.columns[name] for name in self._key}))
         self._texts = [name for name in self._key if connector == 'kafka' and plan.columns[name] == 'string']
-        labels = [json.dumps(name, ensure_ascii=False) for name in self._texts]
-        self._nulls = [f'{label}:{null}'.encode() for label in labels for null in ('null', '"null"')]
+        self._nulls: list[bytes] = []  # how NULL and the text 'null' look in a line of results
+        for name in self._texts:
+            label = json.dumps(name, ensure_ascii=False)
+            self._nulls += [f'{label}:null'.encode(), f'{label}:"null"'.encode()]
         # Otherwise, a result is meant to replace an earlier one whose key has the same value.
         self._is_unique = not plan.append_only or is_proven(self._key, plan)
         self.is_needed = bool(self._json or self._texts) and (self._is_unique or connector != 'postgres')
@@ -91,7 +96,9 @@ class MergedKeys:
             if added > 0 and other not in (None, identity):
                 raise self._error(key)
             changed[stored] = identity if added > 0 else None
-        for stored, identity in changed.items() if self._may_recur else ():
+        if not self._may_recur:
+            return
+        for stored, identity in changed.items():
             if identity is None:
                 held.delete(stored)
             else:
@@ -102,7 +109,7 @@ class MergedKeys:
         """Whether a later flush can have these keys. A window is emitted in one, and must leave no state behind."""
         plan = self._plan
         has_time = any(n == plan.time and name in self._key for n, name in enumerate(plan.columns))
-        is_followed = any(one.followed for one in self._state.binding.schemas)
+        is_followed = any(schema.followed for schema in self._state.binding.schemas)
         return not (plan.append_only and (has_time or (plan.is_whole and not is_followed)))
 
     def _forms(self, key: bytes, spelling: bytes) -> tuple[str, str]:
@@ -113,7 +120,7 @@ class MergedKeys:
             stored.append(re.findall(rb'null\t?', key))
         if self._is_unique:
             return repr(stored), spelling.decode()
-        values = [_by_value(one) if name in self._json else one is None for name, one in fields.items()]
+        values = [_by_value(value) if name in self._json else value is None for name, value in fields.items()]
         return repr(stored), repr(values)
 
     def _error(self, key: bytes) -> UnsupportedError:

@@ -26,9 +26,12 @@ _UNPINNED_MODULES = ('', '__main__', 'rainstorm', 'orjson', *getattr(sys, 'stdli
 
 class PinnedPackages:
     def __init__(self, functions: Sequence[PythonFunction]) -> None:
-        unpinned = set.intersection(*(set(map(_key, one.unpinned)) for one in functions))
+        # A package is pinned unless every function says that it does not matter.
+        unpinned_by_function = [set(map(_key, function.unpinned)) for function in functions]
+        unpinned = set.intersection(*unpinned_by_function)
         self._settled = {_key('rainstorm'), *unpinned}  # the keys that need no further check
-        self._modules, self._module_count = set(_UNPINNED_MODULES), 0
+        self._modules = set(_UNPINNED_MODULES)
+        self._module_count = 0
 
     def newly_loaded(self) -> dict[str, str]:
         """The versions to store."""
@@ -39,16 +42,27 @@ class PinnedPackages:
         first = names.index('site') if 'site' in names else 0  # earlier ones belong to the machine's startup hooks
         modules = {name.partition('.')[0] for name in names[first:]} - self._modules
         self._modules |= modules
-        packages = (one.metadata['Name'] for one in distributions() if modules and _provides(one, modules))
-        versions = {_key(name): _version(name) for name in packages if name and _key(name) not in self._settled}
+        if not modules:
+            return {}
+        versions = {}
+        for distribution in distributions():
+            if not _provides(distribution, modules):
+                continue
+            name = distribution.metadata['Name']
+            if name and _key(name) not in self._settled:
+                versions[_key(name)] = _version(name)
         self._settled.update(versions)
         return versions
 
     def mismatch(self, stored: Mapping[str, Any]) -> str | None:
         """Why the installed packages cannot continue a task that has the `stored` values."""
         keys = sorted(key for key in stored if key.startswith(PREFIX) and key not in self._settled)
-        found = [(key[len(PREFIX) :], stored[key], _version(key[len(PREFIX) :])) for key in keys]
-        changed = {name: f'{name} was {before} and is now {now}' for name, before, now in found if before != now}
+        changed = {}
+        for key in keys:
+            name = key.removeprefix(PREFIX)
+            installed = _version(name)
+            if installed != stored[key]:
+                changed[name] = f'{name} was {stored[key]} and is now {installed}'
         if not changed:
             self._settled.update(keys)
             return None
@@ -64,7 +78,10 @@ def _key(package: str) -> str:
 
 def _version(package: str) -> str:
     candidates = list(distributions(name=package)) or distributions()  # older Pythons need the exact spelling
-    return next((one.version for one in candidates if _key(one.metadata['Name'] or '') == _key(package)), 'missing')
+    for distribution in candidates:
+        if _key(distribution.metadata['Name'] or '') == _key(package):
+            return distribution.version
+    return 'missing'
 
 
 def _provides(package: Distribution, modules: Collection[str]) -> bool:

@@ -39,7 +39,7 @@ _SIDES = ('before', 'after')
 
 def given_type(objects: Sequence[Any], are_changes: bool) -> DataType:
     """That of the rows in these objects, all of which have a form in JSON."""
-    rows = [one.get(side) for one in objects for side in _SIDES] if are_changes else objects
+    rows = [change.get(side) for change in objects for side in _SIDES] if are_changes else objects
     given = _type_of(rows, 0)
     return given if given[0] == 'struct' else NOT_GIVEN
 
@@ -48,16 +48,23 @@ def _type_of(values: Sequence[Any], depth: int) -> DataType:
     kinds: set[type] = set(map(type, values))
     if all(map(_is_plain, kinds)) or depth > NESTING_MAX:
         return NOT_GIVEN
-    if others := {kind for kind in kinds if not (_is_plain(kind) or _is_known(kind))}:
-        return _type_of([simplified(one) if type(one) in others else one for one in values], depth)
+    unknown_kinds = {kind for kind in kinds if not (_is_plain(kind) or _is_known(kind))}
+    if unknown_kinds:
+        simpler = [simplified(value) if type(value) in unknown_kinds else value for value in values]
+        return _type_of(simpler, depth)
     if kinds & {dict, Record}:
-        return _of_objects([one for one in values if isinstance(one, dict)], depth)
+        return _of_objects([value for value in values if isinstance(value, dict)], depth)
     if list in kinds:
-        item = _type_of([item for one in values if type(one) is list for item in one], depth + 1)
-        return item if item == NOT_GIVEN else ('list', item)
-    if binary := [one for one in values if isinstance(one, (bytes, bytearray))]:
-        return BYTES if any(BINARY.search(one.decode('utf-8', 'surrogateescape')) for one in binary) else TEXT_BYTES
-    return _of_numbers(values) if any(issubclass(kind, Decimal) for kind in kinds) else SECONDS
+        lists = [value for value in values if type(value) is list]
+        item_type = _type_of(list(chain.from_iterable(lists)), depth + 1)
+        return NOT_GIVEN if item_type == NOT_GIVEN else ('list', item_type)
+    byte_strings = [value for value in values if isinstance(value, (bytes, bytearray))]
+    if byte_strings:
+        is_binary = any(BINARY.search(data.decode('utf-8', 'surrogateescape')) for data in byte_strings)
+        return BYTES if is_binary else TEXT_BYTES
+    if any(issubclass(kind, Decimal) for kind in kinds):
+        return _of_numbers(values)
+    return SECONDS  # of the known kinds, only timedelta is left
 
 
 @lru_cache(maxsize=1024)
@@ -70,7 +77,10 @@ def _is_known(kind: type) -> bool:
 
 
 def _of_objects(objects: Sequence[dict[Any, Any]], depth: int) -> DataType:
-    if all(map(_is_plain, set(map(type, chain.from_iterable(map(dict.values, objects)))))):
+    # Objects with only plain values need no more than this test, which has no loop in Python.
+    all_values = chain.from_iterable(map(dict.values, objects))
+    kinds = set(map(type, all_values))
+    if all(map(_is_plain, kinds)):
         return NOT_GIVEN
     members: dict[Any, list[Any]] = {}
     for name, value in chain.from_iterable(map(dict.items, objects)):
@@ -81,18 +91,23 @@ def _of_objects(objects: Sequence[dict[Any, Any]], depth: int) -> DataType:
 
 
 def _of_numbers(values: Sequence[Any]) -> DataType:
-    exact = [Decimal(one) for one in values if isinstance(one, Decimal) or type(one) is int]
-    floats = [Decimal(repr(one)) for one in values if type(one) is float]
-    places, float_places = _places(exact), _places(floats)
-    scale = max(places, float_places)
-    whole = max((one.adjusted() + 1 for one in chain(exact, floats)), default=0)
-    fits = places <= PLACES_MAX and float_places <= _FLOAT_PLACES_MAX and whole + scale <= DECIMAL_DIGITS_MAX
-    return ('decimal', DECIMAL_DIGITS_MAX, scale) if fits else DOUBLE
+    exact = [Decimal(value) for value in values if isinstance(value, Decimal) or type(value) is int]
+    floats = [Decimal(repr(value)) for value in values if type(value) is float]
+    exact_places = _places(exact)
+    float_places = _places(floats)
+    if exact_places > PLACES_MAX or float_places > _FLOAT_PLACES_MAX:
+        return DOUBLE
+    scale = max(exact_places, float_places)
+    whole_digits = max((number.adjusted() + 1 for number in chain(exact, floats)), default=0)
+    return ('decimal', DECIMAL_DIGITS_MAX, scale) if whole_digits + scale <= DECIMAL_DIGITS_MAX else DOUBLE
 
 
 def _places(numbers: Sequence[Decimal]) -> int:
-    exponents = {one.as_tuple().exponent for one in numbers}  # that of NaN and infinity is a letter
-    return -min([0, *(one for one in exponents if isinstance(one, int))])
+    places = 0
+    for exponent in {number.as_tuple().exponent for number in numbers}:
+        if isinstance(exponent, int):  # that of NaN and infinity is a letter
+            places = max(places, -exponent)
+    return places
 
 
 def spelled_lines(data: bytes, given: DataType, row: DataType, are_changes: bool) -> bytes:
@@ -105,31 +120,47 @@ def spelled_lines(data: bytes, given: DataType, row: DataType, are_changes: bool
     def fail(error: Exception, _: Any) -> None:
         raise error
 
-    return lines_of([spell(decode_exactly(line)) for line in data.decode().split('\n')[:-1]], True, fail)[1]
+    lines = data.decode().split('\n')[:-1]
+    _, spelled = lines_of([spell(decode_exactly(line)) for line in lines], True, fail)
+    return spelled
 
 
 def _speller(given: DataType, kind: DataType) -> Callable[[Any], Any] | None:
     """None if the JSON is right as it is."""
     if given[0] == 'struct' and kind[0] in ('struct', 'map', 'null'):
-        kinds = kind[1] if kind[0] == 'struct' else dict.fromkeys(given[1], kind if kind[0] == 'null' else kind[-1])
-        spellers = {name: _speller(one, kinds.get(name, NOT_GIVEN)) for name, one in given[1].items()}
-        needed = {name: one for name, one in spellers.items() if one}
-        return _of_members(needed) if needed else None
+        spellers = {}
+        for name, member in given[1].items():
+            if speller := _speller(member, _member_type(kind, name)):
+                spellers[name] = speller
+        return _of_members(spellers) if spellers else None
     if given[0] == 'list' and kind[0] in ('list', 'null'):
-        item = _speller(given[1], kind if kind[0] == 'null' else kind[1])
-        return None if item is None else lambda value: list(map(item, value)) if type(value) is list else value
+        spell_item = _speller(given[1], kind if kind[0] == 'null' else kind[1])
+        if spell_item is None:
+            return None
+        return lambda value: list(map(spell_item, value)) if type(value) is list else value
     if given[0] == 'binary':
         target = given if kind[0] == 'null' else kind
-        return _spell_base64 if target == BYTES else _spell_hex if target == ('binary', 'hex') else None
+        if target == BYTES:
+            return _spell_base64
+        return _spell_hex if target == ('binary', 'hex') else None
     if given == SECONDS and kind[0] == 'duration' and kind[1] in _UNIT_PLACES:
         return lambda value: _in_unit(value, _UNIT_PLACES[kind[1]])
     return None
 
 
+def _member_type(whole: DataType, name: str) -> DataType:
+    """For a struct, a map, or a value that has no type yet."""
+    if whole[0] == 'null':
+        return whole
+    member: DataType = whole[1].get(name, NOT_GIVEN) if whole[0] == 'struct' else whole[-1]
+    return member
+
+
 def _of_members(spellers: dict[str, Callable[[Any], Any]]) -> Callable[[Any], Any]:
     def spell(value: Any) -> Any:
         if type(value) is dict:
-            value.update((name, spellers[name](value[name])) for name in spellers.keys() & value.keys())
+            for name in spellers.keys() & value.keys():
+                value[name] = spellers[name](value[name])
         return value
 
     return spell

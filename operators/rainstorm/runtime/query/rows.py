@@ -56,7 +56,8 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
 
     None if there is no such text.
     """
-    delimiter, has_quotes = layout['delimiter'][0].encode(), b'"' in data
+    delimiter = layout['delimiter'][0].encode()
+    has_quotes = b'"' in data
     blank = delimiter + b' ' if len(layout['delimiter']) > 1 else None  # the reader skips blanks before a field
     if not has_quotes:
         data = data.replace(b'\r\n', b'\n') if b'\r' in data else data
@@ -65,20 +66,28 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
         return None
     if _has_skipped_row(data, delimiter, layout.get('repeated')):
         return None
-    # DuckDB would skip spaces around quotes, so each quote must belong to a whole field.
-    escaped = re.escape(delimiter)
-    marks = [b'"', b'(?<=" )'] * has_quotes + [b'(?<=[%b\n] )' % escaped] * bool(blank)
     if blank and data.startswith(b' '):
         return None
-    if not (marks and b' ' in data and re.search(b' (?:%b)' % b'|'.join(marks), data)):
+    escaped = re.escape(delimiter)
+    suspect_places = []  # patterns that match right after a space
+    if has_quotes:
+        suspect_places += [b'"', b'(?<=" )']  # before and after a quote
+    if blank:
+        suspect_places.append(b'(?<=[%b\n] )' % escaped)  # at the start of a field
+    if not (suspect_places and b' ' in data and re.search(b' (?:%b)' % b'|'.join(suspect_places), data)):
         return data
-    unquoted = re.sub(b'"(?<![^%b\n]")[^"]*(?:""[^"]*)*"(?![^%b\n])' % (escaped, escaped), b'', data)
-    return None if b'"' in unquoted or (blank and (blank in unquoted or b'\n ' in unquoted)) else data
+    # DuckDB would skip spaces around quotes, so each quote must belong to a whole field.
+    quoted_field = b'"(?<![^%b\n]")[^"]*(?:""[^"]*)*"(?![^%b\n])' % (escaped, escaped)
+    unquoted = re.sub(quoted_field, b'', data)
+    has_stray_quote = b'"' in unquoted
+    has_leading_blank = blank and (blank in unquoted or b'\n ' in unquoted)
+    return None if has_stray_quote or has_leading_blank else data
 
 
 def csv_format(layout: Mapping[str, Any], columns: tuple[str, ...], has_line_breaks: bool) -> Csv:
     """How DuckDB reads the text that `plain_csv` has returned, for a table with these columns."""
-    own, fields = layout['names'], layout.get('fields') or ()
+    own = layout['names']
+    fields = layout.get('fields') or ()
     names = as_columns((*own, *(field['name'] for field in fields)), columns)
     constants = tuple(zip(names[len(own) :], (field['value'] for field in fields)))
     decimals = tuple(layout.get('decimals', ()))
@@ -87,7 +96,8 @@ def csv_format(layout: Mapping[str, Any], columns: tuple[str, ...], has_line_bre
 
 def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None) -> bool:
     """Whether a line may be blank or repeat the header. DuckDB would also drop a byte order mark from the first."""
-    starts, initials = [b'[ %b]*\n' % re.escape(delimiter), BOM_UTF8], b' \n' + delimiter + BOM_UTF8[:1]
+    starts = [b'[ %b]*\n' % re.escape(delimiter), BOM_UTF8]  # patterns for such lines
+    initials = b' \n' + delimiter + BOM_UTF8[:1]  # the bytes with which they can begin
     if header:
         names = [name.partition('"')[0].encode() for name in header]
         starts.append(b'"?' + (b'(?:"[^\n]*?)?%b"?' % re.escape(delimiter)).join(map(re.escape, names)))
@@ -113,7 +123,7 @@ def _with_spelled_floats(value: Any) -> Any:
     if type(value) is float:
         return value if 1e-4 <= abs(value) < 1e16 or not value else Digits(_float_text(value))
     if type(value) is dict:
-        return {name: _with_spelled_floats(one) for name, one in value.items()}
+        return {name: _with_spelled_floats(member) for name, member in value.items()}
     return list(map(_with_spelled_floats, value)) if type(value) is list else value
 
 
@@ -139,7 +149,8 @@ class Rows:
 
 def values_of(records: Sequence[Any]) -> Rows:
     """The lines of a table whose records may be any JSON values."""
-    rows, lines = Rows(), []
+    rows = Rows()
+    lines = []
     for index, record in enumerate(records):
         try:
             text = record if isinstance(record, str) else json.dumps(record)
@@ -155,7 +166,9 @@ def values_of(records: Sequence[Any]) -> Rows:
 
 def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, columns: tuple[str, ...] = ()) -> Rows:
     """A text record is a line of JSON, unless it comes from `lines()`; then it is the column `line`."""
-    rows, objects, envelopes = Rows(), [], Envelopes(is_change=form == CHANGES)
+    rows = Rows()
+    objects = []
+    envelopes = Envelopes(is_change=form == CHANGES)
     is_text = table.has_lines
     if form == ROWS and not (is_text or is_csv) and (data := _ordinary_lines(records)):
         rows.data, rows.picks = data, list(range(len(records)))
@@ -184,16 +197,28 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, 
             objects.append(fields)
             rows.picks.append(index)
     rows.types, rows.versions = envelopes.columns(), envelopes.versions
-    errors: dict[int, Exception] = {}
-    _, rows.data = lines_of(objects, True, lambda error, one: errors.update({id(one): error}))
-    if errors:
-        pairs = list(zip(rows.picks, map(id, objects)))
-        rows.failed += [(index, errors[one], records[index]) for index, one in pairs if one in errors]
-        rows.picks = [index for index, one in pairs if one not in errors]
-        objects = [one for one in objects if id(one) not in errors]
+    written = _write_lines(rows, objects, records)
     if not is_csv:
-        rows.given = given_type([one for one in objects if type(one) is not str], form != ROWS)
+        rows.given = given_type([fields for fields in written if type(fields) is not str], form != ROWS)
     return rows
+
+
+def _write_lines(rows: Rows, objects: list[Any], records: Sequence[Any]) -> list[Any]:
+    """Sets `rows.data`, and returns the objects in it. The record of an object without a form in JSON fails."""
+    errors: dict[int, Exception] = {}  # by the id of an object
+    _, rows.data = lines_of(objects, True, lambda error, fields: errors.update({id(fields): error}))
+    if not errors:
+        return objects
+    picks = []
+    written = []
+    for index, fields in zip(rows.picks, objects):
+        if id(fields) in errors:
+            rows.failed.append((index, errors[id(fields)], records[index]))
+        else:
+            picks.append(index)
+            written.append(fields)
+    rows.picks = picks
+    return written
 
 
 def _ordinary_lines(records: Sequence[Any]) -> bytes | None:
@@ -273,7 +298,7 @@ def _opened(value: Any, table: TableInput, envelopes: Envelopes) -> Any:
     """The source puts its `timeField` beside a `schema` and a `payload`, but the field belongs to the row."""
     if not (isinstance(value, dict) and len(value) == 3 and 'payload' in value and (name := table.time_field)):
         return envelopes.open(value)
-    row = envelopes.open({field: one for field, one in value.items() if field != name})
+    row = envelopes.open({field: member for field, member in value.items() if field != name})
     if isinstance(row, dict) and name in row:
         raise ValueError(f'the row already has the field {name}; choose another name for timeField')
     return {**row, name: value.get(name)} if isinstance(row, dict) else row

@@ -43,7 +43,7 @@ from .rows import current_rows
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
     from typing import Any
 
     from ...formats.data_types import DataType
@@ -128,7 +128,10 @@ class Schema:
         is_whole: bool = False,
     ) -> None:
         """Infer the columns that are not declared from what `rows_of` has made of some records, for the query `sql`."""
-        data = as_column(data) if self.has_values else data if self.form == ROWS else current_rows(data)
+        if self.has_values:
+            data = as_column(data)
+        elif self.form != ROWS:
+            data = current_rows(data)
         if not data and not declared:
             return
         if self.commas is not None:
@@ -139,23 +142,33 @@ class Schema:
         inferred, doubts = infer_columns(data, layout, self.spelling(spelling or {}), given) if data else ({}, {})
         if self.is_csv:
             check_header(list(inferred))
+
+        # A column with maps could also be read as structs. One type is used, and the other becomes its `Choice`.
         if maps := [name for name, kind in inferred.items() if 'map<' in kind and name not in declared]:
             structs, struct_doubts = infer_columns(data, layout, self.spelling(spelling or {}), given, FIELDS_MAX)
-            for name in (name for name in maps if structs[name] != inferred[name]):
+            for name in maps:
+                if structs[name] == inferred[name]:
+                    continue
                 is_picked = bool(sql) and reads_only_members(sql, name, inferred[name])
-                other = Choice(structs[name], _doubts_of(name, struct_doubts), 'never' if is_picked else 'always')
+                shows = 'never' if is_picked else 'always'
+                as_map = Choice(inferred[name], _doubts_of(name, doubts), shows)
+                as_struct = Choice(structs[name], _doubts_of(name, struct_doubts), shows)
                 # A struct would drop the keys that the sample lacks, and give each object those of the others.
-                if is_picked or (has_known_keys(data, name, is_whole) and not _LISTS_KEYS.search(sql)):
-                    own = Choice(inferred[name], _doubts_of(name, doubts), other.shows)
-                    doubts = {path: one for path, one in doubts.items() if path not in own.doubts} | other.doubts
-                    inferred[name], other = other.kind, own
-                self.choices = {**(self.choices or {}), name: other}
-        self.doubts = {path: one for path, one in doubts.items() if column_of_path(path) not in declared}
-        self.columns, self.empty = {**inferred, **declared}, [path for path, one in self.doubts.items() if not one]
-        # SQLite does not enforce its types, and a later message may have another schema.
-        self.is_inferred, self.guessed = True, list(self.columns)
+                prefers_struct = is_picked or (has_known_keys(data, name, is_whole) and not _LISTS_KEYS.search(sql))
+                if prefers_struct:
+                    inferred[name] = as_struct.kind
+                    doubts = _doubts_outside([name], doubts) | as_struct.doubts
+                self.choices = {**(self.choices or {}), name: as_map if prefers_struct else as_struct}
+
+        self.doubts = _doubts_outside(declared, doubts)
+        self.columns = {**inferred, **declared}
+        self.empty = _empty_paths(self.doubts)
+        self.is_inferred = True
+        # Declared types count too: SQLite does not enforce its types, and a later message may have another schema.
+        self.guessed = list(self.columns)
         if not self.is_csv:
-            self._add_named_members(data, {name: one for name, one in inferred.items() if name not in declared}, sql)
+            undeclared = {name: kind for name, kind in inferred.items() if name not in declared}
+            self._add_named_members(data, undeclared, sql)
         self.widen(self.wider)
 
     @deep_recursion()
@@ -169,7 +182,7 @@ class Schema:
             self.doubts.update(dict.fromkeys(null_paths(kind, name), ''))
         for path in objects:
             self.doubts.pop(PATH_SEPARATOR.join(path), None)
-        self.empty = [path for path, one in self.doubts.items() if not one]
+        self.empty = _empty_paths(self.doubts)
 
     def widen(self, columns: Mapping[str, str]) -> None:
         """Give some columns these types, now or once there is a sample. A column may be new, or have had no value."""
@@ -179,17 +192,21 @@ class Schema:
         for name, kind in columns.items():
             had = {kind, (self.columns or {}).get(name, kind), *self.tried.get(name, ())}
             self.tried = {**self.tried, name: sorted(had - {'string'})}  # an empty column may have to return to text
-        if self.columns is not None:
-            if commas := {name: kind for name, kind in columns.items() if kind in COMMA_KINDS}:
-                self.commas = {**(self.commas or {}), **commas}
-                columns.update((name, type_with(kind)) for name, kind in commas.items())
-            types = {name: parse_type(kind) for name, kind in columns.items()}
-            self.columns = {**self.columns, **{name: format_type(with_text_for_null(types[name])) for name in types}}
-            self.guessed = list(dict.fromkeys([*self.guessed, *columns]))
-            self.doubts = {path: one for path, one in self.doubts.items() if column_of_path(path) not in columns}
-            empty = [path for name, kind in types.items() for path in null_paths(kind, name)]
-            self.empty = [path for path in self.empty if path in self.doubts] + empty
-            self.doubts.update(dict.fromkeys(empty, ''))
+        if self.columns is None:
+            return  # `sample` calls this method again
+        if commas := {name: kind for name, kind in columns.items() if kind in COMMA_KINDS}:
+            self.commas = {**(self.commas or {}), **commas}
+        new_types = {}
+        still_empty: list[str] = []  # the members that have no value even in the new types
+        for name, kind in columns.items():
+            parsed = parse_type(type_with(kind))
+            new_types[name] = format_type(with_text_for_null(parsed))
+            still_empty += null_paths(parsed, name)
+        self.columns = {**self.columns, **new_types}
+        self.guessed = list(dict.fromkeys([*self.guessed, *columns]))
+        self.doubts = _doubts_outside(columns, self.doubts)
+        self.empty = [path for path in self.empty if path in self.doubts] + still_empty
+        self.doubts.update(dict.fromkeys(still_empty, ''))
 
     def extended_by(self, edited: Schema) -> Schema:
         """A copy with what the job has decided for an edited query: the types of its sink, and further columns."""
@@ -203,26 +220,39 @@ class Schema:
 
     def take_header(self, names: Sequence[str]) -> None:
         """The table is a CSV file without rows."""
-        self.columns, self.doubts = dict.fromkeys(names, 'string'), dict.fromkeys(names, '')
+        self.columns = dict.fromkeys(names, 'string')
+        self.doubts = dict.fromkeys(names, '')
 
     def follow(self, plan: Plan) -> None:
         """The table is the result of another query."""
         self.columns = dict(plan.columns)
-        self.meanings = {column: asdict(one) for column, one in plan.meanings.items()}
+        self.meanings = {column: asdict(meaning) for column, meaning in plan.meanings.items()}
         if not plan.append_only:
             key = [] if plan.may_repeat_nulls else list(plan.key or ())
             # Earlier releases stored a key without this, and their plans reject nulls in it.
             self.has_old_rows = self.has_old_rows or not (self.key and key)
-            self.form, self.key = CHANGES, key
+            self.form = CHANGES
+            self.key = key
 
 
 def _doubts_of(column: str, doubts: Mapping[str, str]) -> dict[str, str]:
     return {path: example for path, example in doubts.items() if column_of_path(path) == column}
 
 
+def _doubts_outside(columns: Collection[str], doubts: Mapping[str, str]) -> dict[str, str]:
+    return {path: example for path, example in doubts.items() if column_of_path(path) not in columns}
+
+
+def _empty_paths(doubts: Mapping[str, str]) -> list[str]:
+    """A doubt without an example is about a column or member that has had no value."""
+    return [path for path, example in doubts.items() if not example]
+
+
 def type_with(kind: str) -> str:
     """The type that one of `COMMA_KINDS` stands for. Any other is returned as it is."""
-    return 'string' if kind == COMMAS_IN_TEXT else 'double' if kind in COMMA_KINDS else kind
+    if kind == COMMAS_IN_TEXT:
+        return 'string'
+    return 'double' if kind in COMMA_KINDS else kind
 
 
 def detects_decimals(table: TableInput) -> bool:

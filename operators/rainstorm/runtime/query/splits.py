@@ -25,11 +25,14 @@ def take_timed_text(
     """False if the records of this batch must be read one by one."""
     graph = built.context.graph
     timed = graph.sole_consumer(source)
-    clock = next((one for one in built.clocks if one.node is timed), None)
-    query = next((one for one in built.queries if clock and one.node is graph.sole_consumer(clock.node)), None)
+    clock = next((operator for operator in built.clocks if operator.node is timed), None)
+    if not isinstance(clock, QueryClock):
+        return False
+    reader = graph.sole_consumer(clock.node)
+    query = next((operator for operator in built.queries if operator.node is reader), None)
     # A function after the query might see its results in another order in a replay.
     has_functions = any(step.fn is not record for step in graph.user_steps())
-    if not isinstance(clock, QueryClock) or query is None or query.state.binding.plan is None or has_functions:
+    if query is None or query.state.binding.plan is None or has_functions:
         return False
     if built.context.input not in clock.tracked or not clock.can_bypass(count):
         return False

@@ -24,7 +24,8 @@ class TableBacklogs:
     """`inputs` are those that lead to the query, with their names in its state."""
 
     def __init__(self, state: ViewState, inputs: Mapping[Input, str]) -> None:
-        self._state, self._names = state, {one: name for one, name in inputs.items() if one.is_awaited}
+        self._state = state
+        self._names = {origin: name for origin, name in inputs.items() if origin.is_awaited}
         # The time in milliseconds up to which each table must still be read. Sources report whole seconds.
         self._awaited = dict.fromkeys(self._names, int(time()) * 1000)
 
@@ -34,7 +35,7 @@ class TableBacklogs:
 
     @property
     def behind(self) -> list[Input]:
-        return [one for one in self._awaited if self._names[one] not in self._exhausted]
+        return [origin for origin in self._awaited if self._names[origin] not in self._exhausted]
 
     def report(self, origin: Input, notice: Mapping[str, Any]) -> None:
         """Takes the `clock` of an input's notice. One that recovery repeats may be from before the outage."""

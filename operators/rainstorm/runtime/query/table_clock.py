@@ -54,33 +54,42 @@ class QueryClock(Clock):
         assert isinstance(node, Query)
         return node, side
 
+    @property
+    def _side(self) -> int:
+        """The number of its table among the inputs of the query."""
+        return self._reader[1]
+
     @cached_property
     def _later_steps(self) -> list[Node]:
-        consumers, query = self.context.graph.consumers, self._reader[0]
-        later = reachable([query], lambda node: [one for one, _ in consumers[node]])
-        return [one for one in later if one is not query and not isinstance(one, (Sink, QueryOutput))]
+        consumers = self.context.graph.consumers
+        query, _ = self._reader
+        later = reachable([query], lambda node: [consumer for consumer, _ in consumers[node]])
+        return [step for step in later if step is not query and not isinstance(step, (Sink, QueryOutput))]
 
     @cached_property
     def _has_later_clock(self) -> bool:
-        queries = (one for one in self._later_steps if isinstance(one, Query))
-        is_timed = any(table.time for query in queries for table in find_tables(query.text))
-        return is_timed or any(isinstance(one, Timed) for one in self._later_steps)
+        for step in self._later_steps:
+            if isinstance(step, Query) and any(table.time for table in find_tables(step.text)):
+                return True
+        return any(isinstance(step, Timed) for step in self._later_steps)
 
     @property
     def _keeps_key_order(self) -> bool:
         """Whether the last row of a key wins, as it does without a clock."""
         query = self._query
-        return self.node.keeps_key_order or bool(query and query.state.binding.schemas[self._reader[1]].is_one_file)
+        return self.node.keeps_key_order or bool(query and query.state.binding.schemas[self._side].is_one_file)
 
     @property
     def keeps_order(self) -> bool:
         """Whether the records wait to be sorted by time (2). Those of a bounded table never wait for long."""
-        query, (node, side) = self._query, self._reader
+        query = self._query
+        node, side = self._reader
         if self._keeps_key_order:
             return False
         if query is None:
             return True
-        plan, schema = query.state.binding.plan, query.state.binding.schemas[side]
+        plan = query.state.binding.plan
+        schema = query.state.binding.schemas[side]
         if plan is None and self.node.view is not None:  # only the plan can compute the times
             return False
         if node.tables[side].key or self._has_later_clock:  # among files, the newest row of a key wins
@@ -92,9 +101,11 @@ class QueryClock(Clock):
 
     @property
     def keeps_late(self) -> bool:
-        query, (node, side) = self._query, self._reader
-        plan = query and query.state.binding.plan
-        return query.keeps_late(side) if query and plan else bool(node.tables[side].key)
+        query = self._query
+        node, side = self._reader
+        if query and query.state.binding.plan:
+            return query.keeps_late(side)
+        return bool(node.tables[side].key)
 
     @property
     def may_pause_in_snapshot(self) -> bool:
@@ -108,11 +119,12 @@ class QueryClock(Clock):
         return self._query is not None and self._query.state.binding.plan is None and not self.keeps_order
 
     def push(self, side: int, chunk: Chunk) -> None:
-        query, count = self._query, len(chunk.values)
+        query = self._query
+        count = len(chunk.values)
         if query is None and (self.node.view is not None or self.node.keeps_key_order):
             raise UnsupportedError('on Spark, timed() over a view or changes needs a single file, and no idle time')
-        if query is not None and query.node.tables[self._reader[1]].is_direct:
-            chunk.values = marked_records(chunk, query.state.binding.schemas[self._reader[1]], self.context)
+        if query is not None and query.node.tables[self._side].is_direct:
+            chunk.values = marked_records(chunk, query.state.binding.schemas[self._side], self.context)
         if query is None or not (self._awaits_plan or self.can_bypass(count)):
             self._sort_in(side, chunk)
         elif self.context.is_retried or (self.tracked and self._current_input() is None):  # it belongs to no split
@@ -135,7 +147,7 @@ class QueryClock(Clock):
         """The rows of a snapshot must not make each other late, so the clock holds them unless they are changes."""
         assert self._query is not None
         is_plain = not (self.context.is_unordered or self.waypoints or self._has_ordered_source)
-        is_due = count >= RECORDS_MIN or self._query.state.binding.schemas[self._reader[1]].followed
+        is_due = count >= RECORDS_MIN or self._query.state.binding.schemas[self._side].followed
         return self._keeps_key_order or (is_plain and is_due and not self.keeps_order)
 
     def bypass(self, count: int, give: Callable[[], bool]) -> bool:
@@ -156,11 +168,15 @@ class QueryClock(Clock):
     def absorb_held(self, split_id: SplitId, give: Callable[[], bool]) -> None:
         """As `bypass`, for records that the query has held. Call `settle` after the last of them (4)."""
         split = self.splits.data.get(split_id) or self._open(split_id)
-        seen, known = Split(self.late, newest_in(split)), self.splits.data
-        if self.keeps_late:  # a split that is idle by now may have further held records
-            others = (one for one in self._others(split_id) if one in known or self._mark(one))
-            newest = (known[one][NEWEST] if one in known else NEVER for one in others)
-            seen.ceiling = min(newest, default=FOREVER) - self.late
+        seen = Split(self.late, newest_in(split))
+        if self.keeps_late:
+            newest_times = []
+            for other in self._others(split_id):
+                if other in self.splits.data:  # even if it is idle by now, it may have further held records
+                    newest_times.append(self.splits.data[other][NEWEST])
+                elif self._mark(other):
+                    newest_times.append(NEVER)
+            seen.ceiling = min(newest_times, default=FOREVER) - self.late
         self._absorb(split_id, split, seen, give)
         self.splits.put(split_id, split)
 
@@ -195,7 +211,8 @@ class QueryClock(Clock):
 
     def _times(self, chunk: Chunk) -> dict[int, int]:
         """By ascending index, the time of each record that has one (1)."""
-        query, (node, side) = self._query, self._reader
+        query = self._query
+        node, side = self._reader
         table = node.tables[side]
         is_csv = query is not None and query.state.binding.schemas[side].is_csv
         with refusing():
@@ -206,7 +223,9 @@ class QueryClock(Clock):
                 rows = rows_of(chunk.values, table, ROWS, is_csv, query.columns(side))
                 times = query.widening(
                     side,
-                    lambda one: query.state.view.event_times(table.name, query.spelled(side, rows.data, one), one),
+                    lambda guesses: query.state.view.event_times(
+                        table.name, query.spelled(side, rows.data, guesses), guesses
+                    ),
                     rows.given,
                 )
         return {rows.picks[line]: time for line, time in times}
@@ -218,5 +237,9 @@ class QueryClock(Clock):
             self._give(chunk)
             return
         error = RowError(f'the event time {self.node.time} is missing, or is not a finite timestamp')
-        filled = ((index, one) for index, one in enumerate(chunk.values) if not isinstance(one, str) or one.strip())
-        self.report(chunk, [(index, error, one) for index, one in filled], {0: self.node.label})
+        failures = []
+        for index, record in enumerate(chunk.values):
+            is_blank = isinstance(record, str) and not record.strip()
+            if not is_blank:
+                failures.append((index, error, record))
+        self.report(chunk, failures, {0: self.node.label})

@@ -69,26 +69,35 @@ class _RowError(Exception):
 
 def check_names(database: Database, functions: Sequence[PythonFunction]) -> None:
     """Raises SqlError if a function would replace one of DuckDB's, on which the generated statements rely."""
-    for name in (one.name for one in functions):
-        try:
-            syntax = Syntax(database)
-            is_free = function_name(syntax.parse(f'SELECT {name}(1)')['select_list'][0]) == name.lower()
-            database.describe(f'SELECT {identifier(name)}(1)')
-            is_free = False
-        except SqlError:
-            is_free = False
-        except DuckError as error:
-            is_free = is_free and str(error).startswith('Catalog Error')
-        if not is_free:
-            raise SqlError(f'SQL already has a function or keyword named {name}. Rename the Python function.')
+    for function in functions:
+        if not _is_free(database, function.name):
+            raise SqlError(f'SQL already has a function or keyword named {function.name}. Rename the Python function.')
+
+
+def _is_free(database: Database, name: str) -> bool:
+    """Whether `name(1)` is parsed as a call of that function, which DuckDB's catalog lacks."""
+    try:
+        call = Syntax(database).parse(f'SELECT {name}(1)')['select_list'][0]
+    except SqlError:
+        return False
+    if function_name(call) != name.lower():
+        return False
+    try:
+        database.describe(f'SELECT {identifier(name)}(1)')
+    except SqlError:
+        return False
+    except DuckError as error:
+        return str(error).startswith('Catalog Error')
+    return False
 
 
 class PythonCalls:
     """Registers functions with a database."""
 
     def __init__(self, database: Database, functions: Sequence[PythonFunction]) -> None:
-        self._database, self._lock = database, Lock()
-        self._callers = {one.name: _Caller(one) for one in functions}
+        self._database = database
+        self._lock = Lock()
+        self._callers = {function.name: _Caller(function) for function in functions}
         for caller in self._callers.values():
             self._register(caller)
 
@@ -152,8 +161,8 @@ class _Caller:
     def __init__(self, function: PythonFunction) -> None:
         self.function = function
         self._to_cell = cell_maker(function.result.kind)
-        self._required = [place for place, one in enumerate(function.parameters) if not one.is_optional]
-        self._has_lists = any(one.kind[0] == 'list' for one in function.parameters)
+        self._required = [place for place, parameter in enumerate(function.parameters) if not parameter.is_optional]
+        self._has_lists = any(parameter.kind[0] == 'list' for parameter in function.parameters)
         self._outcomes: dict[int, int] = {}  # the hashes of arguments, and of what they gave
         self._repeats_left = REPEATED_CALLS
         self._probes: dict[bytes, str] = {}
@@ -163,18 +172,22 @@ class _Caller:
         count = library.duckdb_data_chunk_get_size(chunk)
         try:
             columns = [
-                read_vector(library.duckdb_data_chunk_get_vector(chunk, place), count, one.kind)
-                for place, one in enumerate(function.parameters)
+                read_vector(library.duckdb_data_chunk_get_vector(chunk, place), count, parameter.kind)
+                for place, parameter in enumerate(function.parameters)
             ]
         except (OverflowError, ValueError):
             raise _RowError(f'{function.name}() was given a value that Python cannot represent', '') from None
-        absent = {row for n in self._required if None in columns[n] for row in range(count) if columns[n][row] is None}
+        absent: set[int] = set()  # the rows with a null for a parameter that is not optional
+        for place in self._required:
+            if None in columns[place]:
+                absent.update(row for row, value in enumerate(columns[place]) if value is None)
         rows = zip(*columns) if columns else [()] * count
         cells = [None if row in absent else self._checked_cell(given) for row, given in enumerate(rows)]
         write_vector(output, cells, function.result.kind)
 
     def _checked_cell(self, arguments: tuple[Any, ...]) -> Any:
-        key, cell = hash(repr(arguments)), self._cell(arguments)
+        key = hash(repr(arguments))
+        cell = self._cell(arguments)
         outcome = _outcome(cell)
         if key not in self._outcomes:
             if len(self._outcomes) >= REMEMBERED_CALLS:
@@ -216,10 +229,12 @@ class _Caller:
         for pickled, outcome in stored.items():
             if _outcome(self._cell(pickle.loads(pickled))) != outcome:
                 raise self._drift(pickle.loads(pickled))
-        return dict([*{**stored, **self._probes}.items()][:PROBES])
+        probes = {**stored, **self._probes}
+        return dict(list(probes.items())[:PROBES])
 
     def _shown(self, arguments: tuple[Any, ...]) -> str:
-        return f'{self.function.name}({", ".join(_cut(repr(one)) for one in arguments)})'
+        listed = ', '.join(_cut(repr(argument)) for argument in arguments)
+        return f'{self.function.name}({listed})'
 
     def _drift(self, arguments: tuple[Any, ...]) -> SqlError:
         return SqlError(
