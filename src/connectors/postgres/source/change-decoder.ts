@@ -70,13 +70,15 @@ export class ChangeDecoder {
         this.#open = { commit: message.commit, xid: message.xid, count: 0 };
         return;
       case 'commit':
-        [this.#lsn, this.#partial, this.#open] = [message.end, null, null];
+        this.#lsn = message.end;
+        this.#partial = null;
+        this.#open = null;
         return;
       case 'relation': {
         const tables = this.#tables.get(message.relation) ?? [];
         for (const table of tables) await table.describeTable(message);
-        for (const table of tables.length === 0 ? this.#justDescribed : []) {
-          await table.describePartition(message);
+        if (tables.length === 0) {
+          for (const parent of this.#justDescribed) await parent.describePartition(message);
         }
         this.#justDescribed = tables;
         return;
@@ -109,8 +111,8 @@ export class ChangeDecoder {
     const isSkipped = ({ table }: ChangeRecords): boolean =>
       table.isAmong(this.#copied) &&
       (this.#copied?.deferred === undefined || table.downstream.lookedUpBy.length === 0);
-    for (const each of tables.filter(isSkipped)) each.skip();
-    return tables.filter((each) => !isSkipped(each));
+    for (const records of tables.filter(isSkipped)) records.skip();
+    return tables.filter((records) => !isSkipped(records));
   }
 
   /** Whether the tables that were copied again already have a commit at `lsn`. */

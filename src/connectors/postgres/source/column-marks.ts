@@ -7,7 +7,8 @@ import type { FieldState, TableState } from './table-state.ts';
 type FieldMarks = readonly [definition: string, version: string, asText?: string];
 
 /** The OID and the modifier with which the definitions of these types begin. */
-const [VARCHAR, TEXT] = [/^1043 \S+/, '25 -1'];
+const VARCHAR = /^1043 \S+/;
+const TEXT = '25 -1';
 
 export interface ColumnMarks {
   /** How many columns the table has had, and a digest of their names and types. */
@@ -38,24 +39,35 @@ export function changedColumns(
   read: ReadColumns,
 ): JobWarning | null {
   if (before === undefined) return null;
-  // To a query, `varchar` is `text`. A conversion between them that changes values rewrites the table.
-  const typeOf = ([own, , asText]: FieldMarks) => (read === null ? own : (asText ?? own));
-  const isSame = (a: FieldMarks, b: FieldMarks) => a[0] === b[0] || typeOf(a) === typeOf(b);
-  const name = before.each && firstChanged(before, fields, read, isSame);
-  const isChanged =
-    before.each === undefined
-      ? digestOfFields(fields.slice(0, before.count)) !== before.digest
-      : name !== undefined;
-  if (isChanged) {
-    const column =
-      name === undefined || name.includes('.pg.dropped.') ? 'a column' : `the column ${name}`;
+  const column = redefinedColumn(before, fields, read);
+  if (column !== null) {
     const message = `${column} has been dropped, renamed or given another type, or a value of its enum has been renamed`;
     return { topic: 'columns', message };
   }
-  const fills = read === null && fields.slice(before.count).some((each) => each.fills);
+  const added = fields.slice(before.count);
+  const fills = read === null && added.some((field) => field.fills);
   const message =
     'a column has been added, and PostgreSQL does not report its default in existing rows';
   return fills ? { topic: 'default', message } : null;
+}
+
+/** Describes the first column whose definition has changed since `before`; null if none has. */
+function redefinedColumn(
+  before: ColumnMarks,
+  fields: readonly FieldState[],
+  read: ReadColumns,
+): string | null {
+  if (before.each === undefined) {
+    // The marks of an earlier release show only whether any column has changed.
+    const isUnchanged = digestOfFields(fields.slice(0, before.count)) === before.digest;
+    return isUnchanged ? null : 'a column';
+  }
+  // To a query, `varchar` is `text`. A conversion between them that changes values rewrites the table.
+  const typeOf = ([own, , asText]: FieldMarks) => (read === null ? own : (asText ?? own));
+  const isSame = (a: FieldMarks, b: FieldMarks) => a[0] === b[0] || typeOf(a) === typeOf(b);
+  const name = firstChanged(before, fields, read, isSame);
+  if (name === undefined) return null;
+  return name.includes('.pg.dropped.') ? 'a column' : `the column ${name}`;
 }
 
 /** Whether ALTER TABLE is known to have left these columns alone since `before`. */
@@ -65,7 +77,8 @@ export function areUntouched(
   read: ReadColumns,
 ): boolean {
   if (read === null || before?.each === undefined) return false;
-  return firstChanged(before, fields, read, (a, b) => a[1] === b[1]) === undefined;
+  const hasSameVersion = ([, old]: FieldMarks, [, now]: FieldMarks) => old === now;
+  return firstChanged(before, fields, read, hasSameVersion) === undefined;
 }
 
 function firstChanged(

@@ -54,49 +54,52 @@ export interface Downstream {
 export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number): Downstream {
   const statefulStep = firstStatefulStep(job.spec, source);
   const sinks = sinksOf(job).filter((output) => originOf(output).sources.includes(source));
-  const onlyUpserts = statefulStep === null && sinks.every(({ sink }) => isUpsert(sink));
-  const applying = sinks.filter(({ sink }) => sink.apply === true).length;
-  const isQueryTable = isTableOfQuery(job.spec, source);
-  const mirrors = isQueryTable
-    ? 'all'
-    : applying === 0
-      ? 'none'
-      : applying < sinks.length
-        ? 'some'
-        : 'all';
-  const isQueried = sourceReaders(job.spec.stages, source).some(
-    (stage) => queriesOf(job.spec, job.spec.stages[stage - 1]).length > 0,
+  const queries = useByQueries(job.spec, source);
+  return {
+    statefulStep,
+    onlyUpserts: statefulStep === null && sinks.every(({ sink }) => isUpsert(sink)),
+    mirrors: queries.isQueryTable ? 'all' : mirrorsAmong(sinks),
+    hasKeylessMirror: sinks.some(
+      ({ sink }) => sink.apply && !sink.ofQuery && sink.keyBy[0] === NO_FIELD,
+    ),
+    needsSqlTypes: sinks.some(({ sink }) => sink.mirrored && sink.connector?.kind === 'postgres'),
+    ...queries,
+  };
+}
+
+function mirrorsAmong(sinks: ReturnType<typeof sinksOf>): Downstream['mirrors'] {
+  const mirrorCount = sinks.filter(({ sink }) => sink.apply === true).length;
+  if (mirrorCount === 0) return 'none';
+  return mirrorCount < sinks.length ? 'some' : 'all';
+}
+
+/** The members of `Downstream` that describe the queries which read the source. */
+function useByQueries(spec: JobSpec, source: number) {
+  const isQueryTable = isTableOfQuery(spec, source);
+  const isQueried = sourceReaders(spec.stages, source).some(
+    (stage) => queriesOf(spec, spec.stages[stage - 1]).length > 0,
   );
-  const read = ofQueries(job.spec, source, ({ reads }) => reads);
-  const queriedColumns = read.length === 0 ? null : Object.assign({}, ...read);
-  const heldColumns = ofQueries(job.spec, source, heldTypes);
-  const queriedKeys = ofQueries(job.spec, source, ({ identities = {} }) => identities);
-  const withLookups = ofQueries(job.spec, source, ({ reads, lookups }) => (lookups ? reads : {}));
-  const withInserts = queriesListing(job.spec, source, 'inserts');
-  const lookups = queriesListing(job.spec, source, 'lookups');
-  const isTimed = queriesListing(job.spec, source, 'timedChanges').length > 0;
-  const needsCommits = withLookups.length > 0 || isTimed;
-  const hasInsertReader = withInserts.length > 0;
-  const queries = {
+  const columnsByQuery = ofQueries(spec, source, ({ reads }) => reads);
+  const queriedColumns: FieldTypes | null =
+    columnsByQuery.length === 0 ? null : Object.assign({}, ...columnsByQuery);
+  // Both sides of a lookup need their commits, so every table of such a query counts.
+  const withLookups = ofQueries(spec, source, ({ reads, lookups }) => (lookups ? reads : {}));
+  const withInserts = queriesListing(spec, source, 'inserts');
+  const lookups = queriesListing(spec, source, 'lookups');
+  const isTimed = queriesListing(spec, source, 'timedChanges').length > 0;
+  return {
     isQueryTable,
     isQueried,
     queriedColumns,
-    heldColumns,
-    queriedKeys,
-    needsCommits,
+    heldColumns: ofQueries(spec, source, heldTypes),
+    queriedKeys: ofQueries(spec, source, ({ identities = {} }) => identities),
+    needsCommits: withLookups.length > 0 || isTimed,
     lookedUpBy: lookups.map(({ query }) => query),
     migrations: lookups.map(({ query, name }) => query.migrations?.[name]),
     insertReaders: withInserts.map(({ query }) => query),
-    hasInsertReader,
-    hasOnlyInsertReaders: isQueryTable && withInserts.length === read.length,
+    hasInsertReader: withInserts.length > 0,
+    hasOnlyInsertReaders: isQueryTable && withInserts.length === columnsByQuery.length,
   };
-  const hasKeylessMirror = sinks.some(
-    ({ sink }) => sink.apply && !sink.ofQuery && sink.keyBy[0] === NO_FIELD,
-  );
-  const needsSqlTypes = sinks.some(
-    ({ sink }) => sink.mirrored && sink.connector?.kind === 'postgres',
-  );
-  return { statefulStep, onlyUpserts, mirrors, hasKeylessMirror, needsSqlTypes, ...queries };
 }
 
 /**
@@ -134,15 +137,23 @@ export function needOfHistory(job: Pick<JobPlan, 'id' | 'spec'>, source: number)
 /** Why the first such step in the written stage `of` needs it. */
 function stepWithHistory(spec: JobSpec, of: string, source: number): string | null {
   const inputs = spec.stages.flatMap(({ part }) => (part?.of === of ? part.inputs : []));
-  const names = inputs.filter(({ numbers }) => numbers.includes(source)).map((one) => one.source);
+  const sourceNames = inputs
+    .filter(({ numbers }) => numbers.includes(source))
+    .map((input) => input.source);
   const steps = stepsOfFile(spec.stages, of);
-  const reached = new Set(names);
+  // The loop also visits the names that it adds.
+  const reached = new Set(sourceNames);
   for (const input of reached) {
-    for (const { name, kind, stateful } of steps.filter((step) => step.inputs.includes(input))) {
-      const query = spec.queries?.find((one) => one.of === of && one.step === name);
-      if (STATELESS_KINDS.includes(kind) && !stateful) reached.add(name);
-      else if (query === undefined) return `the state of the step ${name} depends on them`;
-      else if (!names.includes(input) && !query.changesOf?.includes(input))
+    const readers = steps.filter((step) => step.inputs.includes(input));
+    for (const { name, kind, stateful } of readers) {
+      if (STATELESS_KINDS.includes(kind) && !stateful) {
+        reached.add(name);
+        continue;
+      }
+      const query = spec.queries?.find((stored) => stored.of === of && stored.step === name);
+      if (query === undefined) return `the state of the step ${name} depends on them`;
+      const readsChanges = sourceNames.includes(input) || query.changesOf?.includes(input);
+      if (!readsChanges)
         return `the query ${name} reads the records of the step ${input} as rows, not as changes`;
     }
   }
@@ -170,12 +181,17 @@ function ofQueries<T>(
   source: number,
   pick: (query: StoredQuery) => Readonly<Record<string, T>>,
 ): T[] {
-  return spec.stages.flatMap(({ part }) => {
+  const entries: T[] = [];
+  for (const { part } of spec.stages) {
     const inputs = part?.inputs.filter(({ numbers }) => numbers.includes(source)) ?? [];
-    return queriesOf(spec, { part }).flatMap((query) =>
-      inputs.map((input) => pick(query)[input.source]).filter((found) => found !== undefined),
-    );
-  });
+    for (const query of queriesOf(spec, { part })) {
+      for (const input of inputs) {
+        const entry = pick(query)[input.source];
+        if (entry !== undefined) entries.push(entry);
+      }
+    }
+  }
+  return entries;
 }
 
 /** The queries that have the source in one of their lists, each with its name for the source. */

@@ -37,7 +37,9 @@ export class SnapshotSteps {
   /** The step before the rows; null if no reader needs one. */
   begin(isRepeated: boolean): Taken | null {
     const { copied, lsn } = this.at;
-    const loaded = this.#tables.filter((one) => (copied ? one.isAmong(copied) : one.isLoadedWhole));
+    const loaded = this.#tables.filter((table) =>
+      copied ? table.isAmong(copied) : table.isLoadedWhole,
+    );
     if (loaded.length === 0 && this.#tables.length === 1) return null;
     const transaction = { hasEnded: false, beginsSnapshot: !isRepeated };
     const shareOf = (table: SourceTable): Share => {
@@ -86,14 +88,17 @@ export class SnapshotSteps {
       this.at = { ...this.at, end, types, rest };
     }
     const isOver = this.at.offset === this.at.end;
-    const passed = this.#tables.slice(first, this.#current + Number(isOver));
     const isFollowed = this.at.lsn !== null;
-    const hasEnded = isOver && this.at.copied === undefined;
-    const ending = isFollowed
-      ? this.#tables.filter((one) => hasEnded && one.isLoadedWhole)
-      : passed;
+    let ending: SourceTable[] = [];
+    if (!isFollowed) {
+      // Each bounded table ends as soon as it has been passed.
+      ending = this.#tables.slice(first, isOver ? this.#current + 1 : this.#current);
+    } else if (isOver && this.at.copied === undefined) {
+      // Followed tables end their transaction together.
+      ending = this.#tables.filter((table) => table.isLoadedWhole);
+    }
     const ends = ending.map((table): Share => {
-      const share = shares.find((each) => each.table === table) ?? { table, lines: [] };
+      const share = shares.find((taken) => taken.table === table) ?? { table, lines: [] };
       const transaction = table.isLoadedWhole
         ? { ...share.transaction, hasEnded: true }
         : undefined;

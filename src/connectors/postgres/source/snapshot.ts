@@ -96,7 +96,8 @@ export async function storeFollowedSnapshot(
 ): Promise<SnapshotPosition> {
   const { control, data, version } = sessions;
   // This refuses to publish another table that has taken a name.
-  for (const context of tables) await control.run((each) => copiedColumns(context, each));
+  for (const context of tables)
+    await control.run((connection) => copiedColumns(context, connection));
   await prepareSlot(tables, data, version);
   const { slot, marks, ...position } = await copyWithSlot(tables, sessions, file);
   await data.query(
@@ -125,14 +126,16 @@ export async function storeStaleTables(
   await sessions.data.query(`DROP_REPLICATION_SLOT ${slot}`);
   const copies = [{ end: stored.end, types: stored.types }, ...(stored.rest ?? [])];
   const all: StoredTable[] = [];
-  for (const table of tables)
-    all.push(copies[stale.indexOf(table)] ?? { end: all.at(-1)?.end ?? offset });
+  for (const table of tables) {
+    // A table that was not copied has no rows in the file, so it ends where the previous one does.
+    const previousEnd = all.at(-1)?.end ?? offset;
+    all.push(stale.includes(table) ? copies[stale.indexOf(table)] : { end: previousEnd });
+  }
   const newer = new Map(marks);
-  const marksNow = ({ oid }: SourceTable) =>
-    [
-      oid,
-      present(newer.get(oid) ?? marksOfTable(from, oid), 'each table has been checked'),
-    ] as const;
+  const marksNow = ({ oid }: SourceTable) => {
+    const newest = newer.get(oid) ?? marksOfTable(from, oid);
+    return [oid, present(newest, 'each table has been checked')] as const;
+  };
   const [first, ...rest] = all;
   const changes = { lsn: from.lsn, timeline, copied: { lsn, oids: [...newer.keys()] } };
   return {
@@ -177,7 +180,7 @@ async function copyWithSlot(
     const { publication } = present(marksOfTable(before, oid), 'each table has been checked');
     copied.push(table);
     if (context.isMirrored)
-      sqlTypes[oid] = await control.run((each) => portableTypes(each, { oid }));
+      sqlTypes[oid] = await control.run((connection) => portableTypes(connection, { oid }));
     marks.push([oid, marksOf(state, publication)]);
   }
   return { ...(await copyTables(copied, data, file)), slot, lsn, marks, sqlTypes };
@@ -246,8 +249,9 @@ async function copiedColumns(
   const selected = table.columns.filter(({ isGenerated }) => !(isGenerated && spec.follow));
   if (context.queriedColumns) {
     const { types } = await declaredFields(connection, table.oid);
-    const omitted = table.columns.flatMap((each) => (selected.includes(each) ? [] : each.name));
-    checkQueriedColumns(context, types, omitted);
+    const omitted = table.columns.filter((column) => !selected.includes(column));
+    const omittedNames = omitted.map(({ name }) => name);
+    checkQueriedColumns(context, types, omittedNames);
     checkQueriedMeanings(context, await columnMeanings(connection, table.oid));
   }
   const needed = selected.filter(({ name }) => context.neededColumns?.includes(name) ?? true);
@@ -263,7 +267,8 @@ async function copyTables(
   const { length: offset } = await fs.stat(writer.name);
   await fs.trim(writer.name, offset);
   const stored: StoredTable[] = [];
-  let [seq, end] = [writer.position.seq, offset];
+  let { seq } = writer.position;
+  let end = offset;
   let written = Promise.resolve();
   for (const table of tables) {
     const { context, columns } = table;

@@ -27,7 +27,7 @@ export async function checkTimeline(
   const end = new RegExp(`^${before}\\t(\\S+)`, 'm').exec(history?.content ?? '')?.[1];
   const read = partial === null ? parseLsn(lsn) : parseLsn(partial.commit) + 1n;
   const needed = [read, parseLsn(copied?.lsn ?? lsn)];
-  if (end !== undefined && needed.every((each) => each <= parseLsn(end))) return now;
+  if (end !== undefined && needed.every((position) => position <= parseLsn(end))) return now;
   throw failed(
     context,
     `the server was promoted or restored without the last transactions that the job had read; ${START_OVER}, and list the standby's slot in synchronized_standby_slots`,
