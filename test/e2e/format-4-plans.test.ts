@@ -1,10 +1,18 @@
 /** An unedited query keeps its stored plan, so its state outlives a change to the generated SQL. */
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { continueJob, OTHER_SQL } from '../fixtures/format-4/checks.ts';
+import {
+  asking,
+  continueJob,
+  OTHER_SQL,
+  type Outcome,
+  untilRecords,
+} from '../fixtures/format-4/checks.ts';
 import { ARCHIVES, JOBS, runArguments, scriptOf } from '../fixtures/format-4/contents.ts';
-import { rainstorm } from '../helpers/processes.ts';
+import { readTable } from '../fixtures/format-4-fcae8d84/contents.ts';
+import { rainstorm, startRainstorm } from '../helpers/processes.ts';
+import { tmpDir } from '../helpers/tmp-dir.ts';
 
 const hasOtherSql = true;
 
@@ -43,4 +51,31 @@ test.serial('an edited query is compiled again, and refused if its plan differs'
   const { code, stderr } = await rainstorm(t, args, { cwd: dir, env: OTHER_SQL });
   t.is(code, 2);
   t.regex(stderr, /the state of sql does not fit the code: the query has changed/);
+});
+
+test.serial('a resumed job keeps its rules, and a rebuild gives it the new ones', async (t) => {
+  const cwd = tmpDir(t);
+  const query = "SELECT id, score FROM source('in.csv', key := 'id') ORDER BY score DESC LIMIT 1";
+  writeFileSync(join(cwd, 'q.sql'), `COPY (${query}) TO 'sqlite:shop.db/t';`);
+  writeFileSync(join(cwd, 'in.csv'), 'id,score\n');
+  const replace = async (row: string, leader: unknown, ended: Promise<Outcome>): Promise<void> => {
+    appendFileSync(join(cwd, 'in.csv'), `${row}\n`);
+    await untilRecords(() => readTable(cwd), [leader], ended);
+  };
+  const ask = asking(t, (words) => rainstorm(t, words, { cwd }));
+  const args = ['run', 'q.sql', '--follow', '--types', 'id=INTEGER,score=INTEGER'];
+
+  const env = { PYTHONPATH: join(import.meta.dirname, '../fixtures/format-4/first_edition') };
+  const earlier = startRainstorm(t, args, { cwd, env });
+  await replace('1,10\n2,20\n3,15', { id: 2, score: 20 }, earlier.ended);
+  await earlier.kill('SIGKILL');
+
+  const { ended } = startRainstorm(t, args, { cwd });
+  await replace('2,5', { id: 3, score: 15 }, ended);
+  t.notRegex(await ask('state', 'q', '--json'), /in tiers/);
+  await ask('update', 'q', '--rebuild');
+  t.regex(await ask('state', 'q', '--json'), /in tiers/);
+  await replace('3,1', { id: 1, score: 10 }, ended);
+  await ask('stop', 'q');
+  t.is((await ended).code, 0);
 });
