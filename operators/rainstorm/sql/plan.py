@@ -99,6 +99,7 @@ class Table:
         database: A number that is equal for the followed tables whose rows come from one database.
         has_commits: Whether each of its changes has the field `commit`, with which that database orders them.
         is_sequential: Whether its changes come in their order, and with their commits if they have transactions.
+        is_postgres: Whether it is a table of PostgreSQL, whose users may expect that dialect.
     """
 
     columns: Mapping[str, str]
@@ -120,6 +121,7 @@ class Table:
     database: int | None = None
     has_commits: bool = False
     is_sequential: bool = False
+    is_postgres: bool = False
 
     def as_inserts(self, other_changes: str) -> Table:
         """It has no key, because a deleted row may be inserted again."""

@@ -39,6 +39,7 @@ class BoundQuery:
         self.database, self.syntax = database, Syntax(database)
         self.query = Query(self.syntax, sql)
         self.tables = {name: self._table(reference, tables) for name, reference in self.query.references.items()}
+        self.written, self.declared_tables = self.query.node, list(self.tables.values())
         self.is_followed = any(table.followed for table in self.tables.values())
         for name, table in self.tables.items():
             self._declare(name, with_numbers(self.query.node, table, self.tables))

@@ -14,13 +14,15 @@ from ..duckdb.optimizers import FOR_PLANNING, allow_optimizers
 from ..duckdb.python_calls import PythonCalls, PythonFunction, check_names
 from ..duckdb.stubs import register_condition
 from ..duckdb.syntax import Tree, walk
-from ..duckdb.text import columns, commas, distinct_names, identifier, parameter
+from ..duckdb.text import columns, commas, distinct_names, identifier, parameter, without_nul
 from ..duckdb.types import from_duck, parse_duck
 from ..meaning import json_meanings
-from ..plan import ARRIVAL, LATEST_EDITION, RESULT, Input, Output, Plan, Table
+from ..plan import ARRIVAL, LATEST_EDITION, LEVEL_COST, RESULT, Input, Output, Plan, Table
 from ..read.new_fields import known_fields
 from ..script.copies import check_key
 from ..script.script import output_name, with_materialized_views
+from ..translate.dialect import dialect_warnings
+from ..translate.trees import Trees
 from .bound_query import BoundQuery
 from .builder import Builder, Recomputation
 from .clock import check_no_marker
@@ -90,6 +92,7 @@ def _compile_query(
         watched = compiler.tables_with_visible_fields()
         compiler.use_clock()
         plan = compiler.compile()
+        plan.warnings += compiler.dialect_warnings()
     plan.functions, plan.meanings = digests, json_meanings(plan.columns)
     plan.warnings += list_warnings(compiler.tables, plan)
     plan.warnings += text_order_warnings(compiler.query.node, compiler.tables, plan)
@@ -195,13 +198,22 @@ class _Compiler(BoundQuery):
         except DuckError as error:
             raise SqlError(f'cannot compile the query: {error.summary}') from None
 
+    def dialect_warnings(self) -> list[str]:
+        """They are about the query as it was written, before any rewriting."""
+        if not any(table.is_postgres for table in self.tables.values()):
+            return []
+        inputs = {input_name(n): table for n, table in enumerate(self.declared_tables)}
+        trees = Trees(self.database, self.syntax)
+        return dialect_warnings(trees, self.written, inputs, self.query.script.followed_views)
+
     def _by_rules(self) -> Plan:
         if any(one.get('class') == 'COLLATE' for one in walk(self.query.node)):
             raise UnreadablePlan('a collation')
         allow_optimizers(self.database, FOR_PLANNING)
         try:
             text = with_session_markers(self.syntax, self.text)
-            optimized = self.syntax.parse(self.database.texts(f'EXPLAIN (SQL) {text}')[0][1])
+            explained = self.database.texts(f'EXPLAIN (SQL) {text}')[0][1]
+            optimized = self.syntax.parse(without_nul(explained) if self.edition >= LEVEL_COST else explained)
         except SqlError as error:
             raise UnreadablePlan("DuckDB's plan") from error
         if self.is_followed:

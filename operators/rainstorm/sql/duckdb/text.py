@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 
 
@@ -118,3 +119,15 @@ def distinct_names(names: Iterable[str]) -> list[str]:
             candidate = f'{name}_{number}'
         found[candidate.lower()] = candidate
     return list(found.values())
+
+
+def without_nul(sql: str) -> str:
+    """DuckDB prints a folded chr(0) as the character itself, which its parser does not read."""
+
+    def spelled(quoted: re.Match[str]) -> str:
+        text = quoted[0]
+        if text[0] != "'" or '\0' not in text:
+            return text
+        return '(' + text.replace('\0', "' || chr(0) || '") + ')'
+
+    return re.sub("(?:'[^']*')+|" + '"[^"]*"', spelled, sql) if '\0' in sql else sql

@@ -24,9 +24,12 @@ def is_aggregate(node: Tree) -> bool:
 
 
 class Expressions:
-    """`query` translates a subquery."""
+    """`query` translates a subquery. `traced` receives the translation of each expression, by the `id` of its node."""
 
-    def __init__(self, comparisons: Comparisons, query: Callable[[Tree, Scope], Result]) -> None:
+    def __init__(
+        self, comparisons: Comparisons, query: Callable[[Tree, Scope], Result], traced: dict[int, Tree] | None = None
+    ) -> None:
+        self._traced = traced
         self._comparisons, self._calls, self._query = comparisons, Calls(comparisons), query
         self._trees, self._numbers = comparisons.trees, comparisons.numbers
 
@@ -47,6 +50,8 @@ class Expressions:
             'SUBQUERY': self._subquery,
         }
         value = rules.get(node['class'], self._other)(node, scope)
+        if self._traced is not None:
+            self._traced[id(node)] = value.tree
         if scope.grouped and value.kind == 'citext' and identity(value.tree) in scope.grouped:
             return value.of(self._trees.expression('min(c0)', value.tree))  # one spelling stands for the group
         return value

@@ -20,9 +20,11 @@ Item = tuple[str, Tree, bool]
 
 
 class Queries:
-    def __init__(self, comparisons: Comparisons, inputs: Mapping[str, Sequence[Column]]) -> None:
+    def __init__(
+        self, comparisons: Comparisons, inputs: Mapping[str, Sequence[Column]], traced: dict[int, Tree] | None = None
+    ) -> None:
         self._comparisons, self._trees = comparisons, comparisons.trees
-        self._expressions = Expressions(comparisons, self.query)
+        self._expressions = Expressions(comparisons, self.query, traced)
         self._tables = Tables(comparisons, self._expressions, inputs, self.query)
 
     def query(self, node: Tree, outer: Scope) -> Result:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Collection, Iterator
 from typing import Any
 
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, UnreadablePlan
-from ..duckdb.syntax import Syntax, Tree, replaced, substituted
+from ..duckdb.syntax import Syntax, Tree, replaced, substituted, walk
 
 # The member of a column reference, or of an expression of a known type, that has the number of its definition.
 _DEFINITION = 'definition'
@@ -23,6 +24,7 @@ class Trees:
         self._database, self.syntax = database, syntax
         self._templates: dict[str, Tree] = {}
         self._definitions: list[Tree | str] = []
+        self._written: list[Tree | str] = []  # the same, before their types took their place
 
     def query(self, sql: str) -> Tree:
         """Its nodes have no place, so that no error points into the user's query for them."""
@@ -38,6 +40,7 @@ class Trees:
     def define(self, definition: Tree | str) -> int:
         """Registers a column by its expression or its type, which is '' if it is unknown."""
         self._definitions.append(definition)
+        self._written.append(definition)
         return len(self._definitions) - 1
 
     def type_of(self, tree: Tree) -> str:
@@ -55,6 +58,27 @@ class Trees:
             return self._database.describe(f'SELECT {self.syntax.text(replaced(tree, typed_null))}')[0][1]
         except (DuckError, UnreadablePlan):
             return ''  # binding the whole query reports a real error
+
+    def resolved(self, tree: Tree) -> Tree:
+        """The expression, or the column of a table, that a reference stands for."""
+        while _DEFINITION in tree and not isinstance(written := self._written[tree[_DEFINITION]], str):
+            tree = written
+        return tree
+
+    def parts_of(self, tree: Tree) -> Iterator[Tree]:
+        """Its nodes, and those of the expressions that it refers to."""
+        waiting, visited = [tree], set()
+        while waiting:
+            for node in walk(waiting.pop()):
+                yield node
+                number = node.get(_DEFINITION)
+                if number is not None and number not in visited and not isinstance(self._written[number], str):
+                    visited.add(number)
+                    waiting.append(self.resolved(node))
+
+    @staticmethod
+    def is_among(tree: Tree, definitions: Collection[int]) -> bool:
+        return tree.get(_DEFINITION) in definitions
 
     def _defined_type(self, number: int) -> str:
         definition = self._definitions[number]

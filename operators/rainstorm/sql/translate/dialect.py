@@ -1,0 +1,163 @@
+"""Finds the expressions over PostgreSQL's columns to which PostgreSQL would give another value.
+
+The query keeps DuckDB's meaning, and gets one warning. It is traced as in a translation, whose result is discarded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+
+from ...formats.data_types import parse_type
+from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
+from ..duckdb.syntax import Tree, arguments, function_name, walk
+from ..duckdb.text import distinct_names
+from ..duckdb.types import DEFAULT_SCALE, INTEGERS, to_duck
+from ..plan import Table
+from .comparisons import Comparisons
+from .numbers import decimal_of
+from .queries import Queries
+from .scopes import Column, Scope
+from .trees import Trees, Untranslatable, defined, literal_of, reference
+from .values import Findings, Value
+
+_AVERAGES = frozenset('avg stddev stddev_pop stddev_samp variance var_pop var_samp'.split())
+_LIKES = ('~~', '!~~', '~~*', '!~~*')
+_SUSPECTS = frozenset(('/', 'round', 'date_part', *_AVERAGES, *_LIKES))
+
+
+def dialect_warnings(trees: Trees, query: Tree, inputs: Mapping[str, Table], followed: Collection[str]) -> list[str]:
+    """`inputs` has each table by the name that the query has for it. At least one is PostgreSQL's.
+
+    `followed` names the views of the database, whose generated SQL already has PostgreSQL's meaning.
+    """
+    views = [cte for cte in query['cte_map']['map'] if cte['key'] in followed]
+    generated = {id(node) for node in walk(views)}
+    written = [node for node in walk(query) if id(node) not in generated]
+    suspects = [node for node in written if _is_suspect(node)]
+    if all(node['type'] == 'SELECT_NODE' for node in suspects):  # these only serve to resolve ORDER BY
+        return []
+    traced = _TracedQuery(trees, query, inputs)
+    # Whole hours, for example, are the same in both dialects.
+    floored = {id(one) for node in written if function_name(node) in ('floor', 'trunc') for one in arguments(node)}
+    differences: dict[str, None] = {}
+    for node in suspects:
+        if id(node) not in floored and (difference := traced.difference(node)):
+            differences[difference] = None
+    if not differences:
+        return []
+    return [
+        f"PostgreSQL could give other values for {'; '.join(differences)}. The query has DuckDB's meaning. For "
+        "PostgreSQL's, create it as a view in the database, and read that view."
+    ]
+
+
+def _is_suspect(node: Tree) -> bool:
+    if node.get('class') == 'CAST':
+        return _cast_type(node) in (('DECIMAL', False), ('VARCHAR', True))
+    return function_name(node) in _SUSPECTS or node.get('type') in ('SELECT_NODE', 'DESCENDING')
+
+
+def _cast_type(cast: Tree) -> tuple[str, bool]:
+    """The name of the type, and whether it has a size."""
+    written = cast.get('type_expr') or {}
+    return str(written.get('type_name', '')).upper(), bool(written.get('children'))
+
+
+class _TracedQuery:
+    """Knows the type of each expression, and whether it reads a column of PostgreSQL."""
+
+    def __init__(self, trees: Trees, query: Tree, inputs: Mapping[str, Table]) -> None:
+        self._trees = trees
+        self._values: dict[int, Tree] = {}
+        self._postgres: set[int] = set()
+        self._keys: set[int] = set()
+        # By an item of ORDER BY, the result column that it names.
+        self._selected: dict[int, Tree] = {}
+        columns = {alias: list(self._columns(table)) for alias, table in inputs.items()}
+        # What has been traced before an obstacle is still judged.
+        with suppress(Untranslatable, DuckError, SqlError, UnreadablePlan):
+            Queries(Comparisons(trees, Findings()), columns, self._values).query(query, Scope())
+
+    def _columns(self, table: Table) -> Iterator[Column]:
+        for spelled, (name, kind) in zip(distinct_names(table.columns), table.columns.items()):
+            definition = self._trees.define(to_duck(parse_type(kind)))
+            if table.is_postgres:
+                self._postgres.add(definition)
+            if name in table.key and not table.has_null_keys:
+                self._keys.add(definition)
+            yield Column('', spelled, Value(defined(reference(spelled), definition)))
+
+    def difference(self, node: Tree) -> str | None:
+        if node['type'] == 'SELECT_NODE':
+            self._note_selected(node)
+            return None
+        if node['type'] == 'DESCENDING':
+            return self._of_order(node)
+        if not self._is_of_postgres(node):
+            return None
+        return self._of_cast(node) if node['class'] == 'CAST' else self._of_call(node)
+
+    def _note_selected(self, select: Tree) -> None:
+        items = select['select_list']
+        by_name = {str(position): item for position, item in enumerate(items, 1)}
+        by_name.update((item['column_names'][-1].lower(), item) for item in items if 'column_names' in item)
+        by_name.update((item['alias'].lower(), item) for item in items if item.get('alias'))
+        for modifier in select['modifiers']:
+            for order in modifier.get('orders', ()):
+                sorted_by = order['expression']
+                name = '.'.join(sorted_by.get('column_names', ())).lower() or literal_of(sorted_by)[1]
+                if name in by_name:
+                    self._selected[id(order)] = by_name[name]
+
+    def _of_order(self, order: Tree) -> str | None:
+        sorted_by: Tree = self._selected.get(id(order)) or order['expression']
+        if order['null_order'] != 'ORDER_DEFAULT' or not self._is_of_postgres(sorted_by):
+            return None
+        value = self._trees.resolved(self._values[id(sorted_by)])
+        is_never_null = function_name(value) in ('count', 'count_star') or self._trees.is_among(value, self._keys)
+        return None if is_never_null else 'DESC, which puts nulls last here (add NULLS FIRST or NULLS LAST)'
+
+    def _of_cast(self, cast: Tree) -> str | None:
+        if _cast_type(cast)[0] == 'VARCHAR':
+            return 'a cast to varchar(n), which cuts nothing here (use left())'
+        kind = self._type_of(cast['child'])
+        shape = decimal_of(kind)
+        if kind in INTEGERS or (shape and shape[1] <= DEFAULT_SCALE):
+            return None
+        return f'::numeric, which keeps {DEFAULT_SCALE} decimal places here (give it a precision and a scale)'
+
+    def _of_call(self, call: Tree) -> str | None:
+        name, operands = function_name(call), arguments(call)
+        kinds = [self._type_of(operand) for operand in operands]
+        are_exact = bool(kinds) and all(kind in INTEGERS or decimal_of(kind) for kind in kinds)
+        if name == '/' and all(kind in INTEGERS for kind in kinds):
+            return '/ of integers, which keeps the fraction here (write // to drop it)'
+        if (name == '/' or name in _AVERAGES) and are_exact and any(map(decimal_of, kinds)):
+            return f'{name} of numeric, which is a DOUBLE here and may round differently'
+        if name == 'round' and kinds[:1] == ['DOUBLE']:
+            return self._of_rounding(operands)
+        if name == 'date_part' and operands and literal_of(operands[0])[1].lower() in ('second', 'seconds'):
+            return 'the seconds of a time, which have no fraction here'
+        if name in _LIKES and '\\' in literal_of(operands[-1])[1]:
+            return 'a backslash in LIKE, which escapes nothing here (add ESCAPE)'
+        return None
+
+    def _of_rounding(self, operands: list[Tree]) -> str | None:
+        """PostgreSQL would have computed a numeric here, or rounds a double to the even neighbour."""
+        rounded = operands[0]
+        if function_name(rounded) in _SUSPECTS and self._of_call(rounded):
+            return None  # that is reported itself
+        if function_name(rounded) in _AVERAGES:
+            return f'round of {function_name(rounded)}, which is a DOUBLE here and may round differently'
+        return 'round of a DOUBLE, which may round a half differently'
+
+    def _type_of(self, node: Tree) -> str:
+        return self._trees.type_of(self._values[id(node)]) if id(node) in self._values else ''
+
+    def _is_of_postgres(self, node: Tree) -> bool:
+        """count(*) reads no column, but the query has a table of PostgreSQL."""
+        if id(node) not in self._values:
+            return False
+        parts = self._trees.parts_of(self._values[id(node)])
+        return any(self._trees.is_among(part, self._postgres) or function_name(part) == 'count_star' for part in parts)
