@@ -65,6 +65,8 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
   readonly jobName: string;
   /** True for a job on a cluster, whose tasks may run on any node. */
   readonly isOnCluster?: boolean;
+  /** True in a dry run, which waits for no lock. */
+  readonly isDryRun?: boolean | undefined;
   /** True for the sink of a SQL query, whose types may widen while it runs. */
   readonly isOfQuery?: boolean;
   /** Like `isOfQuery`, but also for a sink that appends the unchanged results of a query in a Python file. */
@@ -271,6 +273,12 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
   ): Promise<number | null>;
   /** True for a database table. Its rows have no order, so they never keep the input from being short. */
   readonly isTable?: boolean;
+  /** Compares what `check` has found with what the job reads, once its queries are compiled. @throws CONNECTOR_FAILED */
+  checkUse?(
+    source: Endpoint<Options, SourceSpec> & { readonly checked: Checked },
+    job: Pick<JobPlan, 'id' | 'spec'>,
+    index: number,
+  ): void;
   /** For a source of changes: the facts about its table that mirrors need. */
   mirrorFacts?(checked: Checked): MirrorFacts | undefined;
   /** For a query, by column name. */

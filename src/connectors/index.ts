@@ -23,6 +23,7 @@ export {
 export {
   checkConnectors,
   checkSource,
+  checkUseOfSources,
   compareSink,
   countRows,
   findViews,

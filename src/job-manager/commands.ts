@@ -90,7 +90,7 @@ export class Commands {
 
   /** Gathers the facts that `decide` asks for. What keeps an inspection from ending is an obstacle too. */
   async #decide(command: Command, known: Facts): Promise<Decided> {
-    const options = this.#optionsFor(known);
+    const options = { ...this.#optionsFor(known), isDryRun: command.dryRun === true };
     for (let facts = known; ; ) {
       const decision = decide(facts, command);
       try {
@@ -116,7 +116,10 @@ export class Commands {
       return dryRun ? next() : options.versions.discardFor(decision.job, SUPERSEDED, next);
     }
     if (dryRun && !asksClient(decision)) {
-      const describing = describeDecision(options, decision, { command, facts });
+      const describing = describeDecision({ ...options, isDryRun: true }, decision, {
+        command,
+        facts,
+      });
       const described = await describing.finally(() => removeUnused(options, id));
       return { kind: 'planned', job: facts.earlier?.view.job ?? id, dryRun: described };
     }

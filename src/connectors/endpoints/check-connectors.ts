@@ -135,6 +135,14 @@ export async function checkConnectors(
   return { spec: checked, notes: [...notes, ...retained] };
 }
 
+/** Checks that the sources give the job what its compiled queries read. @throws CONNECTOR_FAILED */
+export function checkUseOfSources(job: Job): void {
+  for (const [index, { connector }] of job.spec.sources.entries()) {
+    const bound = boundSource(job, index);
+    bound?.side.checkUse?.({ ...bound.endpoint, checked: connector?.checked }, job, index);
+  }
+}
+
 /** Checks a few at a time, because a server takes only so many connections. */
 function inLanes<T, R>(
   items: readonly T[],

@@ -36,6 +36,7 @@ export interface ConnectorHost {
   readonly env: Environment;
   readonly clock: Clock;
   readonly log: Logger;
+  readonly isDryRun?: boolean | undefined;
   /** Only in a running task. */
   readonly waitsFor?: ((reason: Fault | null) => void) | undefined;
   /** Only outside of tasks. */
@@ -208,13 +209,17 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
     side,
     endpoint,
     id,
-    context: ({ env, clock, log, waitsFor, onAnswer, warn, kernels, startScript }, signal) => {
+    context: (
+      { env, clock, log, isDryRun, waitsFor, onAnswer, warn, kernels, startScript },
+      signal,
+    ) => {
       const isOnCluster = names === 'hydfs';
       const host = {
         env,
         clock,
         log,
         signal,
+        isDryRun,
         waitsFor,
         onAnswer,
         warn,

@@ -4,9 +4,11 @@ import { failed, invalid } from '../external/errors.ts';
 import { parseAddress, quoteTable, tableTarget } from './client/address.ts';
 import { databaseIdentity, describeTable } from './client/catalog.ts';
 import { Connection } from './client/connection.ts';
+import { lastingLock } from './client/lasting-lock.ts';
 import { mirrorFacts } from './sink/mirror-table.ts';
 import { postgresSink } from './sink/postgres-sink.ts';
 import { checkFollowing } from './source/check-following.ts';
+import { checkAccess, ungrantedColumns } from './source/column-access.ts';
 import { columnMeanings } from './source/column-meanings.ts';
 import { DatabaseSource } from './source/database-source.ts';
 import { needOfHistory, needsOnlyCurrentRows } from './source/downstream.ts';
@@ -51,8 +53,14 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
       if (table === null) {
         throw failed(context, 'the table does not exist; check its name, case and schema');
       }
-      await connection.query(`EXPLAIN SELECT * FROM ${quoteTable(table)}`);
-      if (context.spec.follow) await checkFollowing(context, connection, table);
+      const lock = await lastingLock(context, connection, table, 'read');
+      if (lock !== null) throw failed(context, lock);
+      await connection.query(`EXPLAIN SELECT FROM ${quoteTable(table)}`);
+      const ungranted = await ungrantedColumns(connection, table.oid, context.spec.follow);
+      const omissions = {
+        ...(ungranted.length > 0 && { ungranted }),
+        ...(context.spec.follow && (await checkFollowing(context, connection, table))),
+      };
       const mirror = context.options.envelope && {
         mirror: await mirrorFacts(connection, table, context.spec.follow),
       };
@@ -60,7 +68,7 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
       const found = { schema: table.schema, table: table.table, oid: table.oid };
       const meanings = await columnMeanings(connection, table.oid);
       const database = await databaseIdentity(connection);
-      return { ...found, ...parents, ...mirror, meanings, database };
+      return { ...found, ...parents, ...mirror, ...omissions, meanings, database };
     } finally {
       connection.close();
     }
@@ -69,6 +77,8 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   view: findView,
 
   pinCommit,
+
+  checkUse: checkAccess,
 
   mirrorFacts: ({ mirror }) => mirror,
 

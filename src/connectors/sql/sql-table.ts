@@ -106,6 +106,8 @@ export interface SqlTable {
   rehearseCommit(replaced: readonly string[]): Promise<void>;
   /** Reads the table's definition: at the start of a transaction, and after a partial rollback. */
   describe(): Promise<void>;
+  /** Call it after `describe`. @throws CONNECTOR_FAILED if the table now has a trigger or the like that would spoil the results */
+  inspect?(): Promise<void>;
   /** Whether the field has a column, or can get one. The value of a generated column is accepted and not written. */
   accepts(field: string): boolean;
   /**
@@ -165,6 +167,9 @@ export type Ending = 'commit' | 'rehearse';
 
 /** The database has rolled back the whole transaction because of one of its rows. */
 export class TransactionRejected extends Error {}
+
+/** Something that depends on the table keeps out a valid row. That fails the job, since the row is no dead letter. */
+export class TableObstacle extends Error {}
 
 /** The transaction has been rolled back, because the table must be locked or altered before any row is written, or needs savepoints. */
 export class BeginAgain extends Error {}

@@ -21,6 +21,12 @@ export interface TableFindings {
   readonly sinkTypes?: FieldTypes;
   /** One for each column that a view uses, and that the results would remove or give another type. */
   readonly viewProblems?: readonly string[];
+  /** Why the sink cannot write the table, each with its remedy. */
+  readonly obstacles?: readonly string[];
+  /** Why the job cannot replace the table's rows. */
+  readonly deletionProblem?: string;
+  /** What submission has said about the triggers and rules of the table. */
+  readonly objectNotes?: readonly string[];
   /** The foreign keys by which a change of another table changes its rows, if it has any. */
   readonly cascades?: readonly ForeignKey[];
   /** Its id, if a foreign key refers to it. */

@@ -138,6 +138,7 @@ export class TableWriter {
         'the table has been dropped or renamed, with the results delivered so far; restore it, create it again to continue without them, or start over with --restart',
       );
     }
+    await table.inspect?.();
     const { apply, mirrored } = context.spec;
     if (!table.exists && mirrored !== undefined) await table.create(mirrored);
     if (apply) await table.deferConstraints(); // (7)

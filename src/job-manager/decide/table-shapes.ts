@@ -19,8 +19,11 @@ export function fitTables(spec: JobSpec): {
   const warnings: string[] = [];
   const sinks = sinkSpecs(spec).map((sink) => {
     const url = sink.file;
-    const { misfit, viewProblems = [] } = findingsOf(sink);
+    const { misfit, viewProblems = [], obstacles: found = [], deletionProblem } = findingsOf(sink);
     const isReplaced = ownsRows(sink) && spec.savepoint === undefined;
+    const refusals =
+      isReplaced && deletionProblem !== undefined ? [...found, deletionProblem] : found;
+    for (const problem of refusals) obstacles.push(fault('CONNECTOR_FAILED', { url, problem }));
     for (const problem of isReplaced ? viewProblems : []) {
       if (spec.replaces === undefined) warnings.push(`warning: in ${url}, ${problem}`);
       else obstacles.push(fault('TABLE_MISFIT', { url, problem }));

@@ -18,10 +18,15 @@ const DELIVERED = 'delivered';
 type Job = Pick<JobPlan, 'id' | 'spec'>;
 
 export function connectorHost(
-  { operators, clock }: { readonly operators: JobOperators; readonly clock: Clock },
+  {
+    operators,
+    clock,
+    isDryRun,
+  }: { readonly operators: JobOperators; readonly clock: Clock; readonly isDryRun?: boolean },
   job: string,
 ): ConnectorHost {
-  return { env: operators.environmentOf?.(job) ?? processEnvironment(), clock, log: silentLog };
+  const env = operators.environmentOf?.(job) ?? processEnvironment();
+  return { env, clock, log: silentLog, isDryRun };
 }
 
 /** The URLs that `job`, or an earlier run of its name, may have delivered results to. */

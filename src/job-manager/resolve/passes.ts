@@ -6,6 +6,7 @@
  */
 import {
   type ConnectorHost,
+  checkUseOfSources,
   notesOnSeparateCommits,
   warningsOfCascades,
   withPartitionColumns,
@@ -92,6 +93,7 @@ const PASSES: readonly Pass[] = [
   decideDelivery,
   reading(decideSources),
   resolveQueries,
+  reading(checkWhatIsRead),
   completeSinks,
   reading(({ spec, job }) => checkUnits(spec, bundledOf(spec, job.commands))),
   reading(({ spec, job }) => withSourceTypes(spec, bundledOf(spec, job.commands))),
@@ -209,6 +211,11 @@ async function compileQueries(draft: Draft & Resolving): Promise<Partial<Draft>>
   const spec = await withQueries(draft.spec, job, options);
   const warnings = (spec.queries ?? []).flatMap(({ plan }) => plan?.warnings ?? []);
   return { spec, notes: warnings.map((text) => `warning: ${text}`) };
+}
+
+function checkWhatIsRead({ spec, input }: Reading): Change {
+  checkUseOfSources({ id: input.id, spec });
+  return {};
 }
 
 function checkSinksOfQueries({ spec, job, input }: Reading): Change {

@@ -368,13 +368,14 @@ testSchema(
     const url = db.url('totals').replace('//test@', '//clerk@');
     const words = ['sql', "FROM 'in.csv'", '--to', url, '--replace-rows'];
     const shown = await db.place.run([...words, '--dry-run', '--json']);
-    t.is(shown.code, 0, shown.stderr);
-    t.like(JSON.parse(shown.stdout).sinks, [{ action: 'replace', rowsDeleted: null }]);
+    t.like(JSON.parse(shown.stdout).obstacles, [{ code: 'CONNECTOR_FAILED', exit: 1 }]);
     const { code, stderr } = await db.place.run(words);
     t.is(code, 1);
-    t.regex(stderr.replace(/\s+/g, ' '), /row-level security has kept .*add a policy for DELETE/);
+    t.regex(stderr.replace(/\s+/g, ' '), /row-level security would keep .*add a policy for DELETE/);
     t.deepEqual(await db.sql('TABLE totals'), ['9']);
     await db.sql('CREATE POLICY removes ON totals FOR DELETE USING (true)');
+    const allowed = await db.place.run([...words, '--dry-run', '--json']);
+    t.like(JSON.parse(allowed.stdout).sinks, [{ action: 'replace', rowsDeleted: null }]);
     await db.place.done(t, words);
     t.deepEqual(await db.sql('TABLE totals'), ['1']);
   },

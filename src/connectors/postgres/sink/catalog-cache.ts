@@ -23,7 +23,9 @@ const STAMPS = `WITH RECURSIVE tree (name, member) AS (
             FROM pg_attribute WHERE attrelid = member AND attnum > 0),
       ARRAY(SELECT xmin FROM pg_description WHERE objoid = member),
       ARRAY(SELECT xmin FROM pg_constraint WHERE conrelid = member),
-      ARRAY(SELECT xmin FROM pg_trigger WHERE tgrelid = member),
+      ARRAY(SELECT concat(xmin, ' ', (SELECT xmin FROM pg_proc WHERE oid = tgfoid)) FROM pg_trigger WHERE tgrelid = member),
+      ARRAY(SELECT xmin FROM pg_policy WHERE polrelid = member),
+      ARRAY(SELECT xmin FROM pg_publication WHERE puballtables UNION ALL SELECT xmin FROM pg_publication_rel WHERE prrelid = member),
       ARRAY(SELECT xmin FROM pg_rewrite WHERE ev_class = member)), ' ' ORDER BY member)) AS stamp
   FROM tree WHERE member IS NOT NULL GROUP BY name`;
 

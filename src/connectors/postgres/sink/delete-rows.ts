@@ -1,7 +1,6 @@
 /** Deletes rows, and changes their keys. As in `upsert.ts`, parameters have no casts. */
 import { quoteName } from '../../sql/statements.ts';
-import { RowRejected } from '../../types/row.ts';
-import { holds, type TableColumn, type TableDefinition } from '../client/catalog.ts';
+import type { TableColumn, TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { checkInheritedRows } from './inherited-rows.ts';
 import { PARAMETERS_MAX, parameters, rowsOf, typedNulls, type Values } from './upsert.ts';
@@ -43,13 +42,13 @@ export async function deleteRows(
 /**
  * Deletes one copy of each of these rows from a table without a key. It compares their text, because not every type
  * has an equality, and equal values may differ.
- * @throws RowRejected if a row is missing
+ * @returns false if a row is missing
  */
 export async function deleteCopies(
   connection: Connection,
   { table, columns }: { readonly table: TableDefinition; readonly columns: readonly TableColumn[] },
   values: Values,
-): Promise<void> {
+): Promise<boolean> {
   const names = columns.map(({ name }) => name);
   const given = columns.map(({ sqlType }, i) => `c${i}::${sqlType}`);
   const stored = `ROW(${names.map((name) => `t.${quoteName(name)}`)})::text`;
@@ -71,9 +70,9 @@ export async function deleteCopies(
        SELECT count(*) FROM deleted`,
       chunk.flat(),
     );
-    if (Number(count) < chunk.length)
-      throw new RowRejected('the table has no key, and no row equals the old row of this change');
+    if (Number(count) < chunk.length) return false;
   }
+  return true;
 }
 
 /** Gives the row with the first key the second one, and deletes any other row that has that. A cascade may have moved it already. */
@@ -95,10 +94,7 @@ export async function moveRow(
   await connection.query(`UPDATE ${rowsOf(table)} SET ${next} WHERE ${isOld}`, values);
 }
 
-/**
- * TRUNCATE would block readers, and show an empty table to those with an older snapshot.
- * @throws RowRejected if a policy has kept rows, which PostgreSQL does without an error
- */
+/** TRUNCATE would block readers, and show an empty table to those with an older snapshot. */
 export async function deleteAll(
   connection: Connection,
   table: TableDefinition,
@@ -107,12 +103,6 @@ export async function deleteAll(
   await checkInheritedRows(connection, table);
   const sql = `DELETE FROM ${rowsOf(table)}`;
   await (hasOneRow ? connection.query(sql) : runUnlimited(connection, sql));
-  if (!table.hasRowSecurity) return;
-  const mayKeepRows =
-    "row_security_active($1::oid) AND has_any_column_privilege($1::oid, 'SELECT')";
-  if (!(await holds(connection, mayKeepRows, [table.oid]))) return;
-  if (await holds(connection, `EXISTS (SELECT FROM ${rowsOf(table)})`))
-    throw new RowRejected('row-level security has kept some of its rows; add a policy for DELETE');
 }
 
 /** For statements whose time depends on the size of a table. */

@@ -19,7 +19,18 @@ export async function checkInheritedRows(
   keys: readonly string[] = [],
   deleted: Values = [[]],
 ): Promise<void> {
-  if (!table.hasChildren) return;
+  const problem = await inheritedRowsProblem(connection, table, keys, deleted);
+  if (problem !== null) throw new RowRejected(problem);
+}
+
+/** The reason with which `checkInheritedRows` would reject the deletion, or null. */
+export async function inheritedRowsProblem(
+  connection: Connection,
+  table: TableDefinition,
+  keys: readonly string[] = [],
+  deleted: Values = [[]],
+): Promise<string | null> {
+  if (!table.hasChildren) return null;
   for (const key of deleted) {
     let number = 0;
     const tests = key.map(
@@ -31,8 +42,7 @@ export async function checkInheritedRows(
       key.filter((value) => value !== null),
     );
     if (found === undefined) continue;
-    throw new RowRejected(
-      `rows that must be deleted are in the inheritance child ${found.child}; delete them there, or use a partitioned table`,
-    );
+    return `rows that must be deleted are in the inheritance child ${found.child}; delete them there, or use a partitioned table`;
   }
+  return null;
 }

@@ -1,10 +1,11 @@
 /** Creates a sink's table from its first rows, and adapts it to later ones. */
 import type { DataType, MirroredColumns } from '../../../job/index.ts';
+import { TableObstacle } from '../../sql/sql-table.ts';
 import { nameList, quoteName } from '../../sql/statements.ts';
 import { OWN_TABLE_MARK } from '../../sql/table-settings.ts';
 import { NULL, type Row, RowRejected } from '../../types/row.ts';
 import { nameProblem, quoteTable, type TableName } from '../client/address.ts';
-import { describeTable, type TableColumn, type TableDefinition } from '../client/catalog.ts';
+import { describeTable, holds, type TableColumn, type TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { differsOnlyInSize, mirroredType, typeForSource } from './mirror-types.ts';
 import {
@@ -46,8 +47,22 @@ export interface Widening {
   readonly viewTypes?: ReadonlyMap<string, string> | undefined;
 }
 
+export interface TableKey {
+  readonly keys: readonly string[];
+  readonly hasNullableKey?: boolean;
+}
+
 export function isOwnTable(table: TableDefinition | null): boolean {
   return table === null || table.comment === OWN_TABLE_MARK;
+}
+
+/** Whether it is a sink's own table, and the user is its owner, who alone may alter it. */
+export async function mayAlterOwn(
+  connection: Connection,
+  table: TableDefinition,
+): Promise<boolean> {
+  const isOwner = "(SELECT pg_has_role(relowner, 'USAGE') FROM pg_class WHERE oid = $1)";
+  return isOwnTable(table) && (await holds(connection, isOwner, [table.oid]));
 }
 
 /** Makes jobs that create or alter the same table take turns, until the transaction ends. */
@@ -77,9 +92,7 @@ export async function createSharedTable(
  */
 export async function adaptTable(
   connection: Connection,
-  target: TableName & {
-    readonly keys: readonly string[];
-  } & Widening,
+  target: TableName & TableKey & Widening,
   known: TableDefinition | null,
   rows: readonly Row[],
   { lock, alter }: Altering,
@@ -111,17 +124,22 @@ export async function adaptTable(
     } else if (!(await hasViewOn(connection, table, name))) {
       const value = sql === 'jsonb' ? `to_jsonb(${column})` : converted(before, sql);
       await alter(`${typeChange(table, name, sql, value)}; ${comment(mark)}`, before);
-    } else if (
-      target.hasSourceColumns ||
-      (isUnchecked(before, target) && wouldChange(before, rows))
-    ) {
-      throw usedByView(name, sql); // any other table rejects the values that do not fit
+    } else if (target.hasSourceColumns || wouldChange(before, rows)) {
+      throw await usedByView(connection, table, name, sql);
     }
   }
-  if (current === null && target.keys.length > 0) {
-    await connection.query(`ALTER TABLE ${table} ADD PRIMARY KEY (${nameList(target.keys)})`);
-  }
+  if (current === null) await connection.query(`ALTER TABLE ${table} ${addKey(target)}`);
   return describeTable(connection, target);
+}
+
+/**
+ * The actions of ALTER TABLE that give a table its key. A primary key takes no null.
+ * Without one, a publication needs the whole row as the replica identity.
+ */
+export function addKey({ keys, hasNullableKey }: TableKey): string {
+  if (keys.length === 0) return 'REPLICA IDENTITY FULL';
+  if (!hasNullableKey) return `ADD PRIMARY KEY (${nameList(keys)})`;
+  return `ADD UNIQUE (${nameList(keys)}), REPLICA IDENTITY FULL`;
 }
 
 /** Whether the sink would write a value that does not fit the column, instead of rejecting it. */
@@ -130,7 +148,7 @@ function isUnchecked(column: TableColumn, { isMirror, isOfQuery }: Widening): bo
 }
 
 function wouldChange(column: TableColumn, rows: readonly Row[]): boolean {
-  const created = createdType(column);
+  const created = createdType(column) ?? (column.sqlType === 'numeric' ? NUMERIC : null);
   return created === null || rows.some((row) => !fits(row.get(column.name) ?? NULL, created));
 }
 
@@ -162,7 +180,7 @@ export async function retypeMirror(
     await lock(name);
     if (await hasViewOn(connection, table, name)) {
       if (differsOnlyInSize(known.sqlType, type)) continue;
-      throw usedByView(name, type);
+      throw await usedByView(connection, table, name, type);
     }
     await checkTypeName(connection, type);
     await alter(
@@ -192,9 +210,15 @@ export async function checkTypeName(connection: Connection, type: string): Promi
   await connection.query('SELECT $1::regtype', [type]);
 }
 
-function usedByView(column: string, type: string): RowRejected {
-  return new RowRejected(
-    `the column '${column}' must become ${type}, but a view uses it; drop the view`,
+async function usedByView(
+  connection: Connection,
+  table: string,
+  column: string,
+  type: string,
+): Promise<Error> {
+  const user = await userOfColumn(connection, table, column);
+  return new TableObstacle(
+    `the column '${column}' must become ${type}, but ${user} uses it; drop that`,
   );
 }
 
@@ -215,7 +239,7 @@ export async function allowNullKeys(
   await connection.query(
     `SET LOCAL statement_timeout = 0;
      ALTER TABLE ${table} DROP CONSTRAINT ${quoteName(primary.conname)};
-     ALTER TABLE ${table} ${nullable}, ADD UNIQUE (${nameList(target.keys)}), REPLICA IDENTITY FULL;
+     ALTER TABLE ${table} ${nullable}, ${addKey({ keys: target.keys, hasNullableKey: true })};
      SET LOCAL statement_timeout TO DEFAULT`,
   );
 }
@@ -274,9 +298,14 @@ export function changesFor(
   });
 }
 
-function checkColumnName(name: string): void {
+/** Why no column can have this name; null if one can. */
+export function columnNameProblem(name: string): string | null {
   const isReserved = name === '' || SYSTEM_COLUMNS.includes(name);
-  const problem = isReserved ? `PostgreSQL allows no column named '${name}'` : nameProblem(name);
+  return isReserved ? `PostgreSQL allows no column named '${name}'` : nameProblem(name);
+}
+
+function checkColumnName(name: string): void {
+  const problem = columnNameProblem(name);
   if (problem !== null) throw new RowRejected(`${problem}; rename the field`);
 }
 

@@ -3,6 +3,7 @@ import { nameList, quoteName } from '../../sql/statements.ts';
 import type { Connection } from '../client/connection.ts';
 import { type KeyedTable, runUnlimited } from './delete-rows.ts';
 import { checkInheritedRows } from './inherited-rows.ts';
+import type { ReadBack } from './read-back.ts';
 import { PARAMETERS_MAX, parameters, rowsOf, type Values } from './upsert.ts';
 
 export class PendingKeys {
@@ -69,11 +70,14 @@ export class PendingKeys {
     return isFound;
   }
 
-  async apply(): Promise<void> {
+  async apply(readBack: ReadBack): Promise<void> {
     await runUnlimited(
       this.#connection,
       `ANALYZE ${this.#name};
        DELETE FROM ${rowsOf(this.#keyed.table)} AS t USING ${this.#name} AS given WHERE ${this.#matches}`,
+    );
+    await readBack.checkGone(
+      `${rowsOf(this.#keyed.table)} AS t JOIN ${this.#name} AS given ON ${this.#matches}`,
     );
   }
 

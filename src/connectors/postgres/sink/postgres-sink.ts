@@ -26,6 +26,7 @@ import { parseAddress, quoteTable, tableTarget } from '../client/address.ts';
 import { databaseIdentity, describeTable, holds, type TableDefinition } from '../client/catalog.ts';
 import { Connection, serverError } from '../client/connection.ts';
 import { type ConnectionOptions, connectionOptions } from '../client/connection-options.ts';
+import { lastingLock } from '../client/lasting-lock.ts';
 import { Alterations } from './alterations.ts';
 import { CatalogCache } from './catalog-cache.ts';
 import { changedTypes, typesOfView } from './column-types.ts';
@@ -33,10 +34,17 @@ import { copiedType } from './copied-types.ts';
 import { CrashMarker, isUnlogged, mayKeepMarker } from './crash-marker.ts';
 import { DroppedOffsets } from './dropped-offsets.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
-import { createSharedTable, isOwnTable, userOfColumn } from './own-table.ts';
+import {
+  columnNameProblem,
+  createSharedTable,
+  isOwnTable,
+  mayAlterOwn,
+  userOfColumn,
+} from './own-table.ts';
 import { PostgresTable } from './postgres-table.ts';
 import { readingTable } from './readable-table.ts';
 import { ownKey } from './reshape-table.ts';
+import { inspectAtSubmission } from './table-inspection.ts';
 import { TableLocks } from './table-locks.ts';
 
 type Context = CheckContext<ConnectionOptions, SinkSpec>;
@@ -66,6 +74,10 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
 
   async check(context) {
     keyColumns(context);
+    for (const name of context.spec.resultColumns ?? []) {
+      const problem = columnNameProblem(name);
+      if (problem !== null) throw failed(context, `${problem}; rename the column with AS`);
+    }
     const connection = await Connection.open(context);
     try {
       const target = await checkTarget(context, connection);
@@ -117,10 +129,15 @@ async function connectTables(
     catalog: new CatalogCache(),
   };
   const locks = new TableLocks(first.context, session);
-  return sinks.map(({ context, writer }) => {
+  const names = sinks.map(({ context }) => ({
+    schema: context.checked.schema,
+    table: parseAddress(context).table,
+  }));
+  return sinks.map(({ context, writer }, i) => {
     const target = {
-      schema: context.checked.schema,
-      table: parseAddress(context).table,
+      ...names[i],
+      context,
+      others: names.toSpliced(i, 1),
       keys: keyColumns(context),
       isMirror: context.spec.apply === true,
       hasSourceColumns: context.spec.mirrored !== undefined,
@@ -167,13 +184,20 @@ async function checkTarget(context: Context, connection: Connection): Promise<Ch
     const problem = `the table ${table === null ? address.table : PROGRESS_TABLE} does not exist, and the user may not create it`;
     throw failed(context, `${problem}; grant CREATE on the schema ${schema}, or create the table`);
   }
+  for (const written of [table, progress]) {
+    const lock = written && (await lastingLock(context, connection, written, 'write'));
+    if (lock !== null) throw failed(context, lock);
+  }
   if (progress !== null) {
     const name = quoteTable(progress);
     await connection.query(
       `EXPLAIN INSERT INTO ${name} (writer) VALUES ('') ON CONFLICT (writer) DO UPDATE SET epoch = ${name}.epoch`,
     );
   }
-  const findings = table === null ? {} : await checkTable(context, connection, table);
+  const findings = table && {
+    ...(await checkTable(context, connection, table)),
+    ...(await inspectAtSubmission(context, connection, table)),
+  };
   if (table !== null && (await isUnlogged(connection, table))) {
     const outcome = (await mayKeepMarker(connection, schema))
       ? 'the job then fails'
@@ -207,15 +231,7 @@ async function checkTable(
     throw failed(context, `the user lacks the ${privilege} privilege on the table; grant it`);
   }
   const keyProblem = await findKeyProblem(context, connection, table);
-  // Only its owner may alter a table.
-  const isOwn =
-    isOwnTable(table) &&
-    context.spec.resultColumns !== undefined &&
-    (await holds(
-      connection,
-      "(SELECT pg_has_role(relowner, 'USAGE') FROM pg_class WHERE oid = $1)",
-      [table.oid],
-    ));
+  const isOwn = context.spec.resultColumns !== undefined && (await mayAlterOwn(connection, table));
   if (keyProblem !== null && !isOwn) throw failed(context, keyProblem);
   const plain = table.columns.filter(({ hasDefault, isGenerated }) => !hasDefault && !isGenerated);
   const findings = findingsOf(context.spec, {
@@ -289,6 +305,13 @@ async function findKeyProblem(
     );
     return null;
   } catch (error) {
+    // `inspectAtSubmission` names the rule that forbids an upsert.
+    if (
+      serverError(error)?.routine === 'RewriteQuery' &&
+      table.kind !== 'v' &&
+      serverError(error)?.code === '0A000'
+    )
+      return null;
     if (serverError(error)?.code !== '42P10') throw error;
     const index = `a primary key or unique index on (${nameList(keys)})`;
     return `\`keep: last\` needs ${index}; create one, or choose a new table`;

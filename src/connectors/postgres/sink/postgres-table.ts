@@ -1,7 +1,9 @@
 /** Writes rows to a PostgreSQL table: inserts with COPY, upserts with INSERT, and deletions. */
 import { present } from '../../../core/index.ts';
-import type { FieldTypes, MirroredColumns } from '../../../job/index.ts';
+import type { FieldTypes, MirroredColumns, SinkSpec } from '../../../job/index.ts';
 import type { KernelPool } from '../../../kernels/index.ts';
+import type { ConnectorContext } from '../../connector.ts';
+import { failed } from '../../external/errors.ts';
 import {
   type Advanced,
   type ForeignKey,
@@ -11,34 +13,28 @@ import {
   type Puts,
   type SelfReference,
   type SqlTable,
+  TableObstacle,
   TransactionRejected,
 } from '../../sql/sql-table.ts';
-import { groupRows, loadedColumns, nameList } from '../../sql/statements.ts';
+import { loadedColumns } from '../../sql/statements.ts';
 import { PROGRESS_TABLE } from '../../sql/table-settings.ts';
-import { jsonOf, NULL, type Row, RowRejected } from '../../types/row.ts';
+import { type Row, RowRejected } from '../../types/row.ts';
 import { quoteTable, type TableName } from '../client/address.ts';
-import { describeTable, type TableColumn, type TableDefinition } from '../client/catalog.ts';
+import { describeTable, type TableDefinition } from '../client/catalog.ts';
 import { type Connection, serverError } from '../client/connection.ts';
 import { blamesRow } from '../client/sqlstate.ts';
 import { advanceProgress } from './advance-progress.ts';
 import { type Alterations, awaitsCheck } from './alterations.ts';
 import type { CatalogCache } from './catalog-cache.ts';
-import { copyLine, rowInputs } from './column-input.ts';
 import { changeTypes } from './column-types.ts';
 import { CopiedRows } from './copied-rows.ts';
 import { type CrashMarker, isUnlogged } from './crash-marker.ts';
-import {
-  deleteAll,
-  deleteCopies,
-  deleteRows,
-  type KeyedTable,
-  moveRow,
-  runUnlimited,
-} from './delete-rows.ts';
+import { deleteAll, type KeyedTable, runUnlimited } from './delete-rows.ts';
 import type { DroppedOffsets } from './dropped-offsets.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
 import { copyRows, fitsArrays, takesCopy, upsertRows } from './load-rows.ts';
 import { createMirror } from './mirror-table.ts';
+import { publicationProblem } from './object-problems.ts';
 import {
   type Altering,
   adaptTable,
@@ -46,14 +42,20 @@ import {
   changesFor,
   isOwnTable,
   type Lock,
+  mayAlterOwn,
   retypeMirror,
+  type TableKey,
   type Widening,
   widenedColumns,
 } from './own-table.ts';
 import { PendingKeys } from './pending-keys.ts';
+import { ReadBack } from './read-back.ts';
 import { addMissingKey, dropOldShape } from './reshape-table.ts';
+import { RowWriter } from './row-writer.ts';
+import { inspectWhileRunning, isExact } from './table-inspection.ts';
 import type { TableLocks } from './table-locks.ts';
-import { upsert, type Values } from './upsert.ts';
+import { NO_OBJECTS, readObjects } from './table-objects.ts';
+import { rowsOf } from './upsert.ts';
 import { BEGIN } from './write-transaction.ts';
 
 /** The tables of a group share it. */
@@ -67,8 +69,10 @@ export interface Session {
   reconnect(): Promise<Connection>;
 }
 
-export interface Target extends TableName, Widening {
-  readonly keys: readonly string[];
+export interface Target extends TableName, TableKey, Widening {
+  readonly context: ConnectorContext<unknown, SinkSpec>;
+  /** The other tables of its group. */
+  readonly others: readonly TableName[];
   readonly isUpsert?: boolean;
   /** The job has dropped the table's old key, and the first rows bring the new one. */
   readonly isReshaped?: boolean;
@@ -89,6 +93,7 @@ export class PostgresTable implements SqlTable {
   readonly #target: Target;
   readonly #offsets: DroppedOffsets;
   #definition: TableDefinition | null = null;
+  #objects = NO_OBJECTS;
   /** The transaction that has read `#definition`, unless it has altered the table since. */
   #describedIn: number | null = null;
   /** The last transaction that has found no table, so that no reader has seen the one that it creates. */
@@ -162,8 +167,18 @@ export class PostgresTable implements SqlTable {
   async describe(): Promise<void> {
     if (this.#describedIn === this.#session.transaction) return;
     this.#definition = await this.#cached('definition', describeTable);
+    const table = this.#definition;
+    this.#objects =
+      table === null
+        ? NO_OBJECTS
+        : await this.#cached('objects', (connection) => readObjects(connection, table));
     this.#describedIn = this.#session.transaction;
     if (this.#definition === null) this.#missingIn = this.#emptyIn = this.#session.transaction;
+  }
+
+  async inspect(): Promise<void> {
+    const { context, others } = this.#target;
+    await this.#cached('inspected', () => inspectWhileRunning(context, this.#objects, others));
   }
 
   accepts(field: string): boolean {
@@ -184,7 +199,9 @@ export class PostgresTable implements SqlTable {
         if (isOwnTable(this.#definition) && hasPrimaryKey && rows.some(hasNullKey))
           await allowNullKeys(this.#connection, this.#target, this.#lock);
       }
-      await this.#writeRows(present(this.#definition, 'the table has been created'), rows);
+      const writer = this.#rows;
+      await writer.write(rows);
+      await this.#offsets.check(writer.writable, rows);
     } catch (error) {
       await this.#reject(error);
     }
@@ -193,18 +210,20 @@ export class PostgresTable implements SqlTable {
   async load(puts: Puts): Promise<number> {
     const [{ table, keys }, target] = [this.#keyed, this.#target];
     if (!takesCopy(table)) return 0;
-    const writable = table.columns.filter(({ isGenerated }) => !isGenerated);
+    const { writable, isAlwaysSet, isReplaced } = this.#rows;
     const fields = [...puts.typings.keys()];
-    const columns = loadedColumns(fields, writable, keys, this.#isAlwaysSet(table));
+    const named = table.columns.filter(({ name }) => fields.includes(name));
+    if (this.#readBack.checksRowsWith(named)) return 0;
+    const columns = loadedColumns(fields, writable, keys, isAlwaysSet);
     const inserts = keys.length === 0 || this.#emptyIn === this.#session.transaction;
     if (columns === null || !(inserts || fitsArrays(columns))) return 0;
     const isAdapted = isOwnTable(table);
     const rows = CopiedRows.of(puts, {
       columns,
       keys,
-      isOwn: this.#isReplaced(table),
+      isOwn: isReplaced,
       isAdapted,
-      checksFloats: isAdapted && (this.#isReplaced(table) || !target.hasSourceColumns),
+      checksFloats: isAdapted && (isReplaced || !target.hasSourceColumns),
       kernels: target.kernels,
       needsChange: (row) => isAdapted && changesFor(table, [row], target).length > 0,
     });
@@ -229,18 +248,18 @@ export class PostgresTable implements SqlTable {
   }
 
   async delete(rows: readonly Row[]): Promise<void> {
-    if (this.#target.keys.length === 0) return this.#deleteCopies(rows).catch(throwRejection);
     const { table, keys } = this.#keyed;
     const awaitsKey = keys.some((key) => table.columns.every(({ name }) => name !== key));
     if (this.#target.isReshaped && awaitsKey) return; // it is still empty
-    await deleteRows(this.#connection, this.#keyed, this.#keysOf(rows)).catch(throwRejection);
+    await this.#allowDeletions();
+    await this.#rows.delete(rows).catch(throwRejection);
   }
 
   async move(from: Row, to: Row): Promise<void> {
     // The new key may be the first value of a wider type.
     if (isOwnTable(this.#definition))
       await this.#adapt([to]).catch((error: unknown) => this.#reject(error));
-    await moveRow(this.#connection, this.#keyed, this.#keysOf([from, to])).catch(throwRejection);
+    await this.#rows.move(from, to).catch(throwRejection);
   }
 
   get name(): string {
@@ -252,7 +271,9 @@ export class PostgresTable implements SqlTable {
   }
 
   async deleteAll(options?: { readonly hasOneRow: boolean }): Promise<void> {
+    await this.#allowDeletions();
     await deleteAll(this.#connection, this.#keyed.table, options).catch(throwRejection);
+    await this.#readBack.checkGone(rowsOf(this.#keyed.table));
     this.#emptyIn = this.#session.transaction;
   }
 
@@ -275,10 +296,10 @@ export class PostgresTable implements SqlTable {
     const run = <T>(action: (keys: PendingKeys) => Promise<T>): Promise<T> =>
       PendingKeys.open(this.#connection, this.#keyed).then(action).catch(throwRejection);
     return {
-      add: (rows) => run((keys) => keys.add(this.#keysOf(rows))),
+      add: (rows) => run((keys) => keys.add(this.#rows.keysOf(rows))),
       addAll: () => run((keys) => keys.addAll()),
-      cancel: (rows) => run((keys) => keys.cancel(this.#keysOf(rows))),
-      apply: () => run((keys) => keys.apply()),
+      cancel: (rows) => run((keys) => keys.cancel(this.#rows.keysOf(rows))),
+      apply: () => run((keys) => keys.apply(this.#readBack)),
     };
   }
 
@@ -356,6 +377,16 @@ export class PostgresTable implements SqlTable {
     return { table: present(this.#definition, 'the table exists'), keys: this.#target.keys };
   }
 
+  get #readBack(): ReadBack {
+    const options = { objects: this.#objects, isExact: isExact(this.#target.context.spec) };
+    return new ReadBack(this.#connection, this.#keyed, options);
+  }
+
+  get #rows(): RowWriter {
+    const options = { isMirror: this.#target.isMirror, readBack: this.#readBack };
+    return new RowWriter(this.#connection, this.#keyed, options);
+  }
+
   /** Servers and poolers end idle sessions, which is no outage. The progress row guards the new one. */
   async #reconnectIfLost(): Promise<void> {
     if (this.#connection.isLost) this.#session.connection = await this.#session.reconnect();
@@ -377,7 +408,7 @@ export class PostgresTable implements SqlTable {
     await this.#adapt(rows);
     const { isReshaped, keys } = this.#target;
     if (isReshaped && keys.length > 0 && this.#definition !== null)
-      await addMissingKey(this.#connection, this.#definition, keys, this.#lock);
+      await addMissingKey(this.#connection, this.#definition, this.#target, this.#lock);
   }
 
   async #adapt(rows: readonly Row[]): Promise<void> {
@@ -397,6 +428,10 @@ export class PostgresTable implements SqlTable {
 
   /** The server calls a deferred check a temporary obstacle, but the same transaction would meet it again. */
   async #reject(error: unknown): Promise<never> {
+    if (error instanceof TableObstacle) {
+      await this.query('ROLLBACK');
+      throw failed(this.#target.context, `${error.message}, and run the job again`);
+    }
     if (!awaitsCheck(error)) throwRejection(error);
     await this.query('ROLLBACK');
     throw new TransactionRejected(
@@ -404,63 +439,16 @@ export class PostgresTable implements SqlTable {
     );
   }
 
-  async #deleteCopies(rows: readonly Row[]): Promise<void> {
-    const { table } = this.#keyed;
-    const writable = table.columns.filter(({ isGenerated }) => !isGenerated);
-    for (const group of groupRows(rows, writable, () => false)) {
-      const columns = writable.filter(({ name }) => group.columns.includes(name));
-      if (columns.length === 0) throw new RowRejected('no field of the record has a column');
-      await deleteCopies(
-        this.#connection,
-        { table, columns },
-        rowInputs(group.rows, columns, false),
-      );
-    }
-  }
-
-  /** @throws RowRejected */
-  #keysOf(rows: readonly Row[]): Values {
-    const { table, keys } = this.#keyed;
-    const columns = keys.map((key) => {
-      const column = table.columns.find(({ name }) => name === key);
-      if (column === undefined) throw new RowRejected(`the table has no column '${key}'`);
-      return column;
-    });
-    const isOwn = this.#isReplaced(table);
-    return rowInputs(rows, columns, isOwn);
-  }
-
-  /** Whether the results alone decide the columns, their types and their values. */
-  #isReplaced(table: TableDefinition): boolean {
-    return isOwnTable(table) && !this.#target.isMirror;
-  }
-
-  /** An upsert replaces a whole row only in the sink's own table. A view hides its defaults. */
-  #isAlwaysSet(table: TableDefinition): (column: TableColumn) => boolean {
-    const isTable = table.kind === 'r' || table.kind === 'p';
-    const setsAll = isTable && (this.#isReplaced(table) || this.#target.keys.length === 0);
-    return ({ hasDefault }) => setsAll && !hasDefault;
-  }
-
-  async #writeRows(table: TableDefinition, rows: readonly Row[]): Promise<void> {
-    const { keys } = this.#target;
-    const isOwn = this.#isReplaced(table);
-    const isAlwaysSet = this.#isAlwaysSet(table);
-    const writable = table.columns.filter(({ isGenerated }) => !isGenerated);
-    const latest =
-      keys.length === 0 ? rows : latestPerKey(rows, keys, writable.filter(isAlwaysSet));
-    for (const group of groupRows(latest, writable, isAlwaysSet)) {
-      const columns = writable.filter(({ name }) => group.columns.includes(name));
-      const values = rowInputs(group.rows, columns, isOwn);
-      if (columns.length === 0) throw new RowRejected('no field of the record has a column');
-      if (keys.length > 0 || !takesCopy(table)) {
-        await upsert(this.#connection, { table, columns, keys }, values);
-      } else {
-        const sql = `COPY ${quoteTable(table)} (${nameList(group.columns)}) FROM STDIN`;
-        await this.#connection.copyIn(sql, values.map(copyLine).join(''));
-      }
-    }
-    await this.#offsets.check(writable, rows);
+  /** Under a publication, PostgreSQL refuses to delete from a table without a replica identity, as earlier releases created them. */
+  async #allowDeletions(): Promise<void> {
+    const problem = publicationProblem(this.#objects);
+    if (problem === null) return;
+    if (!(await mayAlterOwn(this.#connection, this.#keyed.table)))
+      await this.#reject(new TableObstacle(problem));
+    await this.#lock();
+    await this.query(`ALTER TABLE ${this.name} REPLICA IDENTITY FULL`);
+    this.#altered();
+    await this.describe();
   }
 }
 
@@ -468,25 +456,4 @@ export class PostgresTable implements SqlTable {
 function throwRejection(error: unknown): never {
   const server = serverError(error);
   throw server !== null && blamesRow(server) ? new RowRejected(server.message) : error;
-}
-
-/**
- * Merges the rows of each key as consecutive upserts would, since one statement cannot update a row
- * twice. Keys that only the database considers equal make it fail, and bisection separates them.
- */
-function latestPerKey(
-  rows: readonly Row[],
-  keys: readonly string[],
-  replaced: readonly TableColumn[],
-): Row[] {
-  const replacedNames = new Set(replaced.map(({ name }) => name));
-  const latest = new Map<string, Row>();
-  for (const row of rows) {
-    const key = JSON.stringify(keys.map((name) => jsonOf(row.get(name) ?? NULL)));
-    const earlier = [...(latest.get(key) ?? [])];
-    const kept = earlier.filter(([name]) => !row.has(name) && !replacedNames.has(name));
-    latest.delete(key);
-    latest.set(key, kept.length === 0 ? row : new Map([...kept, ...row]));
-  }
-  return [...latest.values()];
 }

@@ -1,6 +1,7 @@
 /** Reads a sink's table for `sql/table-contents.ts`. */
 import type { SinkSpec } from '../../../job/index.ts';
 import type { CheckedContext } from '../../connector.ts';
+import { timedOut } from '../../external/errors.ts';
 import { nameList } from '../../sql/statements.ts';
 import type { ReadableTable } from '../../sql/table-contents.ts';
 import { PROGRESS_TABLE } from '../../sql/table-settings.ts';
@@ -8,6 +9,7 @@ import { parseAddress, quoteTable } from '../client/address.ts';
 import { describeTable, holds } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
 import type { ConnectionOptions } from '../client/connection-options.ts';
+import { lastingLock } from '../client/lasting-lock.ts';
 
 /** The text of a row must not depend on the defaults of its server. */
 const SETTINGS = `SET LOCAL DateStyle = ISO; SET LOCAL TimeZone = 'UTC'; SET LOCAL IntervalStyle = iso_8601;
@@ -22,6 +24,8 @@ export async function readingTable<T>(
   try {
     const table = await describeTable(connection, { schema, table: parseAddress(context).table });
     if (table === null) return null;
+    const lock = await lastingLock(context, connection, table, 'read');
+    if (lock !== null) throw timedOut(context, lock);
     const progress = await describeTable(connection, { schema, table: PROGRESS_TABLE });
     await connection.query(`BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; ${SETTINGS}`);
     const columns = await connection.query(

@@ -1,15 +1,15 @@
 /** Gives a table that a sink created the key and the columns of another query. It keeps its views and grants. */
-import { nameList, quoteName } from '../../sql/statements.ts';
+import { quoteName } from '../../sql/statements.ts';
 import { isSameSet } from '../../sql/table-findings.ts';
 import { quoteTable } from '../client/address.ts';
 import type { TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
-import { hasViewOn, type Lock, lockDefinition } from './own-table.ts';
+import { addKey, hasViewOn, type Lock, lockDefinition, type TableKey } from './own-table.ts';
 
 interface Key {
   readonly name: string;
   readonly columns: readonly string[];
-  /** It is the primary key, or `allowNullKeys` may have put it in the place of one. */
+  /** It is the primary key, or `addKey` may have put it in the place of one. */
   readonly mayBeOwn: boolean;
 }
 
@@ -61,14 +61,15 @@ export async function dropOldShape(
 export async function addMissingKey(
   connection: Connection,
   table: TableDefinition,
-  keys: readonly string[],
+  key: TableKey,
   lock: Lock,
 ): Promise<void> {
+  const { keys } = key;
   const isWanted = ({ columns }: Pick<Key, 'columns'>): boolean => isSameSet(columns, keys);
   // The definition lacks a key that this transaction has added.
   if (table.uniqueKeys?.some(isWanted) || (await keysOf(connection, table)).some(isWanted)) return;
   await lock();
-  await connection.query(`ALTER TABLE ${quoteTable(table)} ADD PRIMARY KEY (${nameList(keys)})`);
+  await connection.query(`ALTER TABLE ${quoteTable(table)} ${addKey(key)}`);
 }
 
 /** The primary key first, and then the unique constraints from the oldest on. */

@@ -6,19 +6,28 @@ import { identityProblem, partitionedIdentity } from './replica-identity.ts';
 import { publicationName } from './slot-names.ts';
 import type { SourceContext } from './source-options.ts';
 import { serverVersion } from './source-sessions.ts';
-import { isPublishedWhole, readTableState, unreportedRows } from './table-state.ts';
+import {
+  type FoundTable,
+  omittedActions,
+  type PublicationState,
+  readTableState,
+  unpublishedColumns,
+  unreportedRows,
+} from './table-state.ts';
 
 /** For `pg_copy_logical_replication_slot` and `publish_via_partition_root`. */
 const SERVER_VERSION_MIN = 13;
 /** How a pooler refuses a replication connection, and how an ordinary session refuses its commands. */
 const NO_REPLICATION_STATES = ['08P01', '42601'];
 
-/** Checks, without changing anything, that the table can be followed safely. */
+type Omissions = Pick<FoundTable, 'unpublished' | 'omittedChanges'>;
+
+/** Checks, without changing anything, that the table can be followed safely. Returns what its publication leaves out. */
 export async function checkFollowing(
   context: SourceContext & { note(text: string): void },
   connection: Connection,
   table: TableDefinition,
-): Promise<void> {
+): Promise<Omissions> {
   const isOwn = context.options.publication === undefined;
   const version = await serverVersion(connection);
   const ofTable = (condition: string) =>
@@ -66,19 +75,31 @@ export async function checkFollowing(
     if (!(await holds(connection, condition))) throw failed(context, problem);
   }
   const watched = { table, publication: publicationName(context), version };
-  const unreported = unreportedRows(await readTableState(connection, watched), table);
+  const state = await readTableState(connection, watched);
+  const unreported = unreportedRows(state, table);
   if (unreported !== null) throw failed(context, unreported);
   if (isOwn) {
     const found = await identityProblem(connection, table.oid, version);
     if (found !== null) throw failed(context, found.problem);
     if (table.kind === 'p') await checkNewPartitions(context, connection, table);
-  } else if (!(await isPublishedWhole(connection, watched))) {
+  }
+  const unpublished = isOwn ? [] : await unpublishedColumns(connection, watched);
+  if (unpublished === null) {
     throw failed(
       context,
-      `the publication ${watched.publication} does not exist, or does not publish the whole table; create it without a row filter or column list, and for a partitioned table with publish_via_partition_root`,
+      `the publication ${watched.publication} does not exist, or does not publish the whole table; create it without a row filter, and for a partitioned table with publish_via_partition_root`,
     );
   }
   await checkReplication(context);
+  return omissionsOf(unpublished, isOwn ? null : state.publication);
+}
+
+function omissionsOf(unpublished: readonly string[], named: PublicationState | null): Omissions {
+  const omittedChanges = named === null ? [] : omittedActions(named);
+  return {
+    ...(unpublished.length > 0 && { unpublished }),
+    ...(omittedChanges.length > 0 && { omittedChanges }),
+  };
 }
 
 async function checkNewPartitions(

@@ -48,7 +48,7 @@ export class LargeValues {
     this.#encoders = encoders;
   }
 
-  /** Columns that have been dropped stay `UNCHANGED`. Null if the row, or what has become of a column, cannot be found. */
+  /** Columns that have been dropped, or that the job does not read, stay `UNCHANGED`. Null if the row, or what has become of a column, cannot be found. */
   complete(row: PartialRow): Promise<Row | null> {
     return this.#control.run(async (connection) => {
       const { xid } = row;
@@ -69,7 +69,9 @@ export class LargeValues {
     const [columns, values] = [[...row.columns], [...row.values]];
     const before = columns.map(({ name }) => name);
     const now = currentNames(before, table);
-    const unchanged = [...columns.keys()].filter((i) => values[i] === UNCHANGED);
+    // The user may have no privilege on the other columns.
+    const isNeeded = (i: number) => this.#context.neededColumns?.includes(before[i]) ?? true;
+    const unchanged = [...columns.keys()].filter((i) => values[i] === UNCHANGED && isNeeded(i));
     const wanted = unchanged.filter((i) => now.has(i));
     const mayBeRenamed = table.columns.some((name) => ![...now.values()].includes(name));
     if (wanted.length < unchanged.length && mayBeRenamed) return null;

@@ -4,6 +4,7 @@ import { LINE_BYTES_MAX } from '../../../tuples/index.ts';
 import { failed } from '../../external/errors.ts';
 import { type JoinedLines, routeOrReject, routeText } from '../../external/route-lines.ts';
 import type { RejectedRecord, SourceOptions, TableRecords } from '../../source.ts';
+import { checkAccess, missedByQuery, neededColumns } from './column-access.ts';
 import type { ReadColumns } from './column-marks.ts';
 import { type Downstream, downstreamOf } from './downstream.ts';
 import { PassedDefinitions } from './passed-definitions.ts';
@@ -42,12 +43,17 @@ export class SourceTable {
 
   constructor(context: CheckedSource, task: SourceOptions) {
     this.downstream = downstreamOf(task.plan, task.index);
-    const { mirrors, queriedColumns, heldColumns, queriedKeys } = this.downstream;
+    const { mirrors, queriedColumns, heldColumns } = this.downstream;
+    // An edited query may read a column that the stored snapshot has left out.
+    if (!context.options.envelope) checkAccess(context, task.plan, task.index);
     this.isStrict = task.plan.spec.strict === true;
     const read = Object.keys(queriedColumns ?? {});
     this.read = this.downstream.isQueryTable && read.length > 0 ? read : null;
-    const neededColumns = this.read?.concat(...queriedKeys);
-    const columns = { queriedColumns, heldColumns, neededColumns };
+    const columns = {
+      queriedColumns,
+      heldColumns,
+      neededColumns: neededColumns(task.plan, task.index),
+    };
     this.context = { ...context, isMirrored: mirrors !== 'none', ...columns };
     this.passed = new PassedDefinitions(this.read);
     this.#task = task;
@@ -69,6 +75,11 @@ export class SourceTable {
   /** Whether a truncation and a new snapshot correct all of its readers. */
   get canCopyAgain(): boolean {
     return this.downstream.mirrors === 'all' && !this.downstream.hasInsertReader;
+  }
+
+  /** The kinds of changes that a query needs, among those that a publication omits. */
+  missedByQuery(omitted: readonly string[]): readonly string[] {
+    return omitted.length === 0 ? [] : missedByQuery(this.#task.plan, this.#task.index, omitted);
   }
 
   /** Whether a query looks this table up, and takes the inserts of `stream`. */

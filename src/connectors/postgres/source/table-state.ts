@@ -6,6 +6,8 @@ import type { ColumnMeanings, MirrorFacts } from '../../connector.ts';
 import { quoteTable, type TableName } from '../client/address.ts';
 import type { Connection } from '../client/connection.ts';
 
+const ACTIONS = ['insert', 'update', 'delete', 'truncate'];
+
 /** The table that submission found. Changes are matched by its OID, so it may be renamed later. */
 export interface FoundTable extends TableName {
   readonly oid: number;
@@ -17,6 +19,11 @@ export interface FoundTable extends TableName {
   readonly mirror?: MirrorFacts;
   /** Earlier releases stored none. */
   readonly meanings?: ColumnMeanings;
+  /** The columns that the user may not read, if any. The job must not need them (`column-access.ts`). */
+  readonly ungranted?: readonly string[];
+  /** Likewise, the columns and the kinds of changes that the named publication leaves out. */
+  readonly unpublished?: readonly string[];
+  readonly omittedChanges?: readonly string[];
 }
 
 /** The table itself, a partition at any depth, or an inheritance child. */
@@ -166,22 +173,33 @@ export function unreportedRows({ members }: TableState, table: FoundTable): stri
   return `${unlogged.name} is unlogged, so its changes are not reported; run ALTER TABLE ${unlogged.name} SET LOGGED`;
 }
 
-/** Whether every row and column is published under the table's own name. It may wait for locks. */
-export async function isPublishedWhole(
+/** The kinds of changes that a publication does not send. */
+export function omittedActions({ actions }: PublicationState): string[] {
+  return ACTIONS.filter((action) => !actions.includes(action));
+}
+
+/**
+ * The columns that the publication's list leaves out; null unless it publishes every row under the table's own name. It may
+ * wait for locks.
+ */
+export async function unpublishedColumns(
   connection: Connection,
   { table, publication }: WatchedTable,
-): Promise<boolean> {
+): Promise<string[] | null> {
   // Row filters and column lists are read through JSON, because older servers lack their columns.
-  const found = await connection.query(
-    `SELECT 1 FROM pg_publication_tables JOIN pg_namespace n ON nspname = schemaname
+  const [found] = await connection.query(
+    `SELECT to_json(ARRAY(
+       SELECT attname FROM pg_attribute
+       WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
+         AND entry ->> 'prattrs' IS NOT NULL AND NOT to_jsonb(t) -> 'attnames' ? attname ORDER BY attnum)) AS columns
+     FROM pg_publication_tables t JOIN pg_namespace n ON nspname = schemaname
        JOIN pg_class c ON relnamespace = n.oid AND relname = tablename
-     WHERE pubname = $1 AND c.oid = $2 AND NOT EXISTS (
-       SELECT FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid
-       WHERE pubname = $1 AND prrelid = $2
-         AND coalesce(to_jsonb(r) ->> 'prqual', to_jsonb(r) ->> 'prattrs') IS NOT NULL)`,
+       LEFT JOIN (SELECT to_jsonb(r) AS entry FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid
+                  WHERE pubname = $1 AND prrelid = $2) AS listed ON true
+     WHERE pubname = $1 AND c.oid = $2 AND entry ->> 'prqual' IS NULL`,
     [publication, table.oid],
   );
-  return found.length > 0;
+  return found === undefined ? null : JSON.parse(found.columns);
 }
 
 /** It means the same with either value of `standard_conforming_strings`. */

@@ -13,6 +13,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { JobWarning } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
 import type { Connection } from '../client/connection.ts';
+import { omittedChangesProblem, readAmong } from './column-access.ts';
 import { changedColumns, type ReadColumns } from './column-marks.ts';
 import type { PassedDefinitions } from './passed-definitions.ts';
 import { checkQueriedColumns, rekeyed } from './queried-columns.ts';
@@ -34,10 +35,11 @@ import {
   unreportedChange,
 } from './table-marks.ts';
 import {
-  isPublishedWhole,
+  omittedActions,
   type PublicationState,
   readTableState,
   type TableState,
+  unpublishedColumns,
   unreportedRows,
   type WatchedTable,
 } from './table-state.ts';
@@ -47,7 +49,6 @@ import { ViewWatch } from './view-watch.ts';
 const BROKEN_CHECKS_MAX = 3;
 /** The topics of the unreported changes that are certain to leave a query with wrong rows. */
 const CERTAIN = ['columns', 'rewrite', 'partitions'];
-const ACTIONS = ['insert', 'update', 'delete', 'truncate'];
 
 type Warn = (warning: JobWarning) => Promise<void>;
 
@@ -110,6 +111,7 @@ class TableWatch {
   readonly #keepsRows: boolean;
   readonly #read: ReadColumns;
   readonly #passed: PassedDefinitions;
+  readonly #missedByQuery: SourceTable['missedByQuery'];
   #brokenChecks = 0;
   /** True until the first check of a job that has resumed (3). */
   #isResuming: boolean;
@@ -122,6 +124,7 @@ class TableWatch {
     this.#keepsRows = context.queriedColumns != null && !table.downstream.hasOnlyInsertReaders;
     this.#queriedKeys = table.downstream.queriedKeys;
     this.#read = table.read;
+    this.#missedByQuery = (omitted) => table.missedByQuery(omitted);
     this.#passed = table.passed;
     this.#context = context;
     this.#watched = { table: context.checked, publication: publicationName(context), version };
@@ -212,10 +215,17 @@ class TableWatch {
     if (now === null) throw lose('no longer exists');
     const gap = before && publicationGap(before, now);
     if (gap) throw lose(gap);
-    if (!isDeepStrictEqual(before, now) && !(await isPublishedWhole(connection, this.#watched))) {
-      throw lose('no longer publishes the whole table');
+    if (!isDeepStrictEqual(before, now)) {
+      const unpublished = await unpublishedColumns(connection, this.#watched);
+      if (unpublished === null || readAmong(unpublished, this.#context.neededColumns).length > 0)
+        throw lose('no longer publishes the whole table');
     }
-    const missing = ACTIONS.filter((action) => !now.actions.includes(action));
+    const missing = omittedActions(now);
+    const missed = this.#missedByQuery(missing);
+    if (missed.length > 0) {
+      const problem = omittedChangesProblem(this.#watched.publication, missed);
+      throw failed(this.#context, `${problem}, and ${START_OVER}`);
+    }
     if (missing.length > 0) {
       const message = `${name} does not publish ${missing.join(', ')}, so the job misses these changes; to receive them, use a publication without the option \`publish\``;
       await this.#warn({ topic: 'actions', message });

@@ -1,0 +1,90 @@
+/** A source needs the SELECT privilege and a publication only for the columns that its job reads. */
+import { type JobPlan, projectionOf } from '../../../job/index.ts';
+import { failed } from '../../external/errors.ts';
+import type { Connection } from '../client/connection.ts';
+import { downstreamOf } from './downstream.ts';
+import type { CheckedSource } from './source-options.ts';
+import type { FoundTable } from './table-state.ts';
+
+type Job = Pick<JobPlan, 'id' | 'spec'>;
+
+/** The columns that the snapshot and the changes must have; undefined for all. */
+export function neededColumns(job: Job, source: number): readonly string[] | undefined {
+  const { isQueryTable, queriedColumns, queriedKeys } = downstreamOf(job, source);
+  const { connector } = job.spec.sources[source];
+  if (connector?.options.envelope !== true) {
+    // The stored snapshot has all columns if it can, because an edited query may read more of it.
+    const { ungranted } = (connector?.checked ?? {}) as Partial<FoundTable>;
+    return ungranted === undefined ? undefined : projectionOf(job.spec, source);
+  }
+  if (!isQueryTable || queriedColumns === null) return undefined;
+  const needed = Object.keys(queriedColumns).concat(...queriedKeys);
+  return needed.length > 0 ? needed : undefined;
+}
+
+/** @param isFollowed its generated columns are then never read */
+export async function ungrantedColumns(
+  connection: Connection,
+  oid: number,
+  isFollowed: boolean,
+): Promise<string[]> {
+  const found = await connection.query(
+    `SELECT attname FROM pg_attribute WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
+       AND NOT has_column_privilege(attrelid, attnum, 'SELECT') AND NOT ($2 AND attgenerated <> '') ORDER BY attnum`,
+    [oid, isFollowed],
+  );
+  return found.map(({ attname }) => attname);
+}
+
+/** Those of `columns` that the job reads. */
+export function readAmong(
+  columns: readonly string[],
+  needed: readonly string[] | undefined,
+): string[] {
+  return columns.filter((name) => needed?.includes(name) ?? true);
+}
+
+/** Whether the job holds the table's current rows in a query, which would be wrong without all kinds of changes. */
+function needsAllChanges(job: Job, source: number): boolean {
+  const { queriedColumns, hasOnlyInsertReaders } = downstreamOf(job, source);
+  const isChanges = job.spec.sources[source].connector?.options.envelope === true;
+  return isChanges && queriedColumns !== null && !hasOnlyInsertReaders;
+}
+
+/** The kinds of changes that a query needs, among those that a publication omits. */
+export function missedByQuery(
+  job: Job,
+  source: number,
+  omitted: readonly string[],
+): readonly string[] {
+  if (needsAllChanges(job, source)) return omitted;
+  const isQueried = downstreamOf(job, source).queriedColumns !== null;
+  return omitted.filter((action) => isQueried && action === 'insert');
+}
+
+export function omittedChangesProblem(publication: string, missed: readonly string[]): string {
+  return `the publication ${publication} does not publish ${missed.join(', ')}, so the query would have wrong results; use a publication without the option \`publish\``;
+}
+
+/** Compares what the check of a table has found with what the compiled job reads. @throws CONNECTOR_FAILED */
+export function checkAccess(
+  source: Pick<CheckedSource, 'url' | 'options'> & { readonly checked: FoundTable },
+  job: Job,
+  index: number,
+): void {
+  const { ungranted = [], unpublished = [], omittedChanges = [] } = source.checked;
+  const { publication = '' } = source.options;
+  const needed = neededColumns(job, index);
+  const denied = readAmong(ungranted, needed).join(', ');
+  if (denied !== '') {
+    const problem = `permission denied for the columns (${denied}), which the job reads`;
+    throw failed(source, `${problem}; grant SELECT on them, or connect as another user`);
+  }
+  const unlisted = readAmong(unpublished, needed).join(', ');
+  if (unlisted !== '') {
+    const problem = `the publication ${publication} does not publish the whole table, and the job reads (${unlisted})`;
+    throw failed(source, `${problem}; add these columns to its list`);
+  }
+  const missed = missedByQuery(job, index, omittedChanges);
+  if (missed.length > 0) throw failed(source, omittedChangesProblem(publication, missed));
+}
