@@ -9,7 +9,7 @@ import { refuse } from './refusal.ts';
 import type { Rows, Scope } from './scope.ts';
 import { SCALARS, SET_RETURNING } from './signatures/accepted.ts';
 import { type Call, CLOCK_AS_VALUE, type Rule, resultOf } from './signatures/rule.ts';
-import { BOOLEAN, heldIn, type Value } from './values.ts';
+import { BOOLEAN, heldIn, TEXT, type Value } from './values.ts';
 
 export type CallSite = Pick<Call, 'collation' | 'type'> & { readonly scope: Scope };
 type Translate = (node: TreeNode, scope: Scope) => Value;
@@ -65,6 +65,14 @@ export function castThroughText(node: TreeNode, scope: Scope, value: Value): Val
     return name === 'varchar' || name === 'unknown' ? 'text' : name;
   });
   if (from === 'text' && to === 'text') return { ...value, type: site.type };
+  if (to === 'bpchar') {
+    const text = applyRule(
+      SCALARS.get(`${from}::text`) ?? refuse(`the cast from ${from} to char`),
+      [value],
+      { ...site, type: TEXT },
+    );
+    return implicitCast(text, site.type, scope);
+  }
   const rule =
     SCALARS.get(`${from}::${to}`) ??
     refuse(`the cast from ${value.type.name} to ${site.type.name}`);

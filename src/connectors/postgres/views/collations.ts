@@ -13,7 +13,7 @@ const LOWER = 'abcdefghijklmnopqrstuvwxyz';
  * to which recent versions of Unicode have added pairs.
  */
 const DISPUTED =
-  '[\\x{149}\\x{19b}\\x{1f0}\\x{264}\\x{282}\\x{390}\\x{3b0}\\x{587}\\x{1c80}-\\x{1c8f}\\x{1d8e}\\x{1e96}-\\x{1e9a}\\x{1f50}-\\x{1fff}' +
+  '[\\x{149}\\x{19b}\\x{1f0}\\x{264}\\x{282}\\x{390}\\x{3b0}\\x{587}\\x{1c80}-\\x{1c8f}\\x{1d8e}\\x{1e96}-\\x{1e9e}\\x{1f50}-\\x{1fff}' +
   '\\x{2c2f}\\x{2c5f}\\x{a794}\\x{a7b8}-\\x{a7ff}\\x{fb00}-\\x{fb17}\\x{10570}-\\x{105bf}\\x{10d40}-\\x{10d8f}\\x{16e40}-\\x{16edf}]';
 
 function known(collation: Collation | undefined): Collation {
@@ -59,6 +59,6 @@ export function changeCase(
   const disputed = hasFullMappings && how === 'lower' ? `${DISPUTED}|Σ` : DISPUTED;
   const changed = hasFullMappings
     ? { lower: "lower(replace($1, 'İ', 'i\u0307'))", upper: "upper(replace($1, 'ß', 'SS'))" }
-    : { lower: 'lower($1)', upper: "replace(upper(replace($1, 'ß', chr(0))), chr(0), 'ß')" };
+    : { lower: 'lower($1)', upper: "replace(upper($1), 'ẞ', 'ß')" };
   return fill(failIf(`regexp_matches($1, '${disputed}')`, message, changed[how]), [sql]);
 }

@@ -1,7 +1,7 @@
 /** Writes PostgreSQL's constants in DuckDB's SQL. */
 
 import { type Datum, type Interval, type Jsonb, jsonbText } from './datums.ts';
-import { fixedForm, SCALE_MAX, TEXT_FORM } from './decimals.ts';
+import { fixedForm, SCALE_MAX, TEXT_FORM, TEXT_PLACES } from './decimals.ts';
 import { listOf } from './ordering.ts';
 import type { PgType } from './pg-type.ts';
 import { refuse } from './refusal.ts';
@@ -44,8 +44,9 @@ function numericConstant(text: string): Value {
     const form = fixedForm(fraction.length);
     return { sql: `'${text}'::${duckType(type, form)}`, type, form, constant: text };
   }
-  const shortest = fraction === '' ? text : text.replace(/\.?0*$/, '');
-  return { sql: `'${shortest}'::VARCHAR`, type, form: TEXT_FORM, constant: text };
+  const places = fraction.replace(/0+$/, '').padEnd(TEXT_PLACES, '0');
+  const spelling = /\d/.test(text) ? `${whole}.${places}` : text;
+  return { sql: `'${spelling}'::VARCHAR`, type, form: TEXT_FORM, constant: text };
 }
 
 export function intervalText({ months, days, micros }: Interval): string {

@@ -22,6 +22,8 @@ import {
 } from './values.ts';
 
 export const SCALE_MAX = 20;
+/** The places that a number has at least if it is held as text. */
+export const TEXT_PLACES = 9;
 export const TEXT_FORM: NumericForm = { isText: true, scale: SCALE_MAX, hasFixedScale: false };
 export const CUT_FORM: NumericForm = { ...TEXT_FORM, isText: false, isCut: true };
 const TOO_MANY_PLACES = `a numeric has more than ${SCALE_MAX} decimal places; round it in the view`;
@@ -53,11 +55,10 @@ export function storedNumeric(column: Value, modifier: number): Value {
   if (modifier < 0) return { ...column, form: TEXT_FORM };
   const [precision, scale] = declaredDigits(modifier);
   if (precision > DIGITS_MAX || scale < 0 || scale > Math.min(precision, SCALE_MAX)) {
-    const trimmed = (sql: string): string =>
-      `regexp_replace(${sql}::VARCHAR, '\\.0*$|(\\.\\d*[1-9])0*$', '\\1')`;
-    const padded = (sql: string): string =>
-      `regexp_replace(${trimmed(sql)}, '^(-?)(\\.|$)', '\\10\\2')`;
-    const sql = column.type.element ? mapList(column.sql, padded) : padded(column.sql);
+    // DuckDB writes a decimal without whole digits as .5
+    const respelled = (sql: string): string =>
+      inOneSpelling(`regexp_replace(${sql}::VARCHAR, '^(-?)\\.', '\\10.')`);
+    const sql = column.type.element ? mapList(column.sql, respelled) : respelled(column.sql);
     return { ...column, sql, form: TEXT_FORM };
   }
   // After a NaN the column is text, and this cast fails.
@@ -70,7 +71,7 @@ export function inForm(value: Value, form: NumericForm): Value {
   const own = formOf(value);
   const convert = (sql: string): string => {
     if (own.isText && form.isText) return sql;
-    if (form.isText) return shortestText(sql, own.scale);
+    if (form.isText) return decimalText(sql, own.scale);
     const cast = `::${duckType(NUMERIC, form)}`;
     if (!own.isText) return sql.endsWith(cast) ? sql : sql + cast;
     const isLong = `strlen(split_part($1, '.', 2)) > ${SCALE_MAX}`;
@@ -80,9 +81,17 @@ export function inForm(value: Value, form: NumericForm): Value {
   return { sql, type: value.type, form };
 }
 
-function shortestText(sql: string, scale: number): string {
+/** A number without an exponent, as a query holds a column without a scale (`sql/read/postgres_values.py`). */
+export function inOneSpelling(text: string): string {
+  const fraction = "rtrim(split_part($1, '.', 2), '0')";
+  const padded = `split_part($1, '.', 1) || '.' || ${fraction} || repeat('0', ${TEXT_PLACES} - strlen(${fraction}))`;
+  return fill(`CASE WHEN suffix($1, 'N') OR suffix($1, 'y') THEN $1 ELSE ${padded} END`, [text]);
+}
+
+function decimalText(sql: string, scale: number): string {
   const text = `${sql}::DECIMAL(${DIGITS_MAX},${scale})::VARCHAR`;
-  return scale === 0 ? text : `rtrim(rtrim(${text}, '0'), '.')`;
+  if (scale > TEXT_PLACES) return inOneSpelling(text);
+  return `(${text} || '${scale === 0 ? '.' : ''}${'0'.repeat(TEXT_PLACES - scale)}')`;
 }
 
 export function asDecimal(value: Value): Value {
@@ -104,7 +113,7 @@ export function commonForm(values: readonly Value[]): NumericForm {
 /** Text that sorts as the number does: its sign, the count of its digits before the point, and all its digits. */
 export function sortKey(text: string): string {
   const whole = "ltrim(split_part($1, '.', 1), '-0')";
-  const digits = `lpad(strlen(${whole})::VARCHAR, 6, '0') || ${whole} || split_part($1, '.', 2)`;
+  const digits = `lpad(strlen(${whole})::VARCHAR, 6, '0') || ${whole} || rtrim(split_part($1, '.', 2), '0')`;
   const negative = `'1' || translate(${digits}, '0123456789', '9876543210') || '~'`;
   const special =
     "WHEN $1 = '-Infinity' THEN '0' WHEN $1 = 'Infinity' THEN '3' WHEN $1 = 'NaN' THEN '4'";
@@ -218,7 +227,10 @@ export function rounded(value: Value, places: number, how = 'round'): Value {
 
 /** DuckDB's own cast of a decimal may be off in the last bit. */
 export function toFloat(value: Value, type: string): string {
-  return `${value.sql}::VARCHAR::${type}`;
+  if (!formOf(value).isText) return `${value.sql}::VARCHAR::${type}`;
+  const float = `$1::${type}`;
+  const isOutside = `(isinf(${float}) OR ${float} = 0) AND regexp_matches($1, '[1-9]')`;
+  return fill(failIf(isOutside, 'a numeric is out of range for a float', float), [value.sql]);
 }
 
 export function fromFloat(sql: string, digits: number): Value {

@@ -62,6 +62,7 @@ export interface Settings {
   readonly encoding: string;
   readonly timeZone: string;
   readonly dateStyle: string;
+  readonly numberLocale: string;
 }
 
 export interface Definitions {
@@ -78,6 +79,7 @@ export interface Definitions {
 const SETTINGS = `SELECT json_build_object(
   'version', current_setting('server_version_num')::int / 10000, 'encoding', current_setting('server_encoding'),
   'timeZone', (SELECT reset_val FROM pg_settings WHERE name = 'TimeZone'),
+  'numberLocale', current_setting('lc_numeric'),
   'dateStyle', (SELECT reset_val FROM pg_settings WHERE name = 'DateStyle')) AS json`;
 
 const RELATIONS = `SELECT json_build_object(

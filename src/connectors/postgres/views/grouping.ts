@@ -204,7 +204,7 @@ function aggregate(node: TreeNode, scope: Scope, layer: Layer): Value {
 export function layered(
   before: Stage,
   compute: (node: TreeNode, scope: Scope, layer: Layer) => Value | undefined,
-): Stage {
+): Stage & { readonly layer: Layer } {
   const layer = new Layer(before.scope.translation.alias());
 
   function computed(node: TreeNode, { clause, tested, subqueryColumns }: Scope): Value | undefined {
@@ -217,20 +217,25 @@ export function layered(
   }
 
   return {
+    layer,
     scope: { ...before.scope, computed },
     from: () => `FROM ${layer.subquery(before.from())}`,
   };
 }
 
 export function windowed(query: TreeNode, before: Stage): Stage {
-  return layered(before, (node, scope, layer) => {
+  // DuckDB refuses a key that may call error(), so the keys are computed first.
+  const keyed = layered(before, () => undefined);
+  return layered(keyed, (node, scope, layer) => {
     if (node.tag !== 'WINDOWFUNC') return undefined;
     const clauses = query.nodes('windowClause');
     const window = present(
       clauses.find((known) => known.number('winref') === node.number('winref')),
       'a window',
     );
-    const over = `${filterOf(node, scope)} OVER (${windowSql(window, query.nodes('targetList'), scope)})`;
+    const keyScope = { ...before.scope, clause: scope.clause };
+    const written = windowSql(window, query.nodes('targetList'), keyScope, keyed.layer);
+    const over = `${filterOf(node, scope)} OVER (${written})`;
     const sorted = (): SortKey[] => {
       readsInOrder(scope, window.has('orderClause'));
       return [];
@@ -245,15 +250,23 @@ export function windowed(query: TreeNode, before: Stage): Stage {
   });
 }
 
-function windowSql(window: TreeNode, targets: readonly TreeNode[], scope: Scope): string {
+function windowSql(
+  window: TreeNode,
+  targets: readonly TreeNode[],
+  scope: Scope,
+  layer: Layer,
+): string {
   const nodeOf = (clause: TreeNode): TreeNode => targetOf(clause, targets).node('expr');
   const partition = window.nodes('partitionClause').map(nodeOf);
-  const keys = partition.map((node) => checkedKey(expression(node, scope), node, scope).sql);
+  const keys = partition.map((node) =>
+    layer.add(checkedKey(expression(node, scope), node, scope).sql),
+  );
   const clauses = window.nodes('orderClause');
   const sorted = clauses.map((clause) => expression(nodeOf(clause), scope));
-  const order = clauses.map((clause, place) =>
-    sortKeyOf(clause, nodeOf(clause), sorted[place], scope),
-  );
+  const order = clauses.map((clause, place) => {
+    const key = sortKeyOf(clause, nodeOf(clause), sorted[place], scope);
+    return { ...key, sql: layer.add(key.sql) };
+  });
   const parts = [
     keys.length > 0 && `PARTITION BY ${keys.join(', ')}`,
     order.length > 0 && `ORDER BY ${orderBy(order)}`,

@@ -5,7 +5,16 @@ import { commonForm, formOf, inForm, sortKey } from './decimals.ts';
 import type { Collation } from './definitions.ts';
 import type { PgType } from './pg-type.ts';
 import { refuse } from './refusal.ts';
-import { duckType, elementOf, isNumeric, literal, mapList, type Value } from './values.ts';
+import {
+  bind,
+  duckType,
+  elementOf,
+  failIf,
+  isNumeric,
+  literal,
+  mapList,
+  type Value,
+} from './values.ts';
 
 const TEXTS = new Set(['text', 'varchar', 'bpchar', 'unknown']);
 /** DuckDB compares these as PostgreSQL does. */
@@ -59,12 +68,11 @@ export function orderKey(value: Value, collation: Collation | undefined): string
 }
 
 function labelPosition(sql: string, name: string, labels: ReadonlyMap<number, string>): string {
-  const positions = [...labels.values()].map(
-    (label, place) => `WHEN ${literal(label)} THEN ${place}`,
-  );
-  const unknown = literal(`the enum ${name} has a label that it lacked when the view was read`);
-  // No label contains a null character.
-  return `CASE coalesce(${sql}, chr(0)) WHEN chr(0) THEN NULL ${positions.join(' ')} ELSE error(${unknown}) END`;
+  const message = `the enum ${name} has a label that it lacked when the view was read`;
+  return bind([sql], (label) => {
+    const position = `list_position(${labelList(labels)}, ${label})`;
+    return failIf(`${label} IS NOT NULL AND ${position} IS NULL`, message, position);
+  });
 }
 
 /** `min` or `max` of a value that may not sort by itself. `choose` applies that function to its operands. */

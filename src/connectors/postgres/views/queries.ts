@@ -98,9 +98,11 @@ function recursion(
   function side(name: string): Rows {
     const { sql, columns } = setOperand(operation.node(name), query, scope);
     const alias = scope.translation.alias();
-    const held = columnsOf(alias, columns).map((column) =>
-      column.form ? inForm(column, TEXT_FORM) : { ...column, width: undefined },
-    );
+    const types = operation.numbers('colTypes').map((oid) => scope.translation.type(oid));
+    const held = columnsOf(alias, columns).map((given, place) => {
+      const column = implicitCast(given, types[place], scope);
+      return column.form ? inForm(column, TEXT_FORM) : { ...column, width: undefined };
+    });
     return { sql: `SELECT ${selectList(held)} FROM (${sql}) AS ${alias}`, columns: held };
   }
 
@@ -202,31 +204,36 @@ function finished(query: TreeNode, stage: Stage, { keepsOrder, isFirstRow }: Que
   const isDistinctOn = query.flag('hasDistinctOn');
   const targets = query.nodes('targetList');
   const shown = targets.filter((target) => !target.flag('resjunk'));
-  const items = shown.map((target) => {
+  const columns = shown.map((target) => {
     const clause = target.has('resname') ? `column ${target.text('resname')}` : '';
     return expression(target.node('expr'), { ...scope, clause });
   });
-  const columns = [...items];
+  const items: Pick<Value, 'sql'>[] = [...columns];
   const alias = translation.alias();
 
-  /** As the outer SELECT sees it. */
-  function columnOf(clause: TreeNode, inner: Scope): [TreeNode, Value] {
+  function keyOf(clause: TreeNode, inner: Scope): [TreeNode, Value] {
     const target = targetOf(clause, targets);
     const node = target.node('expr');
-    const place = shown.includes(target)
-      ? shown.indexOf(target)
-      : items.push(expression(node, inner)) - 1;
-    return [node, heldIn(`${alias}.c${place + 1}`, items[place])];
+    return [node, columns[shown.indexOf(target)] ?? expression(node, inner)];
+  }
+
+  /** The column in which the outer SELECT finds a key. */
+  function selected(sql: string): string {
+    if (!items.some((item) => item.sql === sql)) items.push({ sql });
+    return `${alias}.c${items.findIndex((item) => item.sql === sql) + 1}`;
   }
 
   const keyScope = { ...scope, clause: 'DISTINCT' };
   const keys = query.nodes('distinctClause').map((clause) => {
-    const [node, value] = columnOf(clause, keyScope);
-    return checkedKey(value, node, keyScope).sql;
+    const [node, value] = keyOf(clause, keyScope);
+    return selected(checkedKey(value, node, keyScope).sql);
   });
   const sortScope = { ...scope, clause: 'ORDER BY' };
   const sortKeys = (clauses: readonly TreeNode[]): SortKey[] =>
-    clauses.map((clause) => sortKeyOf(clause, ...columnOf(clause, sortScope), sortScope));
+    clauses.map((clause) => {
+      const key = sortKeyOf(clause, ...keyOf(clause, sortScope), sortScope);
+      return { ...key, sql: selected(key.sql) };
+    });
   const order = isLimited || keepsOrder ? sortKeys(query.nodes('sortClause')) : [];
   // The keys of DISTINCT ON lead ORDER BY, and their own order does not matter.
   const preference = isDistinctOn ? sortKeys(query.nodes('sortClause').slice(keys.length)) : [];
@@ -246,8 +253,8 @@ function finished(query: TreeNode, stage: Stage, { keepsOrder, isFirstRow }: Que
     sql = `SELECT * FROM (${sql}) AS ${alias} QUALIFY row_number() OVER (${window}) = 1`;
   }
   const kept = keepsOrder ? order : [];
-  const selected = selectList([...columnsOf(alias, columns), ...kept]);
-  sql = `SELECT ${selected} FROM (${sql}) AS ${alias}`;
+  const outputs = selectList([...columnsOf(alias, columns), ...kept]);
+  sql = `SELECT ${outputs} FROM (${sql}) AS ${alias}`;
   if (query.number('limitOption') === WITH_TIES && !isFirstRow) {
     if (offset !== undefined || limit === undefined) refuse('WITH TIES beside OFFSET');
     sql += ` QUALIFY rank() OVER (ORDER BY ${orderBy(order)}) <= ${limit}`;

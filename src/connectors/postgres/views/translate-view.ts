@@ -16,7 +16,7 @@ import { type Latitude, type TableSql, Translation } from './scope.ts';
 import { fieldType, heldIn, identifier, type Value, withNumberedVariables } from './values.ts';
 
 /** The major versions whose node trees have been tested. */
-const [VERSION_MIN, VERSION_MAX] = [14, 18];
+const [VERSION_MIN, VERSION_MAX] = [15, 18];
 
 export interface ViewColumn extends Omit<RelationColumn, 'number'> {
   /** The query holds it as it would a table's column that is declared with this type. */

@@ -4,7 +4,7 @@ import type { PgType } from './pg-type.ts';
 
 /** How a `numeric`, or each one in an array, is held (`decimals.ts`). */
 export interface NumericForm {
-  /** Text without trailing zeros, which holds any value. Otherwise it is a DECIMAL with `scale` places. */
+  /** Text in one spelling, which holds any value. Otherwise it is a DECIMAL with `scale` places. */
   readonly isText: boolean;
   readonly scale: number;
   /** Whether PostgreSQL prints each value with `scale` places. */

@@ -19,7 +19,7 @@ export const SCALARS_BY_TOPIC = {
   Numbers: NUMBERS,
   Text: TEXTS,
   Patterns: PATTERNS,
-  'Casts to and from text': { ...PRINTING, ...TO_CHAR },
+  Formatting: { ...PRINTING, ...TO_CHAR },
   'Dates and times': { ...TIMES, ...TIME_FIELDS },
   jsonb: JSONB,
   Arrays: ARRAYS,

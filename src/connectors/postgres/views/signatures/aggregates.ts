@@ -86,11 +86,12 @@ function exactDeviation(call: AggregateCall, isSample: boolean): Value {
   return fromFloat(`sqrt(${toFloat(exactVariance(call, isSample), 'DOUBLE')})`, 17);
 }
 
-/** The last digits depend on the order of the rows, in PostgreSQL too. */
-function ofFloats(name: string, cast = ''): AggregateRule {
+/** The last digits depend on the order of the rows, in PostgreSQL too. So does whether a square overflows. */
+function floatSpread(name: string): AggregateRule {
   return ({ aggregate, args: [{ sql }], translation }) => {
     translation.latitudes.add('float');
-    return aggregate(name, [`${sql}::DOUBLE`]) + cast;
+    const checked = failIf('NOT abs($1) < 1e150', 'value out of range for a variance', '$1');
+    return aggregate(name, [fill(checked, [`${sql}::DOUBLE`])]);
   };
 }
 
@@ -191,8 +192,8 @@ for (const suffix of ['', '_samp', '_pop']) {
     AGGREGATE_RULES[`${deviation}(${type})`] = (call) => exactDeviation(call, isSample);
   }
   for (const type of FLOATS) {
-    AGGREGATE_RULES[`${variance}(${type})`] = ofFloats(variance);
-    AGGREGATE_RULES[`${deviation}(${type})`] = ofFloats(deviation);
+    AGGREGATE_RULES[`${variance}(${type})`] = floatSpread(variance);
+    AGGREGATE_RULES[`${deviation}(${type})`] = floatSpread(deviation);
   }
 }
 

@@ -5,7 +5,15 @@
  * character, which no `jsonb` contains, and is unwrapped afterwards.
  */
 import { type Jsonb, jsonbText } from '../datums.ts';
-import { asDecimal, formOf, numeric, rounded, TEXT_FORM, toFloat } from '../decimals.ts';
+import {
+  asDecimal,
+  formOf,
+  inOneSpelling,
+  numeric,
+  rounded,
+  TEXT_FORM,
+  toFloat,
+} from '../decimals.ts';
 import { refuse } from '../refusal.ts';
 import {
   bind,
@@ -53,7 +61,7 @@ export function jsonbToText(json: string): string {
 /** What `->>` gives for a wrapped value. */
 function asText(json: string): string {
   return bind([json], (item) => {
-    const scalar = `ltrim(json_extract_string(${item}, '$'), chr(0))`;
+    const scalar = `regexp_replace(json_extract_string(${item}, '$'), '^\\x00', '')`;
     return `CASE WHEN json_type(${item}) IN ('OBJECT', 'ARRAY') THEN ${spaced(item)} ELSE ${scalar} END`;
   });
 }
@@ -159,13 +167,9 @@ function requiring(kind: string, json: string, result: (json: string) => string)
 }
 
 function number({ args: [json] }: Call): Value {
-  const digits = `regexp_replace(trim($1::VARCHAR), '\\.0*$|(\\.\\d*[1-9])0*$', '\\1')`;
-  return numeric(
-    fill(failIf("NOT regexp_matches($1::VARCHAR, '^ *-?\\d')", 'a jsonb is not a number', digits), [
-      json.sql,
-    ]),
-    TEXT_FORM,
-  );
+  const isOther = "NOT regexp_matches($1::VARCHAR, '^ *-?\\d')";
+  const digits = fill(failIf(isOther, 'a jsonb is not a number', 'trim($1::VARCHAR)'), [json.sql]);
+  return numeric(inOneSpelling(digits), TEXT_FORM);
 }
 
 /** `to_jsonb`, as text. NULL stays NULL. */

@@ -109,11 +109,12 @@ function replace(call: Call): string {
   return `regexp_replace(${call.args[0].sql}, ${source}, ${literal(replacement)}${flags.includes('g') ? ", 'g'" : ''})`;
 }
 
-/** No text in PostgreSQL has a null character, so it can mark the separators. */
 export function splitByPattern(call: Call): string {
   const { source } = linearPattern(call);
   requireProgress(call);
-  return `string_split(regexp_replace(${call.args[0].sql}, ${source}, chr(0), 'g'), chr(0))`;
+  // DuckDB would find the start of the text again after each separator.
+  if (/(?<!\[)\^/.test(source)) refuse('splitting by a regular expression with ^');
+  return `string_split_regex(${call.args[0].sql}, ${source})`;
 }
 
 export const PATTERNS: Rules = {

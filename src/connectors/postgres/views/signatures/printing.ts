@@ -1,6 +1,6 @@
 /** Casts to and from text. A key such as `int4::text` stands for one that PostgreSQL makes by printing and parsing. */
 import { constantOf } from '../constants.ts';
-import { formOf, numeric, TEXT_FORM } from '../decimals.ts';
+import { formOf, inOneSpelling, numeric, TEXT_FORM } from '../decimals.ts';
 import { labelList } from '../ordering.ts';
 import { refuse } from '../refusal.ts';
 import type { Translation } from '../scope.ts';
@@ -49,13 +49,11 @@ function parsed(pattern: string, convert = (call: Call) => `$1::${duckType(call.
   };
 }
 
-const SHORTEST_NUMBER =
-  "regexp_replace(regexp_replace($1, '^\\+?(-?)0*(\\d)', '\\1\\2'), '\\.0*$|(\\.\\d*[1-9])0*$', '\\1')";
-const textToNumeric = (call: Call): Value =>
-  numeric(
-    parsed('[+-]?\\d+(?:\\.\\d*)?', () => `regexp_replace(${SHORTEST_NUMBER}, '^-0$', '0')`)(call),
-    TEXT_FORM,
-  );
+function textToNumeric(call: Call): Value {
+  const unsigned =
+    "regexp_replace(regexp_replace($1, '^\\+?(-?)0*(\\d)', '\\1\\2'), '^-(0[.0]*)$', '\\1')";
+  return numeric(inOneSpelling(parsed('[+-]?\\d+(?:\\.\\d*)?', () => unsigned)(call)), TEXT_FORM);
+}
 
 const print: Rule = ({ args, translation }) => printed(args[0], translation);
 const PRINTED = [...INTEGERS, 'anyenum', 'date', 'jsonb', 'numeric', 'time', 'timestamp', 'uuid'];

@@ -1,4 +1,4 @@
-/** The common patterns of `to_char`. None depends on a locale. */
+/** The common patterns of `to_char`. */
 import { fromInteger, rounded, SCALE_MAX, unscaled } from '../decimals.ts';
 import { refuse } from '../refusal.ts';
 import { bind, literal } from '../values.ts';
@@ -41,6 +41,8 @@ const KEYWORDS = [...Object.keys(NUMBERS), ...Object.keys(NAMES)].sort(
 /** Keywords of PostgreSQL that begin with one of ours. */
 const LONGER = 'SSSS|YYY(?!Y)|IDDD|Y,YYY';
 const TIME_TOKEN = new RegExp(`"[^"\\\\]*"|(?:FM)?(?:${LONGER}|${KEYWORDS.join('|')})|.`, 'gis');
+/** In these, D is a point and G a comma. */
+const POINT_LOCALES = /^(?:C|POSIX|en_US|en_GB)(?:\.|$)/;
 const NUMBER_PATTERN = /^(FM|fm)?([$€£#]*)([09]{1,3}(?:,[09]{3})+|[09]+)(?:\.([09]+))?([% ]*)$/;
 
 function timeField(token: string, time: string): string {
@@ -77,10 +79,12 @@ function formatTime({ args: [time, pattern], translation }: Call): string {
   });
 }
 
-function formatNumber({ args: [value, pattern] }: Call): string {
+function formatNumber({ args: [value, pattern], translation }: Call): string {
   const text = constantText(pattern, 'the pattern of to_char()');
+  const hasPoint = POINT_LOCALES.test(translation.definitions.settings.numberLocale);
+  const plain = hasPoint ? text.replace('D', '.').replaceAll('G', ',') : text;
   const [, fillMode, prefix, wholePattern, fractionPattern = '', suffix] =
-    NUMBER_PATTERN.exec(text) ?? refuse(`the pattern ${text} of to_char()`);
+    NUMBER_PATTERN.exec(plain) ?? refuse(`the pattern ${text} of to_char()`);
   const places = fractionPattern.length;
   if (places > SCALE_MAX) refuse(`more than ${SCALE_MAX} decimal places`);
   const wholeDigits = wholePattern.replaceAll(',', '');
