@@ -273,6 +273,14 @@ class _Marking:
         raise self._error(_FALLS, place)
 
     def _is_midnight(self, time: Tree) -> bool:
+        # A followed view names its zone, so its midnight passes through an instant and back to local time.
+        if function_name(time) == 'timezone' and len(arguments(time)) == 2:
+            zone, instant = arguments(time)
+            is_named = function_name(instant) == 'timezone' and is_constant(zone)
+            if is_named and constant_of(arguments(instant)[0]) == constant_of(zone):
+                return self._is_midnight(arguments(instant)[-1])
+        if time['class'] == 'CAST' and self._syntax.evaluate(f'typeof({self._sample(time)})') == 'TIMESTAMP':
+            return self._is_midnight(time['child'])
         if function_name(time) in ('date_trunc', 'datetrunc'):
             return is_whole_days(self._syntax, arguments(time)[0])
         return self._syntax.evaluate(f'typeof({self._sample(time)})') == 'DATE'
