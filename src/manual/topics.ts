@@ -54,6 +54,7 @@ export const groups = {
   Reference: {
     'sql-reference': 'statements, table functions, type inference and limits',
     'postgres-reference': 'options, requirements, transactions, migrations and mirrors',
+    'postgres-views': 'the SQL that a followed view may contain, and its digits',
     api: 'the Python package, with every parameter',
     commands: 'commands, options, environment variables and exit codes',
     errors: 'the code and the message of every error',

@@ -1,0 +1,62 @@
+/** The main program of `scripts/soak-views.mjs`. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { PostgresServer } from '../server.ts';
+import { inDatabase, LOCALES, trySignatures } from './databases.ts';
+import { type Outcome, tryScript } from './script-trial.ts';
+import { CASES } from './signature-cases.ts';
+
+function counted(names: readonly string[]): string[] {
+  const groups = [...Map.groupBy(names, (name) => name)].sort(
+    ([, left], [, right]) => right.length - left.length,
+  );
+  return groups.map(([name, members]) => `${members.length} ${name}`);
+}
+
+function summary(outcomes: readonly Outcome[]): string {
+  const traits = outcomes.flatMap(({ kind, isWhole, hasRows }) => [
+    kind,
+    ...(isWhole ? ['(recomputed whole)'] : []),
+    ...(hasRows === false ? ['(without rows)'] : []),
+  ]);
+  return counted(traits).join(', ');
+}
+
+function show({ kind, statement, details }: Outcome): void {
+  if (kind !== 'failed' && kind !== 'different' && kind !== 'undetermined') return;
+  console.log(
+    `${kind}: ${statement.replace(/\s+/g, ' ').slice(0, 400)}\n    ${details.join(' ').slice(0, 400)}`,
+  );
+}
+
+async function tryFolder(port: number, locale: string, folder: string): Promise<boolean> {
+  const outcomes: Outcome[] = [];
+  for (const file of readdirSync(folder).filter((name) => name.endsWith('.sql'))) {
+    const script = readFileSync(join(folder, file), 'utf8');
+    const found = await inDatabase(port, locale, (comparer) => tryScript(comparer, script, show));
+    console.log(`${file}: ${summary(found)}`);
+    outcomes.push(...found);
+  }
+  const causes = outcomes
+    .filter(({ kind }) => kind === 'refused')
+    .flatMap(({ details }) => [...new Set(details)]);
+  console.log(`Refusals:\n  ${counted(causes).join('\n  ')}\nIn all: ${summary(outcomes)}`);
+  return outcomes.every(({ kind }) => kind !== 'different');
+}
+
+const [folder, pattern = '', seed = '0'] = process.argv.slice(2);
+const locale = LOCALES[(process.env.VIEW_LOCALE ?? 'c') as keyof typeof LOCALES];
+const server = new PostgresServer();
+await server.start();
+try {
+  if (folder === '--signatures') {
+    const cases = CASES.filter(({ signature }) => new RegExp(pattern).test(signature));
+    const problems = await trySignatures(server.port, locale, cases, Number(seed), console.log);
+    console.log(`${cases.length} cases, ${problems.length} problems`);
+    process.exitCode = Number(problems.length > 0);
+  } else {
+    process.exitCode = Number(!(await tryFolder(server.port, locale, folder)));
+  }
+} finally {
+  await server.remove();
+}

@@ -1,0 +1,91 @@
+/** Translated views against a real PostgreSQL. `npm run soak:views -- --signatures` runs all cases of all signatures. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { ViewRefusal } from '../../../../src/connectors/postgres/views/refusal.ts';
+import { testUnless } from '../../../helpers/skip.ts';
+import { PostgresServer, postgresMissing } from '../server.ts';
+import { acceptedTable } from './accepted-table.ts';
+import { inDatabase, LOCALES, trySignatures } from './databases.ts';
+import { tryScript } from './script-trial.ts';
+import { CASES } from './signature-cases.ts';
+
+const server = new PostgresServer();
+const SERIAL = { isSerial: true };
+
+test.before(() => (postgresMissing === null ? server.start() : undefined));
+test.after.always(() => server.remove());
+
+test('the manual lists the accepted functions', (t) => {
+  const page = readFileSync(
+    join(import.meta.dirname, '../../../../src/manual/postgres-views.md'),
+    'utf8',
+  );
+  t.true(page.includes(acceptedTable()), 'paste the output of accepted-table.ts');
+});
+
+testUnless(
+  postgresMissing,
+  "integer division and averages have PostgreSQL's values and errors",
+  async (t) => {
+    const cases = CASES.filter(({ signature }) =>
+      ['/(int4,int4)', 'avg(int4)'].includes(signature),
+    );
+    t.is(cases.length, 2);
+    t.deepEqual(await trySignatures(server.port, LOCALES.c, cases), []);
+  },
+  SERIAL,
+);
+
+testUnless(
+  postgresMissing,
+  'a refusal names each problem and its place',
+  async (t) => {
+    const refusal = await inDatabase(server.port, LOCALES.icu, async (comparer) => {
+      await comparer.query(`
+      CREATE TABLE people (id int PRIMARY KEY, name text);
+      CREATE FUNCTION doubled(n int) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 2 * n; END';
+      CREATE VIEW drawn AS SELECT * FROM people WHERE random() < 0.5;
+      CREATE VIEW report AS SELECT doubled(id), min(name) AS first, now() AS at FROM drawn GROUP BY id`);
+      return t.throwsAsync(comparer.translate('report'), { instanceOf: ViewRefusal });
+    });
+    t.deepEqual(refusal.message.split('\n  ').slice(1), [
+      'in WHERE of view public.drawn: the function random()',
+      'in column doubled of view public.report: the function public.doubled(int4), which is written in plpgsql',
+      'in column first of view public.report: the order of text in the collation en-US; add COLLATE "C"',
+      "in column at of view public.report: the current time, other than in a comparison such as ts > now() - interval '1 day'",
+    ]);
+  },
+  SERIAL,
+);
+
+testUnless(
+  postgresMissing,
+  "each form of a query has PostgreSQL's rows while its tables change @long",
+  async (t) => {
+    const script = readFileSync(join(import.meta.dirname, 'shapes.sql'), 'utf8');
+    const outcomes = await inDatabase(server.port, LOCALES.c, (comparer) =>
+      tryScript(comparer, script),
+    );
+    t.deepEqual(
+      outcomes.filter(({ kind, hasRows }) => kind !== 'equal' || !hasRows),
+      [],
+    );
+    t.deepEqual(
+      outcomes.filter(({ isWhole, statement }) => isWhole && !statement.includes('RECURSIVE')),
+      [],
+    );
+    t.deepEqual(outcomes[0].key, ['id']);
+  },
+  SERIAL,
+);
+
+testUnless(
+  postgresMissing,
+  "a sample of the signatures has PostgreSQL's values and errors @long",
+  async (t) => {
+    const cases = CASES.filter((_, place) => place % 12 === 0);
+    t.deepEqual(await trySignatures(server.port, LOCALES.c, cases), []);
+  },
+  SERIAL,
+);
