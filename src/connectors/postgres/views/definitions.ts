@@ -23,6 +23,8 @@ export interface Relation {
   readonly kind: string;
   /** Inheritance children, other than partitions. */
   readonly hasChildren: boolean;
+  /** The OIDs of the partitioned tables above it. */
+  readonly ancestors: readonly number[];
   readonly hasRowSecurity: boolean;
   readonly columns: readonly RelationColumn[];
   /** The query of a view. */
@@ -85,6 +87,7 @@ const SETTINGS = `SELECT json_build_object(
 const RELATIONS = `SELECT json_build_object(
   'oid', c.oid::bigint, 'schema', nspname, 'table', relname, 'kind', relkind, 'hasRowSecurity', relrowsecurity,
   'hasChildren', relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid),
+  'ancestors', ARRAY(SELECT relid::oid::bigint FROM pg_partition_ancestors(c.oid) WHERE relid <> c.oid),
   'columns', ARRAY(
     SELECT json_build_object('number', attnum, 'name', attname, 'type', atttypid::bigint, 'modifier', atttypmod,
       'sqlType', format_type(atttypid, atttypmod))

@@ -112,6 +112,14 @@ function translated(
       names.size === 0 ? 'a result without columns' : 'columns whose names differ only in case';
     translation.problems.push({ what, place: `view ${name}` });
   }
+  for (const relation of translation.tables.keys()) {
+    const { schema, table, ancestors } = relationOf(relation);
+    // A publication sends a change under only one name, so the two would need separate slots.
+    if (ancestors.some((ancestor) => translation.tables.has(ancestor))) {
+      const what = `the partition ${schema}.${table} beside its partitioned table`;
+      translation.problems.push({ what, place: `view ${name}` });
+    }
+  }
   if (translation.problems.length > 0) throw new ViewRefusal(name, translation.problems);
 
   const items = view.columns.map(

@@ -46,7 +46,7 @@ export function trySignatures(
       const found = await trial
         .run(tried)
         .catch((error) => [`${tried.signature}: ${tried.expression}: ${error}`]);
-      found.forEach(report);
+      for (const problem of found) report(problem);
       problems.push(...found);
     }
     return problems;

@@ -41,4 +41,4 @@ SELECT id, CASE state WHEN 'new' THEN 1 WHEN 'paid' THEN price END AS due, nulli
 SELECT id, code, code = 'Ab c ' AS is_first, city::char(2) AS short, id::char(3) || '.' AS number FROM shops;
 SELECT id FROM sales WHERE n <> 3 AND 12 / (n - 3) > 1 AND CASE WHEN shop = 2 THEN true ELSE price / (shop - 2) > 0 END;
 SELECT id FROM sales WHERE at < now() - interval '1 day' AND day < current_date - 7 AND at <= date_trunc('month', current_date) - interval '1 month'
-  AND extract(year FROM day) < extract(year FROM now()) AND day < current_date - interval '1 year';
+  AND day < current_date - interval '1 year';

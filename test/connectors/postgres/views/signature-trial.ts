@@ -85,7 +85,7 @@ export class SignatureTrial {
     try {
       const problems = [
         ...(await this.#checkBinding(tried)),
-        ...(await this.#compare(table, await this.#comparer.translate('tried'))),
+        ...(await this.#compare(tried, table, await this.#comparer.translate('tried'))),
       ];
       return problems
         .slice(0, 4)
@@ -114,7 +114,7 @@ export class SignatureTrial {
     return found.length === 1 ? [] : ['the case does not use this signature'];
   }
 
-  async #compare(table: string, view: TranslatedView): Promise<string[]> {
+  async #compare(tried: Case, table: string, view: TranslatedView): Promise<string[]> {
     const comparer = this.#comparer;
     const inputs = Map.groupBy(await comparer.records(view.tables[0]), (line) =>
       Number(/\d+/.exec(line)?.[0]),
@@ -157,7 +157,10 @@ export class SignatureTrial {
     const expected = await comparer.expected(view, `tried WHERE id = ANY ('{${succeeding}}')`);
     const lines = answer.rows.filter((line) => succeeding.includes(Number(/\d+/.exec(line)?.[0])));
     const actual = await comparer.actual(view, 'tried', lines);
+    // The manual promises only 16 digits for a variance of values without a declared scale.
+    const isUnscaledVariance = tried.signature.startsWith('var') && tried.columns[0] === 'numeric';
     const needsAllDigits = ([id, result]: (string | null)[]): boolean =>
+      !isUnscaledVariance &&
       !isExtreme(Number(id)) &&
       Math.abs(Number(result)) >= EXACT_QUOTIENT_MIN &&
       !view.latitudes.includes('float');

@@ -61,6 +61,22 @@ testUnless(
 
 testUnless(
   postgresMissing,
+  'a view of both a partition and its partitioned table is refused',
+  async (t) => {
+    const refusal = await inDatabase(server.port, LOCALES.c, async (comparer) => {
+      await comparer.query(`
+      CREATE TABLE sales (id int PRIMARY KEY) PARTITION BY RANGE (id);
+      CREATE TABLE early PARTITION OF sales FOR VALUES FROM (0) TO (100);
+      CREATE VIEW later AS SELECT id FROM sales EXCEPT SELECT id FROM early`);
+      return t.throwsAsync(comparer.translate('later'), { instanceOf: ViewRefusal });
+    });
+    t.regex(refusal.message, /the partition public\.early beside its partitioned table/);
+  },
+  SERIAL,
+);
+
+testUnless(
+  postgresMissing,
   "each form of a query has PostgreSQL's rows while its tables change @long",
   async (t) => {
     const script = readFileSync(join(import.meta.dirname, 'shapes.sql'), 'utf8');

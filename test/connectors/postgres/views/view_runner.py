@@ -1,4 +1,4 @@
-"""Runs translated views through the incremental compiler, for `comparer.ts`. Each request and answer is a line of JSON."""
+"""Runs translated views through the incremental compiler, for `comparer.ts`. Requests and answers are JSON Lines."""
 
 import json
 import sys
@@ -22,7 +22,8 @@ def compiled(request, is_changing):
     tables = {name: table_of(spec, is_changing) for name, spec in request['tables'].items()}
     tables[VIEW] = table_of(request['result'], False)
     # The job's own zone must not matter.
-    return compile_query(f'CREATE FOLLOWED VIEW {VIEW} AS {request["sql"]};\nFROM {VIEW}', tables, time_zone='Asia/Tokyo')
+    script = f'CREATE FOLLOWED VIEW {VIEW} AS {request["sql"]};\nFROM {VIEW}'
+    return compile_query(script, tables, time_zone='Asia/Tokyo')
 
 
 def encoded(lines):
@@ -95,6 +96,6 @@ for line in sys.stdin:
         answer = {'start': start, 'change': change, 'evaluate': evaluate}[asked['action']](asked)
     except SqlError as failure:
         answer = {'error': str(failure)}
-    except Exception:  # noqa: BLE001 (the caller reports it, and goes on with the next view)
+    except Exception:  # the caller reports it, and continues with the next view
         answer = {'error': f'crash: {traceback.format_exc()}'}
     print(json.dumps(answer), flush=True)

@@ -145,10 +145,11 @@ export const NUMBERS: Rules = {
   'sqrt(float8)': failIf('$1 < 0', 'cannot take square root of a negative number', 'sqrt($1)'),
   'numeric(float4)': floatToNumeric(6),
   'numeric(float8)': floatToNumeric(15),
-  ...each(
-    FLOATS.map((type) => `${type}(numeric)`),
-    ({ args, type }) => toFloat(args[0], duckType(type)),
-  ),
+  'float4(numeric)': ({ args, type }) => toFloat(args[0], duckType(type)),
+  // The fraction in percentile_cont(0.5) is such a cast, and must stay a constant.
+  'float8(numeric)': ({ args: [value], type }) => {
+    return { sql: toFloat(value, duckType(type)), type, constant: value.constant };
+  },
 
   '+(numeric,numeric)': ({ args }) => combine('+', args[0], args[1]),
   '-(numeric,numeric)': ({ args }) => combine('-', args[0], args[1]),
@@ -189,7 +190,10 @@ for (const integer of INTEGERS) {
   NUMBERS[`${integer}(numeric)`] = ({ args, type }) =>
     `${rounded(args[0], 0).sql}::${duckType(type)}`;
   for (const float of FLOATS) {
-    NUMBERS[`${float}(${integer})`] = (call) => filled(`$1::${duckType(call.type)}`, call);
+    NUMBERS[`${float}(${integer})`] = (call) => {
+      const { args, type } = call;
+      return { sql: filled(`$1::${duckType(type)}`, call), type, constant: args[0].constant };
+    };
     NUMBERS[`${integer}(${float})`] = (call) => filled(`$1::${duckType(call.type)}`, call);
   }
 }
