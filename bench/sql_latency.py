@@ -20,6 +20,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
 
+from timed_jobs import without_rest
+
 QUERY = "SELECT account, count(*) AS n, sum(cents) AS total FROM 'in.jsonl' GROUP BY 1"
 WARM_UP_SAMPLES = 10
 POLL_SECONDS = 0.001
@@ -74,6 +76,7 @@ def main() -> None:
     parser.add_argument('--upserts', action='store_true', help='a row replaces that of its key instead of adding to it')
     options = parser.parse_args()
     command = [options.executable, 'sql', QUERY, '--follow', '--to', 'out.jsonl', '--data', 'data', '--quiet']
+    command += without_rest(options.executable)
     with tempfile.TemporaryDirectory(prefix='rainstorm-sql-') as name:
         with open(Path(name, 'in.jsonl'), 'w') as file:
             file.writelines(row(key, 1) for key in range(options.keys))

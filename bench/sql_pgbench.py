@@ -20,7 +20,7 @@ from typing import Any
 
 import psycopg  # type: ignore[import-not-found]
 from tables import server
-from timed_jobs import parser_with_executable
+from timed_jobs import parser_with_executable, without_rest
 
 POLL_SECONDS = 0.002
 VIEWS = {
@@ -78,7 +78,8 @@ def measure(options: argparse.Namespace, folder: Path) -> None:
     (folder / 'views.sql').write_text(script(url))
     with psycopg.connect(url, autocommit=True) as database:
         database.execute('INSERT INTO pgbench_accounts VALUES (0, 0, 0); CHECKPOINT')
-        with subprocess.Popen([options.executable, 'run', 'views.sql', '--follow', '--quiet'], cwd=folder) as job:
+        command = [options.executable, 'run', 'views.sql', '--follow', '--quiet', *without_rest(options.executable)]
+        with subprocess.Popen(command, cwd=folder) as job:
             try:
                 probe(database, job)
                 times, rate = under_load(options, url, database, job)

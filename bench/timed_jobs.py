@@ -14,6 +14,12 @@ from pathlib import Path
 POLL_SECONDS = 0.1
 
 
+def without_rest(executable: str) -> list[str]:
+    """The options with which a query flushes each change at once. Earlier releases always do."""
+    usage = subprocess.run([executable, 'run', '--help'], capture_output=True, text=True, check=True).stdout
+    return ['--freshness', '0'] if '--freshness' in usage else []
+
+
 def parser_with_executable(description: str | None) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('executable', type=os.path.abspath)

@@ -110,6 +110,8 @@ async function ava({ half, patterns, flags }, runningGates) {
       cwd: root,
       env: withPython(join(folder, 'python'), {
         ...SELDOM,
+        // Most tests wait for the result of each change. Those of freshness and of earlier releases remove this.
+        RAINSTORM_FRESHNESS: process.env.RAINSTORM_FRESHNESS ?? '0',
         RAINSTORM_TEST_EVENTS: events,
         RAINSTORM_TEST_PROGRAM: program,
         ...sources,

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import {
   decodeJobSpec,
+  FRESHNESS_MS_MAX,
   type JobSettings,
   type JobSpec,
   jobSettingsSchema,
@@ -160,6 +161,9 @@ export interface UpdateRequest extends Pick<SubmitRequest, 'replaceRows' | 'dryR
   readonly keepState?: true | undefined;
   /** keep the delivered results, and apply the edited queries to the rest of the input */
   readonly fromNow?: true | undefined;
+  readonly freshnessMs?: number | undefined;
+  /** change only the freshness, and look at no code */
+  readonly keepsCode?: true | undefined;
 }
 
 export interface Updated {
@@ -293,6 +297,8 @@ const updateRequest = z.strictObject({
   dryRun: z.literal(true).optional(),
   rebuild: z.literal(true).optional(),
   fromNow: z.literal(true).optional(),
+  freshnessMs: z.int().min(0).max(FRESHNESS_MS_MAX).optional(),
+  keepsCode: z.literal(true).optional(),
   keepState: z.literal(true).optional(),
 });
 

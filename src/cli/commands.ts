@@ -96,6 +96,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
       'args',
       'env',
       'follow',
+      'freshness',
       'key',
       'changes',
       'emit',

@@ -1,6 +1,7 @@
-/** `--args` and `--env`. */
+/** `--args`, `--env` and `--freshness`. */
 import { fault } from '../core/index.ts';
 import {
+  checkedFreshness,
   type JobSettings,
   NO_ARGUMENTS_VARIABLE,
   refusePassword,
@@ -21,6 +22,11 @@ export function settingsOf({ args, env }: Pick<Flags, 'args' | 'env'>): JobSetti
     ...variables,
     ...(args === '' && { env: { ...variables.env, [NO_ARGUMENTS_VARIABLE]: 'given' } }),
   };
+}
+
+/** @throws USAGE */
+export function freshnessOf({ freshness }: Pick<Flags, 'freshness'>): { freshnessMs?: number } {
+  return freshness === undefined ? {} : { freshnessMs: checkedFreshness(freshness, '--freshness') };
 }
 
 function argumentsOf(text: string): string[] {

@@ -51,6 +51,10 @@ export const options = {
   rebuild: flag('--rebuild', 'compute the results of a query again, in a new version'),
   fromNow: flag('--from-now', 'keep the delivered results, and apply an edited query from now on'),
   keepState: flag('--keep-state', 'do not rebuild an edited job; rows of the old steps stay'),
+  freshness: text(
+    '--freshness DURATION',
+    'how far query results may trail their input (default 1s)',
+  ),
   now: flag('--now', 'cancel immediately, without finishing in-flight records'),
   stop: flag('--stop', 'end the job at the savepoint, so that a restored job repeats nothing'),
   detach: flag('--detach', 'submit the job, print its id and exit'),

@@ -26,7 +26,7 @@ import type { CommandLine } from './command-line.ts';
 import { targetOf } from './commands/reach.ts';
 import { printDryRun } from './dry-run.ts';
 import { type Io, write } from './io.ts';
-import { settingsOf } from './job-settings.ts';
+import { freshnessOf, settingsOf } from './job-settings.ts';
 import { LocalRun } from './local-run.ts';
 import type { Flags } from './options.ts';
 import { previewRun } from './preview-run.ts';
@@ -76,7 +76,11 @@ export async function withJob<T>(
   use: (spec: JobSpec) => Promise<T>,
 ): Promise<T> {
   const { name, strict } = line.flags;
-  const own = { ...(await readSpec(line, io)), ...(strict && { strict }) };
+  const own = {
+    ...(await readSpec(line, io)),
+    ...(strict && { strict }),
+    ...freshnessOf(line.flags),
+  };
   if (name !== undefined) return use(withName(own, name));
   return use(own).catch((error: unknown) => {
     // `rainstorm sql` derives another name from other types.

@@ -112,6 +112,15 @@ export interface SourceEnd {
   readonly isExact?: boolean | undefined;
 }
 
+/** What a server has sent to a source, which keeps it until it is taken. */
+export interface SourceIntake {
+  /** Since the connection was opened. */
+  readonly receivedBytes: number;
+  readonly waitingBytes: number;
+  /** The wall time at which the oldest waiting change was committed; absent if none is waiting. */
+  readonly oldestCommitAt: number | undefined;
+}
+
 export interface Source {
   /** What people call it. */
   readonly name: string;
@@ -129,6 +138,8 @@ export interface Source {
    * that. Silence is measured only up to this time. Absent if each `take` looks.
    */
   readonly checkedAt?: number | undefined;
+  /** Only of a source that can be left unread for a while, without any effect on its records or its server. */
+  readonly intake?: SourceIntake | undefined;
   /** False while the stream must not be ended, because its reader needs more. */
   readonly canEnd?: boolean;
   /** True if `position` is inside a transaction that the source has committed. The rest follows without delay. */

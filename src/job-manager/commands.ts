@@ -34,6 +34,7 @@ import { checkSpec } from './resolve/check-spec.ts';
 import { followMove, type MovedJobOptions } from './resume/moved-job.ts';
 import { destinationTaken, KnownJobs } from './runs/known-jobs.ts';
 import { isOutdated } from './runs/script-versions.ts';
+import { storeFreshness } from './stored/job-freshness.ts';
 import { forgetUnreadable } from './stored/unreadable-jobs.ts';
 
 const SUPERSEDED = discarded('the job was edited again');
@@ -54,9 +55,9 @@ export class Commands {
   async submit({ retry, ...request }: SubmitRequest): Promise<Submitted> {
     const { fs, random } = this.#options;
     const { id = randomId(random), restart } = request;
-    const tagged = tagConnectors(request.spec);
+    const { freshnessMs, ...tagged } = tagConnectors(request.spec);
     const spec = restart ? tagged : await withStoredStageName(this.#options, tagged);
-    const command: Command = { ...request, verb: 'run', id, spec };
+    const command: Command = { ...request, verb: 'run', id, spec, freshnessMs };
     const { jobs } = await confirmLeadership(this.#options);
     let submitted: Submitted = { kind: 'new', job: id }; // (2)
     if (!jobs.has(id) && retry !== undefined) return this.#retry({ ...request, id }, retry);
@@ -74,6 +75,7 @@ export class Commands {
     const { known, versions } = this.#options;
     const { jobs } = await confirmLeadership(this.#options);
     await versions.settle();
+    if (request.keepsCode) return this.#changeFreshness(request);
     const done: Submitted = jobs.has(request.id)
       ? { kind: 'new', job: request.id } // (2)
       : await this.carryOut({ ...request, verb: 'update' });
@@ -81,6 +83,15 @@ export class Commands {
       return { job: done.job, revision: 0, notes: [], dryRun: done.dryRun };
     const revision = known.planOf(done.job).spec.code?.revision ?? 1;
     return { job: done.job, revision, notes: ('notes' in done && done.notes) || [] };
+  }
+
+  /** The tasks keep running, and so does a version that is being built. */
+  async #changeFreshness({ job: name, freshnessMs }: UpdateRequest): Promise<Updated> {
+    const { fs, known } = this.#options;
+    const { job } = known.find(name);
+    for (const view of [{ job }, ...known.pending(job)])
+      await storeFreshness(fs, view.job, freshnessMs);
+    return { job, revision: known.planOf(job).spec.code?.revision ?? 1, notes: [] };
   }
 
   async carryOut(command: Command): Promise<Submitted> {

@@ -255,7 +255,7 @@ export class JobManager implements JobService {
   }
 
   /** The id of the job that `submit` would resume for `spec` without further options; null for a new one. */
-  async unfinished(given: JobSpec): Promise<string | null> {
+  async unfinished({ freshnessMs: _, ...given }: JobSpec): Promise<string | null> {
     const spec = await withStoredStageName(this.#parts, given);
     const before = this.#known.unfinished(spec);
     if (before === null || before.fingerprint === specFingerprint(spec)) return before?.job ?? null;

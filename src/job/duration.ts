@@ -20,3 +20,12 @@ export function formatDuration(ms: number): string {
   }
   return `${ms}ms`;
 }
+
+export const FRESHNESS_MS_MAX = 3_600_000;
+export const FRESHNESS_RULE = '0, or a duration of up to 1h such as 500ms, 10s or 2m';
+
+/** The milliseconds of `text`; null if it breaks `FRESHNESS_RULE`. */
+export function parseFreshness(text: string): number | null {
+  const ms = text === '0' ? 0 : parseDuration(text);
+  return ms !== null && ms <= FRESHNESS_MS_MAX ? ms : null;
+}

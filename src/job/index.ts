@@ -5,6 +5,8 @@
  *   const plan = planJob(id, spec);
  *   for (const stage of topologicalOrder(plan)) start(tasksOf(plan, stage));   // sources first
  */
+
+export { canonicalJson } from './canonical-json.ts';
 export { clusterName, clusterSpec } from './cluster-spec.ts';
 export { commitGroupOf, sinkNumber, whyCommittedApart, withCommitGroups } from './commit-groups.ts';
 export {
@@ -40,7 +42,7 @@ export {
   traceLines,
   withReachedState,
 } from './dead-letter.ts';
-export { formatDuration, parseDuration } from './duration.ts';
+export { FRESHNESS_MS_MAX, formatDuration, parseDuration } from './duration.ts';
 export { headlineOf } from './exception-line.ts';
 export type { Guarantees } from './explain-plan.ts';
 export {
@@ -64,6 +66,14 @@ export {
   withPythonApi,
 } from './features.ts';
 export { type StoredView, toleranceOf, viewsOf } from './followed-views.ts';
+export {
+  checkedFreshness,
+  defaultFreshness,
+  dependsOnArrivalOrder,
+  freshnessFileName,
+  queryStagesOf,
+  readFreshness,
+} from './freshness.ts';
 export { isHeldBehindStage } from './held-queries.ts';
 export { type JobCode, nextCode } from './job-code.ts';
 export {
@@ -177,7 +187,6 @@ export {
 export {
   type AutoscaleSpec,
   type CsvOptions,
-  canonicalJson,
   type FieldRef,
   type FoundSetting,
   type JobSpec,

@@ -12,7 +12,7 @@
 import { basename, dirname } from 'node:path';
 import { stringify } from 'yaml';
 import { crc32, fault, present } from '../core/index.ts';
-import { formatDuration, parseDuration } from './duration.ts';
+import { formatDuration, parseDuration, parseFreshness } from './duration.ts';
 import { sinkPaths } from './graph-rules.ts';
 import { inputNames } from './job-graph.ts';
 import { listAt, type Problem, schemaProblems, valueAt } from './job-problems.ts';
@@ -148,7 +148,7 @@ const UNDECIDED = {
 } as const satisfies Partial<StageSpec>;
 
 function normalise(file: JobFile, path: string, baseDir: string): JobSpec {
-  const { retention, sink, sinks, ...job } = file;
+  const { retention, freshness, sink, sinks, ...job } = file;
   const stages = job.stages.map(({ deadline, from = [], ...stage }) => {
     const deadlineMs = present(parseDuration(deadline), 'a checked deadline');
     return { ...stage, from, deadlineMs, ...UNDECIDED };
@@ -156,6 +156,9 @@ function normalise(file: JobFile, path: string, baseDir: string): JobSpec {
   return {
     ...job,
     retentionMs: present(parseDuration(retention), 'a checked retention'),
+    ...(freshness !== undefined && {
+      freshnessMs: present(parseFreshness(String(freshness)), 'a checked freshness'),
+    }),
     name: job.name ?? nameFrom(path),
     baseDir,
     names: 'local',
@@ -199,7 +202,7 @@ const FOUND_OUT: ReadonlySet<string> = new Set([
 
 /** The job file (YAML) that `parseJobFile` reads as `spec`, given the same `baseDir`. */
 export function formatJobFile(spec: JobSpec): string {
-  const { baseDir: _, names: __, retentionMs, sink: ___, ...job } = spec;
+  const { baseDir: _, names: __, retentionMs, freshnessMs, sink: ___, ...job } = spec;
   const sources = spec.sources.map((source) => {
     return Object.fromEntries(Object.entries(source).filter(([key]) => !FOUND_OUT.has(key)));
   });
@@ -211,7 +214,8 @@ export function formatJobFile(spec: JobSpec): string {
     return { ...Object.fromEntries(written), ...inputs, deadline: formatDuration(deadlineMs) };
   });
   const retention = formatDuration(retentionMs);
-  return stringify({ ...job, sources, stages, ...writtenSinks(spec), retention });
+  const freshness = freshnessMs === undefined ? {} : { freshness: formatDuration(freshnessMs) };
+  return stringify({ ...job, sources, stages, ...writtenSinks(spec), ...freshness, retention });
 }
 
 function writtenSinks(spec: JobSpec): object {

@@ -10,7 +10,7 @@
  */
 import { z } from 'zod';
 import { COLUMN_TYPES_RULE, isColumnType } from './data-types.ts';
-import { DURATION_FORM, parseDuration } from './duration.ts';
+import { DURATION_FORM, FRESHNESS_RULE, parseDuration, parseFreshness } from './duration.ts';
 import { AUTOSCALE_TASKS_MAX, type STORED, WRITTEN } from './job-spec.ts';
 import { locationProblem } from './location.ts';
 import {
@@ -168,6 +168,20 @@ const deadline = field(
 function isDeadline(ms: number | null): boolean {
   return ms !== null && ms >= 1 && ms <= DEADLINE_MS_MAX;
 }
+
+const freshness = field(
+  z
+    .union([
+      z.literal(0),
+      z
+        .string()
+        .regex(DURATION_FORM)
+        .refine((text) => parseFreshness(text) !== null),
+    ])
+    .optional(),
+  'How far the results of queries may trail their input',
+  `${FRESHNESS_RULE} (default 1s)`,
+);
 
 const retention = field(
   z
@@ -409,6 +423,7 @@ export const jobFileSchema = field(
       `a list of 1 to ${SINKS_MAX} sinks, such as [{ name: errors, from: pick, file: errors.txt }]`,
     ),
     ...jobFields,
+    freshness,
     retention,
   }),
   'RainStorm job',

@@ -10,6 +10,7 @@
 
 import { createHash } from 'node:crypto';
 import { isAbsolute, join } from 'node:path';
+import { canonicalJson } from './canonical-json.ts';
 import type { FieldTypes } from './data-types.ts';
 import type { JobCode } from './job-code.ts';
 import type { StoredQuery } from './queries.ts';
@@ -359,6 +360,8 @@ export interface JobSpec {
   readonly logOutputs: OutputLogging;
   /** How long the logs of the ended job are kept. */
   readonly retentionMs: number;
+  /** Only as it is submitted: the job manager stores it beside the spec (`freshness.ts`). */
+  readonly freshnessMs?: number | undefined;
   readonly autoscale: AutoscaleSpec;
   /** `--source NAME=PATH`: replaces the paths of sources that Python files declare. */
   readonly sourcePaths?: Readonly<Record<string, string>> | undefined;
@@ -412,9 +415,9 @@ export function operatorCandidates(
  * A SHA-256 (hexadecimal) that two specs share exactly when they say the same, whatever the order
  * of their keys: this is how "the same command again" is recognised. A field that format 1 did not
  * have counts only when it says something, so jobs of that format keep their fingerprints. How
- * long logs are kept changes nothing about what a job does.
+ * long logs are kept, and how fresh results are, changes nothing about what a job does.
  */
-export function specFingerprint(spec: JobSpec): string {
+export function specFingerprint({ freshnessMs: _, ...spec }: JobSpec): string {
   return createHash('sha256')
     .update(canonicalJson(withoutDefaults({ ...spec, ...WRITTEN.job }, WRITTEN)))
     .digest('hex');
@@ -476,13 +479,4 @@ function without(from: object, defaults: Readonly<Record<string, unknown>>): obj
   const says = ([key, value]: [string, unknown]): boolean =>
     !Object.hasOwn(defaults, key) || canonicalJson(value) !== canonicalJson(defaults[key]);
   return Object.fromEntries(Object.entries(from).filter(says));
-}
-
-/** JSON with the keys of every object sorted, so that equal values give equal texts. */
-export function canonicalJson(value: unknown): string {
-  return JSON.stringify(value, (_key, inner: unknown) => {
-    if (inner === null || typeof inner !== 'object' || Array.isArray(inner)) return inner;
-    const entries = Object.entries(inner).sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
-    return Object.fromEntries(entries);
-  });
 }

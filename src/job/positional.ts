@@ -11,14 +11,15 @@
  * P3. Every argument is checked, also one that has no effect (LW and HW without AutoScalable).
  * P4. The result is the same `JobSpec` that a job file would give; nothing later knows the form.
  */
+
 import { fault, present } from '../core/index.ts';
+import { canonicalJson } from './canonical-json.ts';
 import { nameFrom } from './job-file.ts';
 import { DEADLINE_MS_DEFAULT, RESERVED_STAGE_NAMES, STAGE_TYPES } from './job-schema.ts';
 import { sinkSpecs } from './job-sinks.ts';
 import {
   AUTOSCALE_TASKS_MAX,
   type AutoscaleSpec,
-  canonicalJson,
   type JobSpec,
   type StageSpec,
   type StageType,

@@ -1,6 +1,7 @@
 /** The schema of a job as the control log keeps it: the fields of `job-schema.ts`, and what submission decides. */
 import { z } from 'zod';
 import { fault } from '../core/index.ts';
+import { FRESHNESS_MS_MAX } from './duration.ts';
 import { jobCodeSchema } from './job-code.ts';
 import { isGraph, readsEachSource } from './job-graph.ts';
 import {
@@ -142,6 +143,7 @@ const storedJob = z.strictObject({
     .min(2)
     .max(STORED_SINKS_MAX)
     .optional(),
+  freshnessMs: z.int().min(0).max(FRESHNESS_MS_MAX).optional(),
   retentionMs: z.number().int().min(0).max(RETENTION_MS_MAX).default(STORED.job.retentionMs),
   stages: stageList(
     {

@@ -4,6 +4,7 @@
  * Shares are those of the last seconds: each second changes them by a part, so that people can read them.
  */
 import type { Counts } from '../control/index.ts';
+import type { TaskLag } from '../wire/index.ts';
 import type { WatermarkView } from './watermarks.ts';
 
 /** Over so much time a share is measured: less says little, because reports come in between. */
@@ -37,6 +38,7 @@ export interface Gauge {
   /** Bytes a second that a source gets. */
   arriving: number;
   watermark?: WatermarkView | null;
+  lag?: TaskLag | null;
   /** How many spans were measured. */
   spans: number;
   /** Where the present span began. */

@@ -97,8 +97,11 @@ export function tuplesOfOne(stages: readonly StageView[], stage: number): number
 
 /** For each stage after the source, how many source records have not passed it, including unread ones. An estimate. */
 export function backlogsOf(stages: readonly StageView[]): number[] {
-  const { in: read = 0, bytes = 0, unread = 0, unreadRecords = 0 } = stages.at(0)?.counts ?? {};
-  const backlogs = [Math.max(unreadRecords, bytes === 0 ? 0 : (unread * read) / bytes)];
+  const counts = stages.at(0)?.counts ?? {};
+  const { in: read = 0, bytes = 0, unread = 0, unreadLog = 0, unreadRecords = 0 } = counts;
+  // The size of a database's log says nothing about the number of records in it.
+  const estimate = bytes === 0 ? 0 : (Math.max(0, unread - unreadLog) * read) / bytes;
+  const backlogs = [Math.max(unreadRecords, estimate)];
   for (let stage = 1; stage < stages.length; stage++) {
     const upstream = Math.max(...inputStages(stages, stage).map((input) => backlogs[input]));
     backlogs.push(upstream + queuedFor(stages, stage) / (tuplesOfOne(stages, stage) || 1));

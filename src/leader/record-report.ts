@@ -4,6 +4,7 @@
  */
 import { stageSpecOf, taskName } from '../job/index.ts';
 import {
+  splitLag,
   splitWatermark,
   type TaskReport,
   taskStateFromWire,
@@ -66,7 +67,8 @@ function isPhase(state: string): state is AttemptPhase {
 /** The attempt as `report` has it: the very same when all that is new are counts. */
 function withFacts(attempt: AttemptRecord, report: TaskReport, at: number): AttemptRecord {
   const { pids, operator, logFile, rate } = report;
-  const { counts, watermark } = splitWatermark(report.counts);
+  const { counts: withLag, watermark } = splitWatermark(report.counts);
+  const { counts, lag } = splitLag(withLag);
   // An attempt that has not recovered knows nothing: what was known before still holds.
   const isCounted =
     COUNTED.has(taskStateFromWire(report.state)) || (report.state === 'failed' && counts.in > 0);
@@ -75,6 +77,7 @@ function withFacts(attempt: AttemptRecord, report: TaskReport, at: number): Atte
     measure(attempt.gauge, counts, at);
   }
   attempt.gauge.rate = rate;
+  attempt.gauge.lag = lag;
   const { fault } = report;
   const isOutage = fault?.code === 'CONNECTOR_WAITING' || fault?.code === 'TABLE_NOT_RELOADED';
   // A failure does not end the outage, or a running command would announce that the connection is back.

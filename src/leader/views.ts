@@ -26,6 +26,7 @@ import { jobCause } from './causes.ts';
 import { sumCounts, taskCounts } from './counts.ts';
 import { type Gauge, meanShares, type TimeShares } from './gauge.ts';
 import type { JobTurn } from './job-turn.ts';
+import { type LagView, viewLag } from './lag.ts';
 import { missingFieldRemarks } from './missing-fields.ts';
 import { operatorRemarks } from './operator-remarks.ts';
 import { holdersIn, tasksIn } from './rescale.ts';
@@ -70,7 +71,7 @@ export interface StageView {
   readonly watermark?: WatermarkView;
 }
 
-export interface JobView {
+export interface JobView extends LagView {
   readonly job: string;
   readonly name: string;
   readonly state: JobState;
@@ -176,6 +177,7 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
     ...(record.state === 'failed' ? {} : viewOutages(run)),
     ...(record.retried === 0 ? {} : { retried: record.retried }),
     ...(run === undefined || isResting(record.state) ? {} : jobWatermark(run, stages)),
+    ...(run === undefined || isResting(record.state) ? {} : viewLag(run)),
     ...(run === undefined ? {} : viewLate(run, stages)),
   };
 }

@@ -17,6 +17,7 @@ export const groups = {
     sql: 'query files, folders and logs, and write the results',
     'live-tables': 'keep a table current as the input changes',
     'materialized-views': 'keep a view or materialized view of PostgreSQL current',
+    freshness: 'trade the age of results for processor time',
     'sql-kafka': 'read and write Kafka topics',
     'sql-time': 'windows, deduplication, now() and lookup joins',
     'column-types': 'see, declare and widen the types of columns',

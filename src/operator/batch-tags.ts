@@ -72,6 +72,8 @@ export interface InputFeedback {
   readonly newest: Readonly<Record<string, Readonly<Record<string, number>>>>;
   /** A query has more parts of a large flush, and wants a marker for each. */
   readonly postponed?: boolean | undefined;
+  /** A query has changes that it has not flushed. */
+  readonly unflushed?: boolean | undefined;
   /** Absent if it has not changed. */
   readonly watermark?: Watermark | undefined;
   /** How many entries its state has; absent if that has not changed. */
@@ -94,6 +96,7 @@ export function mergeFeedback(
     paused: later.paused,
     satisfied: later.satisfied,
     postponed: later.postponed,
+    unflushed: later.unflushed,
     newest,
     watermark: later.watermark ?? earlier.watermark,
     keys: later.keys ?? earlier.keys,

@@ -2,13 +2,13 @@
 import { backlogsOf, tuplesOfOne } from '../leader/index.ts';
 import type { JobFacts } from './facts.ts';
 
-/** A job that is less behind keeps up. */
+/** A job that exceeds its freshness by less keeps up. */
 const BEHIND_MS = 10_000;
 
 export interface Backlog {
   /** Source records that have not passed all stages, including unread ones. */
   readonly tuples: number;
-  /** The source is followed, and what it gets waits for so long. */
+  /** The source is followed, and its oldest change without a result is so old. */
   readonly behindMs: number;
   readonly isBehind: boolean;
   readonly isGrowing: boolean;
@@ -27,13 +27,15 @@ export function backlogOf({ view, spec }: JobFacts): Backlog {
   const tuples = Math.max(0, ...queues.map((queue) => queue.tuples));
   const speed = Math.min(...queues.map((queue) => queue.speed), Number.MAX_SAFE_INTEGER);
   const { wanted = 0 } = source ?? {};
-  const behindMs = isFollowed && tuples > 0 ? (tuples * 1000) / Math.max(wanted, speed, 1) : 0;
+  // A leader of an earlier release does not measure the lag.
+  const estimatedMs = isFollowed && tuples > 0 ? (tuples * 1000) / Math.max(wanted, speed, 1) : 0;
+  const behindMs = view.lagMs ?? estimatedMs;
   const waiting = queues.filter((queue) => queue.tuples > 0);
   const left = waiting.map((queue) => (queue.tuples * 1000) / queue.speed);
   return {
     tuples,
     behindMs,
-    isBehind: behindMs > BEHIND_MS,
+    isBehind: behindMs > (view.freshnessMs ?? 0) + BEHIND_MS,
     isGrowing: wanted > speed * 1.05,
     leftMs: isFollowed || !left.every(Number.isFinite) ? null : Math.max(0, ...left),
   };

@@ -193,16 +193,15 @@ interface SourceFacts {
 function sourceEnd(source: StageView, { spec, backlog, isLive }: SourceFacts): FlowPart {
   const names = spec?.sources.map(({ file }) => endName(file)) ?? ['source'];
   const name = names.length === 1 ? names[0] : `${names[0]} and ${names.length - 1} more`;
-  const { bytes = 0, unread = 0, in: read = 0, unreadRecords, copying } = source.counts;
+  const { bytes = 0, unread = 0, in: read = 0, unreadLog, unreadRecords, copying } = source.counts;
   if (isLive && copying !== undefined) {
     const lines = ['copying a snapshot', `${humanCount(copying)} so far`];
     return { kind: 'end', name, lines, isBad: false };
   }
   const isFollowed = spec?.sources.some(({ follow }) => follow) ?? false;
-  const lag =
-    unreadRecords === undefined
-      ? `${shortCount(backlog.tuples)} unread`
-      : `consumer lag ${shortCount(unreadRecords)}`;
+  let lag = `${shortCount(backlog.tuples)} unread`;
+  if (unreadRecords !== undefined) lag = `consumer lag ${shortCount(unreadRecords)}`;
+  else if (unreadLog !== undefined) lag = `${humanBytes(unreadLog)} of log unread`;
   const lines = isFollowed
     ? [`${humanRate(source.wanted ?? 0)} arriving`, unread === 0 ? 'caught up' : lag]
     : [

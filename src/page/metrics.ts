@@ -93,7 +93,21 @@ function jobMetrics(jobs: readonly JobView[], nowMs: number): Metric[] {
   );
   const samples = (read: (view: JobView) => number): Sample[] =>
     [...newest].map(([job, view]) => [{ job }, read(view)]);
+  const seconds = (name: 'lagMs' | 'freshnessMs'): Sample[] =>
+    [...newest].flatMap(([job, { [name]: ms }]): Sample[] =>
+      ms === undefined ? [] : [[{ job }, ms / 1000]],
+    );
   return [
+    gauge(
+      'rainstorm_lag_seconds',
+      'Age of the oldest commit of a followed source whose results have not reached their sink.',
+      seconds('lagMs'),
+    ),
+    gauge(
+      'rainstorm_freshness_seconds',
+      'The lag that the queries of the job may have, as set by --freshness.',
+      seconds('freshnessMs'),
+    ),
     gauge(
       'rainstorm_job_failed',
       '1 if the job failed in the last 24 hours and has not been resumed, otherwise 0.',

@@ -72,6 +72,7 @@ export type { VoteRequest } from './messages/vote-request.ts';
 export type { Welcome } from './messages/welcome.ts';
 export { splitWatermark, type TaskWatermark, withWatermark } from './reported-watermark.ts';
 export { scanCbor } from './scan.ts';
+export { splitLag, type TaskLag, withLag } from './task-lag.ts';
 export {
   type StopMode,
   stopModeFromWire,

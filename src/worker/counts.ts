@@ -60,6 +60,8 @@ export interface TaskCounts
   delivered?: number;
   /** records that an external source has and that were not read */
   unreadRecords?: number;
+  /** the part of `unread` that is a database's log, which also has the changes of other tables */
+  unreadLog?: number;
   /** rows that a source has copied of a snapshot, until the copy is complete and it can read them */
   copying?: number;
   /** entries in the state of its Python steps, once the operator has reported them */

@@ -14,7 +14,6 @@
 import { z } from 'zod';
 import {
   type Clock,
-  type Fault,
   fault,
   type Logger,
   type Random,
@@ -31,7 +30,6 @@ import {
   decodeJobSpec,
   type JobPlan,
   planJob,
-  stageOf,
   taskName,
 } from '../job/index.ts';
 import type { KernelPool } from '../kernels/index.ts';
@@ -58,20 +56,21 @@ import {
   type TaskWatermark,
   taskStateToWire,
   toWireFault,
+  withLag,
   withWatermark,
 } from '../wire/index.ts';
 import { ChannelHub, type Consumer, isChannelMessage } from './channels/channel-hub.ts';
 import type { ChannelPort } from './channels/output-port.ts';
 import { Peers } from './channels/peers.ts';
 import { Routes } from './channels/routes.ts';
-import type { TaskCounts } from './counts.ts';
+import { hasEnded, keyOf, placeOf, type Running } from './running.ts';
 import { SourceTask } from './sources/source-task.ts';
 import { type StageGauges, sumGauges } from './task-gauges.ts';
 import type { HotKey } from './tasks/hot-keys.ts';
 import type { OutputSample } from './tasks/output-samples.ts';
 import { producerIndex } from './tasks/producers.ts';
 import { StageTask } from './tasks/stage-task.ts';
-import type { Task, TaskContext, TaskServices, TaskState } from './tasks/task-context.ts';
+import type { Task, TaskContext, TaskServices } from './tasks/task-context.ts';
 import { TaskDiagnostics } from './tasks/task-diagnostics.ts';
 import { TupleRates } from './tuple-rates.ts';
 import { type StageTotals, WorkTotals } from './work-totals.ts';
@@ -91,20 +90,6 @@ export interface WorkerOptions extends TaskServices {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-}
-
-interface Running {
-  readonly attempt: Attempt;
-  readonly plan: JobPlan;
-  readonly task: Task;
-  readonly diagnostics: TaskDiagnostics;
-  noted: TaskState | null;
-  /** The external system that it waits for. A report carries it as the fault of a task that has not failed. */
-  outage: Fault | null;
-  reportDue: boolean;
-  readonly rates: TupleRates;
-  /** The counts already added to this node's totals; null before the attempt runs. */
-  totalled: TaskCounts | null;
 }
 
 /** The current load of a node's tasks. */
@@ -478,23 +463,11 @@ export class Worker {
       epoch,
       state: taskStateToWire(task.state),
       fault: problem === null ? null : toWireFault(problem),
-      counts: withWatermark({ ...task.counts }, task.watermark ?? null),
+      counts: withWatermark(withLag({ ...task.counts }, task.lag), task.watermark ?? null),
       pids: [...task.pids()],
       operator: truncate(task.operator, OPERATOR_CHARS_MAX),
       logFile: this.#options.taskLogPath(attempt),
       rate: rates.in,
     };
   }
-}
-
-function placeOf({ plan, attempt }: Pick<Running, 'plan' | 'attempt'>) {
-  return { job: plan.spec.name, stage: stageOf(plan, attempt.stage).name };
-}
-
-function hasEnded({ state }: Task): boolean {
-  return state === 'finished' || state === 'failed' || state === 'fenced';
-}
-
-function keyOf({ job, stage, index }: { job: string; stage: number; index: number }): string {
-  return `${job}/${stage}-${index}`;
 }

@@ -65,6 +65,11 @@ const scenarios: readonly Scenario[] = [
     firing: { 0: [], 10: [] },
   },
   {
+    name: 'results trail by more than their freshness, and catch up',
+    series: { [ofJob('lag_seconds')]: '55x9 200x9 3x9', [ofJob('freshness_seconds')]: '60x30' },
+    firing: { 9: [], 14: [], 15: ['ResultsStale'], 21: [] },
+  },
+  {
     name: 'consumer lag grows, then shrinks',
     series: { [lag]: '0+500x20 9000-1000x9' },
     firing: { 14: [], 15: ['ConsumerLagGrowing'], 25: [] },

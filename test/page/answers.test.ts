@@ -1,6 +1,7 @@
 /** What the page says about made-up jobs and nodes. */
 import test from 'ava';
 import type { JobView, StageView } from '../../src/leader/index.ts';
+import { backlogOf } from '../../src/page/backlog.ts';
 import type { ClusterFacts, Facts, JobFacts } from '../../src/page/facts.ts';
 import { viewOf } from '../../src/page/viewer.ts';
 
@@ -71,6 +72,18 @@ test('a job that keeps up gets four calm answers', (t) => {
   const [{ says, warning }] = see([job(stages)]).jobs;
   t.deepEqual([says, warning], ['Keeping up with the source.', '']);
   t.is(see([job(stages)]).alarm, '');
+});
+
+test("a measured lag is shown, and no records are estimated from a database's log", (t) => {
+  const log = { unread: 74_100_000, unreadLog: 74_100_000 };
+  const stages = [
+    stage('source', { in: 1000, out: 1000, bytes: 100_000, ...log }, { wanted: 0, speed: 2 }),
+    stage('totals', { in: 950, out: 950 }, { speed: 2 }),
+  ];
+  const stale = job(stages, { lagMs: 17 * MINUTE, freshnessMs: 1000 });
+  t.regex(see([stale]).jobs[0].warning, /^17 min behind/);
+  t.is(backlogOf(stale).tuples, 50);
+  t.false(backlogOf(job(stages, { lagMs: 50_000, freshnessMs: MINUTE })).isBehind);
 });
 
 test('a job that falls behind is told with its limit and what it needs', (t) => {

@@ -36,6 +36,7 @@ const named = [
   'rainstorm_source_unread_bytes',
   'rainstorm_job_failed',
   'rainstorm_job_outages',
+  'rainstorm_lag_seconds',
   'process_start_time_seconds',
   'rainstorm_members',
   'rainstorm_points',
@@ -49,8 +50,9 @@ const named = [
   'process_resident_memory_bytes',
 ];
 
-/** Only for jobs with a Kafka source, event time or state. */
+/** Only for jobs with a Kafka source, event time, state or a query. */
 const optional = [
+  'rainstorm_freshness_seconds',
   'rainstorm_consumer_lag_records',
   'rainstorm_watermark_lag_seconds',
   'rainstorm_state_keys',
@@ -88,7 +90,8 @@ testUnless(missing, 'a node tells Prometheus what it has done, under its own tok
     t.regex(answer.headers.get('content-type') ?? '', /^text\/plain; version=0\.0\.4/);
     const text = await answer.text();
     const hasAll = /_in_total\{job="in-order",stage="same"\} 3\n/.test(text);
-    return hasAll && /_unread_bytes\{job="in-order"\} 0\n/.test(text) ? text : null;
+    const isCurrent = text.includes('rainstorm_lag_seconds{job="in-order"} 0\n');
+    return hasAll && isCurrent && /_unread_bytes\{job="in-order"\} 0\n/.test(text) ? text : null;
   };
   const text = await until(look, { what: 'three tuples to be counted' });
   const parsed = spawnSync(python ?? '', ['-c', PARSER], { input: text });

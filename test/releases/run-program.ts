@@ -27,8 +27,14 @@ const COMMAND_MS = 150_000;
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 2000;
 const TOOLS = join(import.meta.dirname, 'tools');
-/** These would send a program to the cluster, the hosts or the Python of the person who runs it. */
-const NOT_INHERITED = ['RAINSTORM_CLUSTER', 'RAINSTORM_HOSTS', 'PYTHON', 'PYTHONPATH'];
+/** These would send a program to the cluster, the hosts or the Python of the person who runs it, or change a default. */
+const NOT_INHERITED = [
+  'RAINSTORM_CLUSTER',
+  'RAINSTORM_HOSTS',
+  'RAINSTORM_FRESHNESS',
+  'PYTHON',
+  'PYTHONPATH',
+];
 
 /** What each command did. The list ends early after a command that hangs, or whose live result never arrives. */
 export async function runProgram(program: Program, options: RunOptions): Promise<Observed[]> {

@@ -442,6 +442,8 @@ class Worker(Planning):
         context.counts = {node: [0, 0] for node in self.graph.nodes}
         if self.built.queries and self.runner.has_parts:
             members['postponed'] = True
+        if any(query.has_unflushed for query in self.built.queries):
+            members['unflushed'] = True
         if own_state := self._guard.state():
             if self.has_replicas:
                 raise Rollback(context.undo, True)

@@ -194,6 +194,7 @@ operator's rule, key and state, and says where the cost of a change grows with t
     ...REACH_FLAGS,
     'name',
     'strict',
+    'freshness',
     'overwrite',
     'replaceRows',
     'restart',

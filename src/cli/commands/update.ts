@@ -3,7 +3,14 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { DryRun, Service, Updated } from '../../api/index.ts';
 import { Fault, fault, isFault, present, randomId, systemRandom } from '../../core/index.ts';
-import { clusterSpec, type JobSettings, type JobSpec, planJob, withName } from '../../job/index.ts';
+import {
+  clusterSpec,
+  formatDuration,
+  type JobSettings,
+  type JobSpec,
+  planJob,
+  withName,
+} from '../../job/index.ts';
 import {
   type SwitchedTables,
   storePackage,
@@ -19,7 +26,7 @@ import { printDryRun } from '../dry-run.ts';
 import { visible, visibleLines } from '../format/index.ts';
 import { changedUploads } from '../input-uploads.ts';
 import { type Io, write } from '../io.ts';
-import { settingsOf } from '../job-settings.ts';
+import { freshnessOf, settingsOf } from '../job-settings.ts';
 import { packageFor } from '../job-upload.ts';
 import { isScript, readSpec } from '../run.ts';
 import { showTransfer } from '../transfer.ts';
@@ -29,6 +36,36 @@ import { ask, REACH_FLAGS } from './reach.ts';
 /** How the reason of a failed job ends, which is the wrong advice for a version. */
 const RUN_AGAIN = /(?:\.?; fix that and|; then|, and) run the (?:job|same command) again$/;
 
+/** With any of these, `--freshness` accompanies an update of the code. */
+const EDIT_FLAGS = [
+  'dropState',
+  'fromNow',
+  'rebuild',
+  'keepState',
+  'overwrite',
+  'replaceRows',
+  'dryRun',
+  'args',
+  'env',
+] as const;
+
+async function changeFreshness(line: CommandLine, io: Io, freshnessMs: number): Promise<ExitCode> {
+  const request = {
+    job: line.words[1],
+    id: randomId(systemRandom),
+    freshnessMs,
+    keepsCode: true,
+  } as const;
+  const view = await ask(line, io, async (service) => {
+    const { job, revision } = await service.update(request);
+    return { ...(await service.job(job)), freshnessMs, revision };
+  });
+  const freshness = freshnessMs === 0 ? '0' : formatDuration(freshnessMs);
+  const text = `job ${view.name} (${view.job.slice(0, 8)}) has a freshness of ${freshness}, and keeps its code`;
+  await printResult(line, io, { text, json: view });
+  return 0;
+}
+
 async function update(line: CommandLine, io: Io): Promise<ExitCode> {
   if (line.flags.rebuild && line.flags.keepState)
     throw fault('USAGE', { problem: 'pass either --rebuild or --keep-state' });
@@ -36,6 +73,9 @@ async function update(line: CommandLine, io: Io): Promise<ExitCode> {
     throw fault('USAGE', { problem: 'pass either --rebuild or --from-now' });
   const [, word] = line.words;
   const isFile = /\.(?:py|sql|ya?ml|json)$/.test(word) && existsSync(resolve(io.cwd, word));
+  const isEdit = isFile || EDIT_FLAGS.some((flag) => line.given.includes(flag));
+  const { freshnessMs } = freshnessOf(line.flags);
+  if (freshnessMs !== undefined && !isEdit) return changeFreshness(line, io, freshnessMs);
   const own = isFile ? await readSpec(line, io) : null;
   const { name } = line.flags;
   const file = own !== null && name !== undefined ? withName(own, name) : own;
@@ -138,7 +178,9 @@ async function notSwitched(
 }
 
 async function send(service: Service, { job }: JobView, change: Change): Promise<Updated> {
-  const { id, file, line, io } = change;
+  const { id, line, io } = change;
+  const file = change.file && withoutFreshness(change.file);
+  const freshnessMs = freshnessOf(line.flags).freshnessMs ?? change.file?.freshnessMs;
   const stored = await service.spec(job);
   const isCluster = stored.names === 'hydfs';
   // A Python or SQL file alone does not give the job's inputs and options.
@@ -168,6 +210,7 @@ async function send(service: Service, { job }: JobView, change: Change): Promise
     ...(rebuild && { rebuild }),
     ...(keepState && { keepState }),
     ...(fromNow && { fromNow }),
+    ...(freshnessMs !== undefined && { freshnessMs }),
   };
   if (!isCluster || stored.code?.id === id) return service.update(request);
   if ((await service.jobs()).some((view) => view.job === id)) return service.update(request); // its files are in use
@@ -185,6 +228,10 @@ async function send(service: Service, { job }: JobView, change: Change): Promise
     storePackage(service, id, local, onProgress),
   );
   return service.update({ ...request, manifest: local.manifest });
+}
+
+function withoutFreshness({ freshnessMs: _, ...spec }: JobSpec): JobSpec {
+  return spec;
 }
 
 /** The new arguments may name files to upload. */
@@ -230,22 +277,11 @@ input. Use it when that input cannot be read again; see \`rainstorm help edit-fr
 
 JOB is a name or an id, or the file that started the job. With a job file, changes
 to \`run\`, \`args\`, \`env\`, \`files\` and \`requirements\` are applied too. --args replaces the
-arguments, and --env adds or replaces a variable. See \`rainstorm help code-changes\`.`,
-  flags: [
-    ...REACH_FLAGS,
-    'dropState',
-    'fromNow',
-    'rebuild',
-    'keepState',
-    'overwrite',
-    'replaceRows',
-    'dryRun',
-    'args',
-    'env',
-    'name',
-    'quiet',
-    'json',
-  ],
+arguments, and --env adds or replaces a variable. See \`rainstorm help code-changes\`.
+
+With a name or an id and no option but --freshness, only the freshness changes: the job does not
+pause, and keeps its code. See \`rainstorm help freshness\`.`,
+  flags: [...REACH_FLAGS, ...EDIT_FLAGS, 'freshness', 'name', 'quiet', 'json'],
   words: [1, 1],
   run: update,
 };

@@ -121,6 +121,10 @@ export class ExternalSource implements Source {
     return this.#connection?.opened.checkedAt;
   }
 
+  get intake(): Source['intake'] {
+    return this.#connected?.intake;
+  }
+
   get isInTransaction(): boolean {
     return this.#connection?.opened.isInTransaction === true;
   }

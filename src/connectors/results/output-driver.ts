@@ -103,6 +103,8 @@ export class OutputDriver {
   /** The end of what the reader has dropped of that batch, and the results in it (4); null if nothing. */
   #staged: { readonly to: number; readonly results: number } | null = null;
   #mode: Mode = 'batching';
+  /** When the first bytes of the next batch were read; null if none have been. */
+  #firstReadAt: number | null = null;
   /** Ends the current wait for results. */
   #wake = (): void => {};
 
@@ -127,6 +129,12 @@ export class OutputDriver {
 
   get readTo(): number {
     return this.#reader.readTo;
+  }
+
+  /** How long ago the driver read the first bytes of the batch that is under way. */
+  get batchAgeMs(): number {
+    const now = this.#options.clock.now();
+    return Math.round(now - (this.#firstReadAt ?? now));
   }
 
   /** From now on, no batch waits for more results. */
@@ -157,6 +165,7 @@ export class OutputDriver {
     if (delivered > this.#start.offset) {
       this.#start = this.#reader.drop(delivered);
       this.#staged = null;
+      this.#firstReadAt = this.#reader.readTo > delivered ? this.#options.clock.now() : null;
     }
     return this.#start;
   }
@@ -347,6 +356,7 @@ export class OutputDriver {
       const view = Buffer.from(value.buffer, value.byteOffset, value.length);
       this.#reader.add(this.#options.countsResults ? Buffer.from(view) : view);
       this.#reading = null;
+      this.#firstReadAt ??= this.#options.clock.now();
     });
     return this.#reading;
   }

@@ -23,7 +23,7 @@ export interface Permissions
 export interface Command
   extends Permissions,
     Pick<SubmitRequest, 'manifest' | 'uploads' | 'client' | 'ownOnly' | 'dryRun'>,
-    Pick<UpdateRequest, 'settings'> {
+    Pick<UpdateRequest, 'settings' | 'freshnessMs'> {
   /** Of the new job, or of the new code. The files that the command brings are stored under it. */
   readonly id: string;
   /** The id or name of the job. A `run` finds it by `spec` instead. */

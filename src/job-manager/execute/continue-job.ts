@@ -9,6 +9,7 @@ import { adoptPackage, removePackage } from '../package/job-package.ts';
 import { notesOnGrowth } from '../resume/source-changes.ts';
 import { resumePoints } from '../runs/resume-points.ts';
 import { isOutdated, noteOnScripts, recordScripts } from '../runs/script-versions.ts';
+import { storeFreshness } from '../stored/job-freshness.ts';
 import { applyUpdate } from '../update/code-update.ts';
 import { admitCode } from '../update/loaded-code.ts';
 import { reloadChangedTables } from '../update/reload-tables.ts';
@@ -31,6 +32,7 @@ export async function continueJob(
     if (isAtRest || verb === 'retry') await adoptPackage(fs, job, { from: id, manifest });
     else await removePackage(fs, id);
   }
+  await storeFreshness(fs, job, command.freshnessMs);
   if (plan.code !== null)
     await applyUpdate(options, known.record(job), plan.code, plan.isRebuiltNext ? null : judged);
   const outputs = (plan.parts ?? []).filter(({ kind }) => kind === 'output');

@@ -4,6 +4,7 @@ import { isResting } from '../../leader/index.ts';
 import type { Context } from '../decide/command.ts';
 import type { Plan } from '../decide/plan.ts';
 import { removePackage } from '../package/job-package.ts';
+import { storeFreshness } from '../stored/job-freshness.ts';
 import { continueJob } from './continue-job.ts';
 import type { ExecuteOptions } from './options.ts';
 import { startJob } from './start-job.ts';
@@ -15,13 +16,14 @@ export async function execute(
 ): Promise<Submitted> {
   switch (plan.kind) {
     case 'start':
-      return startJob(options, plan, { id: command.id, facts });
+      return startJob(options, plan, { command, facts });
     case 'continue':
       return continueJob(options, plan, { command, facts });
     case 'finish-output':
       return { kind: 'ended', job: plan.job }; // the command writes the files itself
     case 'finish-version': {
       await removePackage(options.fs, command.id);
+      await storeFreshness(options.fs, plan.job, command.freshnessMs);
       const atWork = facts.earlier !== null && !isResting(facts.earlier.view.state);
       if (atWork) await options.leader.resume(plan.job);
       return { kind: 'resumed', job: plan.job, from: [], atWork };

@@ -11,17 +11,20 @@ import {
   type JobSink,
   notesOnOldNodes,
   planJob,
+  readFreshness,
   sinkSpecs,
   specFingerprint,
 } from '../../job/index.ts';
 import { isResting, type JobView, STARTED_OVER } from '../../leader/index.ts';
 import { errorCode } from '../../storage/index.ts';
 import { confirmLeadership, unlessRefused } from '../accept/unless-refused.ts';
+import type { Context } from '../decide/command.ts';
 import type { EarlierJob, Facts } from '../decide/facts.ts';
 import type { StartPlan } from '../decide/plan.ts';
 import { inheritDelivered } from '../resolve/external-systems.ts';
 import { prepareSinks } from '../runs/accept-sinks.ts';
 import { markOutdated } from '../runs/script-versions.ts';
+import { storeFreshness } from '../stored/job-freshness.ts';
 import type { ExecuteOptions } from './options.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
@@ -29,12 +32,17 @@ type Job = Pick<JobPlan, 'id' | 'spec'>;
 export async function startJob(
   options: ExecuteOptions,
   plan: StartPlan,
-  { id, facts }: { readonly id: string; readonly facts: Facts },
+  { command, facts }: Context,
 ): Promise<Submitted> {
+  const { id } = command;
   const { fs, known, leader, operators, versions } = options;
   const { spec, role } = plan;
   const job = { id, spec };
   const old = role.kind === 'version' ? present(facts.earlier, 'a version has a job') : null;
+  // A version or a rebuild is the same job to its user.
+  const continued = command.restart ? undefined : facts.earlier?.view.job;
+  const freshnessMs =
+    command.freshnessMs ?? (continued === undefined ? null : await readFreshness(fs, continued));
   const warnings = await unlessRefused(options, id, async () => {
     const ofRoom = old === null ? await makeRoom(options, plan, facts.earlier) : [];
     await confirmLeadership(options);
@@ -42,6 +50,7 @@ export async function startJob(
     return ofRoom;
   });
   if (plan.isRebuiltNext) await markOutdated(fs, planJob(id, spec));
+  await storeFreshness(fs, id, freshnessMs);
   operators.startProcesses?.(job);
   await prepareSinks(fs, job, plan.destinations);
   await inheritDelivered(fs, id, old?.plan ?? known.newest(spec.name));

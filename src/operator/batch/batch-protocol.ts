@@ -344,12 +344,12 @@ class BatchSession implements ProtocolSession {
       return;
     }
     if (watermark !== undefined) blame?.advanced(watermark);
-    const { postponed, satisfied } = message;
+    const { postponed, unflushed, satisfied } = message;
     this.#parts.push({
       records,
       results: lines,
       ...failuresIn(message),
-      feedback: { paused, newest, watermark, keys, samples, postponed, satisfied },
+      feedback: { paused, newest, watermark, keys, samples, postponed, unflushed, satisfied },
       changes,
       counted,
       hasOwnState: ownState !== undefined,

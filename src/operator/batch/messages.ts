@@ -50,6 +50,8 @@ const results = z.object({
   satisfied: z.array(count).optional(),
   /** A query has more parts of a large flush. */
   postponed: z.boolean().optional(),
+  /** A query has changes that it has not flushed. */
+  unflushed: z.boolean().optional(),
   /** By producer and split, the newest event time in microseconds. */
   newest: z.record(text, z.record(text, z.number())).default({}),
   watermark: z

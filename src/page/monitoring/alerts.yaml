@@ -30,6 +30,13 @@ groups:
         annotations:
           summary: 'Job {{ $labels.job }} has been waiting for an external system for 5 minutes'
           description: 'The web UI names the system. The job continues when it is available again.'
+      - alert: RainStormResultsStale
+        expr: max by (job) (rainstorm_lag_seconds) > max by (job) (rainstorm_freshness_seconds) + 30
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The results of job {{ $labels.job }} have been older than its freshness allows for 5 minutes'
+          description: 'They are {{ $value | humanizeDuration }} behind. Run `rainstorm tasks` to find the bottleneck.'
       - alert: RainStormConsumerLagGrowing
         expr: >-
           sum by (job) (rainstorm_consumer_lag_records) > 1000

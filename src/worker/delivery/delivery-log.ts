@@ -25,6 +25,8 @@ export interface DeliveryState {
   readonly awaitsInput?: boolean;
   /** Only in a new version: the ends of the first batches of this sink or its group (`rehearsal.ts`). */
   readonly rehearsed?: readonly number[];
+  /** How long the latest batch took to arrive. A source that rests leaves time for that. */
+  readonly tookMs?: number;
   /** See `DestinationOptions`. */
   readonly remembered: unknown;
 }

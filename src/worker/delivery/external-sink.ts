@@ -29,6 +29,7 @@ import {
   writerEndFileName,
 } from '../../job/index.ts';
 import type { PortEvents } from '../channels/output-port.ts';
+import { Backlog } from '../tasks/backlog.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { Delivery } from './delivery.ts';
 import { DeliveryLog, readDelivery } from './delivery-log.ts';
@@ -51,6 +52,7 @@ export class ExternalSink implements TaskSink {
   readonly #output: JobSink;
   readonly #limits: BatchLimits;
   readonly #stop = new AbortController();
+  readonly #backlog = new Backlog();
   readonly #work: Promise<void>[] = [];
   /** These three are null in all but the first task. */
   #log: DeliveryLog | null = null;
@@ -84,6 +86,10 @@ export class ExternalSink implements TaskSink {
     if (attempt.index === 0) await sink.#startDelivery(bound);
     sink.#own(sink.#watchBacklog());
     return sink;
+  }
+
+  get undeliveredSince(): number | null {
+    return this.#log && this.#backlog.oldestAfter(this.#log.state.delivered);
   }
 
   get counts(): TaskSink['counts'] {
@@ -148,6 +154,7 @@ export class ExternalSink implements TaskSink {
     for (let delivered = 0; !signal.aborted; await sleep(clock, BACKLOG_MS, signal)) {
       const isPausing = this.#pause === 'begun';
       const { length } = await fs.stat(outputFileName(this.#output));
+      this.#backlog.reached(length, clock.now());
       let state = this.#log?.state;
       if (length - delivered > most) state ??= await readDelivery(fs, this.#output);
       delivered = state?.delivered ?? delivered;

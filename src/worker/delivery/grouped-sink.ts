@@ -9,6 +9,7 @@ import { type BatchLimits, boundSink } from '../../connectors/index.ts';
 import { present, sleep } from '../../core/index.ts';
 import { commitGroupOf, type JobSink, outputFileName } from '../../job/index.ts';
 import type { PortEvents } from '../channels/output-port.ts';
+import { Backlog } from '../tasks/backlog.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { DeliveryLog, type DeliveryState, readDelivery } from './delivery-log.ts';
 import { GroupDelivery } from './group-delivery.ts';
@@ -28,6 +29,7 @@ export class GroupedSink implements TaskSink {
   readonly #group: readonly JobSink[];
   readonly #limits: BatchLimits;
   readonly #stop = new AbortController();
+  readonly #backlog = new Backlog();
   readonly #work: Promise<void>[] = [];
   /** Only in the lead's task. */
   #lead: { log: DeliveryLog; delivery: GroupDelivery; delivered: Promise<void> } | null = null;
@@ -60,6 +62,11 @@ export class GroupedSink implements TaskSink {
     else sink.#lastRead = await readDelivery(context.services.fs, output);
     sink.#own(sink.#watch());
     return sink;
+  }
+
+  /** Each commit of the group has a mark in the log of its lead. */
+  get undeliveredSince(): number | null {
+    return this.#lead && this.#backlog.oldestAfter(this.#lead.log.state.delivered);
   }
 
   get counts(): TaskSink['counts'] {
@@ -120,6 +127,7 @@ export class GroupedSink implements TaskSink {
     for (let look = 0; !signal.aborted; look++, await sleep(clock, BACKLOG_MS, signal)) {
       const [isPausing, isEnding] = [this.#pause === 'begun', this.#end === 'begun'];
       const { length } = await fs.stat(outputFileName(this.#output));
+      this.#backlog.reached(length, clock.now());
       const known = length - this.#lastRead.delivered;
       const isDue = isPausing || isEnding || known > most || look % LOOKS_PER_READ === 0;
       if (lead !== null) this.#lastRead = lead.log.state;

@@ -115,7 +115,8 @@ export class SinkProgress {
       await storeWarnings(fs, output.id, [partialTransactionWarning(bound.endpoint.url, limits)]);
     const results = this.log.state.results + count;
     const skipped = this.log.state.skipped.filter((number) => number >= results);
-    await this.log.write({ delivered: to, results, types, inTransaction, pending: null, skipped });
+    const progress = { delivered: to, results, types, inTransaction, pending: null, skipped };
+    await this.log.write({ ...progress, tookMs: this.driver.batchAgeMs });
     if (to - this.#trimmedTo < TRIM_BYTES) return;
     this.#trimmedTo = to;
     await fs.trim(outputFileName(output), to); // only what was delivered (D5)

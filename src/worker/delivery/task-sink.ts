@@ -14,6 +14,8 @@ export const BACKLOG_MS = 200;
 export interface TaskSink {
   /** True while the task must take no input. */
   readonly isBacklogged: boolean;
+  /** The time of the clock since which results have been undelivered; null if none are, or another task knows. */
+  readonly undeliveredSince: number | null;
   /** Commands look for new warnings when this count changes. */
   warnings: number;
   /** Results that the destination has taken and rejected; only the first task counts them. */

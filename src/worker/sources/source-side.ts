@@ -4,6 +4,7 @@ import {
   openSource,
   type Source,
   type SourceRecords,
+  type SourceStep,
   type TableRecords,
 } from '../../connectors/index.ts';
 import { failpoint, spareBytes } from '../../core/index.ts';
@@ -12,8 +13,10 @@ import {
   consumerTasks,
   type JobWarning,
   queriesOf,
+  queryStagesOf,
   sourcesReadBy,
   stageSpecOf,
+  upstreamOf,
   walFileName,
 } from '../../job/index.ts';
 import type { RoutedBlock, WalOutput } from '../../kernels/index.ts';
@@ -25,10 +28,13 @@ import { rebuildingFrom } from '../state/rebuilding-from.ts';
 import { scriptStarter } from '../tasks/start-script.ts';
 import { storeWarnings } from '../tasks/store-warnings.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
+import { FreshnessWatch } from './freshness-watch.ts';
 import { OutputLog } from './output-log.ts';
 import { Pacer, sourceRates } from './pacer.ts';
 import { PositionLog } from './position-log.ts';
+import { RestGate } from './rest-gate.ts';
 import { clockReaders, SourceClock, SourceOutages } from './source-clock.ts';
+import { SourceLag } from './source-lag.ts';
 import type { SourceLog } from './source-log.ts';
 import { SourceMarks } from './source-marks.ts';
 import { SourceRoutes } from './source-routes.ts';
@@ -99,6 +105,10 @@ export async function openSourceSide(
     ({ toStage }) => queriesOf(plan.spec, stageSpecOf(plan, toStage)).length > 0,
   );
   const { broken } = events;
+  const isFollowed = sourcesReadBy(plan.spec, index).some((each) => plan.spec.sources[each].follow);
+  const resting = isFollowed
+    ? await openRest(context, { source, ports, over: over.signal }, events)
+    : null;
   return new SourceSide({
     index,
     source,
@@ -111,9 +121,50 @@ export async function openSourceSide(
     routes,
     pacer,
     transactions: new TransactionPace(queried),
+    resting,
+    lag: isFollowed ? new SourceLag(clock, source, ports) : null,
     outputs,
     broken,
   });
+}
+
+interface Resting {
+  readonly gate: RestGate;
+  readonly watch: FreshnessWatch;
+}
+
+/** Null unless the source feeds a query. */
+async function openRest(
+  context: TaskContext,
+  { source, ports, over }: { source: Source; ports: readonly ChannelPort[]; over: AbortSignal },
+  events: SourceSideEvents,
+): Promise<Resting | null> {
+  const { plan, attempt, services } = context;
+  const { spec } = plan;
+  const queryStages = queryStagesOf(spec, attempt.index);
+  if (queryStages.length === 0) return null;
+  const onTheWay = queryStages.flatMap((stage) => [...upstreamOf(spec.stages, stage), stage]);
+  const hasIdleTicks = sourcesReadBy(spec, attempt.index).some(
+    (i) => spec.sources[i].splits?.ticks,
+  );
+  const gate = new RestGate({
+    clock: services.clock,
+    source,
+    ports: new Map([...ports.entries()].filter(([, { toStage }]) => onTheWay.includes(toStage))),
+    hasTicks: hasIdleTicks || clockReaders(spec, attempt).length > 0,
+    deliver: (output) => deliver(ports, output),
+    due: events.progressed,
+  });
+  events.own(() => gate.close());
+  const watch = new FreshnessWatch(context, gate.rest);
+  await watch.look();
+  watch.run(over, events.progressed).catch(events.broken);
+  return { gate, watch };
+}
+
+function deliver(ports: readonly ChannelPort[], output: WalOutput): void {
+  failpoint('source.before-send');
+  ports[output.consumer].deliver(output.firstSeq, output.count, output.block);
 }
 
 interface SourceStart {
@@ -213,6 +264,8 @@ interface SourceSideParts {
   readonly routes: SourceRoutes;
   readonly pacer: Pacer;
   readonly transactions: TransactionPace;
+  readonly resting: Resting | null;
+  readonly lag: SourceLag | null;
   readonly outputs: readonly WalOutput[];
   readonly broken: (error: unknown) => void;
 }
@@ -227,6 +280,10 @@ export class SourceSide {
   readonly slots: OutputSlots;
   readonly pacer: Pacer;
   readonly transactions: TransactionPace;
+  /** Null unless the source is followed and feeds a query. */
+  readonly resting: Resting | null;
+  /** Null unless the source is followed. */
+  readonly lag: SourceLag | null;
   readonly #index: number;
   readonly #routes: SourceRoutes;
   readonly #table: TableReader | null;
@@ -248,6 +305,8 @@ export class SourceSide {
     this.#routes = routes;
     this.pacer = pacer;
     this.transactions = parts.transactions;
+    this.resting = parts.resting;
+    this.lag = parts.lag;
     this.#outputs = outputs;
     this.#broken = broken;
   }
@@ -289,6 +348,17 @@ export class SourceSide {
     if (this.#table !== null) return this.#send(withVersion(step, this.#table, line), step);
     this.#send(this.marks.blocksOf(step, line), step);
     this.transactions.sent(step);
+  }
+
+  /** Call it after each `take`, once its records and markers have been sent. */
+  wasRead({ kind }: SourceStep): void {
+    if (this.resting === null) return;
+    const { gate } = this.resting;
+    gate.wasRead();
+    if (kind !== 'waiting') return;
+    const isCurrent = this.source.isReachable !== false;
+    // Records that are still being logged precede this point, and must not wait for a rest.
+    this.sent.then(() => gate.rest.ranDry(isCurrent), this.#broken);
   }
 
   /** While the source waits, sends its split notices. */
@@ -361,9 +431,7 @@ export class SourceSide {
   }
 
   #deliver(outputs: readonly WalOutput[]): void {
-    for (const { consumer, firstSeq, count, block } of outputs) {
-      failpoint('source.before-send');
-      this.ports[consumer].deliver(firstSeq, count, block);
-    }
+    if (this.resting !== null) return this.resting.gate.pass(outputs);
+    for (const output of outputs) deliver(this.ports, output);
   }
 }

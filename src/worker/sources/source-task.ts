@@ -28,9 +28,11 @@
  * F11 If a query holds its results behind another stage, the source reports when it has caught up
  *     (`tasks/catch-up.ts`), and a stop waits for that. A bounded source has caught up only at its end.
  * F12 Small transactions wait in the source while a query is behind (`transaction-pace.ts`).
+ * F13 A trickle waits while its queries rest (`rest-gate.ts`). A stop, a pause or a hold first sends what has waited.
  */
 import { type Fault, failpoint, type Timer } from '../../core/index.ts';
 import { isHeldBehindStage, isPipe, sourceReaders } from '../../job/index.ts';
+import type { TaskLag } from '../../wire/index.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { windowScale } from '../channels/window-scale.ts';
@@ -142,6 +144,7 @@ export class SourceTask implements Task {
       resent: ports.reduce((sum, port) => sum + port.resent, 0),
       bytes: this.#read.bytes,
       unread: this.#unread,
+      ...(this.#unread > 0 && live?.source.intake && { unreadLog: this.#unread }),
       ...(live?.source.rejected === undefined ? {} : { rejected: live.source.rejected }),
       ...(live?.source.copying === undefined ? {} : { copying: live.source.copying }),
       ...(warnings > 0 && { warnings }),
@@ -149,6 +152,12 @@ export class SourceTask implements Task {
       ...this.#time.counts,
       ...(live === null ? {} : this.#slotVersions(live)),
     };
+  }
+
+  get lag(): TaskLag | null {
+    const { phase } = this.#life;
+    if (phase.kind !== 'running' || phase.live.lag === null) return null;
+    return { ...phase.live.lag.current, freshnessMs: phase.live.resting?.watch.freshnessMs };
   }
 
   #slotVersions({ slots, log }: SourceSide): SlotVersions {
@@ -159,6 +168,7 @@ export class SourceTask implements Task {
   look(): void {
     const { phase } = this.#life;
     const now = this.#context.services.clock.now();
+    if (phase.kind === 'running' && phase.live.resting?.gate.owesRead) this.#resume(); // a backlog may have arrived
     if (phase.kind !== 'running' || now - this.#lookedAt < LOOK_MS) return;
     this.#lookedAt = now;
     phase.live.source.unreadRecords?.().then(
@@ -170,6 +180,7 @@ export class SourceTask implements Task {
     phase.live.source.unreadBytes().then(
       (bytes) => {
         this.#unread = bytes;
+        phase.live.lag?.sawUnread(bytes);
       },
       () => undefined,
     );
@@ -270,11 +281,15 @@ export class SourceTask implements Task {
     const acked = ports.map((port) => port.ackedSeq);
     this.#resumeAfter(log.acknowledged(acked, now, this.#life.isHeld || this.#asked === 'pause'));
     live.slots.progressed();
+    live.lag?.progressed();
+    const gate = live.resting?.gate;
+    gate?.progressed(this.#isHurried(live));
     if (this.#owesReport && !this.#isReading) this.#reportIfCaughtUp(live);
     if (this.#isTurning || this.#turns(live)) return;
     if (log.isStopping) return; // nothing is read beyond a stop that is being logged (F3)
     if (this.#asked === 'nothing' && isSatisfied(ports)) this.#asked = 'drain'; // (F10)
-    const asked = live.marks.isInTransaction ? 'nothing' : this.#asked; // finish the transaction first (F9)
+    const mustRead = live.marks.isInTransaction || gate?.owesRead === true; // (F9), (F13)
+    const asked = mustRead ? 'nothing' : this.#asked;
     const canEnd = live.source.canEnd !== false && !this.#owesReport;
     const ends =
       (asked === 'drain' && canEnd && live.clock?.allowsStop() !== false) || this.#isUnfinished;
@@ -285,11 +300,13 @@ export class SourceTask implements Task {
       return;
     }
     if (this.#hasEnded) return this.#endStream(live);
-    if (this.#life.isHeld && this.#hasCaughtUp(live) && !live.marks.isInTransaction) return;
+    if (this.#life.isHeld && this.#hasCaughtUp(live) && !mustRead) return;
     live.sendFailure();
     if (this.#isReading || this.#isWaiting || this.#timer !== null) return;
     if (live.queuedBytes > this.#queueBytesMax) return; // the channels are full (F4)
-    if (live.transactions.isFull && !live.marks.isInTransaction) return; // a query is behind (F12)
+    if (gate?.allowsRead() === false) return; // (F13)
+    const isQueryBehind = live.transactions.isFull && gate?.isHolding !== true;
+    if (isQueryBehind && !live.marks.isInTransaction) return; // (F12)
     if (live.marks.notices.some(({ isBlocked }) => isBlocked)) return;
     const room = this.#pace?.room(sentTo(ports), now) ?? Number.MAX_SAFE_INTEGER;
     if (room === 0) return; // enough work is queued downstream (F7)
@@ -301,6 +318,13 @@ export class SourceTask implements Task {
     );
   }
 
+  /** Whether something waits for the records that a rest would keep (F13). */
+  #isHurried({ marks, source }: SourceSide): boolean {
+    const isEnding = this.#asked !== 'nothing' || this.#hasEnded || this.#isUnfinished;
+    const isMoving = this.#life.isHeld || this.#isTurning || source.isInTransaction === true;
+    return isEnding || isMoving || marks.notices.some(({ isBlocked }) => isBlocked);
+  }
+
   /** (F11) */
   #reportIfCaughtUp({ source, ports }: SourceSide): void {
     const { plan, attempt } = this.#context;
@@ -309,7 +333,8 @@ export class SourceTask implements Task {
     for (const port of ports) port.catchUp();
   }
 
-  #doing({ log }: SourceSide): Doing {
+  #doing({ log, resting }: SourceSide): Doing {
+    if (resting?.gate.owesRead && !this.#isReading) return 'waiting';
     if (this.#timer !== null || this.#isWaiting || this.#hasEnded) return 'waiting';
     if (this.#isReading) return 'working';
     return this.#isTurning || log.isStopping ? 'syncing' : 'heldBack';
@@ -350,8 +375,9 @@ export class SourceTask implements Task {
   }
 
   /** A savepoint waits for each record that a held source sends, so it reads little more than it must repeat. */
-  #heldRoom({ ports, marks }: SourceSide): number {
-    if (!this.#life.isHeld || marks.isInTransaction) return Number.MAX_SAFE_INTEGER;
+  #heldRoom({ ports, marks, resting }: SourceSide): number {
+    if (!this.#life.isHeld || marks.isInTransaction || resting?.gate.owesRead)
+      return Number.MAX_SAFE_INTEGER;
     return Math.max(HELD_RECORDS_MIN, ...ports.map((port) => port.takenSeq - port.placedSeq));
   }
 
@@ -365,10 +391,13 @@ export class SourceTask implements Task {
     for (const notices of live.marks.notices) notices.asking(this.#context.services.clock.wall());
     live.clock?.asking();
     this.#hasArrived = false;
+    const since = live.lag?.unreadSince ?? 0;
     const step = await source.take(log.current.line, most);
     if (this.#life.phase.kind !== 'running') return;
     if (step.kind === 'records') live.send(step);
     live.sendClock(live.clock?.after(step));
+    live.lag?.took(step, since);
+    live.wasRead(step);
     if (step.kind === 'records') {
       this.#countRead(live);
       return pacer.emitted(step.count);

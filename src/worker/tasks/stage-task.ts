@@ -25,6 +25,7 @@
 import { type Fault, failpoint, fault } from '../../core/index.ts';
 import { queriesOf, stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
+import type { TaskLag } from '../../wire/index.ts';
 import { Inbox } from '../channels/inbox.ts';
 import type { InboxBatch } from '../channels/input-queue.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
@@ -32,7 +33,7 @@ import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { RoundPace } from '../channels/round-pace.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
 import { inboxScale, windowScale } from '../channels/window-scale.ts';
-import { countsFrom, type Doing, noCounts, type TaskCounts } from '../counts.ts';
+import { countsFrom, noCounts, type TaskCounts } from '../counts.ts';
 import { ExternalSink, type TaskSink } from '../delivery/external-sink.ts';
 import { openInputLog, operatorRecovery, processesOf } from '../state/operator-recovery.ts';
 import type { StateMoves } from '../state/state-moves.ts';
@@ -41,11 +42,13 @@ import { CatchUp } from './catch-up.ts';
 import { type HotKey, HotKeys } from './hot-keys.ts';
 import { inputRules } from './input-rules.ts';
 import { LateOperator } from './late-operator.ts';
+import { doingOf, type Live } from './live-stage.ts';
 import { type OutputSample, OutputSamples } from './output-samples.ts';
 import { Pipeline } from './pipeline.ts';
 import { unreadProducers } from './producers.ts';
 import { QueryMarkers } from './query-markers.ts';
 import { sentCounts } from './sent-counts.ts';
+import { StageLag } from './stage-lag.ts';
 import { makeStageOperator } from './stage-operator.ts';
 import { StageSlots } from './stage-slots.ts';
 import type { Task, TaskContext, TaskState } from './task-context.ts';
@@ -60,15 +63,6 @@ const OUTPUT_BYTES_MAX = 6 * 1024 * 1024;
 /** How long a paused task keeps processing queued input, and then awaits its operator (T7). */
 const DRAIN_MS = 500;
 const GIVEN_MS = 1000;
-
-/** The resources of a running attempt. */
-interface Live {
-  readonly inbox: Inbox;
-  readonly outputs: TaskOutputs;
-  readonly operator: Operator | null;
-  readonly pipeline: Pipeline | null;
-  readonly slots: StageSlots;
-}
 
 export class StageTask implements Task {
   readonly #context: TaskContext;
@@ -97,6 +91,8 @@ export class StageTask implements Task {
   /** Null without a query. */
   #markers: QueryMarkers | null = null;
   readonly #catchUp: CatchUp;
+  /** Null until the outputs are open, and if the job follows no source. */
+  #lag: StageLag | null = null;
   operator = '';
   /** The newest watermark that the operator has reported in this attempt. */
   watermark: Watermark | null = null;
@@ -139,6 +135,10 @@ export class StageTask implements Task {
       ...slots.versions(phase.kind === 'ending'),
       ...(phase.kind !== 'ending' && this.#stateSize(outputs)),
     };
+  }
+
+  get lag(): TaskLag | null {
+    return this.#life.live && (this.#lag?.current ?? null);
   }
 
   #stateSize({ states }: TaskOutputs): Pick<TaskCounts, 'stateKeys' | 'stateBytes'> {
@@ -266,6 +266,7 @@ export class StageTask implements Task {
     this.#life.own(() => outputs.close());
     this.#external = await ExternalSink.open(this.#context, events);
     this.#life.own(() => this.#external?.close());
+    this.#lag = StageLag.of(this.#context, outputs.ports, this.#external);
     this.#moves = outputs.moves;
     if (this.#share !== null) this.#moves?.announce(this.#share);
     return outputs;
@@ -314,11 +315,13 @@ export class StageTask implements Task {
       ...(hasSteps && { sampleRound: () => this.#samples.round }),
       answered: (feedback) => {
         if (feedback !== undefined) this.#hear(feedback, opened);
+        this.#lag?.answered(feedback?.unflushed === true);
         if (this.#markers) this.#markers.hasParts = feedback?.postponed === true;
         this.#resume();
       },
       committed: (inputs, staged) => {
         opened.committed(inputs);
+        this.#lag?.committed();
         this.#rounds?.committed(outputs.ports);
         const { shape } = outputs;
         const form = shape.kind === 'lines' ? shape.log : shape.kind;
@@ -402,7 +405,7 @@ export class StageTask implements Task {
       this.#look(batch);
       pipeline.run(batch, slots.arrival(batch));
     }
-    this.#time.enter(this.#doing(phase.live));
+    this.#time.enter(doingOf(phase.live, () => this.#isBackpressured(outputs)));
     const worked = (inbox.empty || !takes) && (pipeline?.idle ?? true);
     const isOver = inbox.finished && slots.isOver;
     if (phase.kind === 'running' && takes && worked && isOver) {
@@ -436,12 +439,6 @@ export class StageTask implements Task {
     const marker = this.#moves === null && this.#markers?.closing();
     if (marker) pipeline?.run(marker);
     return Boolean(marker);
-  }
-
-  #doing({ inbox, outputs, pipeline }: Live): Doing {
-    if (pipeline?.isOperating) return 'working';
-    if (!inbox.empty && this.#isBackpressured(outputs)) return 'heldBack';
-    return pipeline?.idle === false ? 'syncing' : 'waiting';
   }
 
   /** Samples hot keys. Records that go to a stream as text have no keys. */

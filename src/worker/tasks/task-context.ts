@@ -9,6 +9,7 @@ import type {
   OperatorCommand,
   OperatorPoolOptions,
 } from '../../operator/index.ts';
+import type { TaskLag } from '../../wire/index.ts';
 import type { Inbox } from '../channels/inbox.ts';
 import type { ChannelPort } from '../channels/output-port.ts';
 import type { SlotChange } from '../channels/output-slots.ts';
@@ -86,6 +87,8 @@ export interface Task {
   readonly counts: TaskCounts;
   /** Of a stage that runs steps in event time. */
   readonly watermark?: { readonly at: number | null; readonly heldBy: string } | null;
+  /** Null unless it is running, and its job follows a source. */
+  readonly lag: TaskLag | null;
   readonly operator: string;
   pids(): readonly number[];
   /** Called a few times a second, for values that change without an event. */

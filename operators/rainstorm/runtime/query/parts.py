@@ -75,6 +75,11 @@ class Receiver(QueryOperator):
         super().__init__(context, node)
         context.least_records = 1 << 30
 
+    @property
+    def has_unflushed(self) -> bool:
+        """A round follows its rows without delay."""
+        return self.has_parts
+
     def receive(self, piece: Piece, limit: int) -> int:
         """Take the next `limit` inputs of a batch, and return how many of them were control messages."""
         assert isinstance(piece, BlockPiece)

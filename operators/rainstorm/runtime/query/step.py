@@ -220,6 +220,15 @@ class QueryOperator(QueryTables):
             return not self._held.data
         return not (self.has_parts or self._is_in_transaction or self.state.view.has_changed)
 
+    @property
+    def has_unflushed(self) -> bool:
+        """Whether it has taken input whose results are still to come."""
+        if self.watermark == FOREVER:
+            return False
+        if self.state.binding.plan is None:
+            return bool(self._held.data)
+        return self.has_parts or self.state.view.has_changed
+
     def can_flush_early(self, within_transaction: bool) -> bool:
         """Whether the rows of an earlier process can be flushed before this one has caught up (1), (6)."""
         has_begun = 'has flushed' in self.state.task.data or not (self._loading or self.node.tables[1:])

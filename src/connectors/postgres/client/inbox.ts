@@ -5,6 +5,8 @@ const BYTES_MAX = 2 * 1024 * 1024;
 
 /** What a server has sent and the reader has not taken yet. It applies backpressure to the socket. */
 export class Inbox<Item> {
+  /** Of all items so far. */
+  receivedBytes = 0;
   readonly #socket: Readable;
   #items: Item[] = [];
   #bytes = 0;
@@ -15,7 +17,13 @@ export class Inbox<Item> {
     this.#socket = socket;
   }
 
+  /** The items that the next `take` would return. */
+  get waiting(): readonly Item[] {
+    return this.#items;
+  }
+
   push(item: Item, bytes: number): void {
+    this.receivedBytes += bytes;
     this.#items.push(item);
     this.#bytes += bytes;
     if (this.#bytes > BYTES_MAX) this.#socket.pause();
@@ -35,11 +43,17 @@ export class Inbox<Item> {
       });
     }
     if (this.#ending?.error) throw this.#ending.error;
+    const items = this.takeWaiting();
+    return items.length === 0 ? null : items;
+  }
+
+  /** As `take`, without waiting. */
+  takeWaiting(): Item[] {
     const items = this.#items;
     this.#items = [];
     this.#bytes = 0;
     this.#socket.resume();
-    return items.length === 0 ? null : items;
+    return items;
   }
 
   #notify(): void {

@@ -14,14 +14,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import { present, type Timer } from '../../../core/index.ts';
 import { asRetryable, failed, temporary } from '../../external/errors.ts';
-import type { SourceEnd } from '../../source.ts';
+import type { SourceEnd, SourceIntake } from '../../source.ts';
 import { serverError } from '../client/connection-errors.ts';
 import type { Inbox } from '../client/inbox.ts';
 import { ChangeDecoder } from './change-decoder.ts';
 import { ChangeRecords } from './change-records.ts';
 import { ChangeStep } from './change-step.ts';
+import { CommitTimes } from './commit-times.ts';
 import { GateWatch } from './gate-watch.ts';
-import { type Lsn, parseLsn, parseWalMessage, statusUpdate } from './pgoutput.ts';
+import { isWalData, type Lsn, parseLsn, parseWalMessage, statusUpdate } from './pgoutput.ts';
 import { checkSlot, publicationLiteral } from './replication-slot.ts';
 import { slotName } from './slot-names.ts';
 import type { ChangePosition, CheckedSource } from './source-options.ts';
@@ -46,8 +47,6 @@ const TICK_MS = 1000;
 const TICKS_PER_CHECK = 2;
 /** A quiet server sends nothing unless it is asked to, and its connection would count as lost. */
 const TICKS_PER_REPLY = 5;
-/** The first byte of a frame that is no keepalive. */
-const WAL_DATA = 'w'.charCodeAt(0);
 
 interface Checked {
   readonly serverLsn: Lsn;
@@ -75,8 +74,12 @@ export class ChangeStream {
   #version: string | null = null;
   readonly #gate: GateWatch | null;
   readonly #inbox: Inbox<Buffer>;
+  readonly #commitTimes: CommitTimes;
   #frames: Buffer[] = [];
   #next = 0;
+  /** Frames that have left the inbox, while the tables are checked for them (4). */
+  #unchecked: Buffer[] = [];
+  #decodedBytes = 0;
   #taken: ChangePosition;
   #marks: CatalogMarks;
   #durable: Lsn = 0n;
@@ -85,6 +88,7 @@ export class ChangeStream {
   #ticks = 0;
   #mayAdvance = true;
   #isChecking = false;
+  #hasFailedCheck = false;
   #checking: Promise<void> = Promise.resolve();
   /** The server has started to send, so it accepts status updates. */
   #isStreaming = false;
@@ -113,6 +117,7 @@ export class ChangeStream {
     this.#sessions = sessions;
     this.#events = events;
     this.#tables = tables;
+    this.#commitTimes = new CommitTimes(context.clock);
     this.#taken = from;
     this.serverLsn = serverLsn;
     this.#marks = marks;
@@ -127,20 +132,36 @@ export class ChangeStream {
     this.#receive();
   }
 
+  get intake(): SourceIntake {
+    const { receivedBytes, waiting } = this.#inbox;
+    const oldestCommitAt = this.#commitTimes.oldest(
+      { frames: this.#frames, from: this.#next },
+      { frames: this.#unchecked, from: 0 },
+      { frames: waiting, from: 0 },
+    );
+    return { receivedBytes, waitingBytes: receivedBytes - this.#decodedBytes, oldestCommitAt };
+  }
+
   /** About `most` records and the position after them; null if there is nothing to log. */
   async take(most: number): Promise<Taken | null> {
+    // After a rest, the first change has been waiting here and all later ones in the inbox. They make one step.
+    if (this.#next === 0 && this.#frames.length > 0) await this.#accept(this.#inbox.takeWaiting());
+    if (this.#hasFailedCheck) return null;
     const [frames, step] = [this.#frames, this.#step];
     const continues = !isBetweenTransactions(this.#taken);
     let hasCommitted = false;
     // The next changes of a table that must be copied again may have types that it no longer has.
     const limit = this.#hasNewMarks && !continues ? 0 : most;
     while (step.count < limit && !step.isFull && !hasCommitted && this.#next < frames.length) {
-      const message = parseWalMessage(frames[this.#next]);
+      const frame = frames[this.#next];
+      const message = parseWalMessage(frame);
       if (this.#gate?.blocks(message)) {
         await this.#decoder.decode(this.#gate.substitute);
         break;
       }
       await this.#decoder.decode(message);
+      this.#commitTimes.decoded(frame);
+      this.#decodedBytes += frame.length;
       this.#next += 1;
       hasCommitted = continues && (!this.#decoder.isInTransaction || this.#decoder.isCopyDue); // (3)
     }
@@ -210,7 +231,10 @@ export class ChangeStream {
           return this.#fail(temporary(this.#context, 'the server ended replication'));
         }
         this.#isStreaming = true;
-        this.#accept(frames).catch((error: unknown) => this.#events.failed(error));
+        this.#accept(frames).then(
+          () => this.#events.arrived(),
+          (error: unknown) => this.#events.failed(error),
+        );
       },
       (error: unknown) => this.#fail(withRemedy(this.#context, error)),
     );
@@ -218,8 +242,11 @@ export class ChangeStream {
 
   /** (4) */
   async #accept(frames: Buffer[]): Promise<void> {
+    if (frames.length === 0) return;
     const { control, watch } = this.#sessions;
-    const hasChanges = frames.some(([kind]) => kind === WAL_DATA);
+    const hasChanges = frames.some(isWalData);
+    this.#commitTimes.arrived(frames[frames.length - 1]);
+    this.#unchecked = frames;
     if (hasChanges && this.#tables.some(({ isLoadedWhole }) => isLoadedWhole)) {
       const version = await control.run((connection) => watch.version(connection));
       if (version !== this.#version) {
@@ -230,8 +257,8 @@ export class ChangeStream {
       }
       await this.#gate?.look();
     }
-    this.#frames = frames;
-    this.#events.arrived();
+    this.#frames = this.#frames.concat(frames);
+    this.#unchecked = [];
   }
 
   /** The position after a change says if that change has shown its table to be outdated. */
@@ -284,7 +311,10 @@ export class ChangeStream {
         this.#marks = marks;
         this.#isChecking = false;
       },
-      (error: unknown) => this.#events.failed(error),
+      (error: unknown) => {
+        this.#hasFailedCheck = true;
+        this.#events.failed(error);
+      },
     );
   }
 }

@@ -16,6 +16,7 @@ import {
   joinRecords,
   type Source,
   type SourceEnd,
+  type SourceIntake,
   type SourceOptions,
   type SourcePosition,
   type SourceStep,
@@ -105,6 +106,10 @@ export class DatabaseSource implements Source {
 
   get checkedAt(): number {
     return this.#phase.kind === 'changes' ? this.#phase.stream.checkedAt : 0;
+  }
+
+  get intake(): SourceIntake | undefined {
+    return this.#phase.kind === 'changes' ? this.#phase.stream.intake : undefined;
   }
 
   get isInTransaction(): boolean {

@@ -47,6 +47,7 @@ export type WalMessage =
 /** The tag, two LSNs and a time precede each pgoutput message. */
 const DATA_HEADER_BYTES = 25;
 const KEEPALIVE = 0x6b;
+const BEGIN = 0x42;
 const ROW_CHANGES = { I: 'insert', U: 'update', D: 'delete' } as const;
 const POSTGRES_EPOCH_MS = Date.UTC(2000, 0, 1);
 
@@ -74,6 +75,26 @@ export function statusUpdate(status: {
   frame.writeBigInt64BE(BigInt(Math.round(status.wallMs - POSTGRES_EPOCH_MS)) * 1000n, 25);
   frame.writeUInt8(Number(status.wantsReply), 33);
   return frame;
+}
+
+/** False for a keepalive. */
+export function isWalData(frame: Buffer): boolean {
+  return frame[0] !== KEEPALIVE;
+}
+
+/** When the server sent `frame`, in milliseconds since 1970 by its clock. */
+export function sendTimeOf(frame: Buffer): number {
+  return timeAt(frame, isWalData(frame) ? DATA_HEADER_BYTES - 8 : 9);
+}
+
+/** If `frame` begins a transaction, the time of its commit; otherwise null. */
+export function commitTimeOf(frame: Buffer): number | null {
+  const isBegin = isWalData(frame) && frame[DATA_HEADER_BYTES] === BEGIN;
+  return isBegin ? timeAt(frame, DATA_HEADER_BYTES + 9) : null;
+}
+
+function timeAt(frame: Buffer, offset: number): number {
+  return POSTGRES_EPOCH_MS + Number(frame.readBigInt64BE(offset) / 1000n);
 }
 
 export function parseWalMessage(frame: Buffer): WalMessage {

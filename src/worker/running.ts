@@ -1,0 +1,41 @@
+/** What the worker keeps of each attempt that it runs. */
+import type { Fault } from '../core/index.ts';
+import { type Attempt, type JobPlan, stageOf } from '../job/index.ts';
+import type { TaskCounts } from './counts.ts';
+import type { Task, TaskState } from './tasks/task-context.ts';
+import type { TaskDiagnostics } from './tasks/task-diagnostics.ts';
+import type { TupleRates } from './tuple-rates.ts';
+
+export interface Running {
+  readonly attempt: Attempt;
+  readonly plan: JobPlan;
+  readonly task: Task;
+  readonly diagnostics: TaskDiagnostics;
+  noted: TaskState | null;
+  /** The external system that it waits for. A report carries it as the fault of a task that has not failed. */
+  outage: Fault | null;
+  reportDue: boolean;
+  readonly rates: TupleRates;
+  /** The counts already added to this node's totals; null before the attempt runs. */
+  totalled: TaskCounts | null;
+}
+
+export function placeOf({ plan, attempt }: Pick<Running, 'plan' | 'attempt'>) {
+  return { job: plan.spec.name, stage: stageOf(plan, attempt.stage).name };
+}
+
+export function hasEnded({ state }: Task): boolean {
+  return state === 'finished' || state === 'failed' || state === 'fenced';
+}
+
+export function keyOf({
+  job,
+  stage,
+  index,
+}: {
+  job: string;
+  stage: number;
+  index: number;
+}): string {
+  return `${job}/${stage}-${index}`;
+}

@@ -1,0 +1,61 @@
+/**
+ * Measures how old the records of a followed source are that its consumers have not acknowledged. A record's age counts
+ * from its commit, if the source knows that, and otherwise from when the task first saw it.
+ */
+import type { Source, SourceStep } from '../../connectors/index.ts';
+import type { Clock } from '../../core/index.ts';
+import type { TaskLag } from '../../wire/index.ts';
+import type { OutputPort } from '../channels/output-port.ts';
+import { Unacked } from '../channels/unacked.ts';
+import { Backlog } from '../tasks/backlog.ts';
+
+export class SourceLag {
+  readonly #clock: Clock;
+  readonly #source: Source;
+  readonly #unacked: Unacked;
+  readonly #unread = new Backlog();
+  /** When the attempt began; null once it has read what the source had then. */
+  #startedAt: number | null;
+  #passedMs = 0;
+
+  constructor(clock: Clock, source: Source, ports: readonly OutputPort[]) {
+    this.#clock = clock;
+    this.#source = source;
+    this.#unacked = new Unacked(ports);
+    this.#startedAt = clock.wall();
+  }
+
+  get current(): TaskLag {
+    const oldest = Math.min(this.#unacked.oldest ?? this.#clock.wall(), this.unreadSince);
+    return { waitingMs: this.#ageOf(oldest), passedMs: this.#passedMs };
+  }
+
+  /** The wall time of the oldest record that has not been read; the present if there is none. */
+  get unreadSince(): number {
+    const [{ intake, bytesRead }, wall] = [this.#source, this.#clock.wall()];
+    const seenAt = intake === undefined ? this.#unread.oldestAfter(bytesRead) : null;
+    return intake?.oldestCommitAt ?? this.#startedAt ?? seenAt ?? wall;
+  }
+
+  /** The source has so many bytes beyond those that have been read. */
+  sawUnread(bytes: number): void {
+    if (bytes > 0) this.#unread.reached(this.#source.bytesRead + bytes, this.#clock.wall());
+  }
+
+  /** Call it once `step` has been placed. @param since `unreadSince` before it was taken */
+  took(step: SourceStep, since: number): void {
+    if (step.kind === 'records' && step.count > 0) this.#unacked.add(since);
+    if (step.kind === 'records' || this.#source.isReachable === false) return;
+    this.#startedAt = null;
+    this.#unread.clear();
+  }
+
+  progressed(): void {
+    const since = this.#unacked.takeAcked();
+    if (since !== null) this.#passedMs = this.#ageOf(since);
+  }
+
+  #ageOf(wall: number): number {
+    return Math.max(0, Math.round(this.#clock.wall() - wall));
+  }
+}

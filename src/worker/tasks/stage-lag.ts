@@ -1,0 +1,47 @@
+/** Measures how long a stage task has had input that it has acknowledged, and whose results it has not passed on. */
+import type { Clock } from '../../core/index.ts';
+import type { TaskLag } from '../../wire/index.ts';
+import type { OutputPort } from '../channels/output-port.ts';
+import { Unacked } from '../channels/unacked.ts';
+import type { TaskSink } from '../delivery/task-sink.ts';
+import type { TaskContext } from './task-context.ts';
+
+export class StageLag {
+  readonly #clock: Clock;
+  readonly #unacked: Unacked;
+  readonly #sink: TaskSink | null;
+  /** Since when a query has had changes that it has not flushed, as while it waits for a snapshot. */
+  #unflushedSince: number | null = null;
+
+  /** Null unless the job follows a source. */
+  static of(
+    { plan, services }: TaskContext,
+    ports: readonly OutputPort[],
+    sink: TaskSink | null,
+  ): StageLag | null {
+    const isFollowed = plan.spec.sources.some(({ follow }) => follow);
+    return isFollowed ? new StageLag(services.clock, ports, sink) : null;
+  }
+
+  private constructor(clock: Clock, ports: readonly OutputPort[], sink: TaskSink | null) {
+    this.#clock = clock;
+    this.#unacked = new Unacked(ports);
+    this.#sink = sink;
+  }
+
+  get current(): TaskLag {
+    const now = this.#clock.now();
+    this.#unacked.takeAcked();
+    const times = [this.#unflushedSince, this.#unacked.oldest, this.#sink?.undeliveredSince];
+    return { waitingMs: Math.round(now - Math.min(...times.map((time) => time ?? now))) };
+  }
+
+  answered(isUnflushed: boolean): void {
+    this.#unflushedSince = isUnflushed ? (this.#unflushedSince ?? this.#clock.now()) : null;
+  }
+
+  committed(): void {
+    this.#unacked.takeAcked();
+    this.#unacked.add(this.#clock.now());
+  }
+}
