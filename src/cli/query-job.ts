@@ -3,7 +3,8 @@ import { createHash } from 'node:crypto';
 import { fault } from '../core/index.ts';
 import { INLINE_QUERY, isPipe, type JobSpec, refusePassword } from '../job/index.ts';
 import type { Flags } from './options.ts';
-import { streamJob, typeItems } from './stream-job.ts';
+import { streamJob } from './stream-job.ts';
+import { parseTypeList } from './type-list.ts';
 
 export type QueryFlags = Partial<
   Pick<
@@ -53,20 +54,12 @@ function queryOptions(flags: QueryFlags): object {
   const { follow, followed, types, key = [], changes = [], timeZone, emit } = flags;
   return {
     ...(follow && { follow: followed ?? follow }),
-    ...(types !== undefined && { types: Object.fromEntries(typeItems(types).map(columnType)) }),
+    ...(types !== undefined && { types: parseTypeList(types) }),
     ...(key.length > 0 && { keys: Object.fromEntries(key.map(tableKey)) }),
     ...(changes.length > 0 && { changes }),
     ...(timeZone !== undefined && { time_zone: timeZone }),
     ...(emit !== undefined && { emit }),
   };
-}
-
-function columnType(item: string): [string, string] {
-  const [name, type] = splitPair(item);
-  if (name !== '' && type !== '') return [name, type];
-  throw usage(
-    `--types must list COLUMN=TYPE, as in 'zip=VARCHAR,price=DECIMAL(9,2)', not '${item}'`,
-  );
 }
 
 function tableKey(item: string): [string, string[]] {

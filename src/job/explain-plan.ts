@@ -15,7 +15,8 @@ export interface ExplainedOperator extends StoredOperator {
   readonly costGrowsWith?: string;
 }
 
-export interface ExplainedQuery extends Pick<StoredQuery, 'step' | 'partitioning'> {
+export interface ExplainedQuery
+  extends Pick<StoredQuery, 'step' | 'partitioning' | 'guessedTypes'> {
   readonly plan:
     | (Omit<QueryPlan, 'operators'> & { readonly operators: readonly ExplainedOperator[] })
     | null;
@@ -144,9 +145,9 @@ function reasonFor(plan: JobPlan, stage: number, from: readonly string[]): strin
     : `it runs a different operator process than ${inputs}`;
 }
 
-function explainQuery({ step, plan, partitioning }: StoredQuery): ExplainedQuery {
+function explainQuery({ step, plan, partitioning, guessedTypes }: StoredQuery): ExplainedQuery {
   const explained = plan && { ...plan, operators: plan.operators.map(explainOperator) };
-  return { step, plan: explained, partitioning };
+  return { step, plan: explained, partitioning, ...(guessedTypes && { guessedTypes }) };
 }
 
 /** A growing cost is stored at the end of the rule, because earlier releases refuse an unknown field. */

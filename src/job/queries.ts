@@ -89,6 +89,8 @@ export const compiledQuery = z.strictObject({
   timedChanges: texts.optional(),
   /** By the name of a source in `lookup()`, the values that rows from around a migration of it get. */
   migrations: z.record(z.string(), z.enum(['old', 'new'])).optional(),
+  /** The columns whose types come from a sample, as `--types` names them, with those types. Only in a preview. */
+  guessedTypes: z.array(z.tuple([z.string(), z.string()])).optional(),
   /** Null if the columns of a table are known only from its first records. */
   plan: queryPlan.nullable(),
   /** The topics that only this query reads, and in which a message replaces the row of its key. */

@@ -24,6 +24,7 @@ import type { Io } from '../io.ts';
 import { previewRun } from '../preview-run.ts';
 import { withJob } from '../run.ts';
 import { withSourcePaths } from '../source-paths.ts';
+import { typesOption } from '../type-list.ts';
 import { printResult } from './print.ts';
 import { REACH_FLAGS, targetOf } from './reach.ts';
 import { previewUpdate } from './update.ts';
@@ -127,7 +128,7 @@ function stateText(rule: string, state: string): string {
 }
 
 function queryLines(explained: ExplainedQuery): string[] {
-  const { step, plan: query, partitioning } = explained;
+  const { step, plan: query, partitioning, guessedTypes } = explained;
   if (query === null)
     return [`query ${step}: planned when its first rows arrive, because its columns are unknown`];
   const { operators, outputs } = query;
@@ -155,6 +156,7 @@ function queryLines(explained: ExplainedQuery): string[] {
     'key' in partitioning
       ? `  can be partitioned by ${partitioning.key.join(', ')}`
       : `  needs a single task, because ${partitioning.obstacle}`,
+    ...(guessedTypes ? [`  guessed   ${typesOption(guessedTypes)}`] : []),
     ...(outputs ?? []).flatMap((output) => resultLines(`output ${output.name}`, output)),
   ];
 }

@@ -27,7 +27,10 @@ import {
 } from './further-samples.ts';
 import { type SampledJob, SourceSample } from './source-sample.ts';
 
-export type QueryInput = Omit<SampledJob, 'spec'> & { readonly host: ConnectorHost };
+export type QueryInput = Omit<SampledJob, 'spec'> & {
+  readonly host: ConnectorHost;
+  readonly isPreview?: boolean;
+};
 
 interface Table {
   /** Of several sources under one name, the first gives the columns. */

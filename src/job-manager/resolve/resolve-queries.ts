@@ -141,6 +141,7 @@ export async function withQueries(
         wider,
         sinks: sinksByOutput(planned, of),
         ...(sinkTypes && { sinkTypes }),
+        ...(sampled?.isPreview && { isPreview: true }),
         ...(edit && { edit: { dropped: edit.dropped } }),
       };
       return compileQueries(commands[i], clock, request, data);

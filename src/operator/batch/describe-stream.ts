@@ -59,6 +59,8 @@ interface CompileRequest extends QuerySteps {
   readonly edit?: { readonly dropped: readonly string[] };
   /** See `TableFindings`. */
   readonly sinkTypes?: Readonly<Record<string, string>>;
+  /** The answer is only shown, so it may have members that earlier releases could not read in a stored job. */
+  readonly isPreview?: boolean;
 }
 
 type Question =

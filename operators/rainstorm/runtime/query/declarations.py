@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ...sql.api import (
+    column_of_path,
     default_alias,
     sql_type,
 )
@@ -17,6 +18,22 @@ if TYPE_CHECKING:
 def guessed_columns(node: Query, table: TableInput, schema: Schema) -> set[str]:
     """The columns that may widen. Those whose types the user has declared do not."""
     return set(schema.guessed).difference(declared_types(node, table, schema))
+
+
+def guessed_types(node: Query, binding: Binding) -> dict[str, list[tuple[str, str]]]:
+    """The member of a compiled query that has the declarations of its guessed types; none if nothing is guessed."""
+    aliases = [default_alias(table.name) for table in node.tables]
+    declarations: dict[str, str] = {}
+    for table, schema, alias in zip(node.tables, binding.schemas, aliases):
+        # Such a column takes the type of its first values, which a declaration would prevent.
+        empty = {column_of_path(path) for path in schema.empty}
+        guessed = guessed_columns(node, table, schema) - empty
+        qualifier = alias if aliases.count(alias) == 1 else table.name
+        prefix = f'{qualifier}.' if len(node.tables) > 1 else ''
+        for column, kind in (schema.columns or {}).items():
+            if column in guessed:
+                declarations[prefix + column] = sql_type(kind)
+    return {'guessedTypes': list(declarations.items())} if declarations else {}
 
 
 def types_of_unguessed(node: Query, stored: Binding) -> dict[str, str]:
