@@ -119,6 +119,8 @@ export interface SourceIntake {
   readonly waitingBytes: number;
   /** The wall time at which the oldest waiting change was committed; absent if none is waiting. */
   readonly oldestCommitAt: number | undefined;
+  /** A command such as `verify --source` is waiting for the results of the changes so far. */
+  readonly isAwaited: boolean;
 }
 
 export interface Source {

@@ -5,7 +5,8 @@
  *    a rotated file is not missed, and notices have the times that they would have had without a rest.
  * 2. A source that reports its `intake` is not read, which also saves a log entry and a batch for each transaction.
  *    If it has to send clock ticks, it is read once for each, and (1) applies to what it gives.
- * 3. Whatever waits for the records ends the rest: a stop, a pause, a savepoint, or a source that needs read hints.
+ * 3. Whatever waits for the records ends the rest: a stop, a pause, a savepoint, `verify --source`, or a source that
+ *    needs read hints.
  */
 import type { Source } from '../../connectors/index.ts';
 import type { Clock, Timer } from '../../core/index.ts';
@@ -103,7 +104,7 @@ export class RestGate {
     const { clock, source } = this.#options;
     const [now, { intake }] = [clock.now(), source];
     this.rest.received(intake?.receivedBytes ?? source.bytesRead, now);
-    if (this.#isHurried) return 0;
+    if (this.#isHurried || intake?.isAwaited) return 0; // (3)
     const bytes = this.#heldBytes + (intake?.waitingBytes ?? 0);
     const ageMs = clock.wall() - (intake?.oldestCommitAt ?? clock.wall());
     return this.rest.leftMs(now, { bytes, since: now - ageMs });

@@ -5,6 +5,7 @@ import { Place } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
 import { followedRun, serialTest } from './followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
+import { ViewShop } from './view-shop.ts';
 
 process.env.PGPASSWORD = PASSWORD;
 
@@ -119,3 +120,15 @@ serialTest(
     await untilCurrent(job.place);
   },
 );
+
+serialTest('verify --source ends a rest @long', async (t) => {
+  const shop = await ViewShop.create(t, server, 'verified');
+  const running = shop.start(shop.copying(['sales'], '--freshness', '1h'));
+  await shop.untilEqual(running, 'live_sales', 'TABLE sales');
+  const stopWriting = await shop.write();
+  await untilResting(shop.place);
+  t.like(await shop.verify(), { code: 0 });
+  await untilResting(shop.place);
+  await stopWriting();
+  t.like(await shop.verify(), { code: 0 });
+});

@@ -139,13 +139,16 @@ export class ChangeStream {
       { frames: this.#unchecked, from: 0 },
       { frames: waiting, from: 0 },
     );
-    return { receivedBytes, waitingBytes: receivedBytes - this.#decodedBytes, oldestCommitAt };
+    const waitingBytes = receivedBytes - this.#decodedBytes;
+    return { receivedBytes, waitingBytes, oldestCommitAt, isAwaited: this.#isGated };
   }
 
   /** About `most` records and the position after them; null if there is nothing to log. */
   async take(most: number): Promise<Taken | null> {
     // After a rest, the first change has been waiting here and all later ones in the inbox. They make one step.
-    if (this.#next === 0 && this.#frames.length > 0) await this.#accept(this.#inbox.takeWaiting());
+    // Behind a closed gate they stay in the inbox, which limits their size.
+    const isFirstStep = this.#next === 0 && this.#frames.length > 0;
+    if (isFirstStep && !this.#isGated) await this.#accept(this.#inbox.takeWaiting());
     if (this.#hasFailedCheck) return null;
     const [frames, step] = [this.#frames, this.#step];
     const continues = !isBetweenTransactions(this.#taken);
@@ -211,6 +214,11 @@ export class ChangeStream {
   close(): void {
     this.#gate?.close();
     this.#timer.cancel();
+  }
+
+  /** (5) */
+  get #isGated(): boolean {
+    return this.#gate?.isOpen === false;
   }
 
   get #hasMoved(): boolean {
