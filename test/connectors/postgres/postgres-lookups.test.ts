@@ -56,8 +56,13 @@ async function shopOf(t, schema: string) {
        LEFT JOIN lookup(${url('kinds')}) k ON k.id = p.kind`,
     );
   const words = ['run', `${schema}.sql`, '--follow', '--to', 'out.jsonl'];
+  let failure: string | null = null;
   const run = (...options: string[]) => {
     const job = place.start([...words, ...options]);
+    failure = null;
+    job.ended.then(({ code, stderr }) => {
+      if (code === 1) failure = stderr;
+    });
     t.teardown(async () => {
       job.interrupt();
       await job.ended;
@@ -65,8 +70,12 @@ async function shopOf(t, schema: string) {
     return job;
   };
   const results = () => (existsSync(place.path('out.jsonl')) ? place.lines('out.jsonl') : []);
-  const untilRows = (count: number) =>
-    until(() => results().length >= count, { what: `${count} results` });
+  const hasRows = (count: number) => {
+    if (results().length >= count) return true;
+    if (failure !== null) throw new Error(`the job failed: ${failure}`);
+    return false;
+  };
+  const untilRows = (count: number) => until(() => hasRows(count), { what: `${count} results` });
   const matchesTruth = async () => {
     const truth = await server.sql(`SELECT * FROM ${schema}.truth ORDER BY id`);
     await untilRows(truth.length);

@@ -76,6 +76,71 @@ class Statements(unittest.TestCase):
             self.count(failing.format(variable(9)))
 
 
+# Together, their plans have every operator that a kept plan may have.
+QUERIES = [
+    'SELECT k, count(DISTINCT v) FROM t WHERE k + v > 1 GROUP BY k ORDER BY k',
+    'SELECT count(*), max(v) FROM t',
+    'SELECT v FROM t ORDER BY v LIMIT 2',
+    'SELECT v FROM t LIMIT 2',
+    'SELECT a.v, b.v FROM t a JOIN t b ON a.k = b.v',
+    'SELECT a.v, b.v FROM t a FULL JOIN t b ON a.k = b.v',
+    'SELECT a.v, b.v FROM t a FULL JOIN t b ON a.k <> b.v',
+    'SELECT a.v, b.v FROM t a FULL JOIN t b ON a.k < b.v',
+    'SELECT a.v, b.v FROM t a FULL JOIN t b ON a.k + b.v = 4',
+    'SELECT a.v, b.v FROM t a, t b',
+    'SELECT v FROM t WHERE k NOT IN (SELECT v FROM t) OR v IN (1, 2, 3, 5, 8, 13, 21)',
+    'SELECT v, (SELECT max(b.k) FROM t b WHERE b.v < a.v) FROM t a',
+    'SELECT row_number() OVER (), v FROM t',
+    'SELECT rank() OVER (PARTITION BY k ORDER BY v), sum(v) OVER (ORDER BY v)::BIGINT FROM t',
+    'SELECT unnest([k, v]) FROM t UNION ALL SELECT 1 UNION ALL SELECT v FROM t WHERE false',
+    'SELECT v, n FROM t, range(k) AS r(n)',
+    'SELECT v, n FROM t, range(2) AS r(n)',
+    'SELECT v, n FROM t, (VALUES (random()::BIGINT * 0), (1)) AS r(n)',
+    'SELECT * FROM (WITH c AS MATERIALIZED (SELECT k FROM t) SELECT a.k FROM c a JOIN c b USING (k))',
+    'INSERT INTO copies SELECT k, v FROM t',
+    'INSERT INTO copies SELECT k, max(v) FROM t GROUP BY k',
+]
+CHANGES = [
+    'INSERT INTO t VALUES (1, 2), (2, 3), (1, 1)',
+    'INSERT INTO t VALUES (3, 9), (0, 0), (2, 7)',
+    'DELETE FROM t WHERE v < 5',
+    'DELETE FROM t',
+    'INSERT INTO t VALUES (3, 21), (NULL, 22), (4, NULL)',
+]
+
+
+@mock.patch.multiple(kept_plans, RUNS_BEFORE_KEEPING=0, LIGHT_SECONDS_MAX=60)
+class Operators(unittest.TestCase):
+    def compare(self, queries):
+        """Runs each query by both routes after each change. Returns the operators of each plan that was made."""
+        database, plans = Database(), []
+        self.addCleanup(database.close)
+        allow_optimizers(database, FOR_CHANGES)
+        database.run('CREATE TABLE t (k BIGINT, v BIGINT); CREATE TABLE copies AS FROM t')
+        operators_of = kept_plans.operators_of
+
+        def noted(explanation):
+            plans.append(operators_of(explanation))
+            return plans[-1]
+
+        with mock.patch.object(kept_plans, 'operators_of', noted):
+            for change in CHANGES:
+                database.run(change)
+                for query in queries:
+                    with database.keeping_plans(0):
+                        kept = database.rows(query)
+                    self.assertCountEqual(kept, database.rows(f' {query}'), f'{query} after {change}')
+        self.assertEqual(len(plans), len(queries))
+        return plans
+
+    def test_each_reusable_operator_gives_the_results_of_a_new_plan(self):
+        self.assertCountEqual(set().union(*self.compare(QUERIES)), kept_plans.REUSABLE_OPERATORS)
+
+    def test_a_plan_with_another_operator_is_not_kept(self):
+        [operators] = self.compare(['SELECT a.v, b.v FROM t a ASOF JOIN t b ON a.k = b.k AND a.v > b.v'])
+        self.assertIn('ASOF_JOIN', operators)
+
+
 class Flushes(unittest.TestCase):
     def results(self, plan, runs_before_keeping):
         """Those of each flush, and how often a statement was planned."""

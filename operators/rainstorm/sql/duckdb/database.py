@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 import ctypes
 import os
-import struct
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from ctypes import byref, c_void_p
@@ -16,6 +15,7 @@ from .errors import DuckError
 from .instances import take_instance
 from .library import Result, load_library
 from .prepared import PreparedStatements
+from .result_rows import fetch_rows
 from .text import commas, literal, with_variables
 
 if TYPE_CHECKING:
@@ -24,9 +24,6 @@ if TYPE_CHECKING:
 # DuckDB cannot spill all that a statement works on. One that runs out of memory is repeated with this much more.
 _HEADROOM_BYTES = 1 << 30
 UTC = 'UTC'
-_BIGINT, _VARCHAR, _BLOB = 5, 17, 18
-_STRING = struct.Struct('<I4xQ')  # the length, a prefix and a pointer
-_INLINED_BYTES_MAX = 12
 _VECTOR_ROWS = 2048
 # The most Parquet row groups that one statement reads.
 GROUP_FILES = 24
@@ -290,33 +287,10 @@ class Database:
                 raise self.failure
             if has_failed:
                 raise DuckError(library.duckdb_result_error(byref(result)).decode(errors='replace'))
-            kinds = [
-                library.duckdb_column_type(byref(result), n) for n in range(library.duckdb_column_count(byref(result)))
-            ]
-            rows: list[tuple[Any, ...]] = []
-            while chunk := c_void_p(library.duckdb_fetch_chunk(result)):
-                try:
-                    rows += zip(*(self._column(chunk, n, kind) for n, kind in enumerate(kinds)))
-                finally:
-                    library.duckdb_destroy_data_chunk(byref(chunk))
-            return rows
+            return fetch_rows(result)
         finally:
             library.duckdb_destroy_result(byref(result))
             self.seconds += monotonic() - began
-
-    def _column(self, chunk: c_void_p, index: int, kind: int) -> Iterator[Any]:
-        vector = self._library.duckdb_data_chunk_get_vector(chunk, index)
-        validity, data = self._library.duckdb_vector_get_validity(vector), self._library.duckdb_vector_get_data(vector)
-        for row in range(self._library.duckdb_data_chunk_get_size(chunk)):
-            if validity and not ctypes.c_uint8.from_address(validity + row // 8).value >> row % 8 & 1:
-                yield None
-            elif kind == _BIGINT:
-                yield ctypes.c_int64.from_address(data + 8 * row).value
-            elif kind in (_VARCHAR, _BLOB):
-                size, pointer = _STRING.unpack(ctypes.string_at(data + 16 * row, 16))
-                yield ctypes.string_at(data + 16 * row + 4 if size <= _INLINED_BYTES_MAX else pointer, size)
-            else:
-                raise TypeError(f'cannot read a column of the DuckDB type {kind}')
 
     def describe(self, query: str) -> list[tuple[str, ...]]:
         """The name and type of each column of a query."""

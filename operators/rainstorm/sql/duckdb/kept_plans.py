@@ -8,16 +8,20 @@ the plan. It does not do so for one that was prepared under EXPLAIN ANALYZE.
 3. It also does if a scan's filter has a parameter. A bound on `step` is therefore read from a sequence. Its value when
    planning stays beside it as a constant, by which the scan skips older rows. So a bound must not fall.
 4. A plan keeps the hash tables of its last run, so it is dropped after much work. Planning is cheap beside that.
+5. Some physical operators, such as the as-of join, use up parts of their plan when they run, and a second run would
+   invalidate the database. So a plan is kept only if it consists of `REUSABLE_OPERATORS`, each of which has a test.
 """
 
 from __future__ import annotations
 
+import json
 import re
 from ctypes import byref, c_void_p
 from dataclasses import dataclass, field
 from time import thread_time
 
 from .library import Result, load_library
+from .result_rows import fetch_rows
 from .text import split_variables
 
 # A statement is planned once it has run so often with the same constants.
@@ -33,6 +37,35 @@ CREATE_SEQUENCES = ';'.join(f'CREATE SEQUENCE IF NOT EXISTS bound{number} MINVAL
 _BOUND = re.compile(r'(?<=[ (])step (>|<=) \($')
 _PARAMETER_PREFIXES = ('SELECT *, (', ' LIMIT (')
 _AFTER_VARIABLE = ')::BIGINT'
+REUSABLE_OPERATORS = frozenset(
+    {
+        'BLOCKWISE_NL_JOIN',
+        'COLUMN_DATA_SCAN',
+        'CROSS_PRODUCT',
+        'CTE',
+        'CTE_SCAN',
+        'DUMMY_SCAN',
+        'EXECUTE',
+        'EXPRESSION_SCAN',
+        'FILTER',
+        'HASH_GROUP_BY',
+        'HASH_JOIN',
+        'INOUT_FUNCTION',
+        'INSERT',
+        'NESTED_LOOP_JOIN',
+        'ORDER_BY',
+        'PROJECTION',
+        'RANGE',
+        'SEQ_SCAN',
+        'STREAMING_LIMIT',
+        'STREAMING_WINDOW',
+        'TOP_N',
+        'UNGROUPED_AGGREGATE',
+        'UNION',
+        'UNNEST',
+        'WINDOW',
+    }
+)
 
 
 @dataclass
@@ -52,6 +85,11 @@ class _Statement:
         self.planned: _Values | None = None
         self.constants: list[int] = []  # of the latest runs
         self.runs = 0  # with those constants
+        self.is_reusable = True  # until its plan shows otherwise (5)
+
+    def execution(self, values: _Values) -> str:
+        arguments = ', '.join(f'{value}::BIGINT' for value in values.parameters)
+        return f'EXECUTE {self.name}({arguments})' if arguments else f'EXECUTE {self.name}'
 
     def sort(self, variables: list[int]) -> _Values:
         values = _Values()
@@ -93,6 +131,17 @@ def _bounded(operator: str, least: int, sequence: int) -> str:
     return f'CASE WHEN step <= {least} THEN true ELSE {exact} END'
 
 
+def operators_of(explanation: str) -> set[str]:
+    """The names of the physical operators in the output of EXPLAIN (FORMAT json)."""
+    names: set[str] = set()
+    pending = json.loads(explanation)
+    while pending:
+        operator = pending.pop()
+        names.add(operator['name'].strip())
+        pending += operator['children']
+    return names
+
+
 class KeptPlans:
     """Those of a database's first connection. Do not use them within a transaction, which a failure would abort."""
 
@@ -113,8 +162,7 @@ class KeptPlans:
             return None
         if not self._set_bounds(values.bounds):
             return None
-        arguments = ', '.join(f'{value}::BIGINT' for value in values.parameters)
-        execution = f'EXECUTE {statement.name}({arguments})' if arguments else f'EXECUTE {statement.name}'
+        execution = statement.execution(values)
         began = thread_time()
         has_failed = bool(self._library.duckdb_query(self._connection, execution.encode(), byref(result)))
         if has_failed or thread_time() - began > LIGHT_SECONDS_MAX:
@@ -134,14 +182,18 @@ class KeptPlans:
         if statement.constants != values.constants:
             statement.constants, statement.runs = values.constants, 0
         statement.runs += 1
-        if statement.runs <= RUNS_BEFORE_KEEPING or len(values.bounds) > _SEQUENCES:
+        if not statement.is_reusable or statement.runs <= RUNS_BEFORE_KEEPING or len(values.bounds) > _SEQUENCES:
             return False
         self._drop(statement)
         if not self._succeeds(f'EXPLAIN ANALYZE PREPARE {statement.name} AS {statement.sql(variables, values.bounds)}'):
             statement.runs = 0  # if the statement is at fault, its usual route reports that
             return False
         statement.planned = values
-        return True
+        operators = operators_of(self._explain(statement.execution(values)))
+        statement.is_reusable = bool(operators) and operators <= REUSABLE_OPERATORS
+        if not statement.is_reusable:
+            self._drop(statement)
+        return statement.is_reusable
 
     def _set_bounds(self, bounds: list[int]) -> bool:
         for number, bound in enumerate(bounds):
@@ -161,6 +213,16 @@ class KeptPlans:
         if statement.planned is not None:
             statement.planned = None
             self._succeeds(f'DEALLOCATE {statement.name}')  # otherwise the next plan of that name replaces it
+
+    def _explain(self, sql: str) -> str:
+        """The physical plan as JSON, or an empty list if DuckDB cannot give it."""
+        result = Result()
+        try:
+            if self._library.duckdb_query(self._connection, f'EXPLAIN (FORMAT json) {sql}'.encode(), byref(result)):
+                return '[]'
+            return str(fetch_rows(result)[0][1].decode())
+        finally:
+            self._library.duckdb_destroy_result(byref(result))
 
     def _succeeds(self, sql: str) -> bool:
         result = Result()
