@@ -230,3 +230,8 @@ function valuesRows(entry: TreeNode, scope: Scope): Rows {
 export function selectList(columns: readonly Pick<Value, 'sql'>[]): string {
   return columns.map(({ sql }, place) => `${sql} AS c${place + 1}`).join(', ') || '1 AS c1';
 }
+
+/** The columns of a `selectList`, as the next SELECT reads them. */
+export function columnsOf(alias: string, columns: readonly Value[]): Value[] {
+  return columns.map((column, place) => heldIn(`${alias}.c${place + 1}`, column));
+}

@@ -3,20 +3,18 @@ import { implicitCast, listCall } from './calls.ts';
 import { nullOf } from './constants.ts';
 import { inForm, TEXT_FORM } from './decimals.ts';
 import { expression } from './expressions.ts';
-import { FromClause, selectList } from './from-clause.ts';
-import { checkedKey, grouped, layered, type Stage, windowed } from './grouping.ts';
+import { columnsOf, FromClause, selectList } from './from-clause.ts';
+import { grouped, layered, type Stage, windowed } from './grouping.ts';
 import { nodesOf, type TreeNode, walk } from './node-tree.ts';
 import { requireEquality, unify } from './ordering.ts';
 import { refuse } from './refusal.ts';
+import { finished } from './result-rows.ts';
 import { attempt, type QueryOptions, type Rows, type Scope } from './scope.ts';
-import { orderBy, type SortKey, sortKeyOf, targetOf } from './sorting.ts';
-import { elementOf, heldIn, type Value } from './values.ts';
+import { elementOf, type Value } from './values.ts';
 
 /** By `SetOperation`. */
 const SET_OPERATIONS = ['', 'UNION', 'INTERSECT', 'EXCEPT'];
 const SELECT_COMMAND = 1;
-/** `LimitOption` */
-const WITH_TIES = 1;
 
 export function translateQuery(query: TreeNode, outer: Scope, options: QueryOptions = {}): Rows {
   const { translation, owner, expanding, parameters } = outer;
@@ -115,10 +113,6 @@ function recursion(
   };
 }
 
-function columnsOf(alias: string, columns: readonly Value[]): Value[] {
-  return columns.map((column, place) => heldIn(`${alias}.c${place + 1}`, column));
-}
-
 function checkSetKeys(
   operation: TreeNode,
   columns: readonly Value[],
@@ -182,89 +176,4 @@ function selectStage(query: TreeNode, scope: Scope, from: FromClause): Stage {
     const list = isSet && key === undefined ? listCall(node, earlier, expression) : undefined;
     return list && elementOf(layer.add(`unnest(${list.sql})`), list);
   });
-}
-
-function rowCount(query: TreeNode, field: string, scope: Scope): string | undefined {
-  if (!query.has(field)) return undefined;
-  const { constant } = expression(query.node(field), { ...scope, clause: 'LIMIT' });
-  if (constant === null) return undefined;
-  return /^\d+$/.test(String(constant))
-    ? String(constant)
-    : refuse('a LIMIT or OFFSET that is negative or not a constant');
-}
-
-/** Computes the columns, and applies DISTINCT, ORDER BY and LIMIT. An order that nothing depends on is dropped. */
-function finished(query: TreeNode, stage: Stage, { keepsOrder, isFirstRow }: QueryOptions): Rows {
-  const { scope } = stage;
-  const { translation } = scope;
-  const offset = rowCount(query, 'limitOffset', scope);
-  const written = rowCount(query, 'limitCount', scope);
-  const limit = isFirstRow && written !== '0' ? '1' : written;
-  const isLimited = limit !== undefined || offset !== undefined;
-  const isDistinctOn = query.flag('hasDistinctOn');
-  const targets = query.nodes('targetList');
-  const shown = targets.filter((target) => !target.flag('resjunk'));
-  const columns = shown.map((target) => {
-    const clause = target.has('resname') ? `column ${target.text('resname')}` : '';
-    return expression(target.node('expr'), { ...scope, clause });
-  });
-  const items: Pick<Value, 'sql'>[] = [...columns];
-  const alias = translation.alias();
-
-  function keyOf(clause: TreeNode, inner: Scope): [TreeNode, Value] {
-    const target = targetOf(clause, targets);
-    const node = target.node('expr');
-    return [node, columns[shown.indexOf(target)] ?? expression(node, inner)];
-  }
-
-  /** The column in which the outer SELECT finds a key. */
-  function selected(sql: string): string {
-    if (!items.some((item) => item.sql === sql)) items.push({ sql });
-    return `${alias}.c${items.findIndex((item) => item.sql === sql) + 1}`;
-  }
-
-  const keyScope = { ...scope, clause: 'DISTINCT' };
-  const keys = query.nodes('distinctClause').map((clause) => {
-    const [node, value] = keyOf(clause, keyScope);
-    return selected(checkedKey(value, node, keyScope).sql);
-  });
-  const sortScope = { ...scope, clause: 'ORDER BY' };
-  const sortKeys = (clauses: readonly TreeNode[]): SortKey[] =>
-    clauses.map((clause) => {
-      const key = sortKeyOf(clause, ...keyOf(clause, sortScope), sortScope);
-      return { ...key, sql: selected(key.sql) };
-    });
-  const order = isLimited || keepsOrder ? sortKeys(query.nodes('sortClause')) : [];
-  // The keys of DISTINCT ON lead ORDER BY, and their own order does not matter.
-  const preference = isDistinctOn ? sortKeys(query.nodes('sortClause').slice(keys.length)) : [];
-  const distinct = keys.length > 0 && !isDistinctOn ? 'DISTINCT ' : '';
-  let sql = `SELECT ${distinct}${selectList(items)} ${stage.from()}`;
-  if (!isLimited && !isDistinctOn && order.length === 0) return { sql, columns };
-
-  if (isLimited || isDistinctOn) {
-    translation.latitudes.add('order');
-    if (order.length + preference.length === 0 && scope.readsSortedRows)
-      refuse(
-        'LIMIT or DISTINCT ON that takes its order from a subquery; give it an ORDER BY of its own',
-      );
-  }
-  if (isDistinctOn) {
-    const window = `PARTITION BY ${keys.join(', ')}${preference.length > 0 ? ` ORDER BY ${orderBy(preference)}` : ''}`;
-    sql = `SELECT * FROM (${sql}) AS ${alias} QUALIFY row_number() OVER (${window}) = 1`;
-  }
-  const kept = keepsOrder ? order : [];
-  const outputs = selectList([...columnsOf(alias, columns), ...kept]);
-  sql = `SELECT ${outputs} FROM (${sql}) AS ${alias}`;
-  if (query.number('limitOption') === WITH_TIES && !isFirstRow) {
-    if (offset !== undefined || limit === undefined) refuse('WITH TIES beside OFFSET');
-    sql += ` QUALIFY rank() OVER (ORDER BY ${orderBy(order)}) <= ${limit}`;
-  } else if (isLimited) {
-    if (order.length > 0) sql += ` ORDER BY ${orderBy(order)}`;
-    sql += `${limit === undefined ? '' : ` LIMIT ${limit}`}${offset === undefined ? '' : ` OFFSET ${offset}`}`;
-  }
-  const keptKeys = kept.map(({ direction }, place) => ({
-    sql: `c${columns.length + place + 1}`,
-    direction,
-  }));
-  return { sql, columns, order: orderBy(keptKeys) };
 }
