@@ -1,8 +1,9 @@
 /**
- * Compares followed views with PostgreSQL. `VIEW_LOCALE` is `c`, `libc` or `icu`, and `POSTGRES_BIN` chooses the server.
+ * Compares followed views with PostgreSQL. `VIEW_LOCALE` is `c`, `libc`, `icu` or `english`, which needs the system's
+ * locale en_US.UTF-8. `POSTGRES_BIN` chooses the server.
  *
  *   npm run soak:views -- --signatures [PATTERN [SEED]]   each accepted operator, function and cast
- *   npm run soak:views -- FOLDER                          each SELECT and view in its .sql scripts, under changes
+ *   npm run soak:views -- FOLDER [PATTERN]                each SELECT and view in its .sql scripts, under changes
  */
 import { join } from 'node:path';
 import { run } from './lib/children.mjs';

@@ -7,6 +7,7 @@ import { SignatureTrial } from './signature-trial.ts';
 export const LOCALES = {
   c: "LOCALE 'C'",
   libc: "LOCALE 'C.utf8'",
+  english: "LOCALE 'en_US.UTF-8'",
   icu: "LOCALE_PROVIDER icu ICU_LOCALE 'en-US'",
 };
 

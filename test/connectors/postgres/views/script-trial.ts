@@ -52,18 +52,20 @@ export async function tryScript(
   comparer: Comparer,
   script: string,
   report = (_: Outcome) => {},
+  isWanted = (_statement: string) => true,
 ): Promise<Outcome[]> {
   await comparer.query(readFileSync(join(import.meta.dirname, 'fill-tables.sql'), 'utf8'));
   await comparer.query("SET statement_timeout = '10s'; SELECT setseed(0)");
   const outcomes = [];
   for (const statement of statementsOf(script).filter((text) => !IGNORED.test(text))) {
     const isQuery = QUERY.test(statement);
+    if (isQuery && !isWanted(statement)) continue;
     const sql = isQuery
       ? `DROP VIEW IF EXISTS tried; CREATE VIEW tried AS ${statement}`
       : statement;
     const view = isQuery ? 'tried' : VIEW.exec(statement)?.[1];
     const error = await errorOf(comparer.query(sql));
-    if (view === undefined) continue;
+    if (view === undefined || !isWanted(statement)) continue;
     const found =
       error === null
         ? await tryView(comparer, view)

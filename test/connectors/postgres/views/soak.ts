@@ -29,11 +29,18 @@ function show({ kind, statement, details }: Outcome): void {
   );
 }
 
-async function tryFolder(port: number, locale: string, folder: string): Promise<boolean> {
+async function tryFolder(
+  port: number,
+  locale: string,
+  folder: string,
+  pattern: RegExp,
+): Promise<boolean> {
   const outcomes: Outcome[] = [];
   for (const file of readdirSync(folder).filter((name) => name.endsWith('.sql'))) {
     const script = readFileSync(join(folder, file), 'utf8');
-    const found = await inDatabase(port, locale, (comparer) => tryScript(comparer, script, show));
+    const found = await inDatabase(port, locale, (comparer) =>
+      tryScript(comparer, script, show, (statement) => pattern.test(statement)),
+    );
     console.log(`${file}: ${summary(found)}`);
     outcomes.push(...found);
   }
@@ -55,7 +62,7 @@ try {
     console.log(`${cases.length} cases, ${problems.length} problems`);
     process.exitCode = Number(problems.length > 0);
   } else {
-    process.exitCode = Number(!(await tryFolder(server.port, locale, folder)));
+    process.exitCode = Number(!(await tryFolder(server.port, locale, folder, new RegExp(pattern))));
   }
 } finally {
   await server.remove();
