@@ -82,6 +82,11 @@ export const sourceFaults = {
     exit: 1,
     says: 'cannot follow {source} any further: the {format} table {table} has deleted or rewritten rows of {file}, and only appends can be followed; start over with --restart',
   },
+  SOURCE_TABLE_VACUUMED: {
+    domain: 'user',
+    exit: 1,
+    says: 'cannot follow {source} any further: the {format} table {table} was compacted, and {file} was deleted before the job had read it; restore that file, or start over with --restart',
+  },
   FIELD_UNKNOWN: {
     domain: 'user',
     exit: 2,

@@ -1,80 +1,15 @@
 /** Following tables by their logs, and the logs that the engine reads. */
 import { mkdirSync, rmSync } from 'node:fs';
 import zlib from 'node:zlib';
-import test, { type ExecutionContext } from 'ava';
-import { TableLogs } from '../../src/connectors/commit-logs/table-formats.ts';
-import { openSource, resolveInputLists, type Source } from '../../src/connectors/index.ts';
+import test from 'ava';
 import { AvroSchema } from '../../src/connectors/schemas/avro-schema.ts';
-import { silentLog, systemClock } from '../../src/core/index.ts';
-import { parseJobFile, planJob } from '../../src/job/index.ts';
-import { resolveSource } from '../../src/job-manager/resolve/resolve-source.ts';
-import { KernelPool } from '../../src/kernels/index.ts';
-import { decodeBlock } from '../../src/tuples/index.ts';
 import { Place } from '../e2e/helpers/place.ts';
 import { until } from '../helpers/poll.ts';
-import { openFiles, simDisk } from '../hydfs/helpers.ts';
-import { tuplesOf } from '../kernels/tuples.ts';
+import { committed, type Files, Follower, REFUSED, write } from './followed-tables.ts';
 import { storedParquet } from './parquet/stored-parquet.ts';
-
-type Files = Record<string, string | Buffer>;
 
 const batch = (...paths: string[]): string =>
   ['v1', ...paths.map((path) => `{"path":"s3a://moved/${path}","action":"add"}`)].join('\n');
-
-/** A followed source, and the values that it has given. */
-class Follower {
-  readonly values: string[] = [];
-  readonly #open: (from: object | null) => Promise<Source>;
-  #source: Source;
-
-  private constructor(open: (from: object | null) => Promise<Source>, source: Source) {
-    this.#open = open;
-    this.#source = source;
-  }
-
-  static async of(t: ExecutionContext, place: Place, settings: string): Promise<Follower> {
-    const fs = await openFiles(simDisk().mount());
-    const job = `name: follow
-sources: [{ ${settings}, follow: true }]
-stages: [{ name: same, type: transform, run: identity }]
-sink: { file: out.txt }`;
-    const written = { ...parseJobFile(job, 'job.yaml', place.dir), dataFormat: 4 as const };
-    const { spec } = await resolveInputLists(fs, 'j', written, null);
-    const options = { id: 'j', spec, fs, usesColumns: false, isStream: false, readsJson: false };
-    const plan = planJob('j', { ...spec, sources: [(await resolveSource(options, 0)).source] });
-    const kernels = new KernelPool({ threads: 0, log: silentLog });
-    const routes = { consumers: 1, slots: new Uint16Array(1024), keyBy: [] };
-    let epoch = 1;
-    const open = (from: object | null): Promise<Source> => {
-      const host = { fs, kernels, clock: systemClock, log: silentLog, arrived: () => {} };
-      return openSource({ ...host, plan, index: 0, routes, from, until: null, epoch: ++epoch });
-    };
-    const follower = new Follower(open, await open(null));
-    t.teardown(() => follower.#source.close().then(() => fs.close()));
-    return follower;
-  }
-
-  /** A new file is listed at the second look. */
-  async read(): Promise<readonly string[]> {
-    for (let looks = 0; looks < 2; ) {
-      const step = await this.#source.take(this.values.length, 100);
-      if (step.kind !== 'records') looks += 1;
-      for (const { bytes } of step.kind === 'records' ? step.blocks : [])
-        this.values.push(...tuplesOf(decodeBlock(bytes)).map(({ value }) => value.toString()));
-    }
-    return this.values;
-  }
-
-  async restart(): Promise<void> {
-    const { position } = this.#source;
-    await this.#source.close();
-    this.#source = await this.#open(position);
-  }
-}
-
-function write(place: Place, files: Files): void {
-  for (const [name, content] of Object.entries(files)) place.write(name, content);
-}
 
 test("Spark's output is followed in commit order, through compaction and restarts", async (t) => {
   const place = new Place(t);
@@ -123,33 +58,6 @@ test('a commit log that appears among followed logs decides about the new files'
   await until(async () => (await follower.read()).includes('2'), { what: 'the committed file' });
   t.deepEqual(follower.values, ['1', '2']);
 });
-
-/** The files of the table `t/` that a pattern for `data` may read. */
-function committed(
-  logs: Files,
-  data: readonly string[],
-  options: {
-    isFollowed?: boolean;
-    isPattern?: boolean;
-    known?: string[];
-    note?: (text: string) => void;
-  } = {},
-): Promise<readonly string[]> {
-  const all: Files = { ...logs, ...Object.fromEntries(data.map((name) => [name, ''])) };
-  const namesIn = (folder: string): string[] =>
-    Object.keys(all).flatMap((key) => (key.startsWith(folder) ? [key.slice(folder.length)] : []));
-  return new TableLogs().committed({
-    ...{ source: 't', root: 't/', files: data, isPattern: true, isFollowed: false, ...options },
-    namesIn: async (folder) => (namesIn(folder).length === 0 ? null : namesIn(folder)),
-    open: async (folder) => ({
-      names: namesIn(folder).filter((name) => !name.includes('/')),
-      sizeOf: async (name) => all[folder + name].length,
-      read: async (name) => Buffer.from(all[folder + name]),
-    }),
-  });
-}
-
-const REFUSED = { code: 'SOURCE_TABLE_FORMAT' };
 
 test('a Delta table is read and followed while it is only appended to', async (t) => {
   const first = { 't/_delta_log/0.json': '{"add":{"path":"b"}}' };

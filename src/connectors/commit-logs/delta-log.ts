@@ -18,6 +18,7 @@ import {
   type Snapshot,
   versionOf,
 } from './commit-log.ts';
+import { type Compaction, followCompactions } from './compactions.ts';
 import { featureObstacle, type MetaData, mapsColumns, type Protocol } from './delta-features.ts';
 
 export const DELTA_LOG = '_delta_log/';
@@ -42,11 +43,19 @@ interface Added {
   readonly path: string;
   readonly partitionValues?: Readonly<Record<string, string | null>> | null;
   readonly deletionVector?: object | null;
+  /** False if its rows were in the table before. */
+  readonly dataChange?: boolean | null;
+}
+
+interface Removed {
+  readonly path: string;
+  /** False if its rows are in the files that the same commit adds. */
+  readonly dataChange?: boolean | null;
 }
 
 interface Action {
   readonly add?: Added | null;
-  readonly remove?: { readonly path: string } | null;
+  readonly remove?: Removed | null;
   readonly metaData?: MetaData | null;
   readonly protocol?: Protocol | null;
   readonly sidecar?: { readonly path: string } | null;
@@ -61,6 +70,8 @@ interface DataFile {
 
 export class DeltaLog implements CommitLog {
   readonly #files = new Map<string, DataFile>();
+  /** Oldest first. A checkpoint does not record them, so these are the ones since the last that was restored. */
+  #compactions: Compaction[] = [];
   /** The last one that was applied. */
   #version = -1;
   /** Why `#files` cannot be trusted. */
@@ -89,7 +100,9 @@ export class DeltaLog implements CommitLog {
       if (version > this.#version + 1) await restore(version - 1);
       if (version <= this.#version) continue;
       this.#version = version;
-      this.#apply(jsonLinesIn(String(await log.read(name))));
+      const actions = jsonLinesIn<Action>(String(await log.read(name)));
+      this.#noteCompaction(actions);
+      this.#apply(actions);
     }
     if (newest > this.#version) await restore(newest);
     if (this.#start !== undefined && paths.some((path) => !this.#files.has(path)))
@@ -114,9 +127,11 @@ export class DeltaLog implements CommitLog {
     if (files.some(({ isAbsolute }) => isAbsolute)) return refused(HAS_ABSOLUTE_PATHS);
     const isWhole = this.#start === undefined;
     const assumption = `its log begins at version ${this.#start}, so only the files that were added since then are read, as they are`;
+    const stateOf = (path: string): FileState => this.#files.get(path)?.state ?? 'absent';
     return {
       ...(!isWhole && { assumption }),
-      stateOf: (path) => this.#files.get(path)?.state ?? 'absent',
+      stateOf,
+      after: (listed) => followCompactions(this.#compactions, stateOf, listed),
       isPlainFolder: files.every(({ isPlain }) => isPlain),
       folderObstacle: 'has files whose folders do not show their partition values',
       files: () => this.#files.keys(),
@@ -126,6 +141,7 @@ export class DeltaLog implements CommitLog {
   /** Starts again from a checkpoint. One of version 2 may keep its files in sidecars. */
   async #restore(open: OpenFolder, log: Folder, parts: readonly string[]): Promise<void> {
     this.#files.clear();
+    this.#compactions = [];
     this.#doubt = undefined;
     this.#start = undefined;
     this.#version = versionOf(parts[0]);
@@ -141,6 +157,25 @@ export class DeltaLog implements CommitLog {
     if (sidecars.length === 0) return;
     const folder = await open(`${DELTA_LOG}_sidecars/`);
     for (const path of sidecars) await load(folder, basename(percentDecode(path)));
+  }
+
+  /** Before the commit is applied. One that also changes rows does not say which files have the moved ones. */
+  #noteCompaction(actions: readonly Action[]): void {
+    const added = actions.flatMap(({ add }) => add ?? []);
+    const removed = actions.flatMap(({ remove }) => remove ?? []);
+    const onlyMovesRows = [...added, ...removed].every(({ dataChange }) => dataChange === false);
+    if (!onlyMovesRows || removed.length === 0) return;
+    const addedPaths = new Set(added.map(({ path }) => percentDecode(path)));
+    const inputs = new Map<string, FileState>();
+    for (const action of removed) {
+      const path = percentDecode(action.path);
+      // A file that is added again has only got new statistics or tags.
+      if (addedPaths.has(path)) continue;
+      const file = this.#files.get(path);
+      inputs.set(path, file?.isPlain === true ? file.state : 'unsafe');
+    }
+    const outputs = [...addedPaths].filter((path) => !this.#files.has(path));
+    this.#compactions.push({ inputs, outputs });
   }
 
   /** A file that gets a deletion vector is removed and added by the same commit, in any order. */

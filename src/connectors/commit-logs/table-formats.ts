@@ -6,6 +6,7 @@
  * 2. Other files are skipped in the output of Spark Structured Streaming and in a followed table, where they may be
  *    committed later. Otherwise they make the source fail.
  * 3. A followed source fails if the table has replaced a file that it has listed, because the rows would be repeated.
+ *    Delta Lake marks the commits that only move rows, and those are followed (`compactions.ts`).
  * 4. A table that lacks files when a job starts is read with a warning if retention may have removed them: they are
  *    its oldest, or it is Spark's output, which has no other way to delete. Otherwise it is refused. A pattern selects
  *    only files that exist. Later, a tool that copies the table may be seen halfway, and the source waits for the rest.
@@ -76,7 +77,7 @@ export class TableLogs {
 
   /**
    * The files of `search` that may be read. A source that selects only the log itself is allowed.
-   * @throws SOURCE_TABLE_FORMAT, SOURCE_TABLE_INCOMPLETE, SOURCE_TABLE_REWRITTEN, SOURCE_UNREADABLE
+   * @throws SOURCE_TABLE_FORMAT, SOURCE_TABLE_INCOMPLETE, SOURCE_TABLE_REWRITTEN, SOURCE_TABLE_VACUUMED, SOURCE_UNREADABLE
    */
   async committed(search: TableSearch): Promise<readonly string[]> {
     const { source, files, known = [], isPattern, isFollowed } = search;
@@ -85,7 +86,7 @@ export class TableLogs {
       const about = { source, table: table || './', format: format.name, reason: OUTDATED };
       const [paths, earlier] = [pathsIn(table, files), pathsIn(table, known)];
       const snapshot = await this.#read(search, table, format, [...paths, ...earlier]);
-      const { stateOf, isPlainFolder, folderObstacle } = snapshot;
+      const { isPlainFolder, folderObstacle } = snapshot;
       const obstacle =
         snapshot.obstacle ?? (isPattern || isPlainFolder ? undefined : folderObstacle);
       if (obstacle !== undefined)
@@ -95,16 +96,24 @@ export class TableLogs {
       const missesFiles = paths.length === 0 && (mustBeWhole || format.log === ICEBERG_LOG);
       if (!isPattern && (!isPlainFolder || (missesFiles && search.root === table)))
         throw fault('SOURCE_TABLE_FORMAT', about);
-      const replaced = earlier.find((path) => typeof stateOf(path) !== 'number');
+      const followed = isFollowed ? snapshot.after?.(new Set(earlier)) : undefined;
+      const { stateOf } = followed ?? snapshot;
+      const replaced =
+        earlier.find((path) => typeof stateOf(path) !== 'number') ??
+        followed?.changedCopies.find((path) => (table + path).startsWith(search.root));
       if (replaced !== undefined && format !== SPARK)
         throw fault('SOURCE_TABLE_REWRITTEN', { ...about, file: replaced });
+      const [vacuumed] = await goneFiles(search, table, followed?.unreadOriginals ?? []);
+      if (vacuumed !== undefined)
+        throw fault('SOURCE_TABLE_VACUUMED', { ...about, file: vacuumed });
       for (const path of paths) {
         const state = stateOf(path);
         if (typeof state === 'number') order.set(table + path, state);
         else if (state === 'unsafe' || mustBeWhole) throw fault('SOURCE_TABLE_FORMAT', about);
         else skipped.add(table + path);
       }
-      const missing = search.known ? [] : await missingFiles(search, table, snapshot);
+      const needed = search.known || isPattern ? [] : (snapshot.files?.() ?? []); // (4)
+      const missing = await goneFiles(search, table, needed);
       if (missing.length > 0 && format !== SPARK && !areOldest(missing, paths, snapshot))
         throw fault('SOURCE_TABLE_INCOMPLETE', { ...about, file: missing[0] });
       if (missing.length > 0) search.note?.(warningOfMissing(source, missing));
@@ -151,15 +160,14 @@ export class TableLogs {
   }
 }
 
-/** The committed files that the source needs for the whole table and that do not exist (4). */
-async function missingFiles(
-  { root, files, isPattern, open }: TableSearch,
+/** Those of the `needed` files of a table that are within the source, and do not exist. */
+async function goneFiles(
+  { root, files, open }: TableSearch,
   table: string,
-  snapshot: Snapshot,
+  needed: Iterable<string>,
 ): Promise<string[]> {
-  if (isPattern) return [];
   const listed = new Set(pathsIn(table, files));
-  const unlisted = [...(snapshot.files?.() ?? [])].filter(
+  const unlisted = [...needed].filter(
     (path) => !listed.has(path) && (table + path).startsWith(root),
   );
   const missing: string[] = [];
