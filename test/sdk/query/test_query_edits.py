@@ -129,6 +129,18 @@ class Windows(unittest.TestCase):
         self.assertCountEqual(values(job.end()['out']), [*short, ('long', 35), ('x', 1000)])
 
     @long
+    def test_sessions_switch_between_partial_results_and_rows(self):
+        query = "SELECT k, {}::BIGINT AS n FROM session(events, ts, '30s', key := k) WHERE {} GROUP BY k, window_start"
+        job = EditedJob(script(out=query.format('count(*)', 'true')))
+        edits = ('len(list(v) || [0])', 'true'), ('(-count(v))', 'true'), ('(-count(v))', 'v IS NULL OR u IS NULL')
+        for number, edit in enumerate(edits):
+            job.send(rows(10 * number, 10 * number + 3, k=f'open{number}'))
+            job.edit(script(out=query.format(*edit)))
+            job.send(rows(10 * number + 3, 10 * number + 5, k=f'open{number}'))
+        job.send(rows(40, 42, k='filtered'))
+        self.assertCountEqual(values(job.end()['out']), [('open0', 5), ('open1', 6), ('open2', -5)])
+
+    @long
     def test_many_edits_leave_nothing_behind(self):
         job, sizes = EditedJob(script(out=windows('sum(v + 0) AS n'))), []
         for number in range(1, 7):

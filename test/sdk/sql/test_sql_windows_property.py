@@ -27,6 +27,27 @@ from sql_model.window_trial import (
     random_window_query,
 )
 
+# Each has a select list and a WHERE clause, over groups that are sessions.
+WITH_PARTIAL_RESULTS = (
+    ('count(*), sum(v), 6 * avg(v) > 7, min(v), max(v)', 'id % 5 > 0'),
+    ('v % 2 AS parity, count(*) FILTER (v > 1), count(DISTINCT v)', 'true'),
+    ('arg_max(id, v * 1000 + id), first(v ORDER BY ts, id), last(id ORDER BY ts, id)', 'v <> 1'),
+    ('epoch(max(window_end)), epoch(any_value(window_end)), count(v)', 'window_end > window_start'),
+    ("sum((CASE WHEN id % 3 = 0 THEN 'text' ELSE '2' END)::INT)", 'id % 3 > 0'),
+)
+WITH_ROWS = (
+    ('2 * median(v)', 'id % 5 > 0'),
+    ('sum(epoch(ts) - epoch(window_start))', 'true'),
+    ('count(*)', 'ts > window_start'),
+    ('sum(epoch(window_end))', 'true'),
+)
+
+
+def by_session(selected: str, condition: str, window: Session) -> WindowQuery:
+    groups = 'window_start, window_end' + ', parity' * ('parity' in selected)
+    template = f'SELECT {{key}} epoch(window_start), {selected}, {{due}} FROM {{a}} WHERE {condition}'
+    return WindowQuery(f'{template} GROUP BY {{key}} {groups}', window)
+
 
 def seeds(few: str, many: str) -> range:
     return range(*map(int, (os.environ.get('SQL_SEEDS') or scaled(few, many)).split(':')))
@@ -74,8 +95,9 @@ class RandomWindows(unittest.TestCase):
     @long
     def test_several_tasks_give_the_batch_answer_through_kills_and_rescaling(self) -> None:
         queries = [WindowQuery(QUERIES[n], Session(2, ('k',))) for n in (0, 5)]
+        queries.append(by_session(*WITH_PARTIAL_RESULTS[1], Session(2, ('k',))))
         queries.append(WindowQuery(BY_START, Sliding(2, 5, 1)))
-        for seed in seeds('', '0:3'):
+        for seed in seeds('', '0:4'):
             trial = WindowTasksTrial(queries[seed % len(queries)], 'timed', seed)
             with self.subTest(seed=seed, sql=trial.sql):
                 self.assertIsNotNone(trial.plan.partitioning, trial.plan.obstacle)
@@ -88,6 +110,26 @@ class RandomWindows(unittest.TestCase):
                 query = WindowQuery(template, window)
                 with self.subTest(sql=query.sql):
                     self.assertTrue(is_level(sizes := stored_rows(query, 30)), sizes)
+
+
+class OpenSessions(unittest.TestCase):
+    def test_partial_results_give_the_batch_answer(self) -> None:
+        cases = [(case, True) for case in WITH_PARTIAL_RESULTS] + [(case, False) for case in WITH_ROWS]
+        for seed in seeds('0:1', f'0:{len(cases)}'):
+            case, has_partials = cases[seed % len(cases)]
+            window = Session(2 + seed % 3, () if seed % 4 == 3 else ('k',))
+            trial = WindowTrial(by_session(*case, window), 'timed', seed)
+            with self.subTest(seed=seed, sql=trial.sql):
+                self.assertEqual('partial results' in trial.plan.operators[0].rule, has_partials)
+                trial.run()
+
+    @long
+    def test_a_session_without_a_pause_keeps_only_partial_results(self) -> None:
+        endless = Session(600, ('k',))
+        for case in WITH_PARTIAL_RESULTS:
+            with self.subTest(case):
+                self.assertTrue(is_level(sizes := stored_rows(by_session(*case, endless), 16)), sizes)
+        self.assertFalse(is_level(stored_rows(by_session(*WITH_ROWS[0], endless), 16)))
 
 
 @long
@@ -125,7 +167,7 @@ class PlantedBugs(unittest.TestCase):
 
     def test_keeping_the_rows_of_closed_sessions(self) -> None:
         with mock.patch.object(sessions, '_free', lambda *_: None):
-            self.assertFalse(is_level(stored_rows(self.SESSIONS, 30)))
+            self.assertFalse(is_level(stored_rows(by_session(*WITH_ROWS[0], Session(2, ('k',))), 30)))
 
 
 if __name__ == '__main__':

@@ -6,17 +6,19 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ..duckdb.syntax import Tree, arguments, column, columns_in, function_name, substituted
+from ..duckdb.syntax import Tree, column, columns_in, function_name, substituted
 from ..duckdb.text import as_columns, columns, commas, parameter
 from ..duckdb.types import variants_of
 from .builder import Builder, Reading, Recomputation
 from .distinct_values import with_distinct_values
 from .extremes import Extremes, is_extreme, side_by_side
 from .panes import panes_of
-from .partials import Partials, is_additive
+from .partials import Partials, is_additive, operand_of
 from .picks import pick_of
 from .relation import Relation, Step, Term, smallest_keys
 from .rules import distinct
+from .session_partials import session_partials
+from .sessions import with_session_rows
 from .tiers import RULE
 
 # Sums of these types do not depend on the order, and equal values look the same, unlike 0.0 and -0.0.
@@ -30,10 +32,13 @@ def aggregate(
     everything = list(range(len(groups)))
     is_plain = len(sets) <= 1 and sorted(sets[0] if sets else everything) == everything
     grouped = builder.project(relation, groups)
-    if is_plain and groups and not calls:
-        return distinct(builder, grouped)
-    labels = [*grouped.labels, *(builder.label(relation, one) for one in calls)]
-    output = _from_partials(builder, relation, groups, calls, labels) if is_plain else None
+    labels = [*grouped.labels, *(builder.label(relation, call) for call in calls)]
+    output = _from_sessions(builder, relation, groups, calls, labels) if is_plain else None
+    if output is None:
+        relation = with_session_rows(builder, relation)
+        if is_plain and groups and not calls:
+            return distinct(builder, builder.project(relation, groups))
+        output = _from_partials(builder, relation, groups, calls, labels) if is_plain else None
     if output is None:
         output = _from_rows(builder, relation, groups, sets or [everything], calls, labels)
     if is_plain:
@@ -98,6 +103,22 @@ def _from_rows(
     return builder.recompute(Recomputation('aggregate', body, labels, key), stored)
 
 
+def _from_sessions(
+    builder: Builder, relation: Relation, groups: list[Tree], calls: list[Tree], labels: list[str]
+) -> Relation | None:
+    """Combines the partial results that sessions keep while they are open. None if they must keep their rows."""
+    if relation.terms[0].sessions is None:
+        return None
+    counts_values = any(call.get('distinct') for call in calls)
+    if counts_values and builder.may_level(builder.project(relation, groups), range(len(groups))):
+        return None  # the group outlives its sessions, and only `distinct_values.py` keeps its cost level
+    found = session_partials(builder, relation, groups, calls)
+    if found is None:
+        return None
+    operator = _combining(builder, found.partials, len(groups), found.split, found.finals, labels)
+    return builder.recompute(operator, found.partials)
+
+
 def _from_partials(
     builder: Builder, relation: Relation, groups: list[Tree], calls: list[Tree], labels: list[str]
 ) -> Relation | None:
@@ -119,7 +140,7 @@ def _from_partials(
     may_rank = is_level and not relation.append_only
     may_pick = may_rank or (builder.allows_final_rows and relation.append_only and not relation.is_static)
     picks = [pick_of(builder.syntax, call) if may_pick else None for call in calls]
-    operands = [pick.operands if pick else _operand(builder, call) for call, pick in zip(calls, picks)]
+    operands = [pick.operands if pick else operand_of(builder.syntax, call) for call, pick in zip(calls, picks)]
     if not all(operands):
         return None
     expressions = list(dict.fromkeys(expression for own in operands for expression in own))
@@ -199,15 +220,6 @@ def _with_extremes(
     return builder.recompute(replace(operator, is_orderless=True), ranked, *totals[1:] if totals else ())
 
 
-def _operand(builder: Builder, call: Tree) -> tuple[str, ...]:
-    """The only argument of a call, or null for the rows that its FILTER excludes. Empty if it has several."""
-    given = arguments(call)
-    if call['class'] != 'FUNCTION' or len(given) > 1 or call['order_bys']['orders'] or call['export_state']:
-        return ()
-    value = builder.syntax.text(given[0]) if given else '1'
-    return (f'CASE WHEN {builder.syntax.text(call["filter"])} THEN {value} END' if call['filter'] else value,)
-
-
 def _combine(
     builder: Builder, rows: Relation, groups: int, split: Partials, finals: Sequence[str], labels: list[str]
 ) -> tuple[Recomputation, Relation]:
@@ -227,9 +239,7 @@ def _combine(
 
     terms = tuple(replace(term, query=grouped(firsts, f'({term.query})')) for term in rows.terms)
     partials = replace(rows, terms=terms, labels=('',) * len(by + stored), keys=())
-    all_types = builder.expression_types(partials, by + stored)
-    types = all_types[len(by) :]
-    combined = [f'{one}::{kind} AS {name}' for one, kind, name in zip(split.combined(stored), types, stored)]
+    types = builder.expression_types(partials, by + stored)[len(by) :]
 
     def by_panes(term: Term) -> str | None:
         panes = panes_of(builder.syntax, term, groups) if split.append_only else None
@@ -242,6 +252,18 @@ def _combine(
         return grouped(selected, f'({source}){panes.joined}')
 
     terms = tuple(replace(term, query=by_panes(row) or term.query) for term, row in zip(terms, rows.terms))
+    return _combining(builder, partials, groups, split, finals, labels), replace(partials, terms=terms)
+
+
+def _combining(
+    builder: Builder, partials: Relation, groups: int, split: Partials, finals: Sequence[str], labels: list[str]
+) -> Recomputation:
+    """The operator for a relation that has the groups, and then the columns of `split`."""
+    key, by = columns(groups), columns(groups + len(split.values))
+    stored = columns(len(split.partials), len(by))
+    all_types = builder.expression_types(partials, by + stored)
+    by_types = [] if split.append_only else all_types[: len(by)]
+    combined = list(map('{}::{} AS {}'.format, split.combined(stored), all_types[len(by) :], stored))
     # An update leaves the count alone and changes a sum, so a row is dropped only if all of it is zero.
     remains = ' OR '.join(f'sum(t.{name}) <> 0' for name in ['w', *([] if split.append_only else stored)])
 
@@ -262,7 +284,7 @@ def _combine(
     # A pick stores its output whatever its types are, so that its state can be converted when they widen.
     if not (split.values or split.picks) and all(map(_EXACT.fullmatch, all_types)):
         operator = replace(operator, difference=lambda rows: _difference(rows, key, len(stored), finals))
-    return operator, replace(partials, terms=terms)
+    return operator
 
 
 def _difference(rows: str, key: list[str], partials: int, finals: Sequence[str]) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..duckdb.syntax import Tree, function_name
+from ..duckdb.syntax import Syntax, Tree, arguments, function_name
 from ..duckdb.text import literal
 from ..duckdb.types import INTEGERS
 from .picks import Pick
@@ -74,7 +74,7 @@ class Partials:
             return self._partial(f'{name}({value})', name)
         if name in _IDEMPOTENT or call['distinct']:
             self.is_unlimited |= kind != 'BOOLEAN'
-            return f'{name}(DISTINCT {self._value(value)})' if name in (*_IDEMPOTENT, *_SUMS, 'count') else None
+            return f'{name}(DISTINCT {self.value(value)})' if name in (*_IDEMPOTENT, *_SUMS, 'count') else None
         if name in ('count', 'count_star'):
             return f'coalesce({self._count(value)}, 0)'
         total = self._total(value, kind) if name in _SUMS else None
@@ -103,9 +103,10 @@ class Partials:
         units = f'CASE WHEN isfinite({value}) THEN ({value}::DOUBLE / {unit})::HUGEINT ELSE 1 END'
         self._partial(f'sum({units} * w)')
         index = self.partials.index((f'sum({units} * w)', 'sum'))
-        return f'sum(p{index}::DOUBLE * {self._value(unit)})'
+        return f'sum(p{index}::DOUBLE * {self.value(unit)})'
 
-    def _value(self, expression: str) -> str:
+    def value(self, expression: str) -> str:
+        """Groups the stored rows by an expression too, and returns what the final expressions call it."""
         if expression not in self.values:
             self.values.append(expression)
         return f'v{self.values.index(expression)}'
@@ -114,6 +115,15 @@ class Partials:
         if (first, combine) not in self.partials:
             self.partials.append((first, combine))
         return f'{combine}(p{self.partials.index((first, combine))})'
+
+
+def operand_of(syntax: Syntax, call: Tree) -> tuple[str, ...]:
+    """The only argument of a call, or null for the rows that its FILTER excludes. Empty if it has several."""
+    given = arguments(call)
+    if call['class'] != 'FUNCTION' or len(given) > 1 or call['order_bys']['orders'] or call['export_state']:
+        return ()
+    value = syntax.text(given[0]) if given else '1'
+    return (f'CASE WHEN {syntax.text(call["filter"])} THEN {value} END' if call['filter'] else value,)
 
 
 def _has_total(kind: str) -> bool:

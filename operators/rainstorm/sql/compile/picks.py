@@ -24,7 +24,7 @@ from ..duckdb.text import commas, literal
 from .frames import direction_of
 from .ties import EXTREMES
 
-_BY_POSITION = ('first', 'arbitrary', 'any_value', 'last')
+BY_POSITION = ('first', 'arbitrary', 'any_value', 'last')
 _OPPOSITES = {'ASC': 'DESC', 'DESC': 'ASC', 'FIRST': 'LAST', 'LAST': 'FIRST'}
 
 
@@ -52,12 +52,12 @@ def is_pick(call: Tree) -> bool:
     """Whether `pick_of` will accept a call once it has its tiebreakers."""
     name = function_name(call)
     is_extreme = name in EXTREMES and len(arguments(call)) == 2 and not call['order_bys']['orders']
-    return (is_extreme or name in _BY_POSITION) and not call['distinct']
+    return (is_extreme or name in BY_POSITION) and not call['distinct']
 
 
 def pick_of(syntax: Syntax, call: Tree) -> Pick | None:
     name = function_name(call)
-    if name not in _BY_POSITION or call['distinct'] or call['export_state'] or not call['order_bys']['orders']:
+    if name not in BY_POSITION or call['distinct'] or call['export_state'] or not call['order_bys']['orders']:
         return None
     value = syntax.text(arguments(call)[0])
     tests = [syntax.text(one) for one in filter(None, [call['filter']])]

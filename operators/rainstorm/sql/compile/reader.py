@@ -19,7 +19,7 @@ from ..duckdb.syntax import (
     walk,
 )
 from ..duckdb.text import as_columns, columns, commas, identifier
-from ..plan import Input
+from ..plan import LEVEL_COST, Input
 from ..script.lookups import is_lookup
 from . import rules
 from .aggregates import aggregate
@@ -96,6 +96,7 @@ class PlanReader:
         self._is_static = all(relation.is_static for relation, _ in tables.values())
         self._tables = {name: (Sorted(relation), kept) for name, (relation, kept) in tables.items()}
         self._sources, self._tiebreaker_numbers = list(tables), count()
+        self._aggregated: set[int] = set()  # the ids of the nodes that `_source_of_aggregate` has found
 
     def query(self, node: Tree, wanted: Tree | None = None, shows_order: bool = False) -> Sorted:
         """The rows of a query. Those that fail `wanted`, a condition on its columns, may be left out.
@@ -211,6 +212,8 @@ class PlanReader:
 
     def _select(self, node: Tree, modifiers: dict[str, Tree], wanted: Tree | None, shows_order: bool) -> Sorted:
         is_ordered = self._input_shows_order(node, modifiers, shows_order)
+        if self._builder.edition >= LEVEL_COST and (aggregated := _source_of_aggregate(node)):
+            self._aggregated.add(id(aggregated))
         source, scope = self._from(node['from_table'], references(node), node['where_clause'], is_ordered)
         orders = modifiers.get('ORDER_MODIFIER', {}).get('orders', [])
         targets = modifiers.get('DISTINCT_MODIFIER', {}).get('distinct_on_targets', [])
@@ -237,7 +240,7 @@ class PlanReader:
             directions, is_stable = source.directions, source.is_stable
         if any(map(_is_window, walk(outputs))):
             order = [] if self._is_static else _total(relation, ties, is_total, range(relation.width))
-            relation, outputs = self._window(relation, outputs, wanted, order)
+            relation, outputs = self._window(relation, outputs, wanted, order, id(node) in self._aggregated)
         is_kept = self._is_distinct_on(node) if 'DISTINCT_MODIFIER' in modifiers else shows_order
         hidden = [*map(column, ties), *self._item_numbers(outputs)] if is_kept and not self._is_static else []
         width = len(outputs) - len(targets)
@@ -314,14 +317,14 @@ class PlanReader:
         return filtered(self._builder, replace(grouped, constants=constants), having), calls, outputs
 
     def _window(
-        self, relation: Relation, outputs: list[Tree], wanted: Tree | None, ties: list[int]
+        self, relation: Relation, outputs: list[Tree], wanted: Tree | None, ties: list[int], is_aggregated: bool
     ) -> tuple[Relation, list[Tree]]:
         relation, outputs = with_outcomes(self._builder, relation, outputs, lambda one: not _has_window(one))
         calls: list[Tree] = []
         lift_call = self._lifting(calls, relation.width)
         lifted = replaced(without_marker_casts(outputs), lambda one: lift_call(one) if _is_window(one) else None)
         if any(map(gap_of, calls)):
-            return sessions(self._builder, relation, calls), lifted
+            return sessions(self._builder, relation, calls, is_aggregated), lifted
         condition = rules.window_condition(self._builder, relation, wanted, lifted, calls)
         if final := ordered_window(self._builder, relation, calls, ties, condition):
             return final, lifted
@@ -444,6 +447,22 @@ def _has_window(tree: Tree) -> bool:
 
 def _is_grouped(node: Tree) -> bool:
     return bool(node['group_expressions']) or any(map(_is_aggregate, walk([node['select_list'], node['having']])))
+
+
+def _source_of_aggregate(node: Tree) -> Tree | None:
+    """The SELECT with window functions from which only filters and projections lead to this grouped one."""
+    if not _is_grouped(node):
+        return None
+    source = node
+    while source['from_table']['type'] == 'SUBQUERY':
+        source = source['from_table']['subquery']['node']
+        if source['type'] != 'SELECT_NODE' or source['modifiers'] or any(map(is_unnest, walk(source['select_list']))):
+            return None
+        if _has_window(source['select_list']):
+            return None if has_marker(node) else source
+        if _is_grouped(source):
+            return None
+    return None
 
 
 def depends_on_order(node: Tree) -> bool:

@@ -69,6 +69,8 @@ class Term:
     complete: tuple[frozenset[int], ...] = ()
     # Whether its late changes have been counted (`stamps.py`).
     is_judged: bool = False
+    # If set, `query` only stands in for the rows of these sessions, until their aggregate chooses what to store.
+    sessions: Sessions | None = None
 
     def then(self, step: Step) -> Term:
         origins = tuple(one.then(step) for one in self.origins)
@@ -184,6 +186,20 @@ class Relation:
 
     def pick(self, indexes: Iterable[int], condition: str | None = None) -> Relation:
         return self.then(Step(tuple(f'c{n}' for n in indexes), condition))
+
+
+@dataclass(frozen=True)
+class Sessions:
+    """The input of `session()`. `key` and `time` are columns of `rows`, and `gap` is in microseconds."""
+
+    rows: Relation
+    key: Sequence[int]
+    time: int
+    gap: int
+
+    @property
+    def key_names(self) -> list[str]:
+        return [f'c{position}' for position in self.key]
 
 
 def plain_column(expression: str) -> int | None:

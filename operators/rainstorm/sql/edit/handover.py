@@ -183,7 +183,7 @@ class Handover:
         filtered = {}
         for span in self.spans:
             if writer.store != span.held:
-                start = f'c{len(layouts[span.held].types)}'
+                start = f'c{len(layouts[span.emitted].types) - 2}'
                 filtered[span.emitted] = f'(FROM {span.emitted} WHERE {span.contains(start)})'
         for skip in self.skips:
             filtered[skip.store] = f'(FROM {skip.store} WHERE NOT {closed_at(layouts[skip.store], skip.until)})'

@@ -142,7 +142,7 @@ class OldVersions:
     ) -> Version:
         stores = self._stores
         old, new = sessions
-        is_shared = old.held in stores.origins.values() or new.held in stores.origins
+        is_shared = old.extents in stores.origins.values() or new.extents in stores.origins
         if is_shared or stores.old_signatures.of_session(old) != stores.new_signatures.of_session(new):
             raise Inexact('would find other sessions, because their rows, key or gap change')
         if any(not version.session for version in self._pending(output)):
@@ -244,7 +244,7 @@ def _calls(query: str, function: str) -> bool:
 
 
 def _is_one_session(sessions: Sequence[Session], stores: Collection[str]) -> bool:
-    return len(sessions) == 1 and set(stores) == {sessions[0].held, sessions[0].extents}
+    return len(sessions) == 1 and set(stores) - {sessions[0].held} == {sessions[0].extents}
 
 
 def _windows(graph: StoreGraph, store: str) -> dict[str, list[str]]:

@@ -116,7 +116,9 @@ class Signatures:
 
     def of_session(self, session: Session) -> str:
         """Equal if the sessions have the same bounds, whatever else is stored about their rows."""
-        inputs = self._writes(session.held)[:-1]
+        inputs = self._writes(session.held)
+        if not self._graph.is_transient(session.held):
+            inputs = inputs[:-1]  # the last writer frees the rows
         return digest(session.gap, [(rows.selection, rows.value('h'), rows.value(session.time)) for rows in inputs])
 
     def of_event_time(self, table: int) -> str:

@@ -78,7 +78,10 @@ def writers_of(plan: Plan) -> list[Writer]:
 
 @dataclass(frozen=True)
 class Session:
-    """The stores of `compile/sessions.py`. `time` is a column of `held`, and `gap` is in microseconds."""
+    """The stores of `compile/sessions.py`. `time` is a column of `held`, and `gap` is in microseconds.
+
+    If the extents have partial results, `held` is transient. The last two columns of the others are the bounds.
+    """
 
     held: str
     extents: str
@@ -148,7 +151,8 @@ class StoreGraph:
             if gap := _GAP.search(self.stores[extents].merge or ''):
                 summary = self.writers_to(extents)[0]
                 (held,) = summary.reads
-                (emitted,) = self.writers_to(held)[-1].reads
-                time = _SESSION_TIME.findall(summary.query)[0]
+                readers = [writer.store for writer in self.writers if extents in writer.reads]
+                (emitted,) = set(readers) - {extents}
+                time = _SESSION_TIME.findall(summary.query)[-1]  # partial results come first
                 found.append(Session(held, extents, emitted, time, int(gap[1])))
         return found
