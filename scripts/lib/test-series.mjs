@@ -32,7 +32,7 @@ const NAMES = {
   manual: 'lake-recipe',
   node: 'guest-files',
   outcomes: 'reworded',
-  page: 'browser charts-browser dashboard views-browser',
+  page: 'browser charts-browser dashboard view-costs views-browser',
   'old-formats': 'planted',
   provision: 'bare-hosts faults portable shared-disk up',
   sdk: 'from-python',

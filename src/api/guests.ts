@@ -58,7 +58,9 @@ export interface GuestFileService {
 }
 
 /** What the owner asks a guest. */
-export interface GuestTasks extends FigureService, Pick<TaskHost, 'kill' | 'hotKeys' | 'samples'> {
+export interface GuestTasks
+  extends FigureService,
+    Pick<TaskHost, 'kill' | 'hotKeys' | 'samples' | 'queryFigures'> {
   /** Passes a request to a Python file (`inspectStream`); the command, request and answer are JSON. */
   inspect(command: string, request: string, data: readonly Uint8Array[]): Promise<Bulk>;
 }
@@ -98,5 +100,6 @@ export const guestTaskRequests = {
   kill: taskHostRequests.kill,
   hotKeys: taskHostRequests.hotKeys,
   samples: taskHostRequests.samples,
+  queryFigures: taskHostRequests.queryFigures,
   inspect: write('run.inspect', ['command', z.string()], ['request', z.string()]),
 } satisfies Requests<GuestTasks>;

@@ -90,3 +90,4 @@ export {
   taskHostRequests,
 } from './task-logs.ts';
 export { askVersion, versionMethods } from './version.ts';
+export { type ViewCost, ViewCosts, type ViewOutline } from './view-costs.ts';

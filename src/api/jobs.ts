@@ -14,6 +14,7 @@ import {
 } from '../job/index.ts';
 import type { JobView, StopMode, TaskView } from '../leader/index.ts';
 import type { SourceVerdict, TraceStep, Verdict } from '../verify/index.ts';
+import type { QueryFigures } from '../worker/index.ts';
 import type { DryRun } from './dry-run.ts';
 import { manifestSchema, type PackageManifest } from './package-manifest.ts';
 import { answer, answerTo, bytes, items, list, type Requests } from './request.ts';
@@ -70,6 +71,8 @@ export interface JobService {
   hotKeys(job: string): Promise<readonly HotKeyView[]>;
   /** The latest outputs of each step. Sampling starts with the first call and ends soon after the last. */
   samples(job: string): Promise<readonly StageSample[]>;
+  /** The time and state of each query in each running task. */
+  queryFigures(job: string): Promise<readonly QueryFigures[]>;
   /** The log files of the tasks of a job on all nodes, and the nodes that did not answer. */
   logs(job: string): Promise<FoundLogs>;
   /** The bytes of one of them. */
@@ -101,6 +104,11 @@ export interface StateQuery {
   readonly key?: string | undefined;
   /** Without `step`: how many rows of each store to include. */
   readonly first?: number | undefined;
+  /**
+   * Without `step`: each line is a `ViewOutline`. It describes the plan as it was `submitted`, or as the task has `logged`
+   * it last. Only `measured` restores the stored rows, and has their sizes.
+   */
+  readonly outline?: 'submitted' | 'logged' | 'measured' | undefined;
 }
 
 export interface JobSize {
@@ -326,6 +334,7 @@ export const jobRequests = {
       step: text.optional(),
       key: text.optional(),
       first: z.int().min(0).max(100).optional(),
+      outline: z.enum(['submitted', 'logged', 'measured']).optional(),
     }),
   ]),
   verify: answer('verify', ['job', text]),
@@ -333,6 +342,7 @@ export const jobRequests = {
   trace: answer('trace', ['job', text], ['tuple', z.string().max(4096)]),
   killTask: answer('kill-task', ['vm', text], ['pid', z.int().nonnegative()]),
   samples: answer('samples', ['job', text]),
+  queryFigures: answer('query-figures', ['job', text]),
   hotKeys: answer('hot-keys', ['job', text]),
   logs: answer('logs', ['job', text]),
   readLog: items('read-log', ['vm', text], ['log', logPart]),

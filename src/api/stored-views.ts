@@ -17,6 +17,8 @@ export interface StoredView {
     readonly name: string;
     readonly rule: string;
     readonly stores: readonly {
+      /** Only in an outline. */
+      readonly id?: string;
       readonly title: string;
       readonly rows: number;
       /** An estimate, before compression. */
@@ -28,10 +30,10 @@ export interface StoredView {
 }
 
 /** @throws STATE_UNAVAILABLE */
-export async function readStoredViews(
+export async function readStoredViews<View extends StoredView = StoredView>(
   service: { state(query: StateQuery): AsyncIterable<Uint8Array> },
-  query: Pick<StateQuery, 'job' | 'first'>,
-): Promise<StoredView[]> {
+  query: Pick<StateQuery, 'job' | 'first' | 'outline'>,
+): Promise<View[]> {
   const chunks: Buffer[] = [];
   for await (const chunk of service.state(query)) chunks.push(Buffer.from(chunk));
   const lines = Buffer.concat(chunks).toString().split('\n').slice(0, -1);

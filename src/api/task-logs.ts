@@ -1,7 +1,7 @@
 /** What the nodes of a cluster ask each other about their tasks: log files, keys, and to kill an operator. */
 import { z } from 'zod';
 import type { ContinuationEnd } from '../operator/index.ts';
-import type { OutputSample } from '../worker/index.ts';
+import type { OutputSample, QueryFigures } from '../worker/index.ts';
 import { answer, itemsTo, type Requests } from './request.ts';
 
 /** What a job is called in requests: hexadecimal digits, as its id, and nothing that leads elsewhere. */
@@ -56,6 +56,8 @@ export interface TaskHost {
   hotKeys(job: string): Promise<readonly HotKeyView[]>;
   /** The latest outputs of a job's tasks on this node. */
   samples(job: string): Promise<readonly StageSample[]>;
+  /** The time and state of each query in each of a job's tasks on this node. */
+  queryFigures(job: string): Promise<readonly QueryFigures[]>;
   /** The processes that this node has for the code after `run()` of a job. */
   keptProcesses(job: string): Promise<readonly KeptProcessView[]>;
   /** The log files of a job on this node, the oldest part first. */
@@ -68,6 +70,7 @@ export const taskHostRequests = {
   kill: answer('node.kill-operator', ['pid', index]),
   hotKeys: answer('node.hot-keys', ['job', jobId]),
   samples: answer('node.samples', ['job', jobId]),
+  queryFigures: answer('node.query-figures', ['job', jobId]),
   keptProcesses: answer('node.kept-processes', ['job', jobId]),
   logs: answer('node.logs', ['job', jobId]),
   readLog: itemsTo('node.read-log', logPart),

@@ -42,6 +42,10 @@ export const options = {
   overwrite: flag('--overwrite', 'replace the output if it already exists'),
   replaceRows: flag('--replace-rows', 'delete all rows of the tables that a query writes'),
   dryRun: flag('--dry-run', 'show what would happen to each source, view and sink; change nothing'),
+  costs: flag(
+    '--costs',
+    "list each view's share of the time and its rows, as the running job reports them",
+  ),
   sql: flag('--sql', 'write the SQL project of the tutorial'),
   restart: flag(
     '--restart',

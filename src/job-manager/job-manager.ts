@@ -43,6 +43,7 @@ import {
   type Verdict,
   verifyJob,
 } from '../verify/index.ts';
+import type { QueryFigures } from '../worker/index.ts';
 import { confirmLeadership } from './accept/unless-refused.ts';
 import { Commands } from './commands.ts';
 import { narrowJob, withStoredStageName } from './inspect/earlier-job.ts';
@@ -226,6 +227,10 @@ export class JobManager implements JobService {
 
   async killTask(vm: string, pid: number): Promise<{ readonly task: string }> {
     return this.#here(vm).kill(pid);
+  }
+
+  queryFigures(job: string): Promise<readonly QueryFigures[]> {
+    return this.#options.here.queryFigures(this.#known.find(job).job);
   }
 
   samples(job: string): Promise<readonly StageSample[]> {

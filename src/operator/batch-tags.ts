@@ -62,6 +62,19 @@ export interface Watermark {
   readonly heldBy: string;
 }
 
+/** The time that a query has taken in its process, in microseconds, and its state. */
+export interface ReportedQuery {
+  /** The fingerprint of its plan. */
+  readonly plan: string;
+  readonly total: number;
+  /** For absorbing the batches of each table. */
+  readonly tables: readonly number[];
+  /** For each statement of the plan. */
+  readonly statements: readonly number[];
+  /** By store. */
+  readonly rows: Readonly<Record<string, number>>;
+}
+
 /** What a process reports about event time and for monitoring. Results never depend on it. */
 export interface InputFeedback {
   /** The producers from which the process wants nothing for now. */
@@ -80,6 +93,8 @@ export interface InputFeedback {
   readonly keys?: number | undefined;
   /** Some output records as text, by step. */
   readonly samples?: Readonly<Record<string, readonly string[]>> | undefined;
+  /** By step. */
+  readonly queries?: Readonly<Record<string, ReportedQuery>> | undefined;
 }
 
 /** The feedback of two consecutive answers. */
@@ -100,6 +115,7 @@ export function mergeFeedback(
     newest,
     watermark: later.watermark ?? earlier.watermark,
     keys: later.keys ?? earlier.keys,
+    queries: later.queries ?? earlier.queries,
     samples: earlier.samples ? { ...earlier.samples, ...later.samples } : later.samples,
   };
 }

@@ -56,6 +56,7 @@ export {
   type BatchTags,
   type InputFeedback,
   type PartSlots,
+  type ReportedQuery,
   tagsAfter,
   type Watermark,
 } from './batch-tags.ts';

@@ -8,6 +8,7 @@ import { sumOfLate } from '../job/index.ts';
 import { isResting } from '../leader/index.ts';
 import { backlogOf } from './backlog.ts';
 import { type ClusterFacts, deadOf, type Facts, type JobFacts, lateOf } from './facts.ts';
+import { trailingText } from './lag-text.ts';
 import type { Answer } from './view.ts';
 import { leaderlessFiles, leaderlessText, livingVoters, majorityOf, votersText } from './voters.ts';
 
@@ -133,16 +134,8 @@ function keepsUp({ jobs }: Facts): Says {
     .map((facts) => ({ name: facts.view.name, job: facts.view.job, ...backlogOf(facts) }))
     .filter(({ isBehind }) => isBehind)
     .sort((a, b) => b.behindMs - a.behindMs);
-  if (behind.length === 0) {
-    const left = live.flatMap((facts) => backlogOf(facts).leftMs ?? []);
-    const more =
-      live.length === 0
-        ? 'No backlog'
-        : left.length === 0
-          ? 'All input so far is processed'
-          : `About ${roughDuration(Math.max(...left))} remaining`;
-    return { says: 'Yes', isBad: false, more, about: 'jobs' };
-  }
+  if (behind.length === 0)
+    return { says: 'Yes', isBad: false, more: progressText(live), about: 'jobs' };
   const [{ name, job, behindMs, isGrowing }, ...others] = behind;
   const more = `${roughDuration(behindMs)} behind, ${isGrowing ? 'lag increasing' : 'catching up'}`;
   const says =
@@ -153,6 +146,18 @@ function keepsUp({ jobs }: Facts): Says {
     more: others.length === 0 ? more : `${name}: ${more}`,
     about: { job, tab: 'tasks' },
   };
+}
+
+/** For jobs that keep up. */
+function progressText(live: readonly JobFacts[]): string {
+  if (live.length === 0) return 'No backlog';
+  const left = live.flatMap((facts) => backlogOf(facts).leftMs ?? []);
+  if (left.length > 0) return `About ${roughDuration(Math.max(...left))} remaining`;
+  for (const facts of live.toSorted((a, b) => (b.view.lagMs ?? 0) - (a.view.lagMs ?? 0))) {
+    const trailing = trailingText(facts, backlogOf(facts));
+    if (trailing !== null) return live.length === 1 ? trailing : `${facts.view.name}: ${trailing}`;
+  }
+  return 'All input so far is processed';
 }
 
 function gotThrough({ jobs }: Facts): Says {

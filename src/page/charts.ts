@@ -45,6 +45,7 @@ export function chartsOf(
   const charts = [
     chart('Throughput', 'rate', { in: rate('in'), out: rate('out') }),
     chart('Lag', 'count', { unprocessed: gauge('backlog'), 'in Kafka': gauge('unreadRecords') }),
+    chart('Result lag', 'ms', { behind: gauge('lagMs') }),
     chart('Watermark lag', 'ms', { behind: gauge('watermarkLagMs') }),
     chart('State size', 'count', { entries: gauge('stateKeys') }),
     chart('Stored state', 'bytes', { 'snapshot and log': gauge('stateBytes') }),

@@ -1,6 +1,6 @@
 /** What a view is made of, as the nodes say it. */
 
-import type { ControlRow, MemberRow, PointsRow } from '../api/index.ts';
+import type { ControlRow, MemberRow, PointsRow, ViewCost } from '../api/index.ts';
 import { type JobSpec, type LateCount, lateCounts } from '../job/index.ts';
 import type { JobView, TaskView } from '../leader/index.ts';
 
@@ -11,6 +11,8 @@ export interface JobFacts {
   readonly spec: JobSpec | null;
   /** Dead letters that `dlq retry` has retried. A record that fails again is a new dead letter. */
   readonly retaken: number;
+  /** The tables, views and outputs of its queries; absent until they are known. */
+  readonly costs?: readonly ViewCost[] | undefined;
 }
 
 export interface ClusterFacts {

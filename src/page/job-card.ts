@@ -25,6 +25,7 @@ import {
 } from '../leader/index.ts';
 import { type Backlog, backlogOf } from './backlog.ts';
 import { deadOf, type JobFacts, lateOf } from './facts.ts';
+import { lagText, trailingText } from './lag-text.ts';
 import { stepGraph } from './step-graph.ts';
 import type { FlowPart, JobCard, TaskRow } from './view.ts';
 
@@ -53,7 +54,7 @@ export function jobCard(facts: JobFacts, at: number): JobCard {
     flow,
     ...(branches.length > 0 && { branches }),
     ...(steps !== null && { steps }),
-    ...(steps?.boxes.some(({ kind }) => kind === 'sql') && { hasViews: true }),
+    ...((steps?.hasViews || steps?.boxes.some(({ kind }) => kind === 'sql')) && { hasViews: true }),
     tasks: tasks.map(taskRow),
   };
 }
@@ -78,7 +79,8 @@ function warningOf(facts: JobFacts, backlog: Backlog): string {
   return sentences(texts);
 }
 
-function liveTexts({ view, spec }: JobFacts, backlog: Backlog): string[] {
+function liveTexts(facts: JobFacts, backlog: Backlog): string[] {
+  const { view, spec } = facts;
   const [source] = view.stages;
   const isAtWork = view.state === 'running' || view.state === 'finishing';
   if (source === undefined || !isAtWork) return [];
@@ -88,8 +90,12 @@ function liveTexts({ view, spec }: JobFacts, backlog: Backlog): string[] {
     !isFollowed && source.wanted !== undefined
       ? `, rate-limited to ${humanRate(source.wanted)}`
       : '';
-  if (limit !== null) return [...leftTexts(backlog, ''), limit];
-  if (isFollowed) return backlog.isBehind ? [] : ['Keeping up with the source'];
+  // The warning has the lag of a job that is behind, and the reason for a pause.
+  const isWarned = backlog.isBehind || view.outages !== undefined;
+  const trailing = isWarned ? null : trailingText(facts, backlog);
+  const lag = trailing === null ? [] : [trailing];
+  if (limit !== null) return [...lag, ...leftTexts(backlog, ''), limit];
+  if (isFollowed) return isWarned || trailing !== null ? lag : ['Keeping up with the source'];
   return leftTexts(backlog, pace);
 }
 
@@ -202,8 +208,9 @@ function sourceEnd(source: StageView, { spec, backlog, isLive }: SourceFacts): F
   let lag = `${shortCount(backlog.tuples)} unread`;
   if (unreadRecords !== undefined) lag = `consumer lag ${shortCount(unreadRecords)}`;
   else if (unreadLog !== undefined) lag = `${humanBytes(unreadLog)} of log unread`;
+  const current = backlog.behindMs > 0 ? `${lagText(backlog.behindMs)} behind` : 'caught up';
   const lines = isFollowed
-    ? [`${humanRate(source.wanted ?? 0)} arriving`, unread === 0 ? 'caught up' : lag]
+    ? [`${humanRate(source.wanted ?? 0)} arriving`, unread === 0 ? current : lag]
     : [
         `${humanPercent(bytes, bytes + unread)} of ${humanBytes(bytes + unread)}`,
         `${humanCount(read)} read`,

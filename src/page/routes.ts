@@ -53,9 +53,13 @@ export const routes: Readonly<Record<string, Route>> = {
     if (!maySample) throw fault('PAGE_SAMPLES_OFF', {});
     return place.ask(({ service }) => readSamples(service, id));
   },
-  'POST /api/views': ({ place, maySample }, given) => {
-    const { job: id } = z.object({ job }).parse(given);
-    return place.ask(({ service }) => readViews(service, id, maySample));
+  'POST /api/views': ({ place, viewer, maySample }, given) => {
+    const asked = z.object({ job, stored: z.enum(['always', 'never', 'small']).default('small') });
+    const { job: name, stored } = asked.parse(given);
+    return place.ask(async ({ service }) => {
+      const view = await service.job(name);
+      return readViews(service, view, viewer.costs.of(view.job), { stored, maySample });
+    });
   },
   'GET /api/letters': ({ place }, given) => {
     const { job: id } = z.object({ job }).parse(given);

@@ -12,19 +12,17 @@ import {
 } from '../job/index.ts';
 import { recordsIn, recordsOut, type StageView } from '../leader/index.ts';
 import type { JobFacts } from './facts.ts';
-import type { StepBox, StepGraph } from './view.ts';
-
-/** A box, and the ids of those that feed it. */
-type Linked = StepBox & { readonly from: readonly string[] };
+import type { StepGraph } from './view.ts';
+import { type Linked, withViews } from './view-boxes.ts';
 
 /** Null for a job without Python steps. */
-export function stepGraph({ view, spec, tasks }: JobFacts): StepGraph | null {
+export function stepGraph({ view, spec, tasks, costs = [] }: JobFacts): StepGraph | null {
   if (!spec?.stages.some(({ part }) => part?.details?.length) || view.stages.length === 0)
     return null;
   const ends = { warning: '', group: null };
   const sources = spec.sources.map(({ file }, i): Linked => {
     const read = tasks.find(({ stage, index }) => stage === 0 && index === i)?.counts.in ?? 0;
-    const name = isPipe(file) ? 'stdin' : basename(file);
+    const name = isPipe(file) ? 'stdin' : shortName(file);
     return {
       ...ends,
       id: sourceId(i),
@@ -35,26 +33,58 @@ export function stepGraph({ view, spec, tasks }: JobFacts): StepGraph | null {
     };
   });
   const sinks = sinksOf({ id: view.job, spec }).map(({ sink: { file }, stage }): Linked => {
-    const name = isPipe(file) ? 'stdout' : basename(file);
+    const name = isPipe(file) ? 'stdout' : shortName(file);
     const counts = `${shortCount(recordsOut(view.stages[stage].counts))} written`;
     const from =
       spec.stages[stage - 1].protocol === 'none'
         ? feeding(spec, stage)
         : outputIds(spec, stage, null);
-    return { ...ends, id: `sink ${stage}`, name, kind: 'sink', counts, from };
+    return {
+      ...ends,
+      id: `sink ${stage}`,
+      name,
+      kind: 'sink',
+      counts,
+      from,
+      aliases: sinkNames(spec, stage),
+    };
   });
   const steps = view.stages.slice(1).flatMap((stage) => boxesOf(spec, stage, view.stages));
   // A step that spans two parts is drawn in the later one.
-  const all = [...new Map([...sources, ...steps, ...sinks].map((box) => [box.id, box])).values()];
-  const groups = view.stages.filter(({ name }) => all.some(({ group }) => group === name));
+  const written = [
+    ...new Map([...sources, ...steps, ...sinks].map((box) => [box.id, box])).values(),
+  ];
+  const all = withViews(written, costs);
+  const hasViews = all.some(({ kind }) => kind === 'output');
+  // All three parts of a partitioned query do its work.
+  const grouped = hasViews ? steps : written;
+  const groups = view.stages.filter(({ name }) => grouped.some(({ group }) => group === name));
   return {
-    boxes: all.map(({ from, ...box }) => box),
+    boxes: all.map(({ from, inputs, aliases, ...box }) => box),
     edges: all.flatMap(({ id, from }) => [...new Set(from)].map((each) => [each, id] as const)),
     groups: groups.map(({ name, tasks, sharing = tasks }) => ({
       id: name,
       label: `${name} ×${sharing}`,
     })),
+    ...(hasViews && { hasViews }),
   };
+}
+
+/** The file, table or topic, without the options of a URL. */
+function shortName(file: string): string {
+  return basename(file.includes('://') ? file.replace(/\?.*/, '') : file);
+}
+
+/** What the Python files call the sink that stage `stage` writes. */
+function sinkNames(spec: JobSpec, stage: number): string[] {
+  const writer = spec.stages[stage - 1];
+  return spec.stages.flatMap(({ name: producer, part }) => {
+    const sinks = part?.outputs.filter(({ kind }) => kind === 'sink') ?? [];
+    const own = sinks.filter(({ stages }) =>
+      stages.length === 0 ? producer === writer.name : stages.includes(writer.name),
+    );
+    return own.map(({ name }) => name);
+  });
 }
 
 function boxesOf(spec: JobSpec, own: StageView, stages: readonly StageView[]): Linked[] {
@@ -82,6 +112,7 @@ function boxesOf(spec: JobSpec, own: StageView, stages: readonly StageView[]): L
     const total = (what: 'in' | 'out' | 'late'): number =>
       counting.reduce((sum, each) => sum + (each.counts[`${step.name}.${what}`] ?? 0), 0);
     const late = total('late');
+    const inputs = step.inputs.map((input) => idsNamed(spec, part, input));
     return {
       id: stepId(part, step),
       name: step.name,
@@ -89,7 +120,8 @@ function boxesOf(spec: JobSpec, own: StageView, stages: readonly StageView[]): L
       counts: flowText(total('in'), total('out')),
       warning: late === 0 ? '' : `${shortCount(late)} late`,
       group: name,
-      from: step.inputs.flatMap((input) => idsNamed(spec, part, input)),
+      from: inputs.flat(),
+      inputs,
     };
   });
 }

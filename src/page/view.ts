@@ -64,18 +64,24 @@ export interface StepGraph {
   readonly edges: readonly (readonly [from: string, to: string])[];
   /** The stages that run the steps. */
   readonly groups: readonly { readonly id: string; readonly label: string }[];
+  /** Present if it shows the views of a query instead of its step. */
+  readonly hasViews?: true;
 }
 
 export interface StepBox {
   readonly id: string;
   readonly name: string;
-  /** `source`, `sink`, or the kind of the step */
+  /** `source`, `sink`, `table`, `view`, `output`, or the kind of the step */
   readonly kind: string;
   readonly counts: string;
   /** Empty when there is nothing to warn of. */
   readonly warning: string;
   /** The id of its group; null for a source or a sink. */
   readonly group: string | null;
+  /** Of a query's table, view or output: its percentage of the time, if that is known. */
+  readonly timePercent?: number;
+  /** Of the same: `1.2k rows`, or `no state`. */
+  readonly state?: string;
 }
 
 export type FlowPart =
@@ -230,14 +236,20 @@ export interface StepSamples {
   readonly records: readonly { readonly at: number; readonly text: string }[];
 }
 
-/** `POST /api/views` answers with one of these for each view and output of a query. */
+/** `POST /api/views` answers with one of these for each view, output and table of a query. */
 export interface ViewCard {
   readonly name: string;
-  /** `view` or `output` */
+  /** `view`, `output` or `table` */
   readonly kind: string;
   /** The name of the query's step. */
   readonly step: string;
   readonly text: string;
+  /** Its part of the time that the job's queries have recently taken, from 0 to 1; null unless they are running. */
+  readonly timeShare: number | null;
+  /** Since the query's processes started; null likewise. */
+  readonly seconds: number | null;
+  /** How many it holds; null if neither a running task nor the committed state has been read. */
+  readonly rows: number | null;
   /** Why it stores nothing; otherwise empty. */
   readonly note: string;
   readonly operators: readonly {
@@ -245,9 +257,9 @@ export interface ViewCard {
     readonly rule: string;
     readonly stores: readonly {
       readonly title: string;
-      /** `12 rows, 1.1 kB` */
+      /** `12 rows, 1.1 kB` in the committed state, `up to 15 rows` in a running task; otherwise empty. */
       readonly size: string;
-      /** Its first rows; none where samples are off. */
+      /** Its first rows; none where samples are off, or the committed state has not been read. */
       readonly first: readonly string[];
     }[];
   }[];

@@ -7,6 +7,7 @@ import { type Clock, type Fault, fault, sleep, withTimeout } from '../core/index
 import { alarmOf, answersOf, jobsProblemOf } from './answers.ts';
 import type { ClusterFacts, Facts, JobsFacts } from './facts.ts';
 import { jobCard } from './job-card.ts';
+import { JobCosts } from './job-costs.ts';
 import { type JobsNight, nightOf } from './night.ts';
 import { nodeRows } from './node-rows.ts';
 import type { Answering, Place } from './places.ts';
@@ -36,6 +37,7 @@ export interface ViewerOptions {
 }
 
 export class Viewer {
+  readonly costs: JobCosts;
   readonly #options: ViewerOptions;
   /** Time of the last request. */
   #lookedAt = Number.NEGATIVE_INFINITY;
@@ -54,6 +56,7 @@ export class Viewer {
   constructor(options: ViewerOptions) {
     const { clock } = options;
     this.#options = options;
+    this.costs = new JobCosts(options);
     this.#jobs = new ShownJobs(clock);
     this.#jobsPart = new ViewPart({ clock, limitMs: JOBS_LIMIT_MS });
     this.#jobsNight = new ViewPart({ clock, limitMs: NIGHT_LIMIT_MS });
@@ -115,7 +118,7 @@ export class Viewer {
     const isKnown = this.#facts !== null && (await place.isUnchanged());
     const facts = isKnown ? this.#facts : null;
     this.#facts = facts ?? (await place.ask((node) => this.#look(node)));
-    return viewOf({ ...this.#facts, at: clock.wall() });
+    return viewOf({ ...this.#facts, jobs: this.costs.addedTo(this.#facts.jobs), at: clock.wall() });
   }
 
   async #look({ service, cluster, name }: Answering): Promise<Facts> {

@@ -1,22 +1,71 @@
-/** The views and outputs of a job's queries, with the committed state of their operators. */
-import { readStoredViews, type Service, type StoredView } from '../api/index.ts';
+/** The views, outputs and tables of a job's queries, with their share of the time and their state. */
+import {
+  readStoredViews,
+  type Service,
+  type ViewCost,
+  type ViewCosts,
+  type ViewOutline,
+} from '../api/index.ts';
 import { humanBytes, humanCount } from '../core/index.ts';
+import type { JobView } from '../leader/index.ts';
+import { SMALL_STATE_ROWS } from './small-state.ts';
 import type { ViewCard } from './view.ts';
 
 const STORE_ROWS = 3;
 const ROW_CHARS = 500;
 
-/** Stored rows are user data, as samples are, so they come only `withRows`. */
-export async function readViews(
-  service: Service,
-  job: string,
-  withRows: boolean,
-): Promise<ViewCard[]> {
-  const views = await readStoredViews(service, { job, first: withRows ? STORE_ROWS : 0 });
-  return views.filter(({ text }) => text !== '').map(viewCard);
+export interface ViewsOptions {
+  /** When to read the committed state, which costs as much as a recovery. */
+  readonly stored: 'always' | 'never' | 'small';
+  /** Stored rows are user data, as samples are. */
+  readonly maySample: boolean;
 }
 
-function viewCard({ name, kind, step, text, note, operators }: StoredView): ViewCard {
+export async function readViews(
+  service: Service,
+  job: JobView,
+  reader: ViewCosts,
+  { stored, maySample }: ViewsOptions,
+): Promise<ViewCard[]> {
+  const costs = await reader.read(service);
+  const isLarge = totalRows(costs) > SMALL_STATE_ROWS;
+  if (stored === 'never' || (stored === 'small' && isLarge)) return costs.map(liveCard);
+  const query = { job: job.job, outline: 'measured', first: maySample ? STORE_ROWS : 0 } as const;
+  const measured = await readStoredViews<ViewOutline>(service, query);
+  return measured.map((view) => {
+    const cost = costs.find(({ step, id }) => step === view.step && id === view.id);
+    return measuredCard(view, cost);
+  });
+}
+
+function totalRows(costs: readonly ViewCost[]): number {
+  return costs.reduce((total, { rows }) => total + (rows ?? 0), 0);
+}
+
+function liveCard(view: ViewCost): ViewCard {
+  const { timeShare, seconds, rows, storeRows } = view;
+  const card = cardOf(view, ({ id = '' }) => {
+    if (storeRows === null) return '';
+    // A task counts each version of a row until it compacts the store.
+    return storeRows[id] > 1 ? `up to ${rowsText(storeRows[id])}` : rowsText(storeRows[id]);
+  });
+  return { ...card, timeShare, seconds, rows };
+}
+
+function measuredCard(view: ViewOutline, cost: ViewCost | undefined): ViewCard {
+  const { timeShare = null, seconds = null } = cost ?? {};
+  const card = cardOf(view, ({ rows, bytes }) => `${rowsText(rows)}, ${humanBytes(bytes)}`);
+  const stores = view.operators.flatMap((operator) => operator.stores);
+  const rows = stores.reduce((total, store) => total + store.rows, 0);
+  return { ...card, timeShare, seconds, rows };
+}
+
+type Store = ViewOutline['operators'][number]['stores'][number];
+
+function cardOf(
+  { name, kind, step, text, note, operators }: ViewOutline,
+  sizeOf: (store: Store) => string,
+): Omit<ViewCard, 'timeShare' | 'seconds' | 'rows'> {
   return {
     name,
     kind,
@@ -26,13 +75,17 @@ function viewCard({ name, kind, step, text, note, operators }: StoredView): View
     operators: operators.map(({ name, rule, stores }) => ({
       name,
       rule,
-      stores: stores.map(({ title, rows, bytes, first }) => ({
-        title,
-        size: `${humanCount(rows)} ${rows === 1 ? 'row' : 'rows'}, ${humanBytes(bytes)}`,
-        first: first.map(shortened),
+      stores: stores.map((store) => ({
+        title: store.title,
+        size: sizeOf(store),
+        first: store.first.map(shortened),
       })),
     })),
   };
+}
+
+function rowsText(rows: number): string {
+  return `${humanCount(rows)} ${rows === 1 ? 'row' : 'rows'}`;
 }
 
 function shortened(row: string): string {

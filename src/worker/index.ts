@@ -36,6 +36,7 @@ export { Continuations, checkEnd, dueStages } from './tasks/continuations.ts';
 export type { OutputSample } from './tasks/output-samples.ts';
 export { partOpening, recordsFormat } from './tasks/part-inputs.ts';
 export { producerTasks } from './tasks/producers.ts';
+export type { QueryFigures, QueryTimes } from './tasks/query-meter.ts';
 export { storeWarnings } from './tasks/store-warnings.ts';
 export type { TaskServices, TaskState } from './tasks/task-context.ts';
 export type { StageTotals } from './work-totals.ts';

@@ -69,6 +69,7 @@ import { type StageGauges, sumGauges } from './task-gauges.ts';
 import type { HotKey } from './tasks/hot-keys.ts';
 import type { OutputSample } from './tasks/output-samples.ts';
 import { producerIndex } from './tasks/producers.ts';
+import type { QueryFigures } from './tasks/query-meter.ts';
 import { StageTask } from './tasks/stage-task.ts';
 import type { Task, TaskContext, TaskServices } from './tasks/task-context.ts';
 import { TaskDiagnostics } from './tasks/task-diagnostics.ts';
@@ -187,6 +188,14 @@ export class Worker {
     return running.flatMap(({ attempt: { stage }, task }) => {
       return (task.samples?.() ?? []).map((sample) => ({ stage, ...sample }));
     });
+  }
+
+  /** The time and state of each query in each of a job's tasks here. */
+  queryFigures(job: string): QueryFigures[] {
+    const running = [...this.#running.values()].filter(({ attempt }) => attempt.job === job);
+    return running.flatMap((each) =>
+      hasEnded(each.task) ? [] : (each.task.queries?.figures ?? []),
+    );
   }
 
   /** Kills the process group of the operator with this pid; null if no task here owns it. */

@@ -86,6 +86,33 @@ test("a measured lag is shown, and no records are estimated from a database's lo
   t.false(backlogOf(job(stages, { lagMs: 50_000, freshnessMs: MINUTE })).isBehind);
 });
 
+test('the page does not call a job current while its results trail', (t) => {
+  const counts = { in: 900, out: 900, bytes: 9000, unread: 0 };
+  const stagesWith = (more: object) => [
+    stage('source', { ...counts, ...more }, { wanted: 2, speed: 2 }),
+    stage('totals', { in: 900, out: 900 }, { speed: 2 }),
+  ];
+  const textsOf = (view: Partial<JobView>, more = {}): string[] => {
+    const { answers, jobs } = see([job(stagesWith(more), view)]);
+    const [source] = jobs[0].flow;
+    return [answers[1].more, jobs[0].says, source.kind === 'end' ? source.lines[1] : ''];
+  };
+  t.deepEqual(textsOf({ lagMs: 42_000, freshnessMs: MINUTE }), [
+    'Results are 42 s behind (freshness 1 min)',
+    'Results are 42 s behind (freshness 1 min).',
+    '42 s behind',
+  ]);
+  t.is(textsOf({ lagMs: 20, freshnessMs: 0 })[0], 'Results are 0.1 s behind');
+  t.deepEqual(textsOf({ lagMs: 0, freshnessMs: MINUTE }), [
+    'All input so far is processed',
+    'Keeping up with the source.',
+    'caught up',
+  ]);
+  t.is(textsOf({}, { copying: 5 })[0], 'Copying a snapshot');
+  t.is(textsOf({ state: 'starting' })[0], 'The lag is not known yet');
+  t.is(textsOf({ outages: ['db is unreachable'] })[1], '');
+});
+
 test('a job that falls behind is told with its limit and what it needs', (t) => {
   const view = see([job(late)]);
   t.like(view.answers[1], {

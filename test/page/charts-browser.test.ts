@@ -44,7 +44,7 @@ testUnless(
     await page.getByText('the operator process of count[0]').waitFor();
     await page.getByRole('img', { name: /^Throughput since / }).waitFor();
     t.deepEqual(await page.locator('figcaption b').allTextContents(), [
-      ...['Throughput', 'Lag', 'Watermark lag', 'State size', 'Stored state'],
+      ...['Throughput', 'Lag', 'Result lag', 'Watermark lag', 'State size', 'Stored state'],
     ]);
     const drawings = () => Promise.all(['.steps', '.flow'].map((one) => page.locator(one).count()));
     t.deepEqual(await drawings(), [1, 0]);

@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { ViewCosts } from '../../src/api/index.ts';
 import { silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
 import { nodePlace } from '../../src/page/index.ts';
@@ -64,7 +65,11 @@ testUnless(whyNoBrowser(), 'views are shown as text, without passwords', async (
     stdout: '',
     stderr: 'large stores nothing: it only filters or converts the rows of paid\n',
   });
-  const withoutRows = await readViews(node.service, 'shop', false);
+  const [job, options] = [
+    await node.service.job('shop'),
+    { stored: 'small', maySample: false } as const,
+  ];
+  const withoutRows = await readViews(node.service, job, new ViewCosts('shop'), options);
   t.regex(withoutRows[2].operators[0].stores[0].size, /^2 rows, \d+ B$/);
   t.notRegex(JSON.stringify(withoutRows), /north/);
 

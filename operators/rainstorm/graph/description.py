@@ -94,7 +94,7 @@ def _step(graph: Graph, node: Node) -> dict[str, Any]:
     described = {
         **node.described(),
         'name': graph.names[node],
-        'inputs': [graph.names[_visible(upstream)] for upstream in inputs],
+        'inputs': [graph.names[visible(upstream)] for upstream in inputs],
         'line': node.line,
     }
     if any(consumer.kind == 'late' for consumer, _ in graph.consumers[node]):
@@ -104,19 +104,20 @@ def _step(graph: Graph, node: Node) -> dict[str, Any]:
 
 def _sink(graph: Graph, sink: Sink) -> dict[str, Any]:
     steps: list[int] = []
-    node = _visible(sink.inputs[0])
+    node = visible(sink.inputs[0])
     while not isinstance(node, Source):
         steps.insert(0, graph.steps.index(node))
         if len(node.inputs) > 1:
             break
-        node = _visible(node.inputs[0])
+        node = visible(node.inputs[0])
     source = graph.names[node] if isinstance(node, Source) else None
     described = {'name': graph.names[sink], 'path': sink.path, 'options': sink.options, 'steps': steps}
     output = {} if (number := output_before(sink)) is None else {'output': number}
     return {**described, 'source': source, **output}
 
 
-def _visible(node: Node) -> Node:
+def visible(node: Node) -> Node:
+    """The node, or the nearest one before it that the user has written."""
     while node.is_hidden and node.inputs:
         node = node.inputs[0]
     return node

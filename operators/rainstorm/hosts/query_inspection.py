@@ -6,9 +6,11 @@ import json
 import re
 from itertools import zip_longest
 
+from ..graph.description import visible
 from ..graph.fusion import FusedQuery
+from ..graph.nodes import Source
 from ..runtime.query.planning import tables_of
-from ..runtime.query.results import output_names
+from ..runtime.query.results import output_names, output_operators
 from ..sql.api import MERGE, RESULT, describe_views, uncompiled_views
 
 TYPE_CHECKING = False
@@ -16,23 +18,29 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from typing import Any
 
+    from ..graph.graph import Graph
+    from ..graph.nodes import Node
     from ..runtime.query.step import QueryOperator
     from ..sql.api import ShownOperator, ShownStore, ShownView
 
 
 class QueryInspection:
-    """Serves all tasks of one query, so that it is compiled once."""
+    """Serves all tasks of one query, so that it is compiled once.
 
-    def __init__(self, query: QueryOperator) -> None:
+    With `has_tables`, its tables are listed too, and each entry says what it runs and how it is connected.
+    """
+
+    def __init__(self, query: QueryOperator, has_tables: bool) -> None:
+        self._has_tables = has_tables
         node, binding, names = query.node, query.state.binding, output_names(query)
         if binding.plan is None:
-            self._views = uncompiled_views(node.text, names)
+            self._views = uncompiled_views(node.text, names, has_tables)
         else:
             tables = tables_of(node, binding.schemas)
             plan = binding.handover.plan if binding.handover else binding.plan
-            self._views = describe_views(node.text, tables, node.python_functions, plan, names)
+            self._views = describe_views(node.text, tables, node.python_functions, plan, names, has_tables)
         if isinstance(node, FusedQuery):
-            _name_after_members(self._views, node)
+            _name_after_members([view for view in self._views if view.kind != 'table'], node)
 
     def listing(self, query: QueryOperator, first: int | None) -> Iterator[bytes]:
         """A JSON array. Unless `first` is None, each store has its size and so many of its rows."""
@@ -47,11 +55,16 @@ class QueryInspection:
             return {'title': store.title, 'rows': rows, 'bytes': size, 'first': texts}
 
         def listed(view: ShownView) -> dict[str, Any]:
-            operators = [
-                {'name': title, 'rule': one.rule, 'stores': list(map(measured, one.stores))}
-                for title, one in _titled(view)
-            ]
-            return {**vars(view), 'operators': operators}
+            operators = []
+            for title, operator in _titled(view):
+                stores = [measured(store) for store in operator.stores]
+                if self._has_tables:
+                    for entry, store in zip(stores, operator.stores):
+                        entry['id'] = store.name
+                operators.append({'name': title, 'rule': operator.rule, 'stores': stores})
+            written = {'name': view.name, 'kind': view.kind, 'text': view.text, 'reads': view.reads}
+            outline = _outline(query, view) if self._has_tables else {}
+            return {**written, 'operators': operators, 'note': view.note, **outline}
 
         yield json.dumps(list(map(listed, self._views))).encode()
 
@@ -63,6 +76,35 @@ class QueryInspection:
                     members = {'view': view.name, 'operator': title, 'store': store.title}
                     head = json.dumps(members, separators=(',', ':'))
                     yield from query.state.view.inspector().lines(store, f'{head[1:-1]},', key)
+
+
+def _outline(query: QueryOperator, view: ShownView) -> dict[str, Any]:
+    """The further members of `ViewOutline` in src/api/view-costs.ts."""
+    graph, binding = query.context.graph, query.state.binding
+    members: dict[str, Any] = {
+        'id': view.id,
+        'from': view.read_ids,
+        'plan': binding.plan and binding.plan.fingerprint,
+        # While an earlier revision finishes its windows, the running plan has the statements of both.
+        'statements': None if binding.handover else view.statements,
+        'position': view.position,
+    }
+    if view.kind == 'table':
+        (table,) = (table for table in query.node.tables if table.name == view.name)
+        origin = visible(table.node)
+        if isinstance(origin, Source):  # the query may call it by its whole URL
+            members['name'] = graph.names[origin]
+    elif view.kind == 'output':
+        members['consumers'] = _consumer_names(graph, output_operators(query)[view.position].node)
+    return members
+
+
+def _consumer_names(graph: Graph, node: Node) -> list[str]:
+    names = []
+    for consumer, _ in graph.consumers[node]:
+        is_passed = consumer.is_hidden and graph.consumers[consumer]
+        names += _consumer_names(graph, consumer) if is_passed else [graph.names[consumer]]
+    return names
 
 
 def _name_after_members(views: Sequence[ShownView], node: FusedQuery) -> None:

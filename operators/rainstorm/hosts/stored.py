@@ -30,6 +30,7 @@ class StoredState:
         self._graph, self._connection, self._open_worker = graph, connection, open_worker
         self._answers: Answers = iter(())
         self._inspections: dict[str, QueryInspection] = {}
+        self._skips_rows = False
 
     def handle(self, head: Head, data: bytes) -> None:
         action = head['action']
@@ -44,7 +45,7 @@ class StoredState:
 
             self._task.finish_restore()
             self._answers = ((lines, {}) for lines in show(self._task.built, head['step'], head.get('key')))
-        elif action in ('views', 'rows'):
+        elif action in ('views', 'outline', 'rows'):
             self._answers = ((data, {}) for data in self._inspect_query(head))
         elif action == 'convert':
             from .missing_fields import check_fields
@@ -60,17 +61,19 @@ class StoredState:
     def _inspect_query(self, head: Head) -> Iterator[bytes]:
         from .query_inspection import QueryInspection
 
-        if not self._is_restored:
+        if not self._is_restored and not self._skips_rows:
             self._task.finish_restore()
             self._is_restored = True
         (query,) = (one for one in self._task.built.queries if one.name == head['step'])
-        inspection = self._inspections[query.name] = self._inspections.get(query.name) or QueryInspection(query)
-        if head['action'] == 'views':
-            return inspection.listing(query, head.get('first'))
-        return inspection.rows(query, head.get('view'), head.get('key'))
+        if query.name not in self._inspections:
+            self._inspections[query.name] = QueryInspection(query, has_tables=head['action'] == 'outline')
+        inspection = self._inspections[query.name]
+        if head['action'] == 'rows':
+            return inspection.rows(query, head.get('view'), head.get('key'))
+        return inspection.listing(query, head.get('first'))
 
     def _begin(self, head: Head) -> None:
-        graph = self._graph
+        graph, self._skips_rows = self._graph, head.get('skipsRows', False)
         whole = plan(graph)[0]
         request = {'parallel': False, 'splitSources': []}
         part = {'name': whole.name, 'plan': request, 'outputs': describe_outputs(graph, whole)}
@@ -88,6 +91,7 @@ class StoredState:
         self._task = self._open_worker(self._opening)
         for query in self._task.built.queries:  # the parts of a partitioned query are named after their roles
             query.state.role = None if head['part'] == self._opening['part']['name'] else head['part']
+            query.state.skips_rows = self._skips_rows
         for side in range(head['sides']):
             self._task.context.store.step(inlet_name(f'{head["part"]}/{side}'), INLET_SIGNATURE)
 

@@ -470,6 +470,7 @@ class Worker(Planning):
             'texts': context.texts,
             'warnings': take_warnings(),
             'satisfied': self.runner.satisfied(),
+            'queries': {query.name: query.state.view.figures() for query in self.built.queries if query.state.has_view},
             'samples': self._sampler and self._sampler.take(),
             **(self._event_time() if self.built.has_hints and not self._is_ending else {}),
         }

@@ -1,5 +1,5 @@
 /** `rainstorm state`: what a job stores for a Python step, or for a view of a query. */
-import { readStoredViews, type Service, type StoredView } from '../../api/index.ts';
+import { readStoredViews, type Service, type StoredView, ViewCosts } from '../../api/index.ts';
 import { fault } from '../../core/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
@@ -14,6 +14,7 @@ const ROW = ',"row":';
 
 async function state(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, job, step, key] = line.words;
+  if (line.flags.costs) return listCosts(line, io);
   if (step === undefined) return list(line, io);
   let hasPrinted = false;
   const print = async (service: Service): Promise<void> => {
@@ -103,6 +104,38 @@ async function list(line: CommandLine, io: Io): Promise<ExitCode> {
   return 0;
 }
 
+async function listCosts(line: CommandLine, io: Io): Promise<ExitCode> {
+  const [, job, wanted] = line.words;
+  if (wanted !== undefined) {
+    throw fault('STATE_UNAVAILABLE', {
+      name: job,
+      problem: `--costs lists all views; leave out ${wanted}`,
+    });
+  }
+  const costs = await ask(line, io, (service) => new ViewCosts(job).read(service));
+  await printListing(line, io, {
+    rows: costs.map(({ name, kind, step, timeShare, seconds, rows }) => {
+      return { name, kind, step, timeShare, seconds, rows };
+    }),
+    columns: [
+      { title: 'name', cell: ({ name }) => name },
+      { title: 'kind', cell: ({ kind }) => kind },
+      {
+        title: 'time',
+        align: 'right',
+        cell: ({ timeShare }) => (timeShare === null ? null : `${Math.round(100 * timeShare)}%`),
+      },
+      {
+        title: 'rows',
+        align: 'right',
+        cell: ({ rows }) => (rows === null ? null : humanCount(rows)),
+      },
+    ],
+    none: 'the job has no query',
+  });
+  return 0;
+}
+
 function storesText({ note, operators }: StoredView): string | null {
   if (note !== '') return `nothing: ${note}`;
   const stateful = operators.filter(({ stores }) => stores.length > 0);
@@ -117,8 +150,11 @@ rows that its operators store, as tables or with --json as JSON lines. For a Pyt
 JSON line for each key, window or buffered record.
 
 The state is read from the job's logs, so a running job is not disturbed. KEY is a string as it is,
-or any other key as JSON, such as 42 or '["DE", 7]'. For a view, its first parts are enough.`,
-  flags: [...REACH_FLAGS, 'json'],
+or any other key as JSON, such as 42 or '["DE", 7]'. For a view, its first parts are enough.
+
+With --costs, no stored row is read. The running job reports each table's, view's and output's share
+of its recent query time, and the rows that it holds.`,
+  flags: [...REACH_FLAGS, 'costs', 'json'],
   words: [1, 3],
   run: state,
 };

@@ -8,7 +8,7 @@ import { isMainPart, type JobPlan, type TaskRef, tasksOf } from '../../job/index
 import { arrivedStates, stageProgress, storedState } from '../../worker/index.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { hasEnded } from '../stored/job-disk.ts';
-import { type LoadedTasks, listViews, showRows } from './show-views.ts';
+import { type Listing, type LoadedTasks, listViews, showRows } from './show-views.ts';
 import { beginningOf, partsOf, StateProcess, type StateProcessOptions } from './state-process.ts';
 
 export interface ShowStateOptions extends StateProcessOptions {
@@ -32,24 +32,32 @@ interface Step {
 /** JSON lines. @throws STATE_UNAVAILABLE */
 export async function* showState(
   options: ShowStateOptions,
-  { job, step, key, first = 0 }: StateQuery,
+  { job, step, key, first = 0, outline }: StateQuery,
 ): AsyncGenerator<Uint8Array> {
   const record = options.known.record(job);
   const refused: Refused = (problem) => fault('STATE_UNAVAILABLE', { name: record.name, problem });
-  if (hasEnded(record)) throw refused(`it is ${record.state}, and has no state left`);
+  const skipsRows = outline === 'submitted' || outline === 'logged';
+  if (hasEnded(record) && !skipsRows) throw refused(`it is ${record.state}, and has no state left`);
+  const readsLog = outline !== 'submitted' && !hasEnded(record);
   const plan = options.known.planOf(record.job);
   const { names, baseDir } = plan.spec;
   if (names === 'local' && !existsSync(baseDir)) {
     throw refused(`its folder ${baseDir} is gone; if you moved it, resume the job there first`);
   }
   const steps = statefulSteps(plan);
-  const tasks = (of: Step) => () => loadedTasks(options, { plan, step: of }, refused);
+  const tasks = (of: Step) => () =>
+    loadedTasks(options, { plan, step: of, readsLog, skipsRows }, refused);
+  const listing: Listing = {
+    action: outline ? 'outline' : 'views',
+    first: skipsRows ? null : first,
+  };
   if (step !== undefined) return yield* showNamed(steps, { name: step, key, tasks }, refused);
   for (const each of steps) {
     const { name, kind } = each;
+    if (outline && kind !== 'sql') continue;
     const views: StoredView[] =
       kind === 'sql'
-        ? await listViews({ step: name, tasks: tasks(each) }, first)
+        ? await listViews({ step: name, tasks: tasks(each) }, listing)
         : [{ name, kind, step: name, text: '', reads: [], note: '', operators: [] }];
     for (const view of views) yield Buffer.from(`${JSON.stringify(view)}\n`);
   }
@@ -108,18 +116,26 @@ async function* showNamed(
   throw refused(`it has no ${what} ${name}; choose one of ${[...new Set(known)].join(', ')}`);
 }
 
+interface Loading {
+  readonly plan: JobPlan;
+  readonly step: Step;
+  readonly readsLog: boolean;
+  /** Queries restore only their plans. */
+  readonly skipsRows: boolean;
+}
+
 /** A finished task of a query is yielded without state, because its views can still be described. */
 async function* loadedTasks(
   options: ShowStateOptions,
-  { plan, step: { kind, stages } }: { readonly plan: JobPlan; readonly step: Step },
+  { plan, step: { kind, stages }, readsLog, skipsRows }: Loading,
   refused: Refused,
 ): AsyncGenerator<StateProcess> {
   const remedy = `apply it with \`rainstorm update ${plan.spec.name}\``;
   const process = await StateProcess.start(options, { plan, stage: stages[0] }, refused, remedy);
   try {
-    await process.request(beginningOf(plan, stages[0]));
+    await process.request({ ...beginningOf(plan, stages[0]), skipsRows });
     for (const task of stages.flatMap((stage) => tasksOf(plan, stage))) {
-      if (await load(options.fs, process, { plan, task })) yield process;
+      if (readsLog && (await load(options.fs, process, { plan, task }))) yield process;
       else if (kind === 'sql') {
         await process.beginTask(plan, task.stage);
         yield process;

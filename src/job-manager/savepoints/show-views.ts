@@ -11,11 +11,22 @@ export interface QueryTasks {
   readonly tasks: LoadedTasks;
 }
 
+export interface Listing {
+  readonly action: 'views' | 'outline';
+  /** How many rows of each store to include. With null, the stores are not measured. */
+  readonly first: number | null;
+}
+
 /** Each store has its size in all tasks together, and its `first` rows. */
-export async function listViews({ step, tasks }: QueryTasks, first: number): Promise<StoredView[]> {
+export async function listViews(
+  { step, tasks }: QueryTasks,
+  listing: Listing,
+): Promise<StoredView[]> {
+  const { first } = listing;
   let total: StoredView[] | null = null;
   for await (const process of tasks()) {
-    const own = await viewsOf(process, step, first);
+    const own = await viewsOf(process, step, listing);
+    if (first === null) return own; // all tasks have the same plan
     total = total === null ? own : added(total, own, first);
   }
   return total ?? [];
@@ -29,7 +40,7 @@ function added(total: StoredView[], own: StoredView[], first: number): StoredVie
       stores: operator.stores.map((store, s) => {
         const other = own[v].operators[o].stores[s];
         return {
-          title: store.title,
+          ...store,
           rows: store.rows + other.rows,
           bytes: store.bytes + other.bytes,
           first: [...store.first, ...other.first].slice(0, first),
@@ -49,7 +60,7 @@ export async function* showRows(
 ): AsyncGenerator<Uint8Array, string[] | null> {
   let [views, isEmpty]: [StoredView[], boolean] = [[], true];
   for await (const process of tasks()) {
-    const all = await viewsOf(process, step, null);
+    const all = await viewsOf(process, step, { action: 'views', first: null });
     const named = all.filter((each) => each.name === name);
     if (named.length === 0 && name !== step) return all.map((each) => each.name);
     const view = named.length > 0 ? name : undefined;
@@ -68,13 +79,12 @@ function whyEmpty(views: readonly StoredView[], key: string | undefined): string
   return key === undefined ? 'has no stored rows at present' : `has no row with the key ${key}`;
 }
 
-/** With a null `first`, the stores are not measured. */
 async function viewsOf(
   process: StateProcess,
   step: string,
-  first: number | null,
+  listing: Listing,
 ): Promise<StoredView[]> {
-  const { data } = await process.request({ action: 'views', step, first });
+  const { data } = await process.request({ ...listing, step });
   const views: Omit<StoredView, 'step'>[] = JSON.parse(data.toString());
   // A job refuses a password in a URL that it opens, but not in a comment or an unused view.
   return views.map((view) => ({ ...view, step, text: hidePasswords(view.text) }));

@@ -33,6 +33,8 @@ export interface RecentLine extends Pick<MinuteLine, 'at' | 'in' | 'out'> {
   /** Source records that have not passed every stage; an estimate. */
   readonly backlog: number;
   readonly unreadRecords?: number | undefined;
+  /** How far the results of a followed job trail its sources. */
+  readonly lagMs?: number | undefined;
   readonly watermarkLagMs?: number | undefined;
   readonly stateKeys?: number | undefined;
   readonly stateBytes?: number | undefined;
@@ -144,5 +146,16 @@ export function recentLine(view: JobView, at: number): RecentLine {
   );
   const backlog = Math.round(Math.max(0, ...backlogsOf(view.stages)));
   const watermarkLagMs = view.watermark?.lagMs ?? undefined;
-  return { at, in: taken, out, backlog, unreadRecords, watermarkLagMs, stateKeys, stateBytes };
+  const { lagMs } = view;
+  return {
+    at,
+    in: taken,
+    out,
+    backlog,
+    unreadRecords,
+    lagMs,
+    watermarkLagMs,
+    stateKeys,
+    stateBytes,
+  };
 }

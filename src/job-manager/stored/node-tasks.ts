@@ -23,7 +23,7 @@ import { fault, isFault } from '../../core/index.ts';
 import type { TaskRef } from '../../job/index.ts';
 import type { KernelPool } from '../../kernels/index.ts';
 import { type DataDir, freeBytes } from '../../storage/index.ts';
-import type { Continuations, Worker } from '../../worker/index.ts';
+import type { Continuations, QueryFigures, Worker } from '../../worker/index.ts';
 
 const FILE_FORM = /^(\d+)-(\d+)\.log(\.1)?$/;
 
@@ -65,6 +65,10 @@ export class NodeTasks implements TaskHost {
 
   async hotKeys(job: string): Promise<readonly HotKeyView[]> {
     return this.#worker.hotKeys(job);
+  }
+
+  async queryFigures(job: string): Promise<readonly QueryFigures[]> {
+    return this.#worker.queryFigures(job);
   }
 
   async samples(job: string): Promise<readonly StageSample[]> {

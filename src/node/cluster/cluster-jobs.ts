@@ -37,6 +37,8 @@ export function clusterJobs(options: ClusterJobsOptions): ClusterJobs {
     logs: async (job) => hosts.logs((await leader.ask((jobs) => jobs.job(job))).job),
     hotKeys: async (job) => hosts.hotKeys((await leader.ask((jobs) => jobs.job(job))).job),
     samples: async (job) => hosts.samples((await leader.ask((jobs) => jobs.job(job))).job),
+    queryFigures: async (job) =>
+      hosts.queryFigures((await leader.ask((jobs) => jobs.job(job))).job),
     keptProcesses: (job) => hosts.keptProcesses(job),
     readLog: (vm, log) => hosts.readLog(vm, log),
     close: () => over.abort(),

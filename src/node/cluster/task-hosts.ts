@@ -14,6 +14,7 @@ import {
 import { type Clock, fault, reasonOf } from '../../core/index.ts';
 import type { VersionedNode } from '../../job/index.ts';
 import { openRpc, type Transport } from '../../transport/index.ts';
+import type { QueryFigures } from '../../worker/index.ts';
 import { askNode, type NodeAsker } from './ask-node.ts';
 import { versionsAt } from './mixed-submit.ts';
 
@@ -56,6 +57,11 @@ export class TaskHosts {
   /** The latest outputs of its tasks, from the nodes that answer. */
   async samples(job: string): Promise<readonly StageSample[]> {
     return (await this.#askAll((host) => host.samples(job))).answers.flat();
+  }
+
+  /** From the nodes that answer. */
+  async queryFigures(job: string): Promise<readonly QueryFigures[]> {
+    return (await this.#askAll((host) => host.queryFigures(job))).answers.flat();
   }
 
   async keptProcesses(job: string): Promise<readonly KeptProcessView[]> {

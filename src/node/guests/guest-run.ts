@@ -162,6 +162,7 @@ function guestTasks(here: NodeTasks, commands: SharedCommands, clock: Clock): Gu
     kill: (pid) => here.kill(pid),
     hotKeys: (job) => here.hotKeys(job),
     samples: (job) => here.samples(job),
+    queryFigures: (job) => here.queryFigures(job),
     figures: () => here.figures(),
     async inspect(command, request, data) {
       const shared = commands.of(JSON.parse(command));

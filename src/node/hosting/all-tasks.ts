@@ -3,6 +3,7 @@
 import type { GuestTasks, HotKeyView, NodeFigures, StageSample } from '../../api/index.ts';
 import { type Clock, fault, isFault, withTimeout } from '../../core/index.ts';
 import { NodeTasks, type NodeTasksOptions } from '../../job-manager/index.ts';
+import type { QueryFigures } from '../../worker/index.ts';
 
 /** A guest that is paused must not hold up questions about the other jobs. */
 const ANSWER_MS = 3000;
@@ -34,6 +35,11 @@ export class AllTasks extends NodeTasks {
   override async samples(job: string): Promise<readonly StageSample[]> {
     const others = await this.#askGuests((guest) => guest.samples(job));
     return [await super.samples(job), ...others].flat();
+  }
+
+  override async queryFigures(job: string): Promise<readonly QueryFigures[]> {
+    const others = await this.#askGuests((guest) => guest.queryFigures(job));
+    return [await super.queryFigures(job), ...others].flat();
   }
 
   /** The figures of jobs come from all processes; processor time and memory are the owner's. */

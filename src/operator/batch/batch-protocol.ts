@@ -344,12 +344,13 @@ class BatchSession implements ProtocolSession {
       return;
     }
     if (watermark !== undefined) blame?.advanced(watermark);
-    const { postponed, unflushed, satisfied } = message;
+    const { postponed, unflushed, satisfied, queries } = message;
+    const ofQueries = { postponed, unflushed, satisfied, queries };
     this.#parts.push({
       records,
       results: lines,
       ...failuresIn(message),
-      feedback: { paused, newest, watermark, keys, samples, postponed, unflushed, satisfied },
+      feedback: { paused, newest, watermark, keys, samples, ...ofQueries },
       changes,
       counted,
       hasOwnState: ownState !== undefined,

@@ -31,6 +31,14 @@ const failure = z.object({
   blanks: count.default(0),
 });
 
+const reportedQuery = z.object({
+  plan: text,
+  total: count,
+  tables: z.array(count),
+  statements: z.array(count),
+  rows: z.record(text, count),
+});
+
 const results = z.object({
   kind: z.literal('results'),
   records: count,
@@ -68,6 +76,8 @@ const results = z.object({
   keys: count.optional(),
   /** Some output records as text, by step. */
   samples: z.record(text, z.array(text)).optional(),
+  /** The time and state of each query, by step. */
+  queries: z.record(text, reportedQuery).optional(),
   /** New warnings for the user, by topic. */
   warnings: z.record(text, text).default({}),
   /** The ranges of the data that hold JSON arrays instead of lines. */

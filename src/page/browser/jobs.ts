@@ -1,8 +1,9 @@
 import { type ComponentChild, h } from 'preact';
 import { useState } from 'preact/hooks';
-import type { FlowPart, JobCard } from '../view.ts';
+import type { FlowPart, JobCard, StepGraph } from '../view.ts';
 import type { Show } from './link.ts';
-import { Steps } from './steps.ts';
+import { type Stage, Steps } from './steps.ts';
+import { ViewGraph } from './view-graph.ts';
 
 interface JobProps {
   readonly card: JobCard;
@@ -39,8 +40,12 @@ export function JobSection({ card, show }: JobProps): ComponentChild {
     ),
     steps === undefined || showsStages
       ? rows.map((row, number) => h(Row, { key: number, row, card, show }))
-      : h(Steps, { steps, stages }),
+      : drawingOf(steps, stages),
   );
+}
+
+function drawingOf(steps: StepGraph, stages: readonly Stage[]): ComponentChild {
+  return steps.hasViews ? h(ViewGraph, { graph: steps, stages }) : h(Steps, { steps, stages });
 }
 
 function Row({

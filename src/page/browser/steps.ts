@@ -3,7 +3,7 @@ import { type ComponentChild, h } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { FlowPart, StepBox, StepGraph } from '../view.ts';
 
-type Stage = Extract<FlowPart, { kind: 'stage' }>;
+export type Stage = Extract<FlowPart, { kind: 'stage' }>;
 
 /** In pixels. */
 const BOX = { width: 148, height: 66 };
@@ -160,7 +160,7 @@ function placed(place: (Point & Size) | undefined): Record<string, string> {
 }
 
 /** A smooth line through `points` that leaves and arrives horizontally, with a head at its end. */
-function arrow(points: readonly Point[]): string {
+export function arrow(points: readonly Point[]): string {
   const curves = points.slice(1).map(({ x, y }, i) => {
     const middle = (points[i].x + x) / 2;
     return `C${middle} ${points[i].y} ${middle} ${y} ${x} ${y}`;

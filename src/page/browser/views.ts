@@ -1,24 +1,30 @@
 import { type ComponentChild, h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { SMALL_STATE_ROWS } from '../small-state.ts';
 import type { StepSamples, ViewCard } from '../view.ts';
+import { useRepeated } from './repeated.ts';
 import { Records, useSamples } from './samples.ts';
 import type { TabProps } from './tab-props.ts';
+import { ShareBar, shareText } from './time-share.ts';
 
-/** Each view of the job's queries. Reading their state costs as much as a recovery, so it is not repeated by itself. */
+const REFRESH_MS = 2000;
+/** The figures of a job that is not running do not change. */
+const RESTING_REFRESH_MS = 60_000;
+
+/** Each view, output and table of the job's queries, with the figures that its tasks report. */
 export function ViewsTab({ api, card }: TabProps): ComponentChild {
-  const [views, setViews] = useState<readonly ViewCard[]>([]);
-  const [says, setSays] = useState<string | null>(null);
+  const { value: views, problem } = useRepeated(
+    () => api.post<ViewCard[]>('/api/views', { job: card.job, stored: 'never' }),
+    card.isLive ? REFRESH_MS : RESTING_REFRESH_MS,
+  );
   const { value: samples } = useSamples({ api, card }, false);
-  const load = async (): Promise<void> => {
-    setSays(null);
-    try {
-      setViews(await api.post<ViewCard[]>('/api/views', { job: card.job }));
-      setSays(`Committed state at ${new Date().toLocaleTimeString()}.`);
-    } catch (error) {
-      setSays((error as Error).message);
-    }
-  };
-  useEffect(() => void load(), []);
+  const rows = views?.reduce((sum, view) => sum + (view.rows ?? Number.POSITIVE_INFINITY), 0);
+  // A job that is not running reports no figures, so only its committed state has any.
+  const isWanted = rows !== undefined && (rows <= SMALL_STATE_ROWS || !card.isLive);
+  const stored = useStored({ api, card }, isWanted);
+  if (views === null) {
+    return h('p', { class: 'none soft', role: 'status' }, problem || 'Loading the views…');
+  }
   const resultsOf = (view: ViewCard): StepSamples | undefined => {
     const outputs = views.filter(({ kind, step }) => kind === 'output' && step === view.step);
     const own = samples?.filter(({ query }) => query === view.step);
@@ -30,12 +36,52 @@ export function ViewsTab({ api, card }: TabProps): ComponentChild {
     h(
       'p',
       { class: 'none soft' },
-      h('span', { role: 'status' }, says ?? 'Reading the stored state…'),
+      h('span', { role: 'status' }, stored.says),
       ' ',
-      h('button', { class: 'act', disabled: says === null, onClick: load }, 'Refresh'),
+      h(
+        'button',
+        { class: 'act', disabled: stored.isLoading, onClick: stored.load },
+        stored.views.length === 0 ? 'Read stored rows' : 'Refresh',
+      ),
     ),
-    views.map((view, i) => h(View, { key: i, view, results: resultsOf(view) })),
+    problem === '' ? null : h('p', { class: 'warn' }, problem),
+    views.map((view, i) => {
+      const committed = stored.views.at(i);
+      const { operators } = committed?.name === view.name ? committed : view;
+      return h(View, { key: i, view: { ...view, operators }, results: resultsOf(view) });
+    }),
   );
+}
+
+interface Stored {
+  readonly views: readonly ViewCard[];
+  readonly says: string;
+  readonly isLoading: boolean;
+}
+
+const UNREAD: Stored = {
+  views: [],
+  says: 'Counts include superseded rows. Reading the exact state takes about as long as resuming the job.',
+  isLoading: false,
+};
+
+/** The committed state. It is read when the user asks, and once by itself if it `isWanted`. */
+function useStored({ api, card }: TabProps, isWanted: boolean): Stored & { load(): void } {
+  const [stored, setStored] = useState(UNREAD);
+  const load = async (): Promise<void> => {
+    setStored({ ...stored, says: 'Reading the stored state…', isLoading: true });
+    try {
+      const views = await api.post<ViewCard[]>('/api/views', { job: card.job, stored: 'always' });
+      const says = `Stored rows as committed at ${new Date().toLocaleTimeString()}.`;
+      setStored({ views, says, isLoading: false });
+    } catch (error) {
+      setStored({ views: [], says: (error as Error).message, isLoading: false });
+    }
+  };
+  useEffect(() => {
+    if (isWanted && stored === UNREAD) void load();
+  }, [isWanted]);
+  return { ...stored, load };
 }
 
 interface ViewProps {
@@ -43,19 +89,34 @@ interface ViewProps {
   readonly results: StepSamples | undefined;
 }
 
-function View({ view: { name, kind, text, note, operators }, results }: ViewProps): ComponentChild {
+function View({ view, results }: ViewProps): ComponentChild {
+  const { name, kind, text, note, operators } = view;
   return h(
     'div',
     { class: 'sample', role: 'group', 'aria-label': `${kind} ${name}` },
-    h('div', {}, h('h3', {}, name), h('span', { class: 'soft' }, kind)),
+    h('div', {}, h('h3', {}, name), h('span', { class: 'soft' }, kind), h(Figures, view)),
     h(
       'div',
       {},
-      h('pre', { class: 'sql' }, text),
+      text === '' ? null : h('pre', { class: 'sql' }, text),
       note === '' ? null : h('p', { class: 'soft' }, note),
       operators.map((operator) => h(Operator, { ...operator, key: operator.name })),
       results && h('div', { class: 'operator' }, h('b', {}, 'Latest results'), h(Records, results)),
     ),
+  );
+}
+
+function Figures({ timeShare, rows, note }: ViewCard): ComponentChild {
+  const runsElsewhere = timeShare === 0 && note !== '';
+  if (timeShare === null || rows === null || runsElsewhere) return null;
+  const percent = 100 * timeShare;
+  const held = `${rows.toLocaleString('en')} ${rows === 1 ? 'row' : 'rows'} held`;
+  return h(
+    'div',
+    { class: 'figures' },
+    h('p', {}, `${shareText(percent)} of the time`),
+    h(ShareBar, { percent }),
+    note === '' ? h('p', {}, held) : null,
   );
 }
 

@@ -47,6 +47,7 @@ import { type OutputSample, OutputSamples } from './output-samples.ts';
 import { Pipeline } from './pipeline.ts';
 import { unreadProducers } from './producers.ts';
 import { QueryMarkers } from './query-markers.ts';
+import { QueryMeter } from './query-meter.ts';
 import { sentCounts } from './sent-counts.ts';
 import { StageLag } from './stage-lag.ts';
 import { makeStageOperator } from './stage-operator.ts';
@@ -93,6 +94,7 @@ export class StageTask implements Task {
   readonly #catchUp: CatchUp;
   /** Null until the outputs are open, and if the job follows no source. */
   #lag: StageLag | null = null;
+  readonly queries: QueryMeter;
   operator = '';
   /** The newest watermark that the operator has reported in this attempt. */
   watermark: Watermark | null = null;
@@ -103,6 +105,7 @@ export class StageTask implements Task {
     this.#pace = this.#rounds === null && feedsElastic(context) ? new QueuePace() : null;
     this.#time = new TimeSpent(context.services.clock);
     this.#samples = new OutputSamples(context.services.clock);
+    this.queries = new QueryMeter(context.services.clock);
     this.#life = new TaskLife(context);
     this.#catchUp = new CatchUp(context);
   }
@@ -339,8 +342,12 @@ export class StageTask implements Task {
     return { inbox: opened, outputs, operator, pipeline, slots };
   }
 
-  #hear({ paused, watermark, keys, samples, ...hints }: InputFeedback, inbox: Inbox): void {
+  #hear(
+    { paused, watermark, keys, samples, queries, ...hints }: InputFeedback,
+    inbox: Inbox,
+  ): void {
     if (samples !== undefined) this.#samples.addSteps(samples);
+    if (queries !== undefined) this.queries.add(queries);
     this.#stateKeys = keys ?? this.#stateKeys;
     this.#paused = paused;
     this.watermark = watermark ?? this.watermark;

@@ -17,6 +17,7 @@ import type { TaskCounts } from '../counts.ts';
 import type { Continuations } from './continuations.ts';
 import type { HotKey } from './hot-keys.ts';
 import type { OutputSample } from './output-samples.ts';
+import type { QueryMeter } from './query-meter.ts';
 import type { TaskDiagnostics } from './task-diagnostics.ts';
 
 /** The states that a task reports; they drive the leader's state machine for the job. */
@@ -97,6 +98,7 @@ export interface Task {
   hotKeys(): readonly HotKey[];
   /** Its latest outputs. A call starts or extends sampling. */
   samples?(): readonly OutputSample[];
+  readonly queries?: QueryMeter;
   /** Recovers and runs; never rejects: a failure is a state. */
   start(): Promise<void>;
   /** Stops taking input; the state becomes `drained` when nothing is pending (see each task). */

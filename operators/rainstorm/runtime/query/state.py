@@ -41,6 +41,7 @@ class ViewState(StepState):
         self.newest_revision = 0  # that of the job's binding
         self.functions: Sequence[PythonFunction] = ()
         self.writes_lines = True
+        self.skips_rows = False  # the log is read only to find the present plan
         self._view: PartView | None = None
         self._unrestored = bytearray()  # entries that the view gets before its next use
         self._packages: PinnedPackages | None = None
@@ -217,12 +218,15 @@ class ViewState(StepState):
             logged = self._decoded(values['binding'])
             if self.binding.plan is None or logged.generation > self.binding.generation:
                 self.binding, self._is_binding_logged = logged, True
-        if 'piece' in values:
+        if 'piece' in values and not self.skips_rows:
             self._restore(values['piece'])
-        if not self._is_repeated(values):
+        if not self.skips_rows and not self._is_repeated(values):
             self._apply_moved(values)
         if 'widened' in values and (wider := self._decoded(values['widened'])).generation > self.binding.generation:
-            self._become(wider, values.get('origins'))
+            if self.skips_rows:
+                self.binding = wider
+            else:
+                self._become(wider, values.get('origins'))
 
     def _restore(self, piece: bytes) -> None:
         """The first piece does not wait, so that the state of another query is refused at once."""

@@ -65,6 +65,15 @@ def is_read(plan: Plan, statement: Statement) -> bool:
     return statement.store in tables or not tables.isdisjoint(statement.causes)
 
 
+def statement_positions(plan: Plan, role: str | None) -> list[int]:
+    """Where the statements of a part are in the whole plan. The merging part's only statement is not there."""
+    if role is None:
+        return list(range(len(plan.statements)))
+    if role == MERGE:
+        return []
+    return [n for n, statement in enumerate(plan.statements) if is_read(plan, statement) == (role == READ)]
+
+
 def _reading(plan: Plan) -> Plan:
     assert plan.partitioning is not None
     outbox = Outbox(plan)

@@ -18,7 +18,7 @@ from ..run.failures import reported
 from ..run.state import TableProgress
 from ..run.switching import SwitchingView
 from ..run.view import PART_BYTES
-from .part_plans import ARRIVED, KEYED, MERGE, READ, ROUNDS, Outbox, part_plan
+from .part_plans import ARRIVED, KEYED, MERGE, READ, ROUNDS, Outbox, part_plan, statement_positions
 
 # A message counts its rows in 16 bits.
 BLOCK_ROWS_MAX = (1 << 16) - 1
@@ -47,6 +47,21 @@ class PartView(SwitchingView):
         self._role = role
         self._layouts = {layout.name: layout for layout in self._plan.stores}
         self._block_rows = FIRST_BLOCK_ROWS
+        self._positions = statement_positions(plan, role)
+        self._fingerprint = plan.fingerprint
+
+    def figures(self) -> dict[str, Any]:
+        """Its time and state in terms of the whole plan, as an answer reports them (native-proto/batch.md)."""
+        statements = [0] * len(self._whole.statements)
+        for own_position, position in enumerate(self._positions):
+            statements[position] = _microseconds(self.timings.statements[own_position])
+        return {
+            'plan': self._fingerprint,
+            'total': _microseconds(self.timings.total),
+            'tables': [_microseconds(self.timings.tables[n]) for n in range(len(self._whole.inputs))],
+            'statements': statements,
+            'rows': self.held_rows(),
+        }
 
     @property
     def has_statements(self) -> bool:
@@ -270,3 +285,7 @@ def _conditions(slot: str, owners: Sequence[int | None]) -> dict[int, str]:
 def _is_among(slot: str, slots: set[int]) -> str:
     bits = ''.join('1' if number in slots else '0' for number in range(SLOTS))
     return f"get_bit('{bits}'::BIT, {slot}) = 1"
+
+
+def _microseconds(seconds: float) -> int:
+    return round(seconds * 1e6)

@@ -131,7 +131,8 @@ class View(ViewInput):
                 if n in first_rows and not state.stores[statement.store].count:
                     statement = replace(statement, query=first_rows[n])
                 if any(cause in progress.causes for cause in statement.causes):
-                    with nullcontext() if is_large else state.keeping_plans():
+                    timing = self.timings.charging(self.timings.statements, n)
+                    with timing, nullcontext() if is_large else state.keeping_plans():
                         self._run(statement, values, sum(counts.values()))
             if is_large:
                 allow_optimizers(self._database, FOR_CHANGES)
@@ -317,8 +318,16 @@ class View(ViewInput):
 
     def take_seconds(self) -> float:
         """The time that DuckDB has taken since the last call."""
-        seconds, self._database.seconds = self._database.seconds, 0.0
-        return seconds
+        return self.timings.take_duckdb_seconds()
+
+    def held_rows(self) -> dict[str, int]:
+        """By store, how many rows it holds, including those that compaction will drop. This runs no statement."""
+        state, held = self._state, {}
+        for name, store in state.stores.items():
+            is_scratch = store.is_transient and state.progress.flushed  # it has mostly rows of past flushes
+            if not (is_scratch or state.is_spent(name, state.progress)):
+                held[name] = store.count
+        return held
 
     def inspector(self) -> Inspector:
         return Inspector(self._database, self._plan, self._state.stores, self._state.progress.parameters())

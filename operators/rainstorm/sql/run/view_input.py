@@ -21,6 +21,7 @@ from .history import rises_query, truncations_query
 from .intake import Intake
 from .misfits import NO_GUESSES, Guesses
 from .state import State
+from .timings import Timings
 from .unchanged import fill_unchanged
 
 
@@ -47,6 +48,7 @@ class ViewInput:
     def __init__(self, database: Database, state: State, plan: Plan) -> None:
         self._database, self._state = database, state
         self._plan, self._indexes = plan, {one.name: n for n, one in enumerate(plan.inputs)}
+        self.timings = Timings(database)
         self._threads = 1  # for the largest batch since the last flush
         self._intakes = [Intake(database, state, spec, index) for index, spec in enumerate(plan.inputs)]
         self._few_rows = [FewRows(database, state, plan, index) for index in range(len(plan.inputs))]
@@ -88,7 +90,7 @@ class ViewInput:
         if not any(blocks):
             return Absorbed(0, [], None)
         blocks = read_marks(spec, blocks)
-        with reported():
+        with reported(), self.timings.charging(self.timings.tables, index):
             intake, may_reorder = self._intakes[index], may_reorder and not self._plan.needs_order
             # A small batch must not take the threads from the flush of the large ones before it.
             self._threads = max(threads_for(blocks, format), self._threads * may_reorder)

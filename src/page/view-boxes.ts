@@ -1,0 +1,80 @@
+/** Replaces the box of each query in a graph with boxes for its tables, views and outputs. */
+import type { ViewCost } from '../api/index.ts';
+import { shortCount } from '../core/index.ts';
+import type { StepBox } from './view.ts';
+
+/** A box, and the ids of those that feed it. */
+export interface Linked extends StepBox {
+  readonly from: readonly string[];
+  /** Of a query: the boxes that feed each of its inputs. */
+  readonly inputs?: readonly (readonly string[])[];
+  /** Of a sink: what its Python file calls it. */
+  readonly aliases?: readonly string[];
+}
+
+export function withViews(boxes: readonly Linked[], costs: readonly ViewCost[]): Linked[] {
+  let drawn = [...boxes];
+  for (const { id, name, kind } of boxes) {
+    const own = costs.filter(({ step }) => step === name);
+    // The files of two stages may each have a query of this name.
+    const isUnique = boxes.filter((box) => box.kind === 'sql' && box.name === name).length === 1;
+    if (kind === 'sql' && isUnique && own.length > 0) drawn = expanded(drawn, id, own);
+  }
+  return drawn;
+}
+
+function expanded(boxes: readonly Linked[], queryId: string, views: readonly ViewCost[]): Linked[] {
+  const idOf = (id: string): string => `${queryId} ${id}`;
+  const outputs = views.filter(({ kind }) => kind === 'output');
+  const read = new Set(views.flatMap(({ from }) => from));
+  const used = views.filter(({ id, kind }) => kind !== 'view' || read.has(id));
+  let drawn = boxes.flatMap((box): Linked[] => {
+    if (box.id === queryId) return used.map((view) => viewBox(view, box, idOf));
+    const named = outputs.filter(({ consumers = [] }) =>
+      consumers.some((name) => (box.aliases ?? [box.name]).includes(name)),
+    );
+    const feeding = (named.length > 0 ? named : outputs).map(({ id }) => idOf(id));
+    const replaced = (ids: readonly string[]): string[] => [
+      ...new Set(ids.flatMap((id) => (id === queryId ? feeding : id))),
+    ];
+    return [{ ...box, from: replaced(box.from), inputs: box.inputs?.map(replaced) ?? [] }];
+  });
+  for (const { id, kind } of used) {
+    if (kind !== 'view') drawn = withEndMerged(drawn, idOf(id));
+  }
+  return drawn;
+}
+
+function viewBox(view: ViewCost, query: Linked, idOf: (id: string) => string): Linked {
+  const { id, name, kind, position, timeShare, rows, note } = view;
+  const held = rows === null ? undefined : `${shortCount(rows)} ${rows === 1 ? 'row' : 'rows'}`;
+  const state = note === '' ? held : 'no state';
+  // Otherwise it runs within a table or another view, and 0% would say that it is free.
+  const hasOwnWork = kind === 'table' || Boolean(view.statements?.length);
+  return {
+    id: idOf(id),
+    name,
+    kind,
+    counts: '',
+    // Late rows are counted for the whole query, so only the job's line can name them.
+    warning: '',
+    group: query.group,
+    from: kind === 'table' ? (query.inputs?.[position] ?? query.from) : view.from.map(idOf),
+    ...(timeShare !== null && hasOwnWork && { timePercent: 100 * timeShare }),
+    ...(state !== undefined && { state }),
+  };
+}
+
+/** A table and its source are one box, and so are an output and its sink, unless either has another neighbour. */
+function withEndMerged(boxes: readonly Linked[], id: string): Linked[] {
+  const readersOf = (read: string): Linked[] => boxes.filter(({ from }) => from.includes(read));
+  const [own] = boxes.filter((box) => box.id === id);
+  const isTable = own.kind === 'table';
+  const ends = isTable ? boxes.filter((box) => own.from.includes(box.id)) : readersOf(id);
+  if (ends.length !== 1 || ends[0].kind !== (isTable ? 'source' : 'sink')) return [...boxes];
+  const [end] = ends;
+  const isExclusive = isTable ? readersOf(end.id).length === 1 : end.from.length === 1;
+  if (!isExclusive) return [...boxes];
+  const merged = { ...own, name: end.name, counts: end.counts, from: isTable ? [] : own.from };
+  return boxes.filter((box) => box !== end).map((box) => (box === own ? merged : box));
+}
