@@ -144,6 +144,10 @@ export interface Source {
   readonly intake?: SourceIntake | undefined;
   /** False while the stream must not be ended, because its reader needs more. */
   readonly canEnd?: boolean;
+  /** A file has been read up to a last line without a line end. After `prepareStop`, a `take` decides on it. */
+  readonly owesLastLine?: boolean;
+  /** The stream is about to be ended for good. */
+  prepareStop?(): void;
   /** True if `position` is inside a transaction that the source has committed. The rest follows without delay. */
   readonly isInTransaction?: boolean;
   /** Whether it has given all that it had when it was opened. Absent if `unreadBytes` has to tell. */

@@ -2,7 +2,17 @@
  * A followed log that is rotated in every way, while its reader is killed again and again. What a task
  * logs with the records is what the next reader has: nothing else is remembered.
  */
-import { existsSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  closeSync,
+  existsSync,
+  openSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
@@ -16,7 +26,7 @@ import {
   systemClock,
 } from '../../src/core/index.ts';
 import type { FileSystem } from '../../src/hydfs/index.ts';
-import { parseJobFile, type SourceSpec } from '../../src/job/index.ts';
+import { type JobWarning, parseJobFile, type SourceSpec } from '../../src/job/index.ts';
 import { KernelPool, recordFormatOf } from '../../src/kernels/index.ts';
 import { decodeBlock } from '../../src/tuples/index.ts';
 import { type Patch, Workshop } from '../crash/program.ts';
@@ -38,6 +48,7 @@ sink: { file: out }
 /** A log that is written and rotated, and a reader that can be killed. */
 class Log extends RotatedLog {
   readonly read: string[] = [];
+  readonly warnings: string[] = [];
   readonly #kernels = new KernelPool({ threads: 0, log: silentLog });
   readonly #reader: typeof FollowedLog;
   readonly #source: SourceSpec;
@@ -67,6 +78,19 @@ class Log extends RotatedLog {
     }
   }
 
+  /** Appends `text`, and makes the file an hour old. */
+  appendLongAgo(text: string): void {
+    appendFileSync(this.path, text);
+    const hourAgo = Date.now() / 1000 - 3600;
+    utimesSync(this.path, hourAgo, hourAgo);
+  }
+
+  /** Reads what a stop of the job would. */
+  async stop(): Promise<void> {
+    this.#log?.lastLine.stop();
+    await this.follow();
+  }
+
   async kill(): Promise<void> {
     await this.#log?.close();
     this.#log = null;
@@ -81,7 +105,8 @@ class Log extends RotatedLog {
       kernels: this.#kernels,
       routes,
     };
-    const options = { path: this.path, records, clock: systemClock, log: silentLog };
+    const warn = async ({ message }: JobWarning) => void this.warnings.push(message);
+    const options = { path: this.path, records, clock: systemClock, log: silentLog, warn };
     return this.#place === null
       ? this.#reader.begin(options)
       : this.#reader.resume(options, this.#place);
@@ -257,6 +282,58 @@ test('the next file of a log tells its encoding and its delimiter once', async (
     '{"city":"Köln","n":"2"}',
     '{"city":"a;b;c","n":"3"}',
   ]);
+});
+
+/** What is read of a finished file whose last line then grows, with a kill after each write or without. */
+async function growLastLine(t: ExecutionContext, reader: typeof FollowedLog, kills: boolean) {
+  const log = new Log(t, reader);
+  for (const text of ['one\ntw', 'o', '!\nthree', '\r\nfour\n']) {
+    log.appendLongAgo(text);
+    await log.follow();
+    if (kills) await log.kill();
+  }
+  return log;
+}
+
+test('the last line of a finished file counts once, even if it grows', async (t) => {
+  for (const kills of [false, true]) {
+    const { read, warnings } = await growLastLine(t, FollowedLog, kills);
+    t.deepEqual(read, ['one', 'tw', 'three', 'four']);
+    t.regex(warnings[0], /last line of .*app.log was read as a record .* has grown/);
+  }
+});
+
+test('a last line counts twice if its rest is not skipped @long', async (t) => {
+  const file = 'connectors/files/log-generation.ts';
+  const patch = { file, from: 'if (isInLine) this.#place = { ...this.#place, isInLine };', to: '' };
+  const entry = 'src/connectors/files/followed-log.ts';
+  const planted = await workshop.load<{ FollowedLog: typeof FollowedLog }>(entry, [patch]);
+  t.true((await growLastLine(t, planted.FollowedLog, false)).read.includes('o'));
+});
+
+test('a last line waits while its file is open for writing, even at a stop', async (t) => {
+  const log = new Log(t, FollowedLog);
+  log.appendLongAgo('one\ntw');
+  const writer = openSync(log.path, 'a');
+  await log.follow();
+  await log.stop();
+  t.deepEqual(log.read, ['one']);
+  t.regex(log.warnings[0], /was left out, because a process is still writing/);
+  closeSync(writer);
+  await log.kill();
+  await log.follow();
+  t.deepEqual(log.read, ['one', 'tw']);
+});
+
+test('the last line of a file that has just changed waits for a stop', async (t) => {
+  const log = new Log(t, FollowedLog);
+  writeFileSync(log.path, 'one\ntwo');
+  const inAnHour = Date.now() / 1000 + 3600; // so that the quiet time begins with the first read
+  utimesSync(log.path, inAnHour, inAnHour);
+  await log.follow();
+  t.deepEqual(log.read, ['one']);
+  await log.stop();
+  t.deepEqual(log.read, ['one', 'two']);
 });
 
 /** Each guard, and what stands in its place. */

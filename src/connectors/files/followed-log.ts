@@ -9,12 +9,13 @@
  *     only say where to look. So after a copy and truncate, reading continues in the copy at the
  *     same offset, and then from the start of the truncated file.
  * R3  No record spans two files, and no record is made of a partial line that may still be
- *     completed.
+ *     completed. `last-line.ts` decides that for the newest file.
  */
 import { type Clock, type Logger, present } from '../../core/index.ts';
 import type { JobWarning } from '../../job/index.ts';
 import type { CutRecords } from '../text/record-cutter.ts';
 import { ContentReplaced } from './growing-file.ts';
+import { grownLineWarning, LastLine, type Writers } from './last-line.ts';
 import { type LogFile, type LogFiles, type LogNeighbours, logFileAt } from './log-folder.ts';
 import {
   addChecksums,
@@ -32,6 +33,7 @@ export interface FollowedLogOptions {
   readonly path: string;
   readonly records: LogRecords;
   readonly neighbours?: LogNeighbours | undefined;
+  readonly writers?: Writers | undefined;
   readonly clock: Clock;
   readonly log: Logger;
   readonly warn?: (warning: JobWarning) => Promise<void>;
@@ -65,6 +67,7 @@ interface Begun {
 export class FollowedLog {
   readonly #options: FollowedLogOptions;
   readonly #search: LogSearch;
+  readonly lastLine: LastLine;
   /** The files that have been read from, oldest first. */
   #files: readonly LogGeneration[] = [];
   /** The position in the newest file, if that file is gone or nothing has been read from it yet. */
@@ -77,6 +80,7 @@ export class FollowedLog {
 
   private constructor(options: FollowedLogOptions) {
     this.#options = options;
+    this.lastLine = new LastLine(options);
     this.#search = new LogSearch(options.path, options.records, options.neighbours);
   }
 
@@ -149,7 +153,12 @@ export class FollowedLog {
 
   /** The next records, at most `most`, numbered from `first`; null when there are none now. */
   async take(first: number, most: number): Promise<CutRecords | null> {
-    const wanted = { first, most };
+    const cut = await this.#takeAny({ first, most });
+    this.lastLine.settle();
+    return cut;
+  }
+
+  async #takeAny(wanted: Wanted): Promise<CutRecords | null> {
     for (;;) {
       const files = this.#files;
       for (const file of files) {
@@ -171,15 +180,16 @@ export class FollowedLog {
     const isNewest = this.#lost === null && file === this.#files.at(-1);
     try {
       const cut = await file.take(wanted.first, wanted.most);
+      if (file.takeGrowth()) await this.#options.warn?.(grownLineWarning(this.#options.path));
       if (cut !== null) return cut;
       await file.look();
+      if (isNewest) return await this.lastLine.take(file, wanted.first, wanted.most);
     } catch (error) {
       if (!(error instanceof ContentReplaced)) throw error;
       await this.#replace(file, isNewest);
       return null;
     }
     const { clock } = this.#options;
-    if (isNewest) return null;
     if (file.isFinished) {
       this.#leave(file.place);
       await this.#drop(file);
@@ -263,6 +273,10 @@ export class FollowedLog {
         if (cut === null && !isLive && file.hasUnfinished && isOld) {
           file.finish(); // the partial line will not be completed (R3)
           cut = await file.take(wanted.first, wanted.most);
+        }
+        if (cut === null && isLive && file.hasUnfinished) {
+          await file.look();
+          cut = await this.lastLine.take(file, wanted.first, wanted.most);
         }
         const isNext = cut !== null && (!isLive || (await this.#isStillBehind(behind)));
         if (file === this.#unread && (cut !== null || !isLive)) {

@@ -10,6 +10,7 @@ import { readBytesFor } from '../text/text-source.ts';
 import { FileWatch } from './file-watch.ts';
 import { FollowedLog, type FollowedLogOptions } from './followed-log.ts';
 import { ContentReplaced } from './growing-file.ts';
+import type { Writers } from './last-line.ts';
 import { afterTime, isAbsent, type LogNeighbours, logFileAt } from './log-folder.ts';
 import { type GenerationPlace, LogGeneration, type LogRecords } from './log-generation.ts';
 
@@ -27,6 +28,7 @@ export interface LogOfMany {
   /** its number in record ids */
   readonly number: number;
   readonly neighbours: LogNeighbours;
+  readonly writers: Writers;
   /** bytes per read, if fewer than the default */
   readonly readBytes?: number | undefined;
 }
@@ -84,6 +86,7 @@ export class FollowedSource implements Source {
       path,
       records: recordsOf(options, ofMany),
       neighbours: ofMany?.neighbours,
+      writers: ofMany?.writers,
       clock,
       log,
       warn: warnings.warn,
@@ -158,6 +161,15 @@ export class FollowedSource implements Source {
   /** The whole log has been read, and none of its rotated files can still grow. */
   get isReadToEnd(): boolean {
     return this.#log.isReadToEnd;
+  }
+
+  get owesLastLine(): boolean {
+    return this.#log.lastLine.isWaiting;
+  }
+
+  prepareStop(): void {
+    this.#log.lastLine.stop();
+    if (this.owesLastLine) this.look();
   }
 
   /** Notes that the log may have grown. */

@@ -30,6 +30,8 @@ export interface GenerationPlace extends TextPosition {
   readonly written?: Pick<SourceSpec, 'encoding' | 'delimiter'>;
   /** of a query's table: checksums by which it is recognized if it is saved again */
   readonly firstLines?: readonly number[];
+  /** the last record had no line end, so what follows up to the next one belongs to it */
+  readonly isInLine?: boolean;
 }
 
 /** What all files of a log have in common. */
@@ -55,7 +57,12 @@ export interface GenerationOptions {
   readonly isRotated: boolean;
 }
 
+const [LF, CR] = [0x0a, 0x0d];
+/** Read at a time of the rest of a line. */
+const SKIP_BYTES = 4096;
+
 interface Reader {
+  readonly source: SourceSpec;
   readonly text: SourceText;
   readonly cutter: RecordCutter;
 }
@@ -68,6 +75,7 @@ export class LogGeneration {
   #isFinished = false;
   /** The file has content, but too little to detect its format. */
   #isFormatUnknown = false;
+  #hasSkippedText = false;
 
   private constructor(options: GenerationOptions, file: GrowingFile, place: GenerationPlace) {
     this.#options = options;
@@ -114,6 +122,11 @@ export class LogGeneration {
     const { size } = await this.#file.identity();
     const { offset } = this.#place;
     return Math.max(0, size - (this.#reader?.text.fileOffset(offset) ?? offset));
+  }
+
+  /** See `GrowingFile.link`. */
+  get link(): string {
+    return this.#file.link;
   }
 
   isLinked(): Promise<boolean> {
@@ -171,6 +184,8 @@ export class LogGeneration {
   async take(first: number, most: number): Promise<CutRecords | null> {
     this.#reader ??= await this.#openReader();
     if (this.#reader === null) return null;
+    if (this.#place.isInLine === true) this.#reader = await this.#skipRestOfLine(this.#reader);
+    if (this.#place.isInLine === true) return null;
     const { cutter, text } = this.#reader;
     let cut = await cutter.take(first, most);
     if (cut === null && this.#isFinished && cutter.limit === null && text.end !== null) {
@@ -179,6 +194,59 @@ export class LogGeneration {
     }
     if (cut !== null) this.#advance(cut.text);
     return cut;
+  }
+
+  /**
+   * As `take`, but as if the file ended after `size` bytes. Unlike after `finish`, it may still grow.
+   * @throws ContentReplaced, and what a `RecordCutter` throws
+   */
+  async takeLastLine(size: number, first: number, most: number): Promise<CutRecords | null> {
+    if (this.#reader?.source.format === 'json') return null; // a complete value needs no line end
+    const source = this.#reader?.source ?? (await this.#sourceSpec(extentOf(size)));
+    if (source === null) return null;
+    const text = new SourceText({ input: this.#file, source, extent: extentOf(size) });
+    const { cutter } = this.#readerOf(source, text);
+    try {
+      let cut = await cutter.take(first, most);
+      cutter.limit = text.end;
+      cut ??= await cutter.take(first, most);
+      if (cut === null || cut.count === 0) return null; // a header may still be completed
+      this.#advance(cut.text);
+      const isInLine = this.#place.offset === text.end && !endsLine(cut.text.at(-1), source);
+      if (isInLine) this.#place = { ...this.#place, isInLine };
+      this.#reader?.text.close();
+      this.#reader = await this.#openReader();
+      return cut;
+    } finally {
+      text.close();
+    }
+  }
+
+  /** Whether a line has grown after it was taken. Each call reports that once. */
+  takeGrowth(): boolean {
+    const hasGrown = this.#hasSkippedText;
+    this.#hasSkippedText = false;
+    return hasGrown;
+  }
+
+  /** Returns a reader at the new place. */
+  async #skipRestOfLine(reader: Reader): Promise<Reader> {
+    const { source, text } = reader;
+    const start = this.#place.offset;
+    const buffer = new Uint8Array(SKIP_BYTES);
+    while (this.#place.isInLine === true) {
+      const rest = buffer.subarray(0, await text.read(buffer, this.#place.offset));
+      if (rest.length === 0) break;
+      const end = rest.findIndex((byte) => endsLine(byte, source));
+      const length =
+        end < 0 ? rest.length : end + (rest[end] === CR && rest[end + 1] === LF ? 2 : 1);
+      const skipped = rest.subarray(0, length);
+      this.#hasSkippedText ||= skipped.some((byte) => byte !== CR && byte !== LF);
+      const { isInLine, offset, crc, ...place } = this.#place;
+      const moved = { offset: offset + length, crc: crc32(skipped, crc) };
+      this.#place = { ...place, ...moved, ...(end < 0 && { isInLine }) };
+    }
+    return this.#place.offset === start ? reader : this.#readerOf(source, text);
   }
 
   async close(): Promise<void> {
@@ -203,11 +271,20 @@ export class LogGeneration {
 
   /** Null while the file has too little content to detect its format. */
   async #openReader(): Promise<Reader | null> {
-    const { kernels, routes, sourceIndex, fileNumber, readBytes, formatOf } = this.#options.records;
-    const source = await this.#sourceSpec();
-    this.#isFormatUnknown = source === null && (await this.#file.identity()).size > 0;
+    let source = await this.#sourceSpec(this.#extent);
+    const size = source === null ? (await this.#file.identity()).size : 0;
+    // The only line of the file may have been taken without its line end.
+    if (size > 0 && this.#place.offset > 0) source = await this.#sourceSpec(extentOf(size));
+    this.#isFormatUnknown = source === null && size > 0;
     if (source === null) return null;
-    const text = new SourceText({ input: this.#file, source, extent: this.#extent });
+    return this.#readerOf(
+      source,
+      new SourceText({ input: this.#file, source, extent: this.#extent }),
+    );
+  }
+
+  #readerOf(source: SourceSpec, text: SourceText): Reader {
+    const { kernels, routes, sourceIndex, fileNumber, readBytes, formatOf } = this.#options.records;
     const cutter = new RecordCutter({
       kernels,
       text,
@@ -219,7 +296,7 @@ export class LogGeneration {
       readBytes,
       routes,
     });
-    return { text, cutter };
+    return { source, text, cutter };
   }
 
   get #extent(): TextExtent {
@@ -229,7 +306,7 @@ export class LogGeneration {
   }
 
   /** This file's format: rotated files may be compressed, and a CSV file may lack a header. */
-  async #sourceSpec(): Promise<SourceSpec | null> {
+  async #sourceSpec(extent: TextExtent): Promise<SourceSpec | null> {
     const { records, isRotated } = this.#options;
     const isArchive = await isCompressed(this.#file);
     if (isArchive && isRotated) this.finish();
@@ -239,7 +316,7 @@ export class LogGeneration {
       written === undefined ? records.source : { ...records.source, ...written, found };
     const source = isArchive ? withDecompression(detected) : detected;
     if (isFurther !== true) return source;
-    const file = { input: this.#file, extent: this.#extent, isCompressed: isArchive };
+    const file = { input: this.#file, extent, isCompressed: isArchive };
     const own = await specOfFurtherFile(source, file);
     if (own !== null && (source.found ?? []).length > 0) {
       const { encoding, delimiter } = own;
@@ -247,6 +324,14 @@ export class LogGeneration {
     }
     return own;
   }
+}
+
+function extentOf(size: number): TextExtent {
+  return { end: size, findEnd: async () => size };
+}
+
+function endsLine(byte: number | undefined, { format }: SourceSpec): boolean {
+  return byte === LF || (byte === CR && (format === 'csv' || format === 'tsv'));
 }
 
 /** One checksum for several files, in any order. */

@@ -13,6 +13,7 @@ import { BLOCK_BYTES, decodeBlock, noticeOf, TextBlock } from '../../tuples/inde
 import { type BoundSource, boundSource, type ConnectorHost } from '../endpoints/endpoints.ts';
 import { failed } from '../external/errors.ts';
 import { connect } from '../external/outage.ts';
+import { isOpenForWriting } from '../files/open-writers.ts';
 import { readSmallFile } from '../local-input.ts';
 import { fileLocation } from '../locations.ts';
 import { openInput } from '../open-input.ts';
@@ -20,7 +21,6 @@ import type { Source, SourceOptions, SourceRecords } from '../source.ts';
 import { identify } from '../text/text-identity.ts';
 import { type SetFile, TextSource } from '../text/text-source.ts';
 import { filesOfTable } from './file-signature.ts';
-import { isOpenForWriting } from './open-writers.ts';
 
 const QUIET_MS = 500;
 /** Files that keep changing are read so many times before that is reported. */

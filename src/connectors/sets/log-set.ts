@@ -13,6 +13,7 @@ import { FILE_LINES_MAX } from '../../tuples/index.ts';
 import { TableLogs } from '../commit-logs/table-formats.ts';
 import { FolderIndex } from '../files/folder-index.ts';
 import { CountedWarnings, FollowedSource, isPast } from '../files/followed-source.ts';
+import { Writers } from '../files/last-line.ts';
 import { type LogFile, logFileAt } from '../files/log-folder.ts';
 import { fileLocation } from '../locations.ts';
 import { withPartitionFields } from '../paths/partitions.ts';
@@ -68,6 +69,7 @@ export class LogSet implements Source {
   readonly #clock: Clock;
   readonly #list: LogList;
   readonly #neighbours: FolderIndex;
+  readonly #writers: Writers;
   readonly #tables = new TableLogs();
   /** Least recently used first. */
   readonly #open = new Map<number, OpenLog>();
@@ -89,6 +91,7 @@ export class LogSet implements Source {
   /** The wall time at which the last look began. */
   #lookedAt: number | null = null;
   #isWaiting = false;
+  #isStopping = false;
   #timer: Timer | null = null;
 
   private constructor(options: SourceOptions, list: LogList, from: LogSetPosition | null) {
@@ -98,6 +101,7 @@ export class LogSet implements Source {
     this.#options = { ...options, warn: this.#warnings.warn };
     this.#clock = options.clock;
     this.#list = list;
+    this.#writers = new Writers(options.clock);
     this.#neighbours = new FolderIndex(options.clock, (path) => list.hasPath(path));
     this.#bytes = from?.offset ?? 0;
     const open = from?.open.map(({ number }) => number) ?? [];
@@ -131,6 +135,15 @@ export class LogSet implements Source {
 
   get bytesRead(): number {
     return this.#bytes;
+  }
+
+  get owesLastLine(): boolean {
+    return [...this.#open.values()].some(({ source }) => source.owesLastLine);
+  }
+
+  prepareStop(): void {
+    this.#isStopping = true;
+    for (const { source } of this.#open.values()) source.prepareStop();
   }
 
   /** By the last look at each log. */
@@ -269,10 +282,11 @@ export class LogSet implements Source {
         this.#wake();
       },
     };
-    const neighbours = this.#neighbours;
+    const shared = { neighbours: this.#neighbours, writers: this.#writers };
     // with more splits than open logs, each is opened for one small piece
     const readBytes = this.splits && this.#ready.size > OPEN_MAX ? STEP_BYTES / 2 : undefined;
-    const source = await FollowedSource.open(path, options, { number, neighbours, readBytes });
+    const source = await FollowedSource.open(path, options, { number, ...shared, readBytes });
+    if (this.#isStopping) source.prepareStop();
     return { number, source, records: log.records };
   }
 

@@ -97,6 +97,7 @@ export class SourceTask implements Task {
   /** By stage, the newest slot table that the leader has announced. */
   readonly #announced = new Map<number, SlotChange>();
   #isTurning = false;
+  #isStopPrepared = false;
   /** Null if no downstream stage can scale out. */
   readonly #pace: QueuePace | null;
   readonly #time: TimeSpent;
@@ -230,6 +231,8 @@ export class SourceTask implements Task {
 
   drain(): void {
     this.#asked = 'drain';
+    this.#isStopPrepared = this.#life.live !== null;
+    this.#life.live?.source.prepareStop?.();
     this.#resume();
   }
 
@@ -290,7 +293,8 @@ export class SourceTask implements Task {
     if (this.#asked === 'nothing' && isSatisfied(ports)) this.#asked = 'drain'; // (F10)
     const mustRead = live.marks.isInTransaction || gate?.owesRead === true; // (F9), (F13)
     const asked = mustRead ? 'nothing' : this.#asked;
-    const canEnd = live.source.canEnd !== false && !this.#owesReport;
+    const owesLine = asked === 'drain' && this.#owesLastLine(live);
+    const canEnd = live.source.canEnd !== false && !this.#owesReport && !owesLine;
     const ends =
       (asked === 'drain' && canEnd && live.clock?.allowsStop() !== false) || this.#isUnfinished;
     if (ends && log.stopAt === null && this.#hasCaughtUp(live)) return this.#stopHere(live);
@@ -323,6 +327,11 @@ export class SourceTask implements Task {
     const isEnding = this.#asked !== 'nothing' || this.#hasEnded || this.#isUnfinished;
     const isMoving = this.#life.isHeld || this.#isTurning || source.isInTransaction === true;
     return isEnding || isMoving || marks.notices.some(({ isBlocked }) => isBlocked);
+  }
+
+  /** A stop counts the last line of a finished file, although it has no line end. A held source reads nothing. */
+  #owesLastLine({ source }: SourceSide): boolean {
+    return this.#isStopPrepared && !this.#life.isHeld && source.owesLastLine === true;
   }
 
   /** (F11) */

@@ -1,0 +1,134 @@
+/**
+ * Decides when the last line of a followed file counts although it has no line end, as in many exports.
+ *
+ * E1  The file must be finished: no process has it open for writing, and either it has not changed for `QUIET_MS` or
+ *     the job is stopping. A buffered writer may pause in the middle of a line for hours, so time alone proves nothing.
+ * E2  If the file grows all the same, the rest of that line is skipped (`log-generation.ts`), with a warning.
+ */
+import { type Clock, Fault } from '../../core/index.ts';
+import type { JobWarning } from '../../job/index.ts';
+import type { CutRecords } from '../text/record-cutter.ts';
+import type { LogGeneration } from './log-generation.ts';
+import { OpenFiles } from './open-writers.ts';
+
+const QUIET_MS = 10_000;
+/** One list of open files serves all logs of a source for this long. */
+const LIST_MS = 1000;
+
+/** Finds writers for all logs of a source. */
+export class Writers {
+  readonly #clock: Clock;
+  #listed: { readonly files: OpenFiles; readonly at: number } | null = null;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async have(file: LogGeneration): Promise<boolean> {
+    const at = this.#clock.wall();
+    const oldest = Math.max(at - LIST_MS, file.place.identity.modifiedMs + LIST_MS);
+    if (this.#listed === null || this.#listed.at < oldest) {
+      this.#listed = { files: await OpenFiles.list(), at };
+    }
+    return this.#listed.files.hasWriter(file.link);
+  }
+}
+
+export interface LastLineOptions {
+  readonly path: string;
+  readonly clock: Clock;
+  readonly writers?: Writers | undefined;
+  readonly warn?: (warning: JobWarning) => Promise<void>;
+}
+
+/** A file that ends in an incomplete line. */
+interface Pending {
+  readonly inode: number;
+  readonly size: number;
+  /** When to look for writers, by `Clock.now`. */
+  dueAt: number;
+  /** It has been tried, and is no record. */
+  isRefused: boolean;
+}
+
+export class LastLine {
+  readonly #options: LastLineOptions;
+  readonly #writers: Writers;
+  #pending: Pending | null = null;
+  #isStopping = false;
+  #wasPostponed = false;
+  /** The last read ended at a line that a stop would count. */
+  isWaiting = false;
+
+  constructor(options: LastLineOptions) {
+    this.#options = options;
+    this.#writers = options.writers ?? new Writers(options.clock);
+  }
+
+  stop(): void {
+    this.#isStopping = true;
+  }
+
+  /** Call it after each read of the log. */
+  settle(): void {
+    this.isWaiting = this.#wasPostponed;
+    this.#wasPostponed = false;
+  }
+
+  /** The last line of `file`, which has no further complete one; null unless the file is finished (E1). */
+  async take(file: LogGeneration, first: number, most: number): Promise<CutRecords | null> {
+    if (!file.hasUnfinished) return null;
+    const pending = this.#pendingOf(file);
+    if (pending.isRefused) return null;
+    const [now, isStopping] = [this.#options.clock.now(), this.#isStopping];
+    const isDue = isStopping || now >= pending.dueAt;
+    if (isDue && !(await this.#writers.have(file))) return this.#cut(file, pending, first, most);
+    if (isDue) pending.dueAt = now + QUIET_MS;
+    if (isStopping) await this.#warn('was left out, because a process is still writing the file');
+    this.#wasPostponed = !isStopping;
+    return null;
+  }
+
+  #pendingOf(file: LogGeneration): Pending {
+    const { inode, size, modifiedMs } = file.place.identity;
+    if (this.#pending?.inode === inode && this.#pending.size === size) return this.#pending;
+    const { clock } = this.#options;
+    const quietMs = Math.max(0, clock.wall() - modifiedMs); // another machine's clock may be ahead
+    this.#pending = { inode, size, dueAt: clock.now() + QUIET_MS - quietMs, isRefused: false };
+    return this.#pending;
+  }
+
+  async #cut(
+    file: LogGeneration,
+    pending: Pending,
+    first: number,
+    most: number,
+  ): Promise<CutRecords | null> {
+    try {
+      const cut = await file.takeLastLine(pending.size, first, most);
+      pending.isRefused = cut === null;
+      return cut;
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error;
+      pending.isRefused = true; // such as an open quote, which a later write may close
+      await this.#warn(`waits until it is complete: ${error.message}`);
+      return null;
+    }
+  }
+
+  async #warn(outcome: string): Promise<void> {
+    const { path, warn } = this.#options;
+    const message = `the last line of ${path} has no line end, and ${outcome}`;
+    await warn?.({ topic: `last line of ${path}`, message });
+  }
+}
+
+/** (E2) */
+export function grownLineWarning(path: string): JobWarning {
+  const cause = `the last line of ${path} was read as a record without its line end, and has grown since`;
+  const remedy = 'write whole lines, or keep the file open until it is complete';
+  return {
+    topic: `grown line of ${path}`,
+    message: `${cause}; that record may be cut short, and the rest of its line was skipped; ${remedy}`,
+  };
+}

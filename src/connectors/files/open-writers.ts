@@ -1,0 +1,52 @@
+/**
+ * Finds out whether a file is open for writing. A slow export may pause for any time, and its file then looks like a
+ * shorter table. Only Linux shows this, and only for the processes that this one may inspect.
+ */
+import { lstat, readdir, readlink, realpath } from 'node:fs/promises';
+
+/** The mode of a descriptor's link has this bit if it was opened for writing. */
+const WRITABLE = 0o200;
+
+export async function isOpenForWriting(paths: readonly string[]): Promise<boolean> {
+  if (paths.length === 0) return false;
+  const files = await OpenFiles.list();
+  return (await Promise.all(paths.map((path) => files.hasWriter(path)))).includes(true);
+}
+
+/** The files that were open at one moment. Listing them is slow, so one list may serve many questions. */
+export class OpenFiles {
+  /** The links in `/proc`, by the path that they point to. */
+  readonly #links = new Map<string, string[]>();
+
+  static async list(): Promise<OpenFiles> {
+    const files = new OpenFiles();
+    const processes = (await orNull(readdir('/proc'))) ?? [];
+    for (const pid of processes.filter((name) => /^\d+$/.test(name))) {
+      const descriptors = (await orNull(readdir(`/proc/${pid}/fd`))) ?? [];
+      await Promise.all(descriptors.map((fd) => files.#add(`/proc/${pid}/fd/${fd}`)));
+    }
+    return files;
+  }
+
+  async hasWriter(path: string): Promise<boolean> {
+    const target = await orNull(realpath(path));
+    for (const link of (target !== null && this.#links.get(target)) || []) {
+      const mode = (await orNull(lstat(link)))?.mode ?? 0;
+      if ((mode & WRITABLE) !== 0) return true;
+    }
+    return false;
+  }
+
+  async #add(link: string): Promise<void> {
+    const target = await orNull(readlink(link));
+    if (target === null) return;
+    const links = this.#links.get(target);
+    if (links === undefined) this.#links.set(target, [link]);
+    else links.push(link);
+  }
+}
+
+/** Processes and descriptors come and go, and those of other users are hidden. */
+function orNull<T>(request: Promise<T>): Promise<T | null> {
+  return request.catch(() => null);
+}

@@ -1,0 +1,32 @@
+/** Followed files whose last line has no line end. */
+import { utimesSync } from 'node:fs';
+import test from 'ava';
+import { Place } from './helpers/place.ts';
+
+const FOLDERS = {
+  jsonl: ['{"n":1}\n{"n":2}', '{"n":3}', '{"n":4}\n{"n":5}'],
+  csv: ['n,s\r\n1,a\r\n2,"b"', 'n,s\n3,c', 'n,s\n4,d\n5,e'],
+};
+
+for (const [extension, [first, second, fresh]] of Object.entries(FOLDERS)) {
+  const half = extension === 'csv' ? ' @long' : '';
+  test(`a followed folder of ${extension} files loses no last row${half}`, async (t) => {
+    const place = new Place(t);
+    const hourAgo = Date.now() / 1000 - 3600;
+    for (const [name, text] of Object.entries({ a: first, b: second })) {
+      utimesSync(place.write(`in/${name}.${extension}`, text), hourAgo, hourAgo);
+    }
+    const words = ['sql', "SELECT n FROM 'in'", '--follow', '--name', 'rows', '--to', 'out.txt'];
+    const running = place.start(words);
+    await place.untilLines(3);
+    place.write(`in/c.${extension}`, fresh);
+    await place.untilLines(4);
+    await place.done(t, ['stop', 'rows']);
+    const { code, stderr } = await running.ended;
+    t.is(code, 0, stderr);
+    t.deepEqual(
+      place.lines().sort(),
+      [1, 2, 3, 4, 5].map((n) => `{"n":${n}}`),
+    );
+  });
+}
