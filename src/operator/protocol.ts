@@ -118,6 +118,8 @@ export interface ProtocolSession {
   readonly answered: number;
   /** Rises with every sign that the process works on its inputs. */
   readonly progress: number;
+  /** It is starting or working for a query, for which no record is to blame. */
+  readonly isDeadlinePaused?: boolean;
   readonly breach: AnswerBreach | null;
   /** The input has ended and nothing more will be said: only the exit of the process is missing. */
   readonly hasEnded?: boolean;

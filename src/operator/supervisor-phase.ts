@@ -39,7 +39,9 @@ export function silenceLimit(
   { startDeadlineMs, deadlineMs }: SupervisorOptions,
 ): number {
   if (phase.kind === 'starting') return startDeadlineMs;
-  return isLeaving(phase) ? Math.max(SUPERVISOR_LIMITS.endMs, deadlineMs) : deadlineMs;
+  if (isLeaving(phase)) return Math.max(SUPERVISOR_LIMITS.endMs, deadlineMs);
+  const isPaused = sessionOf(phase)?.protocol.isDeadlinePaused === true;
+  return isPaused ? Math.max(startDeadlineMs, deadlineMs) : deadlineMs;
 }
 
 /** What a process has failed to do when its silence exceeds that limit. */

@@ -22,6 +22,8 @@ def send_heartbeats(worker_ref: ref[Progress]) -> None:
         if worker is None:
             return
         done, connection = worker.done, worker.connection
+        if worker.pause.depth:
+            done = _seconds  # such work takes as long as DuckDB needs
         before, beats = beats, 0 if worker.store is None else worker.store.beats
         if (done is not None or beats != before) and monotonic() - connection.wrote >= ALIVE_SECONDS:
             try:
@@ -29,3 +31,7 @@ def send_heartbeats(worker_ref: ref[Progress]) -> None:
             except OSError:
                 return  # the engine has gone
         del worker, done, connection
+
+
+def _seconds() -> int:
+    return int(monotonic())

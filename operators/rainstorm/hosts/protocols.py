@@ -8,6 +8,7 @@ from typing import Any, Protocol
 
 from ..runtime.builder import Builder
 from ..runtime.context import Context
+from ..runtime.deadline import DeadlinePause
 from ..state.store import Store
 
 Head = dict[str, Any]
@@ -31,6 +32,7 @@ class Progress(Protocol):
     connection: Connection
     store: Store | None
     done: Callable[[], int] | None
+    pause: DeadlinePause
 
 
 class OpenTask(Protocol):

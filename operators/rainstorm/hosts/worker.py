@@ -21,6 +21,7 @@ from .._warnings import take_warnings
 from ..graph.aggregate import Aggregate
 from ..graph.description import describe
 from ..runtime.context import Failure, Rollback
+from ..runtime.deadline import DeadlinePause
 from ..runtime.runner import Runner
 from ..runtime.sinks import LineSink
 from ..state.codec import Codec
@@ -81,6 +82,8 @@ class Worker(Planning):
         self.done: Callable[[], int] | None = None  # how many records of the batch are through
         self.has_replicas = False  # other processes run this task too
         self.on_logged: Callable[[bytes], None] | None = None  # gets each entry of the changelog
+        self.pause = DeadlinePause()
+        self._has_user_code = True
         self._await_turn: Callable[[], None] | None = None  # set while a batch runs ahead (`replicas.py`)
         self._is_ending = False
         self._is_restoring = False
@@ -117,11 +120,15 @@ class Worker(Planning):
         if self._is_restoring and head['kind'] not in ('restore', 'check', 'confirm'):
             self.finish_restore()
         self._await_turn = await_turn
+        if head['kind'] in ('batch', 'end'):
+            self.pause.set(not self._has_user_code)
         handle(head, data)
         if head['kind'] == 'open' and (self.graph.timed_tables() or self.graph.fusions):  # the steps have counts
             self.connection.write('described', **describe(self.graph))
 
     def on_open(self, head: Head, _: bytes) -> None:
+        self.pause.write = self.connection.write if head.get('mayPause') else None
+        self.pause.set(True)
         graph, self.codec = self.graph, Codec()
         is_current = 'part' in head
         self._use_views(head)
@@ -138,6 +145,9 @@ class Worker(Planning):
             builder, self.codec = open_chain(graph, head, self._failed, self._unsent.sink)
         self.built, self.context = builder, builder.context
         self.context.can_retry, self.context.returns_results = is_current, self.returns_results
+        self.context.unhurried = self.pause
+        has_functions = any(query.node.python_functions for query in builder.queries)
+        self._has_user_code = not builder.queries or has_functions or bool(graph.user_steps())
         self.context.undo = head.get('undo') if is_current else None
         self.store = store = self.context.store
         if is_current and store.is_logged and 'spill' in head:
@@ -265,9 +275,7 @@ class Worker(Planning):
         self._locate(head)
         self.context.generation = head.get('generation', 0)
         if self.built.queries:
-            self.done = lambda: int(monotonic())  # copying their state takes as long as DuckDB needs
             self.runner.apply_edits()
-            self.done = self.runner.done
         gate = self._await_turn and self._run_ahead(index, head, data, self._await_turn)
         self.runner.notify(index, notice or {}, False)
         if gate:
@@ -311,12 +319,11 @@ class Worker(Planning):
 
     def _settle(self, is_whole: bool, is_closing: bool = False, flushes: bool = True) -> None:
         if self.built.queries:
-            done, self.done = self.done, lambda: int(monotonic())  # a flush takes as long as DuckDB needs
-            if flushes:
-                settle(self.runner, self._guard, self.connection.has_batch if is_whole else None, is_closing)
-            else:
-                self.runner.absorb()
-            self.done = done
+            with self.pause:  # a flush takes as long as DuckDB needs
+                if flushes:
+                    settle(self.runner, self._guard, self.connection.has_batch if is_whole else None, is_closing)
+                else:
+                    self.runner.absorb()
         if is_whole:
             self.runner.mark_commits()
 

@@ -8,6 +8,7 @@ from time import time_ns
 from .._errors import UnsupportedError as UnsupportedError
 from ..state.store import Store
 from .chunk import CACHED_RECORDS, NEVER, Chunk
+from .deadline import DeadlinePause
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -109,6 +110,7 @@ class Context:
         self.logs_rows_as_lines = True  # no node that may run the job needs a query's changelog as Parquet
         self.started_at = time_ns() // 1000  # `now()` of a bounded query, unless its state has an earlier time
         self.flush_seconds = 0.0  # that all queries have spent in flushes
+        self.unhurried = DeadlinePause()  # for work that no record's deadline counts
         self.can_rebuild = False  # the engine can read all input again, and replace the results
         self.unanswered = 0  # records of earlier batches that will be answered with the present one
         self.least_records = 1  # a smaller slice would leave concurrent calls idle

@@ -306,7 +306,8 @@ class Runner:
         for query in self.built.queries:
             if query.edits and query.edits.is_pending:
                 self._prepare(self.context.input)
-                query.edits.apply()
+                with self.context.unhurried:  # copying the state takes as long as DuckDB needs
+                    query.edits.apply()
 
     def catch_up(self) -> None:
         """Let the queries stop waiting for the inputs that are other stages."""

@@ -153,6 +153,8 @@ class BatchSession implements ProtocolSession {
   #reportLoaded: CheckedCode['report'] | null = null;
   #parsesJson = false;
   #alive = 0;
+  /** What the process last said about the deadline. Until then, it is starting. */
+  #isPaused: boolean | null = null;
   #isEnding = false;
   #hasLast = false;
   #hasOwnState = false;
@@ -167,6 +169,10 @@ class BatchSession implements ProtocolSession {
   constructor(process: ProcessInput, options: SessionOptions) {
     this.#process = process;
     this.#options = options;
+  }
+
+  get isDeadlinePaused(): boolean {
+    return this.#isPaused ?? true;
   }
 
   get hasOutput(): boolean {
@@ -242,7 +248,7 @@ class BatchSession implements ProtocolSession {
   #take(message: ProcessMessage, data: Buffer): void {
     switch (message.kind) {
       case 'stream':
-        this.#process.write(frameHead({ kind: 'open', ...this.#options.open }));
+        this.#process.write(frameHead({ kind: 'open', mayPause: true, ...this.#options.open }));
         this.#options.blame?.described(message);
         this.hasBegun = true;
         this.#steps = stepNames(message);
@@ -254,10 +260,12 @@ class BatchSession implements ProtocolSession {
         return;
       case 'alive':
         // a changed record count is progress (B3)
-        if (message.records !== this.#alive) this.progress += 1;
+        if (message.records !== this.#alive || message.paused !== undefined) this.progress += 1;
         this.#alive = message.records;
+        this.#isPaused = message.paused ?? this.#isPaused ?? false;
         return;
       case 'results':
+        this.#isPaused ??= false;
         this.#takeResults(message, data);
         return;
       case 'loaded':

@@ -123,7 +123,11 @@ const rollback = z.object({
   alone: z.boolean().optional(),
 });
 const confirmed = z.object({ kind: z.literal('confirmed') });
-const alive = z.object({ kind: z.literal('alive'), records: count });
+const alive = z.object({
+  kind: z.literal('alive'),
+  records: count,
+  paused: z.boolean().optional(),
+});
 /** `silent`: steps whose function returns nothing, by which no record has passed them. */
 const ended = z.object({
   kind: z.literal('ended'),

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import cast
 
@@ -405,9 +405,12 @@ class QueryTables(StatefulOperator):
 
     def widening(self, side: int, read: Callable[[Guesses], T], given: DataType = NOT_GIVEN) -> T:
         """What `read` returns for a batch of a table, once the guessed types are wide enough for it."""
+        # A function that hangs must still meet the deadline, so that its row becomes a dead letter.
+        reading = nullcontext() if self.node.python_functions else self.context.unhurried
         with refusing():
             if self._has_new_types:
-                self._widening().apply_declared()
+                with self.context.unhurried:
+                    self._widening().apply_declared()
                 self._has_new_types = False
             while True:
                 schema, schemas = self.state.binding.schemas[side], self.state.binding.schemas
@@ -419,11 +422,14 @@ class QueryTables(StatefulOperator):
                 known = schema.tried, schema.are_commas_usual, schema.named, schema.is_inferred
                 as_written = self.state.as_written(side, self.node.tables[side].name)
                 try:
-                    return read(Guesses(guessed, is_open, schema.is_csv, empty, *known, as_written, given))
+                    with reading:
+                        return read(Guesses(guessed, is_open, schema.is_csv, empty, *known, as_written, given))
                 except FirstValues as found:
-                    self._widening().give_types(side, found)
+                    with self.context.unhurried:
+                        self._widening().give_types(side, found)
                 except NarrowTypes as found:
-                    self._widening().widen(side, found)
+                    with self.context.unhurried:
+                        self._widening().widen(side, found)
 
     def _widening(self) -> EmptyColumns:
         """What gives the query wider types, as far as the readers of its results allow."""
@@ -473,7 +479,7 @@ class QueryTables(StatefulOperator):
                 is_enough = sum(len(one[1]) for one in held) >= SAMPLE_BYTES or (is_due and schema.followed and held)
                 if not (is_enough or side in ended):
                     return
-        with refusing():
+        with refusing(), self.context.unhurried:
             for side, held in samples.items():
                 if not sample_held(self.node, side, binding.schemas[side], held, side in ended):
                     return
