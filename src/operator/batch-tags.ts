@@ -38,6 +38,8 @@ export interface BatchTags {
   readonly retried?: true;
   /** The job's `tableGeneration`. It is a tag, so that replayed input waits for the same versions again. */
   readonly generation?: number;
+  /** The wall clock in milliseconds. It is a tag, so that replayed input finds the same wrong clocks. */
+  readonly receivedAt?: number;
   /** The round of sampling, while the web UI shows samples. */
   readonly sample?: number;
   /** Only in a format-2 job: a key for each task that gets outputs. */

@@ -52,6 +52,8 @@ class KeyedSteps(MappingSteps):
         gap: Duration | None = None,
         late: Duration | None = None,
         idle: Duration | None = None,
+        skip_idle: Duration | None = None,
+        ahead: Duration | None = None,
         size: int | None = None,
         zone: str | None = None,
         ttl: Duration | None = None,
@@ -78,6 +80,8 @@ class KeyedSteps(MappingSteps):
         gap: Duration | None = None,
         late: Duration | None = None,
         idle: Duration | None = None,
+        skip_idle: Duration | None = None,
+        ahead: Duration | None = None,
         size: int | None = None,
         zone: str | None = None,
         ttl: Duration | None = None,
@@ -105,6 +109,8 @@ class KeyedSteps(MappingSteps):
         gap: Duration | None = None,
         late: Duration | None = None,
         idle: Duration | None = None,
+        skip_idle: Duration | None = None,
+        ahead: Duration | None = None,
         size: int | None = None,
         zone: str | None = None,
         ttl: Duration | None = None,
@@ -137,6 +143,8 @@ class KeyedSteps(MappingSteps):
             time_format: With `time`, its strptime pattern.
             late: With `time`, how far the watermark trails the highest event time.
             idle: With `time`, how long a silent source may keep windows open.
+            skip_idle: With `time`, how long a silent file or partition may hold the others back; see `timed`.
+            ahead: With `time`, how far a time may jump into the future and still move the watermark; see `timed`.
             on_late: With `time`, a function that receives each record whose windows have all closed.
             merge: With `gap` and `emit='each'`, combines two states when an out-of-order record joins two sessions.
             stateful: True if the function also keeps state outside its second parameter; see `filter`.

@@ -10,6 +10,7 @@ from .._table import Dialect
 from .._warnings import warn
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput
+from ..graph.time import microseconds
 from ..sql.api import Spelling, SqlError, default_alias, outline_of, parse_sql_type, time_zone_named
 from .functions import source
 from .running import declare, is_on_spark
@@ -336,16 +337,19 @@ def _add_clock(table: TableInput, reference: Reference) -> None:
     """The host takes the clock out again if it finds that the source is a single file (`Graph.use_clocks`)."""
     if reference.time is None:
         return
+    table.ahead = microseconds('timed()', 'ahead', reference.ahead) or table.ahead
     origin = table.origin
     if not isinstance(origin, Source) or table.node.is_timed:
-        if reference.idle is not None:
-            problem = f'idle of timed() needs a source, and {table.name} comes from a step'
-            raise GraphError(f'{problem}; call timed(idle=) on the stream, and read it without timed() in the query')
+        if reference.idle is not None or reference.skip_idle is not None:
+            option = 'skip_idle' if reference.idle is None else 'idle'
+            problem = f'{option} of timed() needs a source, and {table.name} comes from a step'
+            remedy = f'call timed({option}=) on the stream, and read it without timed() in the query'
+            raise GraphError(f'{problem}; {remedy}')
         return
     is_topic = scheme_of(origin.path) == 'kafka'
     if table.form != ROWS and not is_topic and reference.idle is None:
         return  # these changes have one order, and so one watermark
-    table.node = table.clock = TableClock(table.node, reference.time, reference.late, reference.idle, reference.view)
+    table.node = table.clock = TableClock(table.node, reference)
     table.clock.keeps_key_order = table.form != ROWS or bool(table.key and (is_topic or reference.view))
     table.clock.needs_file_order = table.clock.keeps_key_order and not is_topic
     table.clock.attach()

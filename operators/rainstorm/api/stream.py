@@ -63,6 +63,8 @@ class Stream(KeyedSteps):
         late: Duration | None = None,
         idle: Duration | None = None,
         *,
+        skip_idle: Duration | None = None,
+        ahead: Duration | None = None,
         time_format: str | None = None,
         name: str | None = None,
     ) -> Stream:
@@ -75,6 +77,10 @@ class Stream(KeyedSteps):
             time: The field or function that gives the event time, or `rainstorm.ARRIVAL` for the time of reading.
             late: How far out of order records may be. By default they must be in order.
             idle: After a source has been silent for this long, its watermark follows the wall clock.
+            skip_idle: A file or partition that has been silent for this long no longer holds the others back. Unlike
+                `idle`, it never moves time by the wall clock.
+            ahead: A time that is more than this beyond both the wall clock and the earlier records does not move the
+                watermark, and is reported. The default is a day.
             time_format: A strptime pattern for `time`, such as '%d/%m/%Y %H:%M'.
             name: The name of the step.
 
@@ -89,7 +95,8 @@ class Stream(KeyedSteps):
         """
 
         def make(before: Node) -> Node:
-            self._head.timed = Timed(before, time, None if time is ARRIVAL else late, idle, time_format, name)
+            lateness = None if time is ARRIVAL else late
+            self._head.timed = Timed(before, time, lateness, idle, time_format, name, skip_idle=skip_idle, ahead=ahead)
             return self._head.timed
 
         return self._append(name, make)

@@ -47,6 +47,8 @@ class Aggregate(Node):
         zone: str | None = None,
         late: Duration | None = None,
         idle: Duration | None = None,
+        skip_idle: Duration | None = None,
+        ahead: Duration | None = None,
         ttl: Duration | None = None,
         emit: Duration = 'end',
         merge: Callable[[Any, Any], Any] | None = None,
@@ -91,12 +93,13 @@ class Aggregate(Node):
         self._check_windows(label, every, last, (time, every, last, gap, late, idle) != (None,) * 6)
         self.clock: Timed | None = None
         if time is not None:
-            stream = self.clock = self._own_clock(stream, label, time, time_format, late, idle)
+            clock = Timed(stream, time, late, idle, time_format, owner=label, skip_idle=skip_idle, ahead=ahead)
+            stream = self.clock = self._own_clock(clock, late)
         super().__init__(label, [stream])
         self.set_version(version, upgrade)
         if version != 1 and isinstance(fn, dict):
             raise ValueError(f'{label}: version= applies only to a function with a state of its own')
-        self._check_time(stream, time_format=time_format, late=late, idle=idle)
+        self._check_time(stream, time_format=time_format, late=late, idle=idle, skip_idle=skip_idle, ahead=ahead)
         if self.is_running or self.size:  # the results of a stream that is not sorted have no event time
             self.is_timed = stream.is_timed and self.clock is None
         else:
@@ -151,10 +154,7 @@ class Aggregate(Node):
                 f'{cause}, which is slow and needs a lot of memory; consider a longer every= or a shorter last=',
             )
 
-    def _own_clock(
-        self, stream: Node, label: str, time: Field, pattern: str | None, late: Duration | None, idle: Duration | None
-    ) -> Timed:
-        clock = Timed(stream, time, late, idle, pattern, owner=label)
+    def _own_clock(self, clock: Timed, late: Duration | None) -> Timed:
         # Running results do not wait, except for sessions of built-in aggregations, which have no `merge`.
         clock.sorts = not self.is_running or bool(self.gap) and not self.reducer.steps
         clock.was = self.was and f'the time of {self.was}'

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from .nodes import Map, Node, Source, keeps_records
-from .time import Timed
+from .time import AHEAD_MICROSECONDS, Timed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from ..runtime.query.result_form import ResultReaders
-    from ..sql.api import PythonFunction, Spelling
+    from ..sql.api import PythonFunction, Reference, Spelling
     from .followed_views import Expansion
 
 # What the records of a table are.
@@ -30,9 +30,10 @@ class TableClock(Timed):
 
     time: str
 
-    def __init__(self, stream: Node, time: str, late: str | None, idle: str | None, view: str | None) -> None:
-        super().__init__(stream, time, late, idle, None)
-        self.view, self.keeps_key_order = view, False
+    def __init__(self, stream: Node, table: Reference) -> None:
+        assert table.time is not None
+        super().__init__(stream, table.time, table.late, table.idle, None, skip_idle=table.skip_idle, ahead=table.ahead)
+        self.view, self.keeps_key_order = table.view, False
 
     def columns(self, side: int) -> tuple[str, ...]:
         return ()  # the query finds the column, in any letter case
@@ -48,6 +49,7 @@ class TableInput:
         self.key = tuple(key)
         self.form = form
         self.clock: TableClock | None = None
+        self.ahead = AHEAD_MICROSECONDS  # as in timed(), for the watermark that the query keeps itself
         self.spelling: Spelling = {}
         self.declares_quote = False
         self.is_looked_up = False  # the query reads it within lookup()
@@ -72,7 +74,7 @@ class TableInput:
         node = self.node
         while keeps_records(node) and not isinstance(node, Timed):
             node = node.inputs[0]
-        return isinstance(self.origin, Source) and not (isinstance(node, Timed) and node.needs_ticks)
+        return isinstance(self.origin, Source) and not (isinstance(node, Timed) and node.follows_wall_clock)
 
     @property
     def stream(self) -> Node:

@@ -24,6 +24,8 @@ class Arrival:
 
 
 ARRIVAL = Arrival()
+# The default of `ahead`. A day also covers local times that are read as UTC.
+AHEAD_MICROSECONDS = 86_400_000_000
 
 
 def microseconds(step: str, option: str, value: Duration | None, is_positive: bool = False) -> int:
@@ -63,6 +65,8 @@ class Timed(Node):
         time_format: str | None,
         name: str | None = None,
         owner: str | None = None,
+        skip_idle: Duration | None = None,
+        ahead: Duration | None = None,
     ) -> None:
         super().__init__(f'the time of {owner}' if owner else name or 'timed', [stream])
         with kept_bytecode():
@@ -78,6 +82,11 @@ class Timed(Node):
         self.is_hidden = owner is not None
         self.late = microseconds(self.step, 'late', late)
         self.idle = microseconds(self.step, 'idle', idle, is_positive=True)
+        self.skip_idle = microseconds(self.step, 'skip_idle', skip_idle, is_positive=True)
+        self.ahead = microseconds(self.step, 'ahead', ahead, is_positive=True) or AHEAD_MICROSECONDS
+        if self.skip_idle and self.follows_wall_clock:
+            other = 'idle=' if self.idle else 'rainstorm.ARRIVAL'
+            raise ValueError(f'{self.step}: skip_idle= never moves time by the clock, and {other} does; remove one')
         self.reader = TimeReader(self.step, time_format)
         self.sorts = True
         self.needs_file_order = False  # its source must read one file after the other
@@ -85,8 +94,13 @@ class Timed(Node):
         self.sorts_if_short = False
 
     @property
-    def needs_ticks(self) -> bool:
+    def follows_wall_clock(self) -> bool:
+        """Whether its watermark moves while all its inputs are silent."""
         return bool(self.idle) or self.time is ARRIVAL
+
+    @property
+    def needs_ticks(self) -> bool:
+        return self.follows_wall_clock or bool(self.skip_idle)
 
     def functions(self) -> list[Callable[..., Any]]:
         return [self.time] if callable(self.time) else []

@@ -274,6 +274,8 @@ class Worker(Planning):
         self.done, self.runner.has_short_numbers = self.runner.done, head.get('shortNumbers', False)
         self._locate(head)
         self.context.generation = head.get('generation', 0)
+        if 'receivedAt' in head:
+            self.context.received_at = head['receivedAt'] * 1000
         if self.built.queries:
             self.runner.apply_edits()
         gate = self._await_turn and self._run_ahead(index, head, data, self._await_turn)

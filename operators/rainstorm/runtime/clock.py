@@ -15,13 +15,15 @@
 10. Files that are read one after the other would all wait for the last one. The clock keeps only the newest
     WAITING_RECORDS of them, and fails the job if a later file reaches further back.
 11. A split is idle only as of the time at which its own source last checked it. Other inputs tick during its outage.
+12. With `skip_idle`, the output does not wait for a silent split. If all are silent, it follows the newest of them.
+13. A record from a wrong clock (`wrong_clocks.py`) waits for its time, but is no sign of life and moves no watermark.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from heapq import heappop, heappush
-from itertools import repeat
+from itertools import groupby, repeat
 from time import time_ns
 
 from .._time import iso
@@ -32,6 +34,7 @@ from .context import NO_FILE, UnsupportedError
 from .held import Held
 from .operator import Operator, StatefulOperator
 from .stamps import peak_if_punctual, warn_of_late
+from .wrong_clocks import WrongClocks
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -90,6 +93,7 @@ class Clock(StatefulOperator):
         self.buffer = SortBuffer(self.state)
         self.held_by: SplitId | None = None
         self.changed: dict[SplitId, int] = {}  # the newest times that the host has not reported yet
+        self._wrong_clocks = WrongClocks(context, self.state, node.step, node.ahead)
         self._held = Held()
         self._held_order = 0
         self.rebuild()
@@ -124,6 +128,56 @@ class Clock(StatefulOperator):
             events = [max(context.now or time_ns() // 1000, split[NEWEST], self.watermark)] * len(events)
         chunk.events = events
         self.count(self.node, len(events), 0)
+        outliers: set[int] = set()
+        if self.may_have_outliers(split_id, max(events)):
+            outliers.update(self.find_outliers(split_id, events)[0])
+        if not outliers:
+            self._take(chunk, split_id, split)
+            return
+        for is_outlier, indexes in groupby(range(len(events)), outliers.__contains__):
+            run = chunk.select(list(indexes))
+            if is_outlier:
+                self._take_aside(run, split, self.sorts)
+            else:
+                self._take(run, split_id, split)
+
+    def may_have_outliers(self, split_id: SplitId, highest: int) -> bool:
+        if self.late == END or self.node.time is ARRIVAL:  # no record decides the watermark
+            return False
+        return self._wrong_clocks.needs_check(split_id, highest, newest_in(self.splits.data[split_id]))
+
+    def find_outliers(
+        self, split_id: SplitId, times: Sequence[int], newest: int | None = None
+    ) -> tuple[list[int], int | None]:
+        """As `WrongClocks.check`, for the next times of a split (13). `newest` is for times that it has not seen."""
+        newest = self._compared_time(split_id) if newest is None else newest
+        outliers, confirmed = self._wrong_clocks.check(split_id, times, newest)
+        if confirmed is not None:
+            # The job lies in the future, so a split that has had a single record need not wait for a second.
+            firsts: dict[Any, int] = {**self._wrong_clocks.unconfirmed, split_id: confirmed}
+            for other_id, first in firsts.items():
+                self._wrong_clocks.set_unconfirmed(other_id, None)
+                other = self.splits.data[other_id]
+                other[NEWEST] = max(other[NEWEST], first)
+                self.splits.put(other_id, other)
+        return outliers, confirmed
+
+    def _compared_time(self, split_id: SplitId) -> int | None:
+        """The split's newest time. A new one has that of the others, once they have shown where the job's time is."""
+        own = newest_in(self.splits.data[split_id])
+        if own > NEVER:
+            return own
+        newest = self._newest()
+        is_known = newest > NEVER and (self.watermark > NEVER or newest > self._wrong_clocks.limit)
+        return newest if is_known else None
+
+    def _newest(self) -> int:
+        """The highest time of all splits, including those that have ended."""
+        newest: int = max([self.state.task.data.get('closed', NEVER), *map(newest_in, self.splits.data.values())])
+        return newest
+
+    def _take(self, chunk: Chunk, split_id: SplitId, split: list[Any]) -> None:
+        context, events = self.context, chunk.events or ()
         split[ACTIVE_AT] = context.now
         if self.watermark == self.state.task.data.get('forced'):
             self._check_forced(events, newest_in(split))
@@ -214,9 +268,12 @@ class Clock(StatefulOperator):
 
     def _take_unordered(self, chunk: Chunk, split: list[Any]) -> None:
         """The rows wait for the end of the snapshot, unless the aggregate would not sort a short input either (9)."""
+        split[NEWEST_UNORDERED:] = [max(newest_in(split), max(chunk.events or ()))]
+        self._take_aside(chunk, split, self.node.sorts_if_short if self.node.waits_if_short else self.sorts)
+
+    def _take_aside(self, chunk: Chunk, split: list[Any], sorts: bool) -> None:
+        """Take records that are not late, without moving the watermark."""
         events, now = list(chunk.events or ()), max(self.watermark, -END)
-        split[NEWEST_UNORDERED:] = [max(newest_in(split), max(events))]
-        sorts = self.node.sorts_if_short if self.node.waits_if_short else self.sorts
         self.park()
         chunk.times = events if sorts else [now] * len(events)
         chunk.ranks, chunk.events = None, None if self.is_strict else events
@@ -344,7 +401,7 @@ class Clock(StatefulOperator):
             self._open(split_id)
 
     def _note_check(self, index: int, notice: dict[str, Any]) -> None:
-        if self.node.idle and 'now' in notice:
+        if (self.node.idle or self.node.skip_idle) and 'now' in notice:
             before = self._checked.get(index, 0)
             self._checked[index] = notice.get('checkedAt', notice['now']) * 1000
             if self._checked[index] < before:
@@ -382,6 +439,7 @@ class Clock(StatefulOperator):
         elif split is not None:
             self.state.task.put('closed', max(newest_in(split), self.state.task.data.get('closed', NEVER)))
             self.splits.delete(split_id)
+            self._wrong_clocks.set_unconfirmed(split_id, None)
 
     def advance(self, side: int, watermark: int) -> None:
         if watermark == FOREVER:
@@ -401,7 +459,11 @@ class Clock(StatefulOperator):
             return (2 * NEVER, self.tracked[index], split_id) if is_unknown else None
         split = self.splits.data[split_id]
         newest, order, is_drained, active_at = split[:NEWEST_UNORDERED]
-        if is_drained and not (self.is_strict or idle):
+        skip_idle, checked = self.node.skip_idle, self._checked.get(index, 0)
+        silence = checked - (active_at or 0)
+        if is_drained and not (self.is_strict or idle or skip_idle):
+            return None
+        if is_drained and skip_idle and silence >= skip_idle:  # (12)
             return None
         if split_id[2:] and (index, *split_id[2:]) not in self._ranks:  # an update has removed its route
             return None
@@ -409,7 +471,7 @@ class Clock(StatefulOperator):
             newest = newest_in(split)
         if is_drained and now is not None and self.node.time is ARRIVAL:
             newest = max(newest, now)
-        elif is_drained and idle and (checked := self._checked.get(index, 0)) - (active_at or 0) >= idle:
+        elif is_drained and idle and silence >= idle:
             newest = max(newest_in(split), checked - idle)
         return newest - self.late, order, split_id
 
@@ -439,9 +501,9 @@ class Clock(StatefulOperator):
         if lowest is not None:
             watermark, order, self.held_by = lowest
         else:
-            known = [self.state.task.data.get('closed', NEVER), *map(newest_in, self.splits.data.values())]
+            known = [self._newest()]
             checks = (self._checked.get(one, 0) for one in self.tracked if self.node.idle and one not in self._ended)
-            if self.node.needs_ticks and (checked := min(checks, default=self.context.now)):
+            if self.node.follows_wall_clock and (checked := min(checks, default=self.context.now)):
                 known.append(checked - self.node.idle)
             watermark, order, self.held_by = max(known) - self.late, FOREVER, None
         return max(watermark, self.watermark), order if watermark >= self.watermark else -1

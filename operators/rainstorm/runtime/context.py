@@ -125,6 +125,7 @@ class Context:
         self.route: tuple[int, ...] = ()  # the inputs that they have taken at unions
         self.is_unordered = False  # they are rows of a table's snapshot
         self.now: int | None = None  # the logged wall clock in microseconds
+        self.received_at: int | None = None  # likewise, but of the task, which has it for every source
         self.position = NEVER
         self.may_hold = False  # more chunks of the same piece follow, and `Clock.park` is called after them
         self.holders: dict[object, Callable[[], None]] = {}  # likewise, what to call for the joins that hold records

@@ -28,15 +28,18 @@ def warn_of_late(step: str, time: int, newest: int, clock: Timed | None) -> None
 
     With `idle`, `newest` may come from the wall clock instead of a record.
     """
-    cause = f'an earlier record had the time {_shown(newest)}'
+    cause = f'an earlier record had the time {shown_time(newest)}'
     remedy = 'if that time is wrong, filter such records out, and otherwise raise late='
     if clock is not None and clock.idle:
-        cause = f'its watermark had reached {_shown(newest - clock.late)}'
+        cause = f'its watermark had reached {shown_time(newest - clock.late)}'
         remedy = 'that follows the newest record, or the wall clock while the input is silent, so raise late= or idle='
-    dropped = f'{step} dropped a record with the event time {_shown(time)}'
+    elif clock is not None and clock.skip_idle:
+        cause = f'its watermark had reached {shown_time(newest - clock.late)}'
+        remedy = 'that does not wait for a silent file or partition, so raise late= or skip_idle='
+    dropped = f'{step} dropped a record with the event time {shown_time(time)}'
     warn(f'late records in {step}', f'{dropped}, because {cause}; {remedy}')
 
 
-def _shown(time: int) -> str:
+def shown_time(time: int) -> str:
     """The times of a query may lie outside the years of `datetime`."""
     return 'before the year 1' if time < EARLIEST else 'after the year 9999' if time > LATEST else iso(time)

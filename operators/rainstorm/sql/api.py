@@ -56,7 +56,7 @@ from .read.spellings import ambiguous_columns
 from .read.watched_values import watchable_columns
 from .read.whole_values import are_maps, as_column
 from .read.wider_types import common_type, is_number, with_text_for_null
-from .run.absorbing import Split
+from .run.absorbing import Horizon, Split
 from .run.event_times import undeclared_times
 from .run.misfits import FirstValues, Guesses, NarrowTypes
 from .run.view import View
@@ -111,6 +111,7 @@ __all__ = [
     'FirstValues',
     'Format',
     'Guesses',
+    'Horizon',
     'Handover',
     'Input',
     'LibraryError',

@@ -1,5 +1,6 @@
 /** Makes the tags of the batches of a Python stage, and of its `end` frame. */
 
+import type { Clock } from '../../core/index.ts';
 import type { StageSpec } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
 import { formerMarks } from '../../old-formats/index.ts';
@@ -11,6 +12,7 @@ import { firstRecordNumber } from './record-numbers.ts';
 
 export interface BatchTaggerOptions {
   readonly stage: StageSpec;
+  readonly clock: Clock;
   /** Null unless the stage runs a part. */
   readonly outputs: PartOutputs | null;
   /** How many of the task's producers are sources; they come first. */
@@ -32,7 +34,7 @@ export class BatchTagger {
    * @param routes null in a stage that writes a sink
    */
   tags(batch: InboxBatch, position: number, routes: TupleRoutes | null): BatchTags | undefined {
-    const { stage, outputs, shared, generation } = this.#options;
+    const { stage, outputs, shared, generation, clock } = this.#options;
     if (outputs === null) return formerMarks(stage, routes);
     if (batch.inputs.length === 0) {
       const closing = batch.isClosing && { closing: batch.isClosing };
@@ -64,6 +66,7 @@ export class BatchTagger {
     return {
       ...tags,
       ...(source !== undefined && { input: source }),
+      ...(!isMarker(bytes) && { receivedAt: Math.floor(clock.wall()) }),
       ...(Object.keys(notice).length > 0 && { notice }),
       ...(isMarker(bytes) && { marker: true }),
       ...(layout && { layout }),

@@ -132,7 +132,14 @@ export class BatchWork {
     this.#sectioned = part !== undefined && hasSections(part) ? partOutputs : null;
     const generation = plan.spec.tableGeneration;
     const shared = sharedProducers(plan, attempt.stage);
-    this.#tagger = new BatchTagger({ stage, outputs: partOutputs, sources, shared, generation });
+    this.#tagger = new BatchTagger({
+      stage,
+      outputs: partOutputs,
+      sources,
+      shared,
+      generation,
+      clock: services.clock,
+    });
     this.#letters = new BatchLetters({
       clock: services.clock,
       names: this.#names,

@@ -138,6 +138,7 @@ def _has_later_syntax(query: Query) -> bool:
     """(2)"""
     outline = outline_of(query.text)
     has_later_table = any(table.idle or table.view or table.lines is not None for table in outline.references)
+    has_later_table = has_later_table or any(table.skip_idle or table.ahead for table in outline.references)
     has_later_call = outline.looked_up or outline.reads_clock or _WINDOW_CALL.search(query.text)
     has_later_option = query.python_functions or query.time_zone != 'UTC'
     return bool(query.is_script or has_later_table or has_later_call or has_later_option)

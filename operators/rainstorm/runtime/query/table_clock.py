@@ -29,7 +29,7 @@ from .tables import RowError, refusing
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from ...graph.nodes import Node
@@ -37,6 +37,21 @@ if TYPE_CHECKING:
 
 # A batch costs a few statements. In a bounded table, it is cheaper to collect smaller ones from several splits.
 RECORDS_MIN = 1000
+
+
+class _ClockCheck:
+    """The `Horizon` of a split. The view's newest time may come from an idle watermark, so only the clock's counts."""
+
+    def __init__(self, clock: Clock, split_id: SplitId, seen: Split) -> None:
+        self._clock = clock
+        self._split_id = split_id
+        self._seen = seen
+
+    def needs_check(self, highest: int, newest: int | None) -> bool:
+        return self._clock.may_have_outliers(self._split_id, highest)
+
+    def check(self, times: Sequence[int], newest: int | None) -> tuple[list[int], int | None]:
+        return self._clock.find_outliers(self._split_id, times, newest if self._seen.has_times else None)
 
 
 class QueryClock(Clock):
@@ -187,7 +202,7 @@ class QueryClock(Clock):
     def _absorb(self, split_id: SplitId, split: list[Any], seen: Split, give: Callable[[], bool]) -> bool:
         assert self._query is not None
         floor = seen.newest if newest_in(split) == split[NEWEST] else None
-        with self._query.absorbing(seen):
+        with self._query.absorbing(seen, _ClockCheck(self, split_id, seen)):
             if not give():
                 return False
         if seen.counted != floor and seen.counted is not None:

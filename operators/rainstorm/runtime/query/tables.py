@@ -39,6 +39,7 @@ from ...state.store import IncompatibleJobError
 from ..chunk import FOREVER, Chunk
 from ..context import Failure, UnsupportedError
 from ..operator import StatefulOperator
+from ..wrong_clocks import SplitCheck, WrongClocks
 from .binding import Binding
 from .column_history import check_columns, extended
 from .csv_checks import may_have_stray_quote, retried_row
@@ -64,7 +65,7 @@ if TYPE_CHECKING:
     from ..._pieces import Piece
     from ...formats.connect import Version
     from ...formats.data_types import DataType
-    from ...sql.api import Absorbed, Input
+    from ...sql.api import Absorbed, Horizon, Input
     from ..clock import SplitId
     from ..context import Context
     from .empty_columns import EmptyColumns
@@ -120,6 +121,7 @@ class QueryTables(StatefulOperator):
         self._held = self.state.table('held')  # (1)
         self._queues: dict[int, Queue] = {}  # (2)
         self._split: Split | None = None  # see `absorbing`
+        self._horizon: Horizon | None = None  # of that split
         self._held_split: SplitId | None = None  # see `holding`
         self._absorbed_bytes = 0  # since a flush was last considered
         context.chunk_records = None
@@ -177,10 +179,11 @@ class QueryTables(StatefulOperator):
         return True
 
     @contextmanager
-    def absorbing(self, split: Split) -> Iterator[None]:
+    def absorbing(self, split: Split, horizon: Horizon | None) -> Iterator[None]:
         """What is taken meanwhile belongs to this split, and is absorbed at the end unless it is malformed."""
         self.absorb_queues()
-        counts, self._split = list(self.context.counts[self.node]), split
+        counts = list(self.context.counts[self.node])
+        self._split, self._horizon = split, horizon
         try:
             yield
             self.absorb_queues()
@@ -188,7 +191,7 @@ class QueryTables(StatefulOperator):
             self.context.counts[self.node][:] = counts
             raise
         finally:
-            self._split = None
+            self._split = self._horizon = None
         self.count(self.node, -split.dropped, 0)
 
     @contextmanager
@@ -380,10 +383,13 @@ class QueryTables(StatefulOperator):
         self._absorbed_bytes += sum(map(len, blocks))
         may_reorder = not self.context.graph.user_steps()  # a function's own state is recovered by a replay
         options = self._split, is_ordered, repairs, may_reorder
+        horizon = self._horizon
+        if self._spec(side).late is not None:  # the view keeps this watermark
+            horizon = SplitCheck(WrongClocks(self.context, self.state, self.node.label, table.ahead), table.name)
 
         def absorb(guesses: Guesses) -> Absorbed:
             spelled = [self.spelled(side, one, guesses) for one in blocks]
-            return self.state.view.absorb(table.name, spelled, layout, *options, guesses)
+            return self.state.view.absorb(table.name, spelled, layout, *options, guesses, horizon)
 
         absorbed = self.widening(side, absorb, given)
         if absorbed.rejected and table.is_of_view:

@@ -25,11 +25,13 @@ _WITHOUT_KEYS = ('where_clause', 'having', 'orders')
 _TIMED_USAGE = "write timed('orders.csv', 'time_column', late := '10s', idle := '1m')"
 _VIEW_USAGE = "use a view or CTE, as in WITH e AS (SELECT *, epoch_ms(ms) AS ts FROM 'a.jsonl') FROM timed(e, 'ts')"
 _TIMED_ARGUMENTS = ('source', 'column', 'late', 'idle')
+# Of these, `skip_idle` and `ahead` can only be passed by name.
+_DURATIONS = ('late', 'idle', 'skip_idle', 'ahead')
 
 
 @dataclass(frozen=True)
 class Reference:
-    """A table that a query names. `time`, `late` and `idle` are the arguments of `timed(...)`.
+    """A table that a query names. `time`, `late`, `idle`, `skip_idle` and `ahead` are the arguments of `timed(...)`.
 
     If that reads the table through a `view`, `time` is a column of the view.
 
@@ -45,6 +47,8 @@ class Reference:
     source: Mapping[str, Any] | None = None
     idle: str | None = None
     view: str | None = None
+    skip_idle: str | None = None
+    ahead: str | None = None
 
 
 def input_name(index: int) -> str:
@@ -183,9 +187,13 @@ class Query:
 
     def _timed(self, table: Tree, ctes: frozenset[str]) -> Tree:
         given = self._timed_arguments(table)
-        late = self._duration('late', given['late'], table) if 'late' in given else None
-        idle = self._duration('idle', given['idle'], table) if 'idle' in given else None
-        time = self._word(given['column'])
+        timing: dict[str, Any] = dict.fromkeys(_DURATIONS)
+        for name in _DURATIONS:
+            if name in given:
+                timing[name] = self._duration(name, given[name], table)
+        if 'idle' in given and 'skip_idle' in given:
+            raise self.error('timed(): skip_idle never moves time by the clock, and idle does. Remove one.', table)
+        timing['time'] = self._word(given['column'])
         source = given['source']
         if function_name(source) == 'csv':
             reference = self._csv(source, table)
@@ -195,9 +203,9 @@ class Query:
             name = self._word(source)
             is_quoted = 'literal' in source
             if not is_quoted and name.lower() in ctes:
-                return self._timed_view(table, name, time, late, idle)
+                return self._timed_view(table, name, timing)
             reference = Reference(name, is_quoted)
-        return self._input(table, replace(reference, time=time, late=late, idle=idle))
+        return self._input(table, replace(reference, **timing))
 
     def _timed_arguments(self, table: Tree) -> dict[str, Tree]:
         given = {}
@@ -205,22 +213,22 @@ class Query:
             name = (argument.get('name') or '').lower()
             if not name and position < len(_TIMED_ARGUMENTS):
                 name = _TIMED_ARGUMENTS[position]
-            if name not in _TIMED_ARGUMENTS or name in given:
+            if name not in (*_TIMED_ARGUMENTS, *_DURATIONS) or name in given:
                 raise self.error(f'timed() has an unknown or repeated argument; {_TIMED_USAGE}', table)
             given[name] = argument['expression']
         if 'source' not in given or 'column' not in given:
             raise self.error(f'timed() needs a source and a column; {_TIMED_USAGE}', table)
         return given
 
-    def _timed_view(self, table: Tree, view: str, time: str, late: str | None, idle: str | None) -> Tree:
+    def _timed_view(self, table: Tree, view: str, timing: Mapping[str, Any]) -> Tree:
         """Gives the event time to the table that the view reads."""
         inputs = [input_name(number) for number in range(len(self.references))]
         index = inputs.index(self._views.source_of(view, table))
         reference = list(self.references.values())[index]
         if reference.time is not None and reference.view is None:
             raise self.error(f'{reference.name} already has event time. Read {view} without timed().', table)
-        self._give_time(replace(reference, time=time, late=late, idle=idle, view=view.lower()), table)
-        return self._views.timed(view, time, index, table)
+        self._give_time(replace(reference, **timing, view=view.lower()), table)
+        return self._views.timed(view, timing['time'], index, table)
 
     def _csv(self, call: Tree, table: Tree) -> Reference:
         try:
@@ -276,8 +284,8 @@ class Query:
             length = duration(text)
         except ValueError as error:
             raise self.error(f'timed(): {str(error).removesuffix(", or a timedelta")}', table) from None
-        if name == 'idle' and length <= 0:
-            raise self.error('timed(): idle must be above zero', table)
+        if name != 'late' and length <= 0:
+            raise self.error(f'timed(): {name} must be above zero', table)
         return text
 
     def _give_time(self, reference: Reference, table: Tree) -> None:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from typing import Protocol
 
 from ..compile.sources import microseconds_of
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, SqlError
-from ..duckdb.text import bind, variable
+from ..duckdb.text import bind, commas, variable
 from ..plan import Input
 from ..read.postgres_values import requests_after_overflow
 from .batch import SNAPSHOT_NUMBERS, Batch
@@ -20,6 +22,27 @@ from .state import State
 EXPLAINED_ROWS_MAX = 100
 TIME_MAX = 1 << 62  # microseconds
 _OVERFLOW = re.compile(r'(Overflow in \w+ of|Could not cast value .* to|Casting value .* to type) DECIMAL\(38\b')
+
+
+class Horizon(Protocol):
+    """Finds the times of a table or split that come from a wrong clock (`runtime/wrong_clocks.py`)."""
+
+    def needs_check(self, highest: int, newest: int | None) -> bool: ...
+    def check(self, times: Sequence[int], newest: int | None) -> tuple[list[int], int | None]: ...
+
+
+@dataclass(frozen=True)
+class Times:
+    """A query for `n` and the `time` of the rows that may move the watermark, and the bounds of those times."""
+
+    query: str
+    lowest: int | None
+    highest: int | None
+
+    @staticmethod
+    def of(database: Database, query: str) -> Times:
+        ((lowest, highest),) = database.rows(f'SELECT min(time), max(time) FROM ({query})')
+        return Times(query, lowest, highest)
 
 
 @dataclass
@@ -58,12 +81,29 @@ def times_of(spec: Input, batch: Batch) -> str:
     return f'SELECT n, {time} AS time FROM {batch.rows} WHERE is_put'
 
 
+def without_outliers(
+    database: Database, times: Times, horizon: Horizon, split: Split | None, newest: int | None
+) -> Times:
+    """Leaves out the times of wrong clocks. Their rows stay in the batch. `newest` is the highest earlier time."""
+    if times.highest is None or not horizon.needs_check(times.highest, newest):
+        return times
+    rows = database.rows(f'SELECT n, time FROM ({times.query}) WHERE time IS NOT NULL ORDER BY n')
+    outliers, confirmed = horizon.check([time for _, time in rows], newest)
+    if confirmed is not None and split is not None:
+        split.newest = confirmed if split.newest is None else max(confirmed, split.newest)
+    if not outliers:
+        return times
+    numbers = commas(str(rows[index][0]) for index in outliers)
+    database.run(f'CREATE OR REPLACE TEMP TABLE outliers AS SELECT unnest([{numbers}]) AS n')
+    return Times.of(database, f'FROM ({times.query}) WHERE n NOT IN (FROM outliers)')
+
+
 def drop_late(
-    database: Database, batch: Batch, spec: Input, times: str, watermark: int | None, split: Split | None
+    database: Database, batch: Batch, spec: Input, known: Times, watermark: int | None, split: Split | None
 ) -> tuple[int, int | None]:
     """Removes the rows below the watermark of their split or table. Returns their number, and the highest time."""
-    ((lowest, highest),) = database.rows(f'SELECT min(time), max(time) FROM ({times})')
-    if highest is None:
+    times, lowest, highest = known.query, known.lowest, known.highest
+    if lowest is None or highest is None:
         return 0, None
     limits = [] if watermark is None else [watermark]
     conditions, earlier = [], None if split is None else split.newest

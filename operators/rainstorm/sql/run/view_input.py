@@ -12,7 +12,7 @@ from ..duckdb.text import bind
 from ..plan import CLOCK, RESULT, TIME, Plan
 from ..read.input_formats import Blocks, Changes, Format, threads_for
 from ..read.marked_values import read_marks
-from .absorbing import Insertion, Split, drop_late
+from .absorbing import Horizon, Insertion, Split, Times, drop_late, without_outliers
 from .batch import Batch
 from .event_times import event_times
 from .failures import reported
@@ -63,6 +63,7 @@ class ViewInput:
         repairs: bool = True,
         may_reorder: bool = False,
         guesses: Guesses = NO_GUESSES,
+        horizon: Horizon | None = None,
     ) -> Absorbed:
         """Takes a batch of rows or changes. They reach the result in the next flush.
 
@@ -77,6 +78,7 @@ class ViewInput:
             may_reorder: Whether groups and joined rows may come in another order in each run. A large batch, and the
                 statements up to the next batch, then use several cores.
             guesses: What has only been guessed about the table.
+            horizon: Finds the times that must not move the watermark of the split, or that of the table.
 
         Raises:
             NarrowTypes: A guess was wrong. Unless the table has a new field, nothing has been absorbed.
@@ -115,17 +117,15 @@ class ViewInput:
             if spec.is_timed:
                 if spec.late is not None and is_ordered:
                     split = Split(spec.late, progress.highest)
-                if spec.rises:
-                    self._insert(spec.rises, rises_query(insertion.times, progress, split, batch.has_snapshot))
-                rule = replace(spec, keeps_late=True) if spec.other_changes and not is_ordered else spec
-                late, highest = drop_late(self._database, batch, rule, insertion.times, progress.watermark, split)
+                late, highest = self._judge_times(index, batch, insertion.times, split, horizon, is_ordered)
             for store, count in insertion.run().items():
                 self._added(store, count)
             if spec.history and batch.last_truncation is not None:
                 self._truncate_within(index, batch.last_truncation)
             progress.position += 2 * batch.count if spec.changing else batch.count * spec.is_numbered
             if spec.late is not None and highest is not None:
-                progress.highest = highest if progress.highest is None else max(highest, progress.highest)
+                earlier = progress.highest if split is None else split.newest
+                progress.highest = highest if earlier is None else max(highest, earlier)
                 # Unordered rows are one transaction, which no flush interrupts.
                 counted = split.counted if split else progress.highest if spec.other_changes else None
                 if counted is not None:
@@ -134,6 +134,20 @@ class ViewInput:
         rejected = batch.rejected()
         intake.had_problems = bool(rejected)
         return Absorbed(late, rejected, highest, batch.is_truncating, batch.respelled)
+
+    def _judge_times(
+        self, index: int, batch: Batch, query: str, split: Split | None, horizon: Horizon | None, is_ordered: bool
+    ) -> tuple[int, int | None]:
+        """As `drop_late`, for a staged batch of a timed table. `query` selects its times."""
+        spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
+        times = Times.of(self._database, query)
+        if horizon is not None and (split is not None or spec.late is not None):
+            newest = progress.highest if split is None else split.newest
+            times = without_outliers(self._database, times, horizon, split, newest)
+        if spec.rises:
+            self._insert(spec.rises, rises_query(times.query, progress, split, batch.has_snapshot))
+        rule = replace(spec, keeps_late=True) if spec.other_changes and not is_ordered else spec
+        return drop_late(self._database, batch, rule, times, progress.watermark, split)
 
     def is_satisfied(self, table: str) -> bool:
         """Whether no further row of a table can change the result, because each LIMIT that reads it is full."""

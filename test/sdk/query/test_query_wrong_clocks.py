@@ -1,0 +1,172 @@
+"""`ahead` and `skip_idle` mean the same in Python, and on every route by which rows reach a query."""
+
+import unittest
+from unittest import mock
+
+from halves import scaled
+from rainstorm.graph.nodes import GraphError
+from rainstorm.runtime.wrong_clocks import WrongClocks
+from timed_job import DAY, YEAR, TimedJob, seconds_of
+from timed_routes import on_route
+
+HEAD = "import rainstorm\nfrom rainstorm import agg\nrows = rainstorm.jsonl('in/*', follow=True)\n"
+COUNT = "{'n': agg.count()}, every='1min'"
+WINDOWS = "SELECT window_start AS start, count(*) AS n FROM tumble(timed({}, 'ts'{}), ts, INTERVAL 1 MINUTE) GROUP BY 1"
+# The last is a single file, whose watermark the query keeps itself.
+KINDS = ('timed', 'aggregate', 'text', 'sorted', 'records', 'view', 'one file')
+
+
+def script_of(kind, options):
+    keywords = ''.join(f', {name}={value!r}' for name, value in options.items())
+    if kind == 'timed':
+        return f"{HEAD}rows.timed('ts'{keywords}).aggregate({COUNT}).to('out')"
+    if kind == 'aggregate':
+        return f"{HEAD}rows.aggregate({COUNT}, time='ts'{keywords}).to('out')"
+    query = WINDOWS.format('v' if kind == 'view' else 't', keywords.replace('=', ' := '))
+    if kind == 'view':
+        query = f'WITH v AS (SELECT ts FROM t WHERE ts IS NOT NULL) {query}'
+    return f"{HEAD}rainstorm.sql({query!r}, types={{'ts': 'TIMESTAMPTZ'}}, t=rows).to('out')"
+
+
+def counts(job):
+    return {seconds_of(window['start']): window['n'] for window in job.results}
+
+
+class Kinds(unittest.TestCase):
+    def check(self, scenario, kinds, **options):
+        """Calls `scenario` with a function that starts the job, for each kind."""
+        for kind in kinds:
+            script = script_of(kind, {'late': '10s', **options})
+            with self.subTest(kind), on_route(kind if kind in ('sorted', 'records') else 'text'):
+                scenario(lambda state=(), script=script, kind=kind: TimedJob(script, kind != 'one file', state))
+
+
+class Ahead(Kinds):
+    few = scaled(('timed',), KINDS)
+
+    def harms_one_row(self, start):
+        job = start()
+        job.send('a', 0, 10, 10 * YEAR, 20)
+        job.send('a', 10 * YEAR + 1)
+        job.send('a', 60, 70, 130)
+        self.assertEqual((counts(job), sum(job.late.values())), ({0: 3, 60: 2}, 0))
+        self.assertRegex(job.warnings[0], 'event time 2036-02-27T10:00:00Z, which is far ahead')
+        job.end()
+        self.assertEqual(counts(job), {0: 3, 60: 2, 120: 1, 10 * YEAR: 2})
+
+    def test_a_wrong_clock_harms_only_its_own_rows(self):
+        self.check(self.harms_one_row, scaled(('timed', 'text', 'one file'), KINDS))
+
+    def test_planted_bug_without_the_check_later_rows_are_late(self):
+        def scenario(start):
+            with self.assertRaises(AssertionError):
+                self.harms_one_row(start)
+
+        with mock.patch.object(WrongClocks, 'needs_check', lambda *_: False):
+            self.check(scenario, self.few)
+
+    def test_the_first_row_may_be_the_wrong_one_even_across_a_restart(self):
+        def scenario(start):
+            first = start()
+            first.send('a', 10 * YEAR)
+            self.assertEqual(first.warnings, [])
+            job = start(first.state)
+            job.send('a', 0, 10, 70)
+            self.assertEqual((counts(job), len(job.warnings)), ({0: 2}, 1))
+
+        self.check(scenario, self.few)
+
+    def test_a_job_that_lies_in_the_future_keeps_its_results(self):
+        def results(start, wall):
+            job, after_each = start(), []
+            job.wall = wall
+            for times in ([100], [5, 110], [200, 30 * DAY], [300], [60 * DAY]):
+                job.send('a', *times)
+                after_each.append((counts(job), sum(job.late.values())))
+            self.assertFalse([message for message in job.warnings if 'far ahead' in message])
+            return after_each
+
+        def scenario(start):
+            expected = results(start, YEAR)
+            self.assertEqual(results(start, -YEAR), expected)
+            self.assertEqual(expected[-1], ({60: 2, 180: 1, 30 * DAY: 1}, 2))
+
+        self.check(scenario, self.few)
+
+    def test_a_future_partition_with_one_row_does_not_hold_the_job(self):
+        def scenario(start):
+            job = start()
+            job.wall = -YEAR
+            job.send('b', 200, opened=['a', 'b'])
+            job.send('a', 0, 10, 100)
+            self.assertEqual(counts(job), {0: 2})
+
+        self.check(scenario, scaled(('timed',), KINDS[:-1]))
+
+    def test_a_jump_counts_if_the_wall_clock_has_made_it_too_and_ahead_sets_the_distance(self):
+        def scenario(start):
+            job = start()
+            job.send('a', 0, 3700)
+            self.assertEqual(counts(job), {})
+            job.wall = 5 * DAY
+            job.send('a', 5 * DAY + 3500)
+            self.assertEqual(counts(job), {0: 1, 3660: 1})
+
+        self.check(scenario, self.few, ahead='1h')
+
+
+class SkipIdle(Kinds):
+    kinds = scaled(('timed', 'text'), KINDS[:-1])
+
+    def skips_silence(self, start):
+        job = start()
+        job.wall = DAY  # with `idle`, silence would make all these rows late
+        job.send('a', 0, opened=['a', 'b', 'empty'])
+        job.send('b', 5)
+        job.notify(drained=['a', 'b', 'empty'])
+        job.wall += 20
+        job.send('a', 75)
+        job.notify(drained=['a'])
+        self.assertEqual(counts(job), {})
+        job.wall += 15
+        job.notify()
+        self.assertEqual(counts(job), {0: 2})
+        job.wall += 3600  # an outage of all partitions
+        job.notify()
+        job.send('b', 80)
+        job.send('a', 85, 200)
+        self.assertEqual(counts(job), {0: 2}, 'a partition that has woken holds the watermark again')
+        job.send('b', 90, 200)
+        self.assertEqual((counts(job), sum(job.late.values())), ({0: 2, 60: 4}, 0))
+
+    def test_a_silent_partition_is_ignored_and_the_wall_clock_moves_nothing(self):
+        self.check(self.skips_silence, self.kinds, skip_idle='30s')
+
+    def test_planted_bug_idle_loses_those_rows(self):
+        def scenario(start):
+            with self.assertRaises(AssertionError):
+                self.skips_silence(start)
+
+        self.check(scenario, ('timed',), idle='30s')
+
+    def test_a_partition_with_only_wrong_times_is_silent(self):
+        def scenario(start):
+            job = start()
+            job.send('a', 0, opened=['a', 'b'])
+            job.send('b', 5)
+            job.wall += 40
+            job.send('a', 75)
+            job.send('b', YEAR)
+            job.notify(drained=['b'])
+            self.assertEqual(counts(job), {0: 2})
+
+        self.check(scenario, self.kinds, skip_idle='30s')
+
+    def test_idle_and_skip_idle_exclude_each_other(self):
+        for kind in ('timed', 'text'):
+            with self.assertRaisesRegex((ValueError, GraphError), 'skip_idle=? never moves time by the clock'):
+                TimedJob(script_of(kind, {'idle': '1s', 'skip_idle': '1s'}))
+
+
+if __name__ == '__main__':
+    unittest.main()
