@@ -105,7 +105,7 @@ test('the API reference is current; `npm run docs:api` generates it', async (t) 
   const script = join(projectRoot, 'scripts', 'python', 'api_reference.py');
   const env = { PYTHONPATH: join(projectRoot, 'operators') };
   const { stdout, stderr } = await startProcess(t, ['python3', '-B', script], { env }).ended;
-  t.regex(stdout, /^Stream\.timed\(time, late=None, .*\)\n[^#]*^\| `late` \| \w/m, stderr);
+  t.regex(stdout, /^Stream\.timed\(time, late=None, [^)]*\)\n[^#]*^\| `late` \| \w/m, stderr);
   t.is(readPage('api'), stdout);
 });
 

@@ -24,9 +24,8 @@ _QUERY_NODES = ('SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE', 'CTE_
 _WITHOUT_KEYS = ('where_clause', 'having', 'orders')
 _TIMED_USAGE = "write timed('orders.csv', 'time_column', late := '10s', idle := '1m')"
 _VIEW_USAGE = "use a view or CTE, as in WITH e AS (SELECT *, epoch_ms(ms) AS ts FROM 'a.jsonl') FROM timed(e, 'ts')"
-_TIMED_ARGUMENTS = ('source', 'column', 'late', 'idle')
-# Of these, `skip_idle` and `ahead` can only be passed by name.
 _DURATIONS = ('late', 'idle', 'skip_idle', 'ahead')
+_TIMED_ARGUMENTS = ('source', 'column', *_DURATIONS)
 
 
 @dataclass(frozen=True)
@@ -213,7 +212,7 @@ class Query:
             name = (argument.get('name') or '').lower()
             if not name and position < len(_TIMED_ARGUMENTS):
                 name = _TIMED_ARGUMENTS[position]
-            if name not in (*_TIMED_ARGUMENTS, *_DURATIONS) or name in given:
+            if name not in _TIMED_ARGUMENTS or name in given:
                 raise self.error(f'timed() has an unknown or repeated argument; {_TIMED_USAGE}', table)
             given[name] = argument['expression']
         if 'source' not in given or 'column' not in given:
