@@ -49,6 +49,9 @@ QUERIES = {
     'WITH big AS (SELECT k + 1 AS j, v FROM p WHERE v > 1) SELECT id, v FROM o JOIN lookup(big) ON j < o.k': (
         lambda o, p, q: [(o['id'], one['v']) for one in values(p, lambda one: one['v'] > 1 and one['k'] + 1 < o['k'])]
     ),
+    'SELECT id, i FROM (SELECT id, [k, k + 1] ks FROM o) CROSS JOIN UNNEST(ks) t(i) JOIN lookup(p) ON i = p.g': (
+        lambda o, p, q: [(o['id'], i) for i in (o['k'], o['k'] + 1) for one in p.values() if one['g'] == i]
+    ),
     'SELECT id, i FROM (SELECT id, unnest([k, k + 1]) i FROM o) JOIN lookup(p) ON i = p.g': (
         lambda o, p, q: [(o['id'], i) for i in (o['k'], o['k'] + 1) for one in p.values() if one['g'] == i]
     ),

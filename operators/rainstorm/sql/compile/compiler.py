@@ -30,6 +30,8 @@ from .clock_calls import MARKER, at_clock, clock_calls, with_clock_time, with_ma
 from .clock_pins import with_pinned_markers
 from .doubts import cast_warnings, text_order_warnings
 from .event_time import NOW
+from .join_order import is_lateral
+from .lateral_unnests import cheaper_plan
 from .limits import deep_recursion
 from .lists import list_warnings
 from .lookups import ChangingStream, Lookups, refuse_recomputing
@@ -209,23 +211,40 @@ class _Compiler(BoundQuery):
     def _by_rules(self) -> Plan:
         if any(one.get('class') == 'COLLATE' for one in walk(self.query.node)):
             raise UnreadablePlan('a collation')
-        allow_optimizers(self.database, FOR_PLANNING)
-        try:
-            text = with_session_markers(self.syntax, self.text)
-            explained = self.database.texts(f'EXPLAIN (SQL) {text}')[0][1]
-            optimized = self.syntax.parse(without_nul(explained) if self.edition >= LEVEL_COST else explained)
-        except SqlError as error:
-            raise UnreadablePlan("DuckDB's plan") from error
+        optimized = self._optimized(FOR_PLANNING)
         if self.is_followed:
-            plan, self.builder = with_kept_sinks(
-                lambda rules: (self._read(optimized, True, rules), self.builder), self.like, self.prefers_changes
-            )
+            plan, self.builder = self._followed(optimized)
             return plan
         # Event time frees state early in a bounded query too, but only if every result that it gives is final.
         if any(table.is_timed for table in self.tables.values()):
             if (plan := self._read(optimized, uses_time=True)).append_only:
                 return plan
         return self._read(optimized, uses_time=False)
+
+    def _optimized(self, optimizers: Sequence[str]) -> Tree:
+        allow_optimizers(self.database, optimizers)
+        try:
+            text = with_session_markers(self.syntax, self.text)
+            explained = self.database.texts(f'EXPLAIN (SQL) {text}')[0][1]
+            return self.syntax.parse(without_nul(explained) if self.edition >= LEVEL_COST else explained)
+        except SqlError as error:
+            raise UnreadablePlan("DuckDB's plan") from error
+
+    def _followed(self, optimized: Tree) -> tuple[Plan, Builder]:
+        def compiled(tree: Tree) -> tuple[Plan, Builder]:
+            def read(rules: LaterRules) -> tuple[Plan, Builder]:
+                return self._read(tree, True, rules), self.builder
+
+            return with_kept_sinks(read, self.like, self.prefers_changes)
+
+        joins = [node for node in walk(optimized) if node.get('type') == 'JOIN']
+        if self.edition < LEVEL_COST or not any(map(is_lateral, joins)):
+            return compiled(optimized)
+        return cheaper_plan(
+            joined=lambda: compiled(optimized),
+            flat=lambda: compiled(self._optimized([*FOR_PLANNING, 'unnest_rewriter'])),
+            has_lookups=bool(self.query.looked_up),
+        )
 
     def _sources(self, used: list[set[int]], static: list[bool]) -> tuple[Builder, list[tuple[Relation, list[int]]]]:
         inputs, positions = [], []

@@ -1,0 +1,42 @@
+"""`UNNEST` in the FROM clause of a followed query."""
+
+import unittest
+
+from halves import scaled
+from rainstorm.sql.api import FIRST_EDITION, compile_query
+from sql_model.cost_trial import CostTrial
+from sql_model.trial import Trial, table
+
+LISTS = '(SELECT *, CASE WHEN v = 0 THEN NULL WHEN v = 1 THEN [] ELSE [k, v, v, NULL] END AS items FROM a)'
+TOTALS = f'SELECT item, count(*) AS n, sum(id) AS ids FROM {LISTS}, UNNEST(items) AS t(item) GROUP BY 1'
+QUERIES = [
+    TOTALS,
+    f'SELECT item, max(place) FROM {LISTS}, UNNEST(items) WITH ORDINALITY AS t(item, place) GROUP BY 1',
+    f'SELECT item, count(*) FROM {LISTS} LEFT JOIN UNNEST(items) AS t(item) ON true GROUP BY 1',
+    f'SELECT x, y, count(*) FROM {LISTS}, UNNEST(items) AS t(x), UNNEST(items) AS u(y) WHERE x > y GROUP BY 1, 2',
+    f'SELECT count(*), sum(item) FROM (SELECT item FROM {LISTS}, UNNEST(items) AS t(item)) JOIN b ON b.k = item',
+]
+
+
+class Unnests(unittest.TestCase):
+    def test_results_equal_the_batch_answer(self):
+        for seed, sql in enumerate(scaled(QUERIES[:1], QUERIES)):
+            for mode in ('changing', 'appending') if seed == 0 else ('changing',):
+                with self.subTest(sql=sql, mode=mode):
+                    Trial(sql, [mode, mode], seed).run()
+
+    def test_an_aggregate_of_items_reads_only_the_changed_rows(self):
+        trial = CostTrial(TOTALS, 'appending')
+        self.assertFalse(trial.declares_growth)
+        trial.run()
+        stored = CostTrial(TOTALS, 'appending', edition=FIRST_EDITION).plan
+        self.assertEqual([operator.name for operator in stored.operators], ['window', 'inner join', 'aggregate'])
+
+    def test_items_that_reach_the_sink_stay_changes_with_a_warning(self):
+        plan = compile_query(f'SELECT id, item FROM {LISTS}, UNNEST(items) AS t(item)', {'a': table('appending')})
+        self.assertFalse(plan.append_only)
+        self.assertRegex(' '.join(plan.warnings), r'call unnest\(\) in the select list')
+
+
+if __name__ == '__main__':
+    unittest.main()
