@@ -40,7 +40,9 @@ def _stream(words: list[str]) -> Stream | None:
     except (ValueError, TypeError):
         raise SqlError('the argument of a query must be a JSON object, such as {"follow": true}') from None
     names = os.environ.get(DECLARED_VARIABLES, '').split()
-    return declare_script(query, {name: os.environ[name] for name in names if name in os.environ}, options)
+    variables = {name: os.environ[name] for name in names if name in os.environ}
+    folder = os.path.dirname(os.path.abspath(words[1])) if words[0] == '--file' else None
+    return declare_script(query, variables, options, folder)
 
 
 if __name__ == '__main__':

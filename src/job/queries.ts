@@ -75,7 +75,7 @@ export const compiledQuery = z.strictObject({
   changesOf: texts.optional(),
   /** Some of the deletions that it reads have passed a Python step. */
   hasChangesFromSteps: z.literal(true).optional(),
-  /** It has `functions=`. */
+  /** It has `functions=`, or calls a function of a file that it loads. */
   callsFunctions: z.literal(true).optional(),
   /** By the name of each source whose rows only this query reads, the columns that it needs. */
   projections: z.record(z.string(), texts),

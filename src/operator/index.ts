@@ -80,7 +80,7 @@ export {
   operatorEnvironment,
   ownEnvironment,
 } from './command/environment.ts';
-export { followImports, importedModules } from './command/imported-modules.ts';
+export { followImports, importedModules, pythonEntries } from './command/imported-modules.ts';
 export {
   importFolders,
   isDeclaredProject,
@@ -95,7 +95,7 @@ export { PythonEnvironments, type Requirements } from './command/requirements.ts
 export { operatorName, type ResolveOptions, resolveOperator } from './command/resolve-operator.ts';
 export { pythonOf } from './command/shebang.ts';
 export { sqlLibrary } from './command/sql-library.ts';
-export { isStream, startsStream } from './command/streams.ts';
+export { isStream, runsPythonStream, startsStream } from './command/streams.ts';
 export { type NamedEntry, namedEntries } from './command/surroundings.ts';
 export { checkSyntax } from './command/syntax.ts';
 export { writtenNames } from './command/written-names.ts';

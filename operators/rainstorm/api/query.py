@@ -85,6 +85,8 @@ def sql(
         raise GraphError(str(error)) from None
     if any(one.url is not None for one in outline.destinations):
         raise GraphError('sql() takes no COPY; call to() on its stream, or run the statements as a .sql file')
+    if outline.loads:
+        raise GraphError('sql() takes no LOAD; import the functions, and pass them as functions=[...]')
     paths = {one.name: one.name for one in outline.references if one.is_quoted}
     made = query_node(query, outline.references, paths, follow, types, keys, changes, name, tables, time_zone, emit)
     made.view_text, made.is_script = outline.view_text, outline.is_script

@@ -18,13 +18,16 @@ _VARIABLE = re.compile(r'\$\{([A-Za-z_]\w*)\}', re.ASCII)
 _DATABASES = ('postgres', 'postgresql', 'sqlite')
 
 
-def declare_script(text: str, variables: Mapping[str, str], options: Mapping[str, Any]) -> Stream | None:
+def declare_script(
+    text: str, variables: Mapping[str, str], options: Mapping[str, Any], folder: str | None = None
+) -> Stream | None:
     """Returns the results of the final SELECT, if there is one. Raises SqlError or GraphError.
 
     Args:
         text: The statements.
         variables: The values for `${NAME}` in URLs.
         options: Keyword arguments of `rainstorm.sql`.
+        folder: The folder of the `.sql` file, in which LOAD finds its files.
     """
     outline = outline_of(text)
 
@@ -44,6 +47,10 @@ def declare_script(text: str, variables: Mapping[str, str], options: Mapping[str
         if one.is_quoted
     }
     query = query_node(text, outline.references, paths, **options)
+    if outline.loads:
+        from .loaded_functions import loaded_functions
+
+        query.python_functions = loaded_functions(text, outline, folder)
     query.is_script = outline.is_script or list(paths) != list(paths.values())
     for string, place in outline.strings if query.is_script else ():
         for name in filter(variables.__contains__, _VARIABLE.findall(string)):

@@ -29,7 +29,7 @@ from .duckdb.errors import DataError, LibraryError, MalformedError, SqlError, at
 from .duckdb.libc import contains
 from .duckdb.library import LIBRARY_VERSION
 from .duckdb.locate import LIBRARY_VARIABLE
-from .duckdb.python_calls import Declared, PythonFunction
+from .duckdb.python_calls import Declared, PythonFunction, check_function_names
 from .duckdb.text import default_alias
 from .duckdb.types import DECIMAL_DIGITS_MAX
 from .edit.handover import Handover
@@ -61,6 +61,7 @@ from .run.event_times import undeclared_times
 from .run.misfits import FirstValues, Guesses, NarrowTypes
 from .run.view import View
 from .run.view_input import Absorbed
+from .script.loads import Load
 
 __all__ = [
     'ALL_PLACES',
@@ -116,6 +117,7 @@ __all__ = [
     'Input',
     'LibraryError',
     'Lines',
+    'Load',
     'MalformedError',
     'Meaning',
     'NarrowTypes',
@@ -143,6 +145,7 @@ __all__ = [
     'awaited_tables',
     'can_convert',
     'can_give_types',
+    'check_function_names',
     'column_of_path',
     'common_type',
     'compile_query',

@@ -35,7 +35,8 @@ import {
   namedEntries,
   ownEnvironment,
   projectRoot,
-  startsStream,
+  pythonEntries,
+  runsPythonStream,
 } from '../../operator/index.ts';
 import { digestOf, type LocalPackage, sha256Of } from './job-package.ts';
 import { filesInArguments, fitting } from './omitted-files.ts';
@@ -121,11 +122,12 @@ async function collect(
   const project =
     root === null ? null : await projectFiles({ spec, root, scripts: members, withheld });
   for (const { run, args } of spec.stages) {
-    if (isQuery(run)) continue; // the files that a query names are sources
     const script = await scriptOf(spec, run);
+    // The files that a query names are sources, unlike those that its functions name.
+    if (isQuery(run) && (script === null || !streams.includes(script))) continue;
     await collected.addNamed(
       script,
-      args,
+      isQuery(run) ? [] : args,
       script !== null && members.includes(script) ? project : null,
     );
   }
@@ -152,7 +154,7 @@ export async function streamOf(
   { run, protocol }: JobSpec['stages'][number],
 ): Promise<string | null> {
   const script = protocol === 'text' || protocol === 'none' ? null : await scriptOf(spec, run);
-  return script?.endsWith('.py') === true && (await startsStream(script)) ? script : null;
+  return script !== null && (await runsPythonStream(script)) ? script : null;
 }
 
 /** The variables that a local run would see, including those that it may load from a `.env` file. */
@@ -273,12 +275,12 @@ class Collection {
 
   /** Adds what `script` imports. A package may load any of its modules, which may import further ones (5). */
   async addImports(script: string, hasWholePackages: boolean): Promise<void> {
-    if (!/\.pyw?$/.test(script)) return;
     const whole = new Set<string>();
-    const [sources, resources]: string[][] = [[script], []];
+    const [sources, resources]: string[][] = [pythonEntries(script), []];
+    const folders = [...new Set(sources.map((source) => dirname(source)))];
     for (let known = 0; known < sources.length; ) {
       known = sources.length;
-      const { modules, packages } = await followImports(sources, [dirname(script)]);
+      const { modules, packages } = await followImports(sources, folders);
       sources.push(...modules);
       for (const folder of hasWholePackages ? packages.filter((each) => !whole.has(each)) : []) {
         whole.add(folder);
@@ -300,8 +302,9 @@ class Collection {
 
   /** Adds the local packages that the PEP 723 block of `script` installs. */
   async addWheels(script: string): Promise<void> {
-    for (const name of (await declaredDependencies(script, null))?.paths ?? []) {
-      const top = projectPath(dirname(script), dirname(script), name);
+    const { paths = [], folder = '' } = (await declaredDependencies(script, null)) ?? {};
+    for (const name of paths) {
+      const top = projectPath(dirname(script), folder, name);
       for (const { path } of await sourceTree(top, { usesGitignore: false })) {
         await this.add(path, this.#placeBeside(script, path));
       }

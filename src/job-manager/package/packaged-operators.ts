@@ -25,7 +25,7 @@ import {
   type OperatorCommand,
   type PythonEnvironments,
   resolveOperator,
-  startsStream,
+  runsPythonStream,
 } from '../../operator/index.ts';
 import { errorCode } from '../../storage/index.ts';
 import { digestOf, packagedBytes, readManifest, sha256Of } from './job-package.ts';
@@ -86,8 +86,8 @@ export class PackagedOperators implements JobOperators {
       python !== undefined &&
       spec.requirements === '' &&
       protocol !== 'text' &&
-      script?.endsWith('.py') === true &&
-      (await startsStream(script));
+      script !== null &&
+      (await runsPythonStream(script));
     const hostEnv = hasDependencies
       ? await this.#withDependencies(script, root)
       : await hostFor(spec, environments, {

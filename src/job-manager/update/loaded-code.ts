@@ -136,7 +136,8 @@ function isScript({ stages }: JobSpec, name: string): boolean {
 /** A Python file without steps counts too, because an edit may add the first. */
 function isGuarded(spec: JobSpec): boolean {
   if (spec.names !== 'local' || spec.queries === undefined) return false;
-  return !isQueryJob(spec) && spec.queries.some(keepsRows);
+  const hasPython = !isQueryJob(spec) || spec.queries.some((query) => query.callsFunctions);
+  return hasPython && spec.queries.some(keepsRows);
 }
 
 function admittedFileName(job: string): string {

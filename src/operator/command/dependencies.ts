@@ -5,6 +5,7 @@ import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { z } from 'zod';
 import { fault, reasonOf } from '../../core/index.ts';
+import { loadedFiles } from './loaded-files.ts';
 import { poetryIndexes, poetryRequirements, poetrySchema, poetrySources } from './poetry.ts';
 import { PROJECT_FILE } from './project.ts';
 
@@ -96,7 +97,13 @@ export async function projectSettings(root: string): Promise<Metadata['tool']['r
 
 /** It reads synchronously, so that no other work of a starting node gets ahead of the job's Python process. */
 export function hasScriptBlock(script: string): boolean {
-  return BLOCK.test(readFileSync(script, 'utf8'));
+  return filesWithBlock(script).length > 0;
+}
+
+/** A `.sql` file has the block of a file that it loads. */
+function filesWithBlock(script: string): string[] {
+  const files = [script, ...loadedFiles(script)];
+  return files.filter((file) => BLOCK.test(readFileSync(file, 'utf8')));
 }
 
 /**
@@ -107,14 +114,19 @@ export async function declaredDependencies(
   script: string,
   root: string | null,
 ): Promise<Dependencies | null> {
-  const block = BLOCK.exec(await readFile(script, 'utf8'))?.[1];
+  const [holder = script, other] = filesWithBlock(script);
+  if (other !== undefined) {
+    const problem = `${basename(holder)} declares the job's dependencies too, so list them all there`;
+    throw fault('PROJECT_INVALID', { file: other, problem });
+  }
+  const block = BLOCK.exec(await readFile(holder, 'utf8'))?.[1];
   if (block !== undefined) {
     const { dependencies, tool } = await parsed(
-      script,
+      holder,
       metadataSchema(),
       block.replace(/^# ?/gm, ''),
     );
-    return resolved(script, dependencies, tool.uv);
+    return resolved(holder, dependencies, tool.uv);
   }
   if (root === null) return null;
   const file = join(root, PROJECT_FILE);

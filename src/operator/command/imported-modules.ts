@@ -4,10 +4,12 @@
  * 1. They are found by the text of `import` lines, without running anything.
  * 2. They lie beside the script, or in the import folders of its project.
  * 3. A line that only looks like an import, in a string for example, costs nothing: a file is taken if it exists.
+ * 4. The modules of a `.sql` file are the files that it loads, and theirs.
  */
 import { existsSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { loadedFiles } from './loaded-files.ts';
 import { importFolders, isInside, projectRoot } from './project.ts';
 
 const PYTHON = /\.pyw?$/;
@@ -22,9 +24,17 @@ export async function importedModules(
   script: string,
   given?: readonly string[],
 ): Promise<readonly string[]> {
-  if (!PYTHON.test(script)) return [];
+  const entries = pythonEntries(script);
+  if (entries.length === 0) return [];
   const folders = given ?? (await importFolders(projectRoot(script)));
-  return (await followImports([script], [...new Set([dirname(script), ...folders])])).modules;
+  const searched = new Set([...entries.map((entry) => dirname(entry)), ...folders]);
+  const { modules } = await followImports(entries, [...searched]);
+  return [...entries.filter((entry) => entry !== script), ...modules];
+}
+
+/** The Python files with which `script` begins: itself, or those that it loads (4). */
+export function pythonEntries(script: string): string[] {
+  return PYTHON.test(script) ? [script] : loadedFiles(script);
 }
 
 /** What `files` import from `folders`: modules, and the folders of top-level packages, with or without `__init__.py`. */

@@ -21,6 +21,7 @@ import type { OperatorCommand } from '../types.ts';
 import { execArgv } from './awk.ts';
 import { type BundledOperators, SHIM } from './bundled.ts';
 import { type HostEnvironment, operatorEnvironment, ownEnvironment } from './environment.ts';
+import { loadedFiles } from './loaded-files.ts';
 import { projectRoot, withStartup } from './project.ts';
 import { findPython } from './python.ts';
 import { isQueryPath, QUERY_SCRIPT, queryArguments, queryVariables } from './query.ts';
@@ -102,9 +103,8 @@ export async function resolveOperator(options: ResolveOptions): Promise<Operator
   const python = await findPython(options.run, options.hostEnv, pythonOf(path));
   const script = [path, ...options.args];
   if (isBatch) {
-    const { bundled, hostEnv, project: root = projectRoot(path), unpassed = [] } = options;
-    const startup = { script: path, root, unpassed, packages: bundled.packages() };
-    const env = await withStartup(streamEnvironment(common.env, bundled, hostEnv), startup);
+    const plain = streamEnvironment(common.env, options.bundled, options.hostEnv);
+    const env = await inProject(plain, path, options);
     const data = options.args.length === 0 ? (options.data ?? []) : [];
     const argv = [python.path, '-B', ...script, ...data];
     return { ...common, protocol: 'batch', env, argv, kind: 'python', shim: false };
@@ -123,18 +123,26 @@ async function resolveQuery(path: string, options: ResolveOptions): Promise<Oper
   const python = await findPython(run, hostEnv);
   const script = present(bundled.path(QUERY_SCRIPT), 'the script of queries is bundled');
   const environmentOf = options.isOwn === true ? ownEnvironment : operatorEnvironment;
+  const plain = streamEnvironment(environmentOf(hostEnv, options.env), bundled, hostEnv);
+  const env = loadedFiles(path).length > 0 ? await inProject(plain, path, options) : plain;
   return {
     protocol: 'batch',
     name: basename(path),
     cwd: options.cwd ?? baseDirs[0] ?? dirname(path),
-    env: {
-      ...streamEnvironment(environmentOf(hostEnv, options.env), bundled, hostEnv),
-      ...queryVariables(options),
-    },
+    env: { ...env, ...queryVariables(options) },
     argv: [python.path, '-B', script, ...queryArguments(path), ...args],
     kind: 'python',
     shim: false,
   };
+}
+
+/** `env` with the settings by which the user's Python code finds the modules of its project. */
+function inProject(
+  env: Readonly<Record<string, string>>,
+  script: string,
+  { bundled, project: root = projectRoot(script), unpassed = [] }: ResolveOptions,
+): Promise<Readonly<Record<string, string>>> {
+  return withStartup(env, { script, root, unpassed, packages: bundled.packages() });
 }
 
 /** What sentences call an operator. */

@@ -4,6 +4,7 @@ import { delimiter, dirname } from 'node:path';
 import type { BundledOperators } from './bundled.ts';
 import type { HostEnvironment } from './environment.ts';
 import { importedModules } from './imported-modules.ts';
+import { loadedFiles } from './loaded-files.ts';
 import { sqlEnvironment } from './sql-library.ts';
 
 /** The socket of the batch protocol; the fourth descriptor of the process. */
@@ -25,6 +26,11 @@ export async function startsStream(path: string): Promise<boolean> {
   if (isStream(path)) return true;
   if (READS_STDIN.test(readFileSync(path, 'utf8'))) return false;
   return (await importedModules(path)).some(isStream);
+}
+
+/** Whether `path` runs the user's own Python code with the package, so that it has a project and dependencies. */
+export async function runsPythonStream(path: string): Promise<boolean> {
+  return path.endsWith('.py') ? startsStream(path) : loadedFiles(path).length > 0;
 }
 
 /** What a stream's process needs to find the package and its socket. */

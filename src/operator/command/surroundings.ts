@@ -68,7 +68,7 @@ function foldersOf({ script, home }: Surrounded): readonly string[] {
 async function namesOf({ script, args }: Surrounded): Promise<Names> {
   const scripts = script === null ? [] : [script, ...(await importedModules(script))];
   const texts = await Promise.all(scripts.map(scriptText));
-  const isPython = script?.endsWith('.py') === true;
+  const isPython = scripts.some((path) => path.endsWith('.py'));
   const form = isPython ? IN_QUOTES : IN_WORDS;
   const inArgs = args.flatMap((arg) => [arg, ...(arg.match(IN_WORDS) ?? [])]);
   const names = new Set([...inArgs, ...texts.flatMap((text) => text.match(form) ?? [])]);

@@ -68,7 +68,8 @@ class PinnedPackages:
             return None
         return (
             f'{", ".join(changed.values())}, so its functions may give other results (if they do not, pass '
-            f'unpinned={list(changed)} to sql(); a running job can also take `update --rebuild`)'
+            f'unpinned={list(changed)} to sql(), or list them as RAINSTORM_UNPINNED in the loaded file; '
+            'a running job can also take `update --rebuild`)'
         )
 
 

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import lru_cache
 
 from ..duckdb.database import Database
 from ..duckdb.functions import AGGREGATE_MACROS
 from ..duckdb.syntax import Syntax, Tree, function_name, walk
 from ..script.copies import Destination
+from ..script.loads import Load
 from ..script.statements import statements_of
 from .clock_calls import clock_calls
 from .column_uses import column_names
@@ -51,6 +52,9 @@ class Outline:
     column_names: Sequence[str] = ()
     # As in `Script`.
     copied_views: Sequence[str | None] = ()
+    loads: Sequence[Load] = ()
+    # By the name of each function that it calls, in lower case, the byte of the first call.
+    calls: Mapping[str, int] = field(default_factory=dict)
 
     @property
     def is_script(self) -> bool:
@@ -77,7 +81,16 @@ def outline_of(sql: str) -> Outline:
     reads = query.looked_up, query.read_directly, bool(clock_calls(query.node))
     names = column_names(query.node)
     written = references, places, script.destinations, script.is_plain, view_text
-    return Outline(*written, *traits, strings, *reads, names, script.copied_views)
+    return Outline(*written, *traits, strings, *reads, names, script.copied_views, script.loads, _calls(query.node))
+
+
+def _calls(query: Tree) -> dict[str, int]:
+    places: dict[str, int] = {}
+    for node in walk(query):
+        if name := function_name(node):
+            place = node['query_location']
+            places[name] = min(place, places.get(name, place))
+    return places
 
 
 def _depends_on_order(node: Tree) -> bool:

@@ -21,6 +21,8 @@ from .text import commas, literal, with_variables
 if TYPE_CHECKING:
     from tempfile import TemporaryDirectory
 
+    from .home_thread import HomeThread
+
 # DuckDB cannot spill all that a statement works on. One that runs out of memory is repeated with this much more.
 _HEADROOM_BYTES = 1 << 30
 UTC = 'UTC'
@@ -91,6 +93,8 @@ class Database:
         self._threads_min = threads
         self.seconds = 0.0  # that its statements have taken
         self._callbacks: list[Any] = []
+        self.home_thread: HomeThread | None = None  # of those callbacks, if they must all run on one
+        self._has_extra_threads = False
         self.failure: BaseException | None = None  # in a callback; the statement raises it, even from within try()
         if self._library.duckdb_connect(self._database, byref(self._connection)):
             raise DuckError('cannot connect to DuckDB')
@@ -119,6 +123,7 @@ class Database:
         """A further connection to the same tables, for another thread. End it with `disconnect`."""
         other = copy.copy(self)
         other._connection, other.memory_limit, other._keeps_plans = c_void_p(), None, False
+        other.home_thread = None
         if self._library.duckdb_connect(self._database, byref(other._connection)):
             raise DuckError('cannot connect to DuckDB')
         other._statements = PreparedStatements(other._connection)
@@ -165,9 +170,11 @@ class Database:
             yield
             return
         self.run(f'SET threads = {threads}')
+        self._has_extra_threads = True
         try:
             yield
         finally:
+            self._has_extra_threads = False
             self.run(f'SET threads = {self.threads}')
 
     @contextmanager
@@ -282,7 +289,7 @@ class Database:
     def _rows(self, sql: str) -> list[tuple[Any, ...]]:
         library, result, began = self._library, Result(), monotonic()
         try:
-            has_failed = self._statements.run(sql, result, self._keeps_plans and self.threads == 1)
+            has_failed = self._execute(sql, result)
             if self.failure is not None:
                 raise self.failure
             if has_failed:
@@ -291,6 +298,14 @@ class Database:
         finally:
             library.duckdb_destroy_result(byref(result))
             self.seconds += monotonic() - began
+
+    def _execute(self, sql: str, result: Result) -> bool:
+        """Fills `result`. True if the statement has failed."""
+        if self.threads == 1 and not self._has_extra_threads:
+            return self._statements.run(sql, result, self._keeps_plans)
+        if self.home_thread is None:
+            return self._statements.run(sql, result, False)
+        return self.home_thread.serve_during(lambda: self._statements.run(sql, result, False))
 
     def describe(self, query: str) -> list[tuple[str, ...]]:
         """The name and type of each column of a query."""

@@ -4,7 +4,7 @@
 2. A row is retracted by computing it again, so a function must repeat its results, including its exceptions. One that
    does not ends the query, whatever `try()` does. Its first calls are made twice, recent results are compared whenever
    their arguments return, and a few calls are kept as *probes*, which the caller stores and has repeated.
-3. DuckDB's threads make one call at a time.
+3. All calls are made on the thread that owns the database, one at a time (`home_thread.py`).
 """
 
 from __future__ import annotations
@@ -13,14 +13,16 @@ import ctypes
 import os
 import pickle
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
 from ctypes import byref, c_void_p
 from dataclasses import dataclass
-from threading import Lock
+from functools import partial
 from time import monotonic
 from typing import Any
 
 from .database import Database
 from .errors import DuckError, SqlError
+from .home_thread import HomeThread
 from .library import load_library
 from .syntax import Syntax, function_name
 from .text import identifier
@@ -74,6 +76,12 @@ def check_names(database: Database, functions: Sequence[PythonFunction]) -> None
             raise SqlError(f'SQL already has a function or keyword named {function.name}. Rename the Python function.')
 
 
+def check_function_names(functions: Sequence[PythonFunction]) -> None:
+    """`check_names`, for a caller that has no database."""
+    with closing(Database()) as database:
+        check_names(database, functions)
+
+
 def _is_free(database: Database, name: str) -> bool:
     """Whether `name(1)` is parsed as a call of that function, which DuckDB's catalog lacks."""
     try:
@@ -96,7 +104,9 @@ class PythonCalls:
 
     def __init__(self, database: Database, functions: Sequence[PythonFunction]) -> None:
         self._database = database
-        self._lock = Lock()
+        self._home = HomeThread(self._abort)
+        if functions:
+            database.home_thread = self._home
         self._callers = {function.name: _Caller(function) for function in functions}
         for caller in self._callers.values():
             self._register(caller)
@@ -108,7 +118,7 @@ class PythonCalls:
     def _register(self, caller: _Caller) -> None:
         library, function = load_library(), caller.function
         bind = _BIND(lambda info: self._bind(function, c_void_p(info)))
-        call = _CALL(lambda info, chunk, output: self._call(caller, c_void_p(info), chunk, output))
+        call = _CALL(lambda *arguments: self._home.call(partial(self._call, caller, *arguments)))  # (3)
         handle = c_void_p(library.duckdb_create_scalar_function())
         library.duckdb_scalar_function_set_name(handle, function.name.encode())
         for place, declared in enumerate((function.result, *function.parameters)):
@@ -139,22 +149,23 @@ class PythonCalls:
         except BaseException as error:  # ctypes would only print it
             self._database.failure = error
 
-    def _call(self, caller: _Caller, info: c_void_p, chunk: int, output: int) -> None:
-        problem = 'the query has ended'
+    def _abort(self, error: BaseException) -> None:
+        self._database.failure = error
+        self._database.interrupt()
+
+    def _call(self, caller: _Caller, info: int, chunk: int, output: int) -> None:
+        problem, began = 'the query has ended', monotonic()
         try:
-            with self._lock:  # (3)
-                began = monotonic()
-                try:
-                    if self._database.failure is None:
-                        caller.fill(chunk, output)
-                        return
-                finally:
-                    self._database.seconds -= monotonic() - began  # unlike DuckDB's, this time grows with the rows
+            if self._database.failure is None:
+                caller.fill(chunk, output)
+                return
         except _RowError as error:
             problem = str(error)
         except BaseException as error:
             self._database.failure = error
-        load_library().duckdb_scalar_function_set_error(info, problem.encode(errors='backslashreplace'))
+        finally:
+            self._database.seconds -= monotonic() - began  # unlike DuckDB's, this time grows with the rows
+        load_library().duckdb_scalar_function_set_error(c_void_p(info), problem.encode(errors='backslashreplace'))
 
 
 class _Caller:

@@ -22,6 +22,7 @@ from ..duckdb.syntax import Syntax, Tree, function_name, walk
 from ..duckdb.text import commas, identifier
 from .copies import Destination, read_copy
 from .followed_views import copied_view, with_followed_views
+from .loads import Load, read_load
 from .lookups import mark_lookups
 from .macros import Macros
 from .statements import NAME, Span, statements_of
@@ -36,8 +37,8 @@ _OTHER_SPELLINGS = {
     _CREATE.format('SOURCE|STREAM'): f'Write {_SOURCE}.',
     _CREATE.format('TABLE'): f'Read a table with {_SOURCE}, and write one with {_TO_TABLE}.',
     _CREATE.format('SINK') + r'|INSERT(?:\s+INTO)?\b': f'Write {_TO_TABLE}.',
-    r'(?:CREATE|DROP|ALTER|UPDATE|DELETE|MERGE|SET|PRAGMA|ATTACH|USE|INSTALL|LOAD|CALL|BEGIN|COMMIT)\b': (
-        "The statements are CREATE VIEW, CREATE MACRO, COPY ... TO 'url' and a final SELECT."
+    r'(?:CREATE|DROP|ALTER|UPDATE|DELETE|MERGE|SET|PRAGMA|ATTACH|USE|INSTALL|CALL|BEGIN|COMMIT)\b': (
+        "The statements are LOAD 'file.py', CREATE VIEW, CREATE MACRO, COPY ... TO 'url' and a final SELECT."
     ),
 }
 
@@ -58,6 +59,7 @@ class Script:
     # The views that stand for those of PostgreSQL, and for each output, the one that it only copies.
     followed_views: Sequence[str] = ()
     copied_views: Sequence[str | None] = ()
+    loads: Sequence[Load] = ()
 
 
 def read_script(syntax: Syntax, sql: str) -> Script:
@@ -77,7 +79,7 @@ def read_script(syntax: Syntax, sql: str) -> Script:
     if not reader.outputs:
         raise SqlError("the SQL writes nothing. End it with a SELECT, or add COPY view TO 'url'.")
     views = reader.followed_views, reader.copied_views
-    return Script(reader.combined(), reader.destinations, False, reader.texts, *views)
+    return Script(reader.combined(), reader.destinations, False, reader.texts, *views, reader.loads)
 
 
 class _Reader:
@@ -89,10 +91,14 @@ class _Reader:
         self.texts: dict[str, str] = {}
         self.followed_views: list[str] = []
         self.copied_views: list[str | None] = []
+        self.loads: list[Load] = []
         self._text = ''  # of the statement that is being read
 
     def read(self, statement: Span, is_last: bool) -> None:
         self._text = statement.text
+        if statement.take(r'LOAD\b')[0]:
+            self.loads.append(read_load(statement))
+            return
         readers: dict[str, Callable[[Span], None]] = {
             _CREATE.format('VIEW'): self._view,
             r'CREATE FOLLOWED VIEW\b': self._followed_view,
