@@ -212,10 +212,6 @@ testSource('changes that PostgreSQL never reports raise a warning', async (t) =>
       'BEGIN; CREATE TABLE @_2 (LIKE @); COMMIT; ALTER TABLE @ ATTACH PARTITION @_2 DEFAULT',
       /attached, detached or dropped/,
     ],
-    [
-      'ALTER TABLE @ DETACH PARTITION @_1; ALTER TABLE @ ATTACH PARTITION @_1 DEFAULT',
-      /attached, detached or dropped/,
-    ],
     ['CREATE UNLOGGED TABLE @_2 PARTITION OF @ DEFAULT; ALTER TABLE @_2 SET LOGGED', /unlogged/],
     ['TRUNCATE @_1', /a partition has been truncated/],
     ['ALTER TABLE @ ALTER cents TYPE int USING cents * 100', /ALTER TABLE has rewritten/],

@@ -111,17 +111,12 @@ serialTest('a view is refused at submission, and a dry run changes nothing', asy
     'refused',
     `CREATE VIEW lucky AS SELECT id, random() AS luck FROM orders; CREATE VIEW one AS SELECT 1 AS n;
      CREATE TABLE secrets (id int PRIMARY KEY); ALTER TABLE secrets ENABLE ROW LEVEL SECURITY;
-     CREATE VIEW hidden AS TABLE secrets;
-     CREATE TABLE sizes (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (2 * id) STORED);
-     CREATE TABLE places (id int PRIMARY KEY DEFERRABLE);
-     CREATE VIEW doubled AS TABLE sizes; CREATE VIEW ranked AS TABLE places`,
+     CREATE VIEW hidden AS TABLE secrets`,
   );
   const refusals = {
     'FROM @lucky': /column luck of view refused.lucky: .*random/,
     'FROM @one': /the view reads no table/,
     'FROM @hidden': /refused.secrets, which has row-level security/,
-    'FROM @doubled': /column twice of refused.sizes, which is generated/,
-    'FROM @ranked': /refused.places, whose primary key is deferrable/,
     "FROM source(@sales, key := 'city')": /sales is a view, so a key cannot be declared for it/,
     'SELECT city,\n  town FROM @sales': /"town" not found.* LINE 2: town FROM/,
   };

@@ -21,8 +21,6 @@ export interface TableMarks {
   /** Digests of their OIDs and of their files. */
   readonly members: string;
   readonly files: string;
-  /** A digest of their links. Earlier releases stored none, and nor does a table without partitions. */
-  readonly links?: string;
   /** Earlier releases stored none. */
   readonly fields?: ColumnMarks;
   /** Why the table must be copied again. It stays until that is done. */
@@ -85,8 +83,7 @@ export function unreportedChange(
 ): JobWarning | null {
   const known = digests(now.members.filter(({ oid }) => oid <= before.newest));
   const attached = now.members.some(({ oid, wasAttached }) => oid > before.newest && wasAttached);
-  const isReattached = before.links !== undefined && known.links !== before.links;
-  if (attached || isReattached || known.members !== before.members) {
+  if (attached || known.members !== before.members) {
     const message =
       'a partition has been attached, detached or dropped, and PostgreSQL reports no changes for the rows that it held';
     return { topic: 'partitions', message };
@@ -111,10 +108,9 @@ export function unreportedChange(
   return { topic: 'files', message };
 }
 
-function digests(members: readonly Member[]): Pick<TableMarks, 'members' | 'files' | 'links'> {
+function digests(members: readonly Member[]): Pick<TableMarks, 'members' | 'files'> {
   return {
     members: digest(members.map(({ oid }) => oid)),
     files: digest(members.map(({ file }) => file)),
-    ...(members.length > 1 && { links: digest(members.map(({ link }) => link)) }),
   };
 }

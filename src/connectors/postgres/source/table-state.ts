@@ -37,8 +37,6 @@ export interface Member {
   readonly file: number;
   /** It became a partition in a later transaction than the one that created it. */
   readonly wasAttached: boolean;
-  /** The transaction that made it a partition, which shows one that was detached and attached again. Empty for the table. */
-  readonly link: string;
 }
 
 export interface PublicationState {
@@ -125,8 +123,7 @@ export async function readTableState(
            'oid', c.oid::bigint, 'name', format('%I.%I', nspname, relname), 'kind', relkind,
            'isLogged', relpersistence = 'p', 'file', relfilenode::bigint,
            'wasAttached', EXISTS (SELECT FROM pg_inherits i JOIN pg_type t ON t.oid = reltype
-                                  WHERE inhrelid = c.oid AND NOT i.xmin = t.xmin),
-           'link', (SELECT concat(min(xmin::text)) FROM pg_inherits WHERE inhrelid = c.oid AND c.oid <> ${table.oid}))
+                                  WHERE inhrelid = c.oid AND NOT i.xmin = t.xmin))
          FROM tree JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = relnamespace
          ORDER BY c.oid),
        'columns', (SELECT encode(sha256(string_agg(concat(attnum, '/', xmin), ' ' ORDER BY attnum)::bytea), 'base64')

@@ -13,7 +13,6 @@ export interface RelationColumn {
   readonly type: number;
   readonly modifier: number;
   readonly sqlType: string;
-  readonly isGenerated: boolean;
 }
 
 export interface Relation {
@@ -27,8 +26,6 @@ export interface Relation {
   /** The OIDs of the partitioned tables above it. */
   readonly ancestors: readonly number[];
   readonly hasRowSecurity: boolean;
-  /** Its rows would be identified by a primary key that is deferrable. */
-  readonly hasDeferrableKey: boolean;
   readonly columns: readonly RelationColumn[];
   /** The query of a view. */
   readonly tree: Item;
@@ -90,12 +87,10 @@ const SETTINGS = `SELECT json_build_object(
 const RELATIONS = `SELECT json_build_object(
   'oid', c.oid::bigint, 'schema', nspname, 'table', relname, 'kind', relkind, 'hasRowSecurity', relrowsecurity,
   'hasChildren', relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid),
-  'hasDeferrableKey', relreplident <> 'i'
-    AND EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND NOT indimmediate),
   'ancestors', ARRAY(SELECT relid::oid::bigint FROM pg_partition_ancestors(c.oid) WHERE relid <> c.oid),
   'columns', ARRAY(
     SELECT json_build_object('number', attnum, 'name', attname, 'type', atttypid::bigint, 'modifier', atttypmod,
-      'sqlType', format_type(atttypid, atttypmod), 'isGenerated', attgenerated <> '')
+      'sqlType', format_type(atttypid, atttypmod))
     FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum),
   'tree', (SELECT ev_action::text FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = '1')) AS json
   FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = ANY ($1::oid[])`;

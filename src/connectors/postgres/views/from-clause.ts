@@ -150,8 +150,6 @@ function relationEntry(entry: TreeNode, scope: Scope): Entry {
     );
     if (isAmbiguous)
       refuse(`the column ${found.name} of ${name}, which differs from another only in case`);
-    if (found.isGenerated)
-      refuse(`the column ${found.name} of ${name}, which is generated and so is not replicated`);
     read.add(found.name);
     const type = translation.type(found.type);
     const held = type.element ?? type;
@@ -170,7 +168,7 @@ function relationEntry(entry: TreeNode, scope: Scope): Entry {
 }
 
 function checkTable(
-  { kind, schema, hasChildren, hasRowSecurity, hasDeferrableKey }: Relation,
+  { kind, schema, hasChildren, hasRowSecurity }: Relation,
   name: string,
   readsChildren: boolean,
 ): void {
@@ -180,8 +178,6 @@ function checkTable(
   if (schema === 'pg_catalog' || schema === 'information_schema')
     refuse(`the system catalog ${name}`);
   if (hasChildren) refuse(`the table ${name}, which has inheritance children`);
-  if (hasDeferrableKey)
-    refuse(`the table ${name}, whose primary key is deferrable and so does not identify its rows`);
   if (kind === 'p' && !readsChildren) refuse(`ONLY on the partitioned table ${name}`);
   // A view applies the policies of its owner, which need not be those of the user that follows it.
   if (hasRowSecurity) refuse(`the table ${name}, which has row-level security`);
