@@ -2,6 +2,7 @@ import { appendFileSync, mkdirSync, renameSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import { holdSources } from './helpers/held-sources.ts';
+import { keepOpen } from './helpers/open-writer.ts';
 import { operator, Place, range, same } from './helpers/place.ts';
 
 const text = (name: string, count: number): string =>
@@ -143,6 +144,7 @@ test.serial(
       append(`new-${turn}.log`, `new ${turn}`);
       await untilAll();
     }
+    keepOpen(t, place.path('in/a.log'));
     appendFileSync(place.path('in/a.log'), 'half ');
     renameSync(place.path('in/b.log'), place.path('in/b.log.1'));
     append('b.log', 'behind a rotation');

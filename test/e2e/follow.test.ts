@@ -10,6 +10,7 @@ import {
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import { holdSources } from './helpers/held-sources.ts';
+import { keepOpen } from './helpers/open-writer.ts';
 import { Place, range, same } from './helpers/place.ts';
 
 const sink = { file: 'out.txt', format: 'value' };
@@ -19,10 +20,11 @@ function followJob(place: Place): string[] {
 }
 
 test.serial(
-  'a file that grows is followed line by line; half a line waits for its other half',
+  'a file that grows is followed line by line; half a line waits for its other half or a stop',
   async (t) => {
     const place = new Place(t);
     const path = place.write('in.txt', 'zero\none\nha');
+    const close = keepOpen(t, path);
     const running = place.start(followJob(place));
     await place.untilLines(2);
     appendFileSync(path, 'lf\r');
@@ -30,13 +32,15 @@ test.serial(
     await place.untilLines(3);
     appendFileSync(path, '\n\nunfinished');
     await place.untilLines(5);
+    close();
     const stopped = await place.run(['stop', 'job']);
     t.is(stopped.code, 0, stopped.stderr);
-    t.regex(stopped.stdout, /^job job \(\w{8}\) is stopped: 5 records in, 5 out\n$/);
+    t.regex(stopped.stdout, /^job job \(\w{8}\) is stopped: 6 records in, 6 out\n$/);
     const { code, stderr } = await running.ended;
     t.is(code, 0, stderr);
     t.regex(stderr, /\njob (is suspended|was stopped)\n/);
-    t.is(place.text(), 'zero\none\nhalf\ncarriage\rreturn\n\n');
+    t.is(place.text(), 'zero\none\nhalf\ncarriage\rreturn\n\nunfinished\n');
+    t.regex((await place.run(['verify', 'job'])).stdout, /\nPROVED: /);
   },
 );
 
@@ -144,6 +148,7 @@ test.serial(
   async (t) => {
     const place = new Place(t);
     const path = place.write('in.txt', 'one\ntwo\nhal');
+    keepOpen(t, path);
     const running = place.start(followJob(place));
     await place.untilLines(2);
     truncateSync(path, 4);

@@ -1,7 +1,7 @@
 /** Followed files whose last line has no line end. */
-import { utimesSync } from 'node:fs';
+import { appendFileSync, utimesSync } from 'node:fs';
 import test from 'ava';
-import { Place } from './helpers/place.ts';
+import { Place, same } from './helpers/place.ts';
 
 const FOLDERS = {
   jsonl: ['{"n":1}\n{"n":2}', '{"n":3}', '{"n":4}\n{"n":5}'],
@@ -30,3 +30,22 @@ for (const [extension, [first, second, fresh]] of Object.entries(FOLDERS)) {
     );
   });
 }
+
+test('a job says that a last row has grown, and still verifies @long', async (t) => {
+  const place = new Place(t);
+  const path = place.write('in.txt', 'one\ntw');
+  const hourAgo = Date.now() / 1000 - 3600;
+  utimesSync(path, hourAgo, hourAgo);
+  const sink = { file: 'out.txt', format: 'value' };
+  const running = place.start(
+    place.job({ sources: [{ file: 'in.txt', follow: true }], stages: [same], sink }),
+  );
+  await place.untilLines(2);
+  appendFileSync(path, 'o\nthree\n');
+  await place.untilLines(3);
+  await place.done(t, ['stop', 'job']);
+  t.regex((await running.ended).stderr, /last line of .*in.txt was read as a record .* has grown/);
+  t.deepEqual(place.lines(), ['one', 'tw', 'three']);
+  const { stdout } = await place.run(['verify', 'job']);
+  t.regex(stdout, /\nPROVED: /);
+});
