@@ -246,13 +246,14 @@ function cellOf(stage: StageView, isLimit: boolean, isLive: boolean): FlowPart {
   const { name, sharing, tasks, counts, time } = stage;
   const cost = costOf(stage);
   const { working = 0, heldBack = 0, syncing = 0 } = isLive ? (time ?? {}) : {};
+  const taken = counts.in === undefined ? '' : `${shortCount(recordsIn(counts))} in`;
   const shares = { working: percent(working), heldBack: percent(heldBack) };
   return {
     kind: 'stage',
     name,
     tasks: sharing ?? tasks,
     ...shares,
-    says: isLive ? cellText({ working, heldBack, syncing }) : `${shortCount(recordsIn(counts))} in`,
+    says: isLive ? cellText({ working, heldBack, syncing }) : taken,
     cost: cost === null || !isLive ? '' : `${costText(cost)}/record`,
     dead: counts.dead ?? 0,
     isLimit,

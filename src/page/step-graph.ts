@@ -1,5 +1,4 @@
 /** The steps of a job's Python files as a graph, with the sources, other operators and sinks around them. */
-import { basename } from 'node:path';
 import { shortCount } from '../core/index.ts';
 import {
   inputsOf,
@@ -13,12 +12,14 @@ import {
 import { recordsIn, recordsOut, type StageView } from '../leader/index.ts';
 import type { JobFacts } from './facts.ts';
 import type { StepGraph } from './view.ts';
-import { type Linked, withViews } from './view-boxes.ts';
+import { type Linked, shortName, withViews } from './view-boxes.ts';
 
 /** Null for a job without Python steps. */
 export function stepGraph({ view, spec, tasks, costs = [] }: JobFacts): StepGraph | null {
   if (!spec?.stages.some(({ part }) => part?.details?.length) || view.stages.length === 0)
     return null;
+  // A suspended job has none until it is resumed from its logs.
+  const hasCounts = view.stages.some(({ counts }) => counts.in !== undefined);
   const ends = { warning: '', group: null };
   const sources = spec.sources.map(({ file }, i): Linked => {
     const read = tasks.find(({ stage, index }) => stage === 0 && index === i)?.counts.in ?? 0;
@@ -60,7 +61,9 @@ export function stepGraph({ view, spec, tasks, costs = [] }: JobFacts): StepGrap
   const grouped = hasViews ? steps : written;
   const groups = view.stages.filter(({ name }) => grouped.some(({ group }) => group === name));
   return {
-    boxes: all.map(({ from, inputs, aliases, ...box }) => box),
+    boxes: all.map(({ from, inputs, aliases, ...box }) =>
+      hasCounts ? box : { ...box, counts: '' },
+    ),
     edges: all.flatMap(({ id, from }) => [...new Set(from)].map((each) => [each, id] as const)),
     groups: groups.map(({ name, tasks, sharing = tasks }) => ({
       id: name,
@@ -68,11 +71,6 @@ export function stepGraph({ view, spec, tasks, costs = [] }: JobFacts): StepGrap
     })),
     ...(hasViews && { hasViews }),
   };
-}
-
-/** The file, table or topic, without the options of a URL. */
-function shortName(file: string): string {
-  return basename(file.includes('://') ? file.replace(/\?.*/, '') : file);
 }
 
 /** What the Python files call the sink that stage `stage` writes. */

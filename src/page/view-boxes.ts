@@ -1,4 +1,5 @@
 /** Replaces the box of each query in a graph with boxes for its tables, views and outputs. */
+import { basename } from 'node:path';
 import type { ViewCost } from '../api/index.ts';
 import { shortCount } from '../core/index.ts';
 import type { StepBox } from './view.ts';
@@ -10,6 +11,11 @@ export interface Linked extends StepBox {
   readonly inputs?: readonly (readonly string[])[];
   /** Of a sink: what its Python file calls it. */
   readonly aliases?: readonly string[];
+}
+
+/** The file, table or topic, without the options of a URL. */
+export function shortName(file: string): string {
+  return basename(file.includes('://') ? file.replace(/\?.*/, '') : file);
 }
 
 export function withViews(boxes: readonly Linked[], costs: readonly ViewCost[]): Linked[] {
@@ -53,7 +59,8 @@ function viewBox(view: ViewCost, query: Linked, idOf: (id: string) => string): L
   const hasOwnWork = kind === 'table' || Boolean(view.statements?.length);
   return {
     id: idOf(id),
-    name,
+    // A followed view of a database goes by its URL.
+    name: name.includes('://') ? shortName(name) : name,
     kind,
     counts: '',
     // Late rows are counted for the whole query, so only the job's line can name them.

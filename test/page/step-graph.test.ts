@@ -39,7 +39,7 @@ test('the edges between steps are the same however the file is cut into stages',
       sink: { file: 'out.txt' },
     });
     const { spec } = await previewJob(parseJobFile(text, 'job.yaml', dir), systemClock);
-    const counts = { 'revenue.in': 9, 'revenue.out': 2 };
+    const counts = { in: 9, 'revenue.in': 9, 'revenue.out': 2 };
     const view: JobView = {
       ...{ job: 'a', name: 'job', state: 'running', reason: null, fingerprint: '', events: [] },
       ...{ submittedAt: 0, startedAt: 0, endedAt: null },
@@ -62,5 +62,8 @@ test('the edges between steps are the same however the file is cut into stages',
       boxes.find(({ name }) => name === 'revenue'),
       { group, counts: '9 in, 2 out' },
     );
+    const suspended = { ...view, stages: view.stages.map((stage) => ({ ...stage, counts: {} })) };
+    const unknown = stepGraph({ view: suspended, spec, tasks: [], retaken: 0 })?.boxes ?? [];
+    t.deepEqual([...new Set(unknown.map((box) => box.counts))], ['']);
   }
 });

@@ -133,8 +133,9 @@ function Box({ box, graph, style, setPointed }: BoxProps): ComponentChild {
 function Caption({ graph: { groups, boxes }, stages }: ViewGraphProps): ComponentChild {
   const loads = groups.map(({ id, label }) => {
     const stage = stages.find(({ name }) => name === id);
-    const text = `${label}: ${stage?.says ?? ''}${stage?.isLimit ? ', slowest' : ''}. `;
-    return h('span', { key: id, class: stage?.isLimit ? 'warn' : '' }, text);
+    if (!stage?.says) return null;
+    const text = `${label}: ${stage.says}${stage.isLimit ? ', slowest' : ''}. `;
+    return h('span', { key: id, class: stage.isLimit ? 'warn' : '' }, text);
   });
   const percents = boxes.flatMap(({ timePercent }) => timePercent ?? []);
   const charged = percents.reduce((sum, percent) => sum + percent, 0);

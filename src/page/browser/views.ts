@@ -75,7 +75,7 @@ function useStored({ api, card }: TabProps, isWanted: boolean): Stored & { load(
       const says = `Stored rows as committed at ${new Date().toLocaleTimeString()}.`;
       setStored({ views, says, isLoading: false });
     } catch (error) {
-      setStored({ views: [], says: (error as Error).message, isLoading: false });
+      setStored({ views: [], says: `${(error as Error).message}.`, isLoading: false });
     }
   };
   useEffect(() => {
