@@ -1,6 +1,7 @@
 """Counts the stored rows that the statements of a view read, from DuckDB's profile of each."""
 
 import json
+import re
 from contextlib import contextmanager
 from dataclasses import dataclass
 from unittest import mock
@@ -17,6 +18,7 @@ class Count:
 
     read: int = 0
     scanned: int = 0
+    sequential: int = 0  # those of `scanned` in lookups that have used no index
     statements: int = 0
     widest: int = 0  # the most rows that an inner join has produced
 
@@ -31,6 +33,7 @@ def counting(view):
         profile = json.loads(database.texts(f'EXPLAIN (ANALYZE, FORMAT json) {with_variables(query)}')[0][1])
         count.read += sum(map(_rows_read, profile.get('operator', ())))
         count.scanned += profile['query']['total_rows_scanned']
+        count.sequential += sum(map(_rows_without_index, profile.get('operator', ())))
         count.statements += 1
         count.widest = max([count.widest, *map(_widest_join, profile.get('operator', ()))])
         return insert(store, query, *others)
@@ -49,6 +52,14 @@ def _rows_read(operator):
         # A join finds that it has nothing to match only once the first vector of its other side has been read.
         return max(_rows_read(children[0]) - _VECTOR_ROWS, 0) + _rows_read(children[1])
     return sum(map(_rows_read, children))
+
+
+def _rows_without_index(operator):
+    if _scans_store(operator):
+        info = operator['extra_info']
+        reads_new_rows = re.search(r'step ?> ?\d', str(info.get('Filters')))
+        return 0 if reads_new_rows or info['Type'] == 'Index Scan' else operator['rows_scanned']
+    return sum(map(_rows_without_index, operator.get('children', ())))
 
 
 def _widest_join(operator):

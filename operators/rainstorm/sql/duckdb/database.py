@@ -147,8 +147,11 @@ class Database:
     @property
     def has_ample_memory(self) -> bool:
         """Whether its tables could be sorted beside other statements, without reaching the memory limit."""
+        return self.has_ample_memory_beside(0)
+
+    def has_ample_memory_beside(self, further_bytes: int) -> bool:
         used = 'SELECT sum(memory_usage_bytes + temporary_storage_bytes)::BIGINT FROM duckdb_memory()'
-        return self.memory_limit is None or 6 * self.value(used) < self.memory_limit
+        return self.memory_limit is None or 6 * (self.value(used) + further_bytes) < self.memory_limit
 
     def close(self) -> None:
         self.disconnect()

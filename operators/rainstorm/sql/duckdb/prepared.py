@@ -21,7 +21,7 @@ _STATEMENTS_MAX = 2000
 # Longer texts are not kept, because they contain data, such as the numbers of rejected rows.
 _LENGTH_MAX = 1 << 17
 _BEGINNINGS = ('INSERT INTO ', 'SELECT ', 'COPY (', 'CREATE OR REPLACE TEMP TABLE ')
-_CATALOG_CHANGES = ('CREATE TABLE ', 'CREATE OR REPLACE TABLE ', 'DROP TABLE ')
+_CATALOG_CHANGES = ('CREATE TABLE ', 'CREATE OR REPLACE TABLE ', 'DROP TABLE ', 'CREATE INDEX ')
 
 
 class PreparedStatements:

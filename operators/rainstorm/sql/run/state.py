@@ -3,7 +3,7 @@
 1. A step ends with each flush and each checkpoint. An entry has the rows of the steps since the previous one.
 2. Weights must not be added twice, so `restore` skips an entry whose steps it has, and refuses a gap.
 3. Dropping dead rows and merging never change what a store means, so neither is logged.
-4. Stores are only appended to between compactions. A snapshot therefore pins their tables, and copies nothing.
+4. Stores are only appended to between compactions and merges. A snapshot therefore pins their tables, and copies nothing.
 5. The rows of a large flush are logged in parts, one with each entry. Until the last, entries and snapshots describe
    the state as if the flush had not run, and `restore` keeps its rows aside. After a crash it simply runs again.
 
@@ -29,6 +29,7 @@ from ..duckdb.kept_plans import CREATE_SEQUENCES
 from ..duckdb.text import variable
 from ..plan import RESULT, START, Plan
 from . import row_texts
+from .indexes import Indexes
 from .stores import StoredRows
 
 PIECE_BYTES = 4 << 20
@@ -149,6 +150,7 @@ class State:
         database.run(CREATE_SEQUENCES)
         self._database = database
         self.stores = {layout.name: StoredRows(database, layout, plan.needs_order) for layout in plan.stores}
+        self.indexes = Indexes(database, self.stores)
         self.progress = Progress([TableProgress() for _ in plan.inputs])
         self._fingerprint, self._slack = plan.fingerprint, slack
         self._logged_progress = self.progress.copy()
@@ -168,6 +170,7 @@ class State:
             self.stores[store].count += count
             self._added_rows += count
             self._unlogged[store] += count
+            self.indexes.note_added(store, count)
             self.cause(store)
 
     @property
@@ -206,6 +209,8 @@ class State:
                     slack = min(slack, _MERGE_SLACK_ROWS)
                 if not self.is_spent(name, progress):
                     store.compact_if_due(slack, boundaries, values, is_pinned)
+                    if merges:
+                        store.merge_hot_keys(boundaries)
                 elif store.count > self._slack and not is_pinned:
                     store.clear()
 

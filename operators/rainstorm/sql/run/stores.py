@@ -1,15 +1,19 @@
-"""Stores: tables that are only appended to, in which each row has the step that added it."""
+"""Stores: tables that are only appended to, in which each row has the step that added it.
+
+Only the merge of hot keys deletes rows in place. Their ids stay unused, and `count` includes them.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from ..duckdb.background import BackgroundStatement
 from ..duckdb.database import Database
-from ..duckdb.text import bind, commas, literal, parameter, union_all, variable
+from ..duckdb.text import bind, commas, literal, parameter, union_all, variable, with_keys_of
 from ..duckdb.types import parquet_safe, parse_duck
 from ..plan import StoreLayout
+from .hot_keys import HotKeys, listed_keys
 from .row_texts import have_texts, line_of_row, rows_of_lines
 
 # A lookup reads all rows that have been added since a store was sorted: about 7 ms for each million.
@@ -26,6 +30,8 @@ _LOADING_GROWTH = 8
 LOADING_ROWS_MIN = 100_000
 # The first flush merges all rows anyway. Until then, the slack is larger by this factor while memory is ample.
 _LOADING_SLACK = 16
+# A smaller store is compacted so often that no key collects many rows.
+HOT_KEYS_ROWS_MIN = 2000
 _FIXED_SIZE = re.compile(r'(U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL|DATE|TIME)[^[]*')
 
 
@@ -40,6 +46,7 @@ class StoredRows:
         self._database, self._layout = database, layout
         self._order = 'step, h' if layout.merge else 'h, rowid' if keeps_order else 'h'
         self.count = 0
+        self._begin_table()
         self.row_bytes_min = 8 * (len(layout.types) + 3)  # with h, w and step
         self.has_fixed_size = all(map(_FIXED_SIZE.fullmatch, layout.types))
         self.is_transient = layout.dead == 'true'  # each row dies in its flush
@@ -61,6 +68,12 @@ class StoredRows:
         self.has_texts, self._line = have_texts(layout.types), line_of_row(layout.types)
         self._exported = commas('h', exact, 'w', 'step')
 
+    def _begin_table(self) -> None:
+        """Forgets what belonged to the table that has just been replaced."""
+        self.is_indexed = False
+        self._deleted = 0
+        self._hot_keys = HotKeys(self._database, self._layout.name, self.count)
+
     def insert(self, query: str, step: int) -> int:
         rows = f'SELECT *, {variable(step)} FROM ({query})'
         self._last_inserted = self._database.run(f'INSERT INTO {self._layout.name} {rows}')
@@ -70,18 +83,20 @@ class StoredRows:
         self.cancel_compaction()
         self._database.run(self._layout.creation)
         self.count = self._count_after_compaction = self._first_run = 0
+        self._begin_table()
 
     def remove(self, condition: str) -> None:
-        """Deletes rows. The table is made again, because row ids must have no gaps."""
+        """Deletes rows. The table is made again, so that their memory is freed."""
         name = self._layout.name
         if self._database.value(f'SELECT count(*) FROM {name} WHERE {condition}'):
             self.cancel_compaction()
             self.count = self._database.run(f'CREATE OR REPLACE TABLE {name} AS FROM {name} WHERE NOT ({condition})')
             self._count_after_compaction, self._first_run = min(self._count_after_compaction, self.count), 0
+            self._begin_table()
 
     def live_count(self, values: Mapping[str, str]) -> int:
         if not self._layout.dead or not self.count:
-            return self.count
+            return self.count - self._deleted
         return int(
             self._database.value(bind(f'SELECT count(*) FROM {self._layout.name} WHERE {self._is_live}', values))
         )
@@ -158,7 +173,7 @@ class StoredRows:
     def _is_due(self, slack: int, has_flushed: bool) -> bool:
         layout, kept = self._layout, self._count_after_compaction
         unsorted = self.count - kept * self._sorts
-        if layout.is_sorted and self.has_small_changes:
+        if layout.is_sorted and self.has_small_changes and not self.is_indexed:
             if unsorted > max(kept // 8, UNSORTED_ROWS_MIN, slack):
                 return True
         is_useful = layout.merge or (layout.dead and has_flushed) or self._wants_sorting
@@ -205,20 +220,55 @@ class StoredRows:
         self._has_kept_most = 2 * count > self._compacted_rows >= LOADING_ROWS_MIN
         self.count = self._count_after_compaction = count
         self._first_run = self._first_run or count * self._sorts
+        self._begin_table()
 
     def _compacted(self, boundaries: set[int], values: Mapping[str, str]) -> str:
         layout = self._layout
         table, start = f'FROM {layout.name}', self._first_run
         rows = bind(f'{table} WHERE rowid >= {start} AND rowid < {self.count} AND {self._is_live}', values)
         if layout.merge:
-            steps = sorted(boundaries)
-            parts = []
-            for after, until in zip([-1, *steps], steps):
-                part = f'SELECT * EXCLUDE (step) {rows} AND step > {after} AND step <= {until}'
-                parts.append(f'SELECT *, {until}::BIGINT AS step FROM ({bind(layout.merge, {"rows": part})})')
-            rows = f'FROM ({union_all(parts)})'
+            rows = self._merged(rows, boundaries)
         rows += f' ORDER BY {self._order}' * self._sorts
         return union_all([f'{table} WHERE rowid < {start}', rows]) if start else rows
+
+    def _merged(self, rows: str, boundaries: set[int]) -> str:
+        """`rows` is a FROM clause with a WHERE clause."""
+        assert self._layout.merge is not None
+        steps, parts = sorted(boundaries), []
+        for after, until in zip([-1, *steps], steps):
+            part = f'SELECT * EXCLUDE (step) {rows} AND step > {after} AND step <= {until}'
+            parts.append(f'SELECT *, {until}::BIGINT AS step FROM ({bind(self._layout.merge, {"rows": part})})')
+        return f'FROM ({union_all(parts)})'
+
+    def merge_hot_keys(self, boundaries: set[int]) -> None:
+        """Replaces the rows of the keys that `hot_keys.py` finds, and copies no others. Not while it is pinned."""
+        name, database = self._layout.name, self._database
+        if not (self.can_merge and self._layout.is_sorted) or self._compaction or self.count < HOT_KEYS_ROWS_MIN:
+            return
+
+        def merged(keys: Collection[int]) -> str:
+            return self._merged(f'FROM ({with_keys_of(f"FROM {name}", listed_keys(keys))}) WHERE true', boundaries)
+
+        due = self._hot_keys.due(self.count)
+        keys = self._hot_keys.shrinking(due, self._hot_keys.counts(merged(due))) if due else []
+        if not keys:
+            return
+        end = self.count
+        self.count += database.run(f'INSERT INTO {name} {merged(keys)} ORDER BY {self._order}')
+        replaced = f'{name}.h = hot.h AND {name}.rowid < {end}'
+        self._deleted += database.run(f'DELETE FROM {name} USING ({listed_keys(keys)}) AS hot WHERE {replaced}')
+        self._hot_keys.skip_to(self.count)
+
+    @property
+    def can_be_indexed(self) -> bool:
+        """Other stores are soon replaced, and their index with them."""
+        return self._layout.is_sorted and not self.is_indexed and self._compaction is None
+
+    def create_index(self) -> None:
+        """It lasts until the next compaction, which then waits until the store has doubled."""
+        name = self._layout.name
+        self._database.run(f'CREATE INDEX index_of_{name} ON {name} (h)')
+        self.is_indexed = True
 
     def _switch_to_copy(self, statement: BackgroundStatement, count: int) -> bool:
         """The copy replaces the first `count` rows. False if there was not enough memory to make it."""

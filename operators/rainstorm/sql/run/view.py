@@ -148,6 +148,7 @@ class View(ViewInput):
             self._threads, self._has_unlogged_flush = 1, not is_last
             if not is_last:
                 state.compact(follows_flush=True)
+                state.indexes.end_flush()
 
     def take_late_changes(self) -> int:
         """How many changes the flushes since the last call have ignored, because their windows had been emitted."""
@@ -159,7 +160,8 @@ class View(ViewInput):
         may_hang = self._plan.is_whole and ' ASOF ' in statement.query
         with self._database.at_least(2 if may_hang else 1):
             store, step = self._state.stores[statement.store], self._state.progress.step
-            self._added(statement.store, self._growth.insert(store, bind(statement.query, values), step, stored_rows))
+            query = bind(self._state.indexes.query_to_run(statement), values)
+            self._added(statement.store, self._growth.insert(store, query, step, stored_rows))
 
     def _divide_if_large(self, before: Progress, counts: dict[str, int]) -> None:
         """`counts` has the rows of each store before the flush."""

@@ -1,0 +1,137 @@
+"""Gives a large store an index on `h`, once flushes of hundreds of keys have scanned it several times.
+
+A lookup of a few keys skips most of a sorted store. One of a hundred keys finds some in nearly every block, and takes
+10 ms for each million stored rows. With an index it takes about 10 µs for each row that it finds. An index needs up to
+50 bytes a row and cannot spill, so a store gets one only while memory is ample.
+
+DuckDB uses an index only if the scan has no filter on another column. So each lookup moves before the other filters,
+and OFFSET 0 keeps those behind it:
+
+    FROM (FROM T WHERE step <= $flushed) SEMI JOIN new(U) USING (h)
+    FROM (FROM T SEMI JOIN new(U) USING (h) OFFSET 0) WHERE step <= $flushed
+
+Neither the index nor that rewriting changes a result, so they are no part of a plan, and apply to those of any release.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+from functools import lru_cache
+
+from ..duckdb.database import Database
+from ..plan import Statement
+from .stores import StoredRows
+
+# A smaller store is scanned in 5 ms.
+INDEXED_ROWS_MIN = 500_000
+# Building an index takes as long as about 30 scans. A few of them show that more will follow.
+SCANS_BEFORE_INDEXING = 8
+# Up to so many keys, DuckDB's default lets a scan skip the blocks that have none of them.
+_SKIPPING_KEYS_MAX = 50
+# A join passes at most so many keys to an index.
+_INDEXED_KEYS_MAX = 4096
+# Scanning so many rows takes as long as fetching one.
+SCANNED_ROWS_PER_KEY = 1000
+_INDEX_BYTES_PER_ROW = 50
+
+_QUOTED = re.compile(r"""'[^']*'|"[^"]*\"""")
+_PARENTHESIS = re.compile(r'[()]')
+# All or the old rows of a store, as `Store` and the rules write them, before a join on `h`.
+_JOINED_ROWS = re.compile(
+    r'FROM \((?:SELECT \* EXCLUDE \(step\) |SELECT \*, step <= \0flushed\0 AS is_old )?'
+    r'FROM (?P<store>(?:store|earlier)\d+)(?: WHERE step <= \0flushed\0)?\)'
+    r'(?P<join> SEMI JOIN| AS [lr]\([\w, ]+\) JOIN) (?=\()'
+)
+_USING_HASH = re.compile(r' USING \(h\)')
+_ON_HASH = re.compile(r' AS [lr]\([\w, ]+\) ON left_h = right_h AND ')
+
+
+@dataclass(frozen=True)
+class _Lookup:
+    """Positions in a statement: of the store's name, and of the subquery that has the keys, with its parentheses."""
+
+    store: str
+    name: slice
+    keys: slice
+    # A semi join has no other effect, so it can move whole. This is where it begins and ends.
+    semi_join: slice | None
+
+
+class Indexes:
+    def __init__(self, database: Database, stores: Mapping[str, StoredRows]) -> None:
+        self._database, self._stores = database, stores
+        self._new_rows: Counter[str] = Counter()  # since the last flush, by store
+        self._scans: Counter[str] = Counter()  # that an index would have saved, by store
+
+    def note_added(self, store: str, count: int) -> None:
+        self._new_rows[store] += count
+
+    def query_to_run(self, statement: Statement) -> str:
+        """The query of a statement that is due, in the form that uses the present indexes."""
+        keys = sum(self._new_rows[cause] for cause in statement.causes)
+        if keys > _INDEXED_KEYS_MAX:
+            return statement.query
+        indexed = set()
+        for lookup in _lookups(statement.query):
+            store = self._stores[lookup.store]
+            if store.is_indexed:
+                indexed.add(lookup.store)
+            elif store.count >= max(INDEXED_ROWS_MIN, keys * SCANNED_ROWS_PER_KEY) and keys > _SKIPPING_KEYS_MAX:
+                self._scans[lookup.store] += 1
+        return with_lookups_first(statement.query, frozenset(indexed)) if indexed else statement.query
+
+    def end_flush(self) -> None:
+        """Builds at most one index, because the query waits for it."""
+        self._new_rows.clear()
+        for name, scans in self._scans.most_common():
+            store = self._stores[name]
+            if scans < SCANS_BEFORE_INDEXING or not store.can_be_indexed:
+                continue
+            del self._scans[name]
+            if self._database.has_ample_memory_beside(store.count * _INDEX_BYTES_PER_ROW):
+                self._database.run(f'SET dynamic_or_filter_threshold = {_INDEXED_KEYS_MAX}')
+                store.create_index()
+                return
+
+
+@lru_cache(maxsize=4096)
+def with_lookups_first(query: str, stores: Collection[str]) -> str:
+    lookup = next((found for found in _lookups(query) if found.store in stores), None)
+    if lookup is None:
+        return query
+    keys = with_lookups_first(query[lookup.keys], stores)
+    found = f'(FROM {lookup.store} SEMI JOIN (SELECT h FROM {keys}) USING (h) OFFSET 0)'
+    if lookup.semi_join:
+        kept, rest = query[lookup.name.stop : lookup.semi_join.start], query[lookup.semi_join.stop :]
+    else:
+        kept, rest = '', query[lookup.name.stop :]
+    return query[: lookup.name.start] + found + kept + with_lookups_first(rest, stores)
+
+
+@lru_cache(maxsize=4096)
+def _lookups(query: str) -> tuple[_Lookup, ...]:
+    # A user's string is then never taken for a part of the statement.
+    masked = _QUOTED.sub(lambda quoted: '?' * len(quoted[0]), query)
+    return tuple(_find_lookups(masked))
+
+
+def _find_lookups(query: str) -> Iterator[_Lookup]:
+    for rows in _JOINED_ROWS.finditer(query):
+        name, keys = slice(*rows.span('store')), slice(rows.end(), _end_of_parentheses(query, rows.end()))
+        if rows['join'] != ' SEMI JOIN':
+            if _ON_HASH.match(query, keys.stop):
+                yield _Lookup(rows['store'], name, keys, None)
+        elif using := _USING_HASH.match(query, keys.stop):
+            yield _Lookup(rows['store'], name, keys, slice(rows.start('join'), using.end()))
+
+
+def _end_of_parentheses(query: str, start: int) -> int:
+    depth = 0
+    for parenthesis in _PARENTHESIS.finditer(query, start):
+        depth += 1 if parenthesis[0] == '(' else -1
+        if depth == 0:
+            return parenthesis.end()
+    raise AssertionError('a generated statement has an open parenthesis')
