@@ -71,7 +71,7 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
             stored = Binding.decode(head['stored'][name]) if name in head['stored'] else None
             sinks, keeps_rows = head.get('sinks', {}), stored is not None and stored.keeps_rows
             node.result_readers = ResultReaders(graph, node, sinks, keeps_rows)
-            node.stored_edition = stored.plan.edition if stored and stored.plan else None
+            node.stored_edition = stored.stored_edition if stored else None
             if stored and _has_tables(node, stored):
                 schemas, fresh = [replace(one) for one in stored.schemas], []
                 keep_sink_types(graph, node, schemas)
@@ -103,6 +103,8 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 continue
             lateness = {table.name: table.clock.late for table in node.tables if table.clock and table.has_own_clock}
             bindings[node] = Binding(schemas, _compile(node, schemas, fresh), node.untyped_digest, lateness=lateness)
+            if stored:
+                bindings[node].edition = stored.stored_edition
             if bindings[node].plan is None and not keeps_rows:
                 bindings[node].sinks = sinks
             _check_clock(graph, node, bindings[node], head['sources'])

@@ -8,7 +8,7 @@ from base64 import b64decode, b64encode
 from dataclasses import dataclass, field, replace
 
 from ...graph.query import ROWS
-from ...sql.api import FIRST_EDITION, Handover, Plan
+from ...sql.api import FIRST_EDITION, LATEST_EDITION, Handover, Plan
 from .result_form import has_final_rows
 from .schema import NUMBER_TYPES, Choice, Schema
 
@@ -63,6 +63,8 @@ class Binding:
         revision: How often the query has been edited while it ran. The job's binding then has an `origin`.
         handover: While earlier revisions finish their windows. `plan` is then the one that it has combined.
         lateness: In microseconds, for the tables with a clock of their own. It only serves to describe an edit.
+        edition: That of the rules for a plan that is compiled later. A job of an earlier release may still run on that
+            release's nodes, so it keeps the first.
     """
 
     schemas: list[Schema]
@@ -74,6 +76,11 @@ class Binding:
     origin: Origin | None = None
     handover: Handover | None = None
     lateness: Mapping[str, int] = field(default_factory=dict)
+    edition: int = LATEST_EDITION
+
+    @property
+    def stored_edition(self) -> int:
+        return self.plan.edition if self.plan else self.edition
 
     @property
     def keeps_rows(self) -> bool:
@@ -108,12 +115,13 @@ class Binding:
             later.update((name, one) for name, one in members.items() if one is not getattr(Schema, name))
         copied = [one.pop('copied') for one in schemas]
         data = {**vars(self), 'schemas': schemas, 'plan': self.plan and self.plan.to_json(), 'guesses': guesses}
-        if self.plan and self.plan.edition:  # nor in a plan
-            data['edition'] = data['plan'].pop('edition')
+        data['edition'] = self.stored_edition
+        if self.plan:  # nor in a plan
+            data['plan'].pop('edition', None)
         if self.sinks is None:
             del data['sinks']
         data.update(origin=self.origin and vars(self.origin), handover=self.handover and self.handover.to_json())
-        for name in ('revision', 'origin', 'handover', 'lateness'):  # these are stored only if they are set
+        for name in ('revision', 'origin', 'handover', 'lateness', 'edition'):  # these are stored only if they are set
             if not data[name]:
                 del data[name]
         if any(copied):
@@ -139,7 +147,8 @@ class Binding:
             others['origin'] = Origin(**data['origin'])
         if 'handover' in data:
             others['handover'] = Handover.from_json(data['handover'])
-        plan = data['plan'] and Plan.from_json({**data['plan'], 'edition': data.get('edition', FIRST_EDITION)})
+        others['edition'] = data.get('edition', FIRST_EDITION)
+        plan = data['plan'] and Plan.from_json({**data['plan'], 'edition': others['edition']})
         if plan and 'guesses' not in data:
             _distrust_numbers(schemas, plan)
         return Binding(schemas, plan, **others)

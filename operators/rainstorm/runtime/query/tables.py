@@ -104,7 +104,7 @@ class QueryTables(StatefulOperator):
         with refusing():
             binding = Binding.decode(stored['binding']) if stored else Binding(self._open_schemas(), sinks={})
             node.result_readers = ResultReaders(context.graph, node, binding.sinks or {}, binding.keeps_rows)
-            node.stored_edition = binding.plan.edition if binding.plan else None
+            node.stored_edition = binding.stored_edition if stored else None
             is_edited = not stored or stored['digest'] != node.digest
             self._has_new_types = is_edited and binding.untyped == node.untyped_digest
             if is_edited and not self._has_new_types:
