@@ -13,6 +13,7 @@ from rainstorm.sql.api import FIRST_EDITION
 from rainstorm.sql.compile import tiers
 from sql_model.cost_trial import LARGE, CostTrial
 from sql_model.queries import random_ranked_query
+from sql_model.trial import Trial
 
 SEEDS = os.environ.get('SQL_SEEDS')
 TOP = 'SELECT id, v FROM a ORDER BY v DESC LIMIT 10'
@@ -63,6 +64,50 @@ class LevelCost(unittest.TestCase):
             return appending(size, number) if number < appended // 100 else deleting_leaders(9)(size + appended, 0)
 
         self.assertLess(trial.rows_read(100, then_deleting, appended // 100 + 1, counted=1), appended)
+
+
+@long
+class OtherRules(unittest.TestCase):
+    LEVEL = (
+        'SELECT k, count_if(v > 2), count_if(DISTINCT v > 2) FILTER (id > 3) FROM a GROUP BY k',
+        'SELECT k FROM a EXCEPT SELECT k FROM b',
+        'SELECT k FROM a INTERSECT SELECT k FROM b',
+        'SELECT DISTINCT k FROM a',
+        'SELECT k, id % 2, grouping(id % 2, k), count(*), max(v) FROM a GROUP BY ROLLUP (k, id % 2)',
+        'SELECT k, sum(v), count(DISTINCT v) FROM a GROUP BY GROUPING SETS ((k), (), (k))',
+        'SELECT id FROM a WHERE (id, id) NOT IN (SELECT id, id FROM b)',
+    )
+    GROWING = (
+        'SELECT k, median(v) FROM a GROUP BY k',
+        'SELECT k, stddev(v) FROM a GROUP BY k',
+        'SELECT k, median(v) FROM a GROUP BY ROLLUP (k)',
+        'SELECT k FROM a EXCEPT ALL SELECT k FROM b',
+        'SELECT id FROM a WHERE (k, v) NOT IN (SELECT k, v FROM b)',
+        'SELECT id, sum(v) OVER (PARTITION BY k) FROM a',
+        "FROM session(a, ts, '1m', key := k)",
+        'FROM a ORDER BY v OFFSET 5',
+    )
+
+    def test_they_are_level_and_give_the_batch_answer(self):
+        for seed, sql in enumerate(self.LEVEL):
+            for mode in ('changing', 'appending')[: 1 + (seed in (1, 4))]:
+                with self.subTest(sql=sql, mode=mode):
+                    trial = CostTrial(sql, mode)
+                    self.assertFalse(trial.declares_growth)
+                    trial.run()
+                    Trial(sql, [mode, 'changing'], seed).run()
+
+    def test_the_plan_names_the_others(self):
+        for sql in self.GROWING:
+            self.assertTrue(CostTrial(sql).declares_growth, sql)
+
+    def test_a_scalar_subquery_whose_value_stays_reads_no_other_row(self):
+        def change(_size, number):
+            return 'a', [{'id': 500 + number, 'k': 1, 'v': -number}]
+
+        for value in ('max(k) FROM a', 'round(avg(k)) FROM a', 'max(k) FROM a b WHERE b.k = a.k'):
+            with self.subTest(value):
+                CostTrial(f'SELECT id FROM a WHERE v > (SELECT {value})').run(change)
 
 
 class PlantedBugs(unittest.TestCase):

@@ -107,7 +107,7 @@ class HotKeys(unittest.TestCase):
 
 class Results(unittest.TestCase):
     @mock.patch.multiple(state, MERGE_STEPS=1)
-    @mock.patch.multiple(stores, HOT_KEYS_ROWS_MIN=0)
+    @mock.patch.multiple(stores, HOT_KEYS_ROWS_MIN=0, BACKGROUND_ROWS_MIN=0)
     @mock.patch.multiple(hot_keys, HOT_ROWS_MIN=1)
     @mock.patch.multiple(indexes, INDEXED_ROWS_MIN=0, SCANS_BEFORE_INDEXING=1, _SKIPPING_KEYS_MAX=0)
     @mock.patch.multiple(indexes, SCANNED_ROWS_PER_KEY=0)

@@ -9,18 +9,21 @@ from dataclasses import replace
 from ..duckdb.syntax import Tree, column, columns_in, function_name, substituted
 from ..duckdb.text import as_columns, columns, commas, parameter
 from ..duckdb.types import variants_of
+from ..plan import LEVEL_COST
 from .builder import Builder, Reading, Recomputation
 from .distinct_values import with_distinct_values
 from .extremes import Extremes, is_extreme, side_by_side
 from .panes import panes_of
-from .partials import Partials, is_additive, operand_of
+from .partials import Partials, is_additive, operand_of, with_sum_for_count_if
 from .picks import pick_of
 from .relation import Relation, Step, Term, smallest_keys
-from .rules import distinct
+from .rules import concatenate, distinct
 from .session_partials import session_partials
 from .sessions import with_session_rows
 from .tiers import RULE
 
+# Each grouping set has statements of its own, which a small flush pays for.
+GROUPING_SETS_MAX = 16
 # Sums of these types do not depend on the order, and equal values look the same, unlike 0.0 and -0.0.
 _EXACT = re.compile(r'U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|DECIMAL\(.*\)|BOOLEAN|VARCHAR|UUID|DATE|TIMESTAMP[A-Z_ ]*')
 
@@ -33,12 +36,18 @@ def aggregate(
     is_plain = len(sets) <= 1 and sorted(sets[0] if sets else everything) == everything
     grouped = builder.project(relation, groups)
     labels = [*grouped.labels, *(builder.label(relation, call) for call in calls)]
+    if builder.edition >= LEVEL_COST and not relation.is_static:
+        calls = [with_sum_for_count_if(builder.syntax, call) for call in calls]
     output = _from_sessions(builder, relation, groups, calls, labels) if is_plain else None
     if output is None:
         relation = with_session_rows(builder, relation)
         if is_plain and groups and not calls:
             return distinct(builder, builder.project(relation, groups))
-        output = _from_partials(builder, relation, groups, calls, labels) if is_plain else None
+        if is_plain:
+            output = _from_partials(builder, relation, groups, calls, labels)
+        elif len(sets) <= GROUPING_SETS_MAX and builder.may_level(grouped, everything):
+            relation = builder.shared(relation)
+            output = _set_by_set(builder, relation, groups, sets, calls, labels)
     if output is None:
         output = _from_rows(builder, relation, groups, sets or [everything], calls, labels)
     if is_plain:
@@ -62,6 +71,47 @@ def _grouping_set_keys(
         ):
             return ()
     return (frozenset([*range(len(groups)), *flags]),)
+
+
+def _set_by_set(
+    builder: Builder,
+    relation: Relation,
+    groups: list[Tree],
+    sets: list[list[int]],
+    calls: list[Tree],
+    labels: list[str],
+) -> Relation | None:
+    """ROLLUP, CUBE and GROUPING SETS as a UNION ALL of plain aggregates. None if a call has no partial results.
+
+    `SELECT k, sum(v), grouping(k) FROM t GROUP BY ROLLUP (k)` is compiled as:
+
+        SELECT k, sum(v), 0 FROM t GROUP BY k UNION ALL SELECT NULL, sum(v), 1 FROM t
+    """
+    texts = [builder.syntax.text(group) for group in groups]
+    types = builder.expression_types(relation, texts)
+    aggregates = [call for call in calls if call['type'] != 'GROUPING_FUNCTION']
+    if not aggregates:
+        return None
+    call_labels = [label for label, call in zip(labels[len(groups) :], calls) if call in aggregates]
+    parts = []
+    for grouping_set in sets:
+        kept = sorted(set(grouping_set))
+        own_labels = [*(labels[position] for position in kept), *call_labels]
+        part = _from_partials(builder, relation, [groups[position] for position in kept], aggregates, own_labels)
+        if part is None:  # that depends only on the calls, so it is the first set
+            return None
+        selected = []
+        for position, kind in enumerate(types):
+            selected.append(f'c{kept.index(position)}' if position in kept else f'NULL::{kind}')
+        for call in calls:
+            if call in aggregates:
+                selected.append(f'c{len(kept) + aggregates.index(call)}')
+            else:
+                positions = [texts.index(builder.syntax.text(child)) for child in call['children']]
+                bits = ''.join('0' if position in kept else '1' for position in positions)
+                selected.append(f'{int(bits, 2)}::BIGINT')
+        parts.append(part.then(Step(tuple(selected)), labels))
+    return concatenate(parts)
 
 
 def _from_rows(

@@ -328,7 +328,8 @@ class JoinRule:
         rule = 'emits each left row once, when the watermark has passed it'
         rule += ', and drops old versions' * bool(versions)
         is_bounded = theirs.limits or (versions and not self.equalities)
-        self._describe(rule, 'bounded' if is_bounded else 'unbounded', is_orderless=bool(versions))
+        grows = '' if is_bounded or versions else self._growth()
+        self._describe(rule, 'bounded' if is_bounded else 'unbounded', is_orderless=bool(versions), grows=grows)
         left = self.builder.store(spec.left, self.left_key, dead=ours.dead)
         if versions:
             right = versions.stored(self.builder, self.right_key, theirs.dead)

@@ -118,7 +118,8 @@ class _LookupRule(JoinRule):
         is_by_commit = commits.are_shared(spec.left, spec.right)
         when = 'at its commit' if is_by_commit else 'then'
         key = [builder.label(spec.left, one.left) for one in self.equalities]
-        builder.describe('lookup join', f'joins each new row once, with the table as it is {when}', key, 'bounded')
+        rule = f'joins each new row once, with the table as it is {when}'
+        builder.describe('lookup join', rule, key, 'bounded', '' if self.is_right_unique else self._growth())
         stream = spec.left if database is None else commits.appended(spec.left)
         left, right = builder.store(stream, self.left_key, dead='true'), builder.store(spec.right, self.right_key)
         # The commit of a row passes through the join in the place of its weight.

@@ -126,6 +126,15 @@ def operand_of(syntax: Syntax, call: Tree) -> tuple[str, ...]:
     return (f'CASE WHEN {syntax.text(call["filter"])} THEN {value} END' if call['filter'] else value,)
 
 
+def with_sum_for_count_if(syntax: Syntax, call: Tree) -> Tree:
+    """DuckDB's count_if(x) is a sum: it is null if no row has a value."""
+    if function_name(call) not in ('count_if', 'countif') or call['export_state']:
+        return call
+    (condition,) = arguments(call)
+    total = syntax.parse(f'SELECT sum(CAST(CAST({syntax.text(condition)} AS BOOLEAN) AS INTEGER))')['select_list'][0]
+    return {**total, 'filter': call['filter'], 'distinct': call['distinct']}
+
+
 def _has_total(kind: str) -> bool:
     return kind in INTEGERS or kind in _FLOATS or kind.startswith('DECIMAL')
 

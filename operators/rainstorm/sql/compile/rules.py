@@ -152,8 +152,21 @@ def set_operation(builder: Builder, kind: str, keeps_duplicates: bool, inputs: S
         only_adds=first.append_only and others_only_add,
         is_orderless=True,
     )
+    if builder.edition >= LEVEL_COST and not all(side.is_static for side in inputs):
+        operator = _counting_copies(builder, operator, inputs, keeps_duplicates)
     keys = first.keys or (() if keeps_duplicates else (frozenset(range(first.width)),))
     return replace(builder.recompute(operator, *inputs), keys=keys, not_null=first.not_null)
+
+
+def _counting_copies(
+    builder: Builder, operator: Recomputation, inputs: Sequence[Relation], keeps_duplicates: bool
+) -> Recomputation:
+    """Without ALL, only the presence of a row matters, so each side keeps a count, as for DISTINCT."""
+    if keeps_duplicates:
+        return replace(operator, grows='' if all(side.keys for side in inputs) else 'the copies of its row')
+    changing = next((side for side in inputs if not side.append_only), inputs[0])
+    counting = distinct_operator(builder, changing)
+    return replace(operator, merge=counting.merge, rule=counting.rule, grows='')
 
 
 def window(builder: Builder, relation: Relation, calls: list[Tree], condition: Tree | None) -> Relation:
