@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 
@@ -98,7 +98,7 @@ class Indexes:
 
 
 @lru_cache(maxsize=4096)
-def with_lookups_first(query: str, stores: Collection[str]) -> str:
+def with_lookups_first(query: str, stores: frozenset[str]) -> str:
     lookup = next((found for found in _lookups(query) if found.store in stores), None)
     if lookup is None:
         return query

@@ -3,7 +3,7 @@
 1. A step ends with each flush and each checkpoint. An entry has the rows of the steps since the previous one.
 2. Weights must not be added twice, so `restore` skips an entry whose steps it has, and refuses a gap.
 3. Dropping dead rows and merging never change what a store means, so neither is logged.
-4. Stores are only appended to between compactions and merges. A snapshot therefore pins their tables, and copies nothing.
+4. Stores are only appended to between compactions and merges. So a snapshot pins their tables, and copies nothing.
 5. The rows of a large flush are logged in parts, one with each entry. Until the last, entries and snapshots describe
    the state as if the flush had not run, and `restore` keeps its rows aside. After a crash it simply runs again.
 
