@@ -112,7 +112,9 @@ class FewRows(unittest.TestCase):
     def test_a_steady_change_runs_four_prepared_statements(self):
         with closing(View(compile_query('SELECT id, sum(n) FROM t GROUP BY 1', NUMBERS), memory_limit=1 << 30)) as view:
             library = view._database._library
-            for number in range(7):
+            # The limit on growth rises with each flush, but only by a little.
+            view.absorb('t', b''.join(b'{"id": %d, "n": 1}\n' % key for key in range(2, 970)), JSON_LINES)
+            for number in range(8):
                 with (
                     mock.patch.object(library, 'duckdb_query', wraps=library.duckdb_query) as parse,
                     mock.patch.object(library, 'duckdb_execute_prepared', wraps=library.duckdb_execute_prepared) as run,
@@ -122,9 +124,8 @@ class FewRows(unittest.TestCase):
                     list(view.results('changes'))
                     view.checkpoint()
             parsed = [call.args[1].partition(b'(')[0] for call in parse.call_args_list]
-            self.assertEqual(parsed[::2], [b'SELECT setval'] * 3)
-            self.assertEqual(sorted(parsed[1::2]), [b'EXECUTE kept0', b'EXECUTE kept1', b'EXECUTE kept2'])
-            self.assertEqual(run.call_count, 1)
+            self.assertEqual(parsed, [b'SELECT setval'] * 4)
+            self.assertEqual(run.call_count, 4)
 
 
 if __name__ == '__main__':

@@ -55,6 +55,15 @@ class Statements(unittest.TestCase):
         counts = [self.count(f'2 * step < {variable(limit)}') for limit in (4, 4, 10, 10)]
         self.assertEqual(counts, [(2, 1), (2, 1), (5, 3), (5, 3)])
 
+    def test_one_plan_inserts_rows_with_the_step_of_each_run(self):
+        self.database.run('CREATE TABLE copies (planned_at BIGINT, step BIGINT)')
+        for run, step in enumerate((7, 9, 8), 1):
+            self.database.run(f"SET TimeZone = 'Etc/GMT-{run}'")
+            with self.database.keeping_plans(0):
+                rows = f'SELECT {PLANNED_AT} FROM t WHERE step > {variable(8)}'
+                self.database.run(f'INSERT INTO copies SELECT *, {variable(step)} FROM ({rows})')
+        self.assertEqual(self.database.rows('FROM copies'), [(1, 7), (1, 9), (1, 8)])
+
     def test_a_table_that_another_connection_replaces_is_not_read(self):
         self.between(1, 9)
         other = self.database.connect()

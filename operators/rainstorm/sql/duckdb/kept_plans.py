@@ -10,6 +10,8 @@ the plan. It does not do so for one that was prepared under EXPLAIN ANALYZE.
 4. A plan keeps the hash tables of its last run, so it is dropped after much work. Planning is cheap beside that.
 5. Some physical operators, such as the as-of join, use up parts of their plan when they run, and a second run would
    invalidate the database. So a plan is kept only if it consists of `REUSABLE_OPERATORS`, each of which has a test.
+6. Parsing EXECUTE and evaluating its arguments would take as long as a simple plan. So it has no arguments and is
+   prepared itself, and an insertion reads the step of its rows from a sequence too.
 """
 
 from __future__ import annotations
@@ -30,12 +32,15 @@ RUNS_BEFORE_KEEPING = 3
 LIGHT_SECONDS_MAX = 0.03
 _STATEMENTS_MAX = 500
 # A statement may have so many different bounds.
-_SEQUENCES = 2
+_BOUND_SEQUENCES = ('bound0', 'bound1')
+_STEP_SEQUENCE = 'inserted_step'
 # A database needs these first. They are not temporary, because that catalog changes with each staged batch (2).
-CREATE_SEQUENCES = ';'.join(f'CREATE SEQUENCE IF NOT EXISTS bound{number} MINVALUE -1' for number in range(_SEQUENCES))
+CREATE_SEQUENCES = ';'.join(
+    f'CREATE SEQUENCE IF NOT EXISTS {name} MINVALUE -1' for name in (*_BOUND_SEQUENCES, _STEP_SEQUENCE)
+)
 # The text before a variable shows its role. Any other variable is a constant of the plan.
 _BOUND = re.compile(r'(?<=[ (])step (>|<=) \($')
-_PARAMETER_PREFIXES = ('SELECT *, (', ' LIMIT (')
+_INSERTED_STEP = re.compile(r'INSERT INTO \w+ SELECT \*, \(')
 _AFTER_VARIABLE = ')::BIGINT'
 REUSABLE_OPERATORS = frozenset(
     {
@@ -73,7 +78,7 @@ class _Values:
     """The variables of one run."""
 
     bounds: list[int] = field(default_factory=list)  # each value once; its position is that of its sequence
-    parameters: list[int] = field(default_factory=list)
+    step: int | None = None  # of the rows that it inserts
     # What a plan depends on: the other variables, and the sequence of each bound.
     constants: list[int] = field(default_factory=list)
 
@@ -83,13 +88,10 @@ class _Statement:
         self.name, self._texts = name, texts
         self._comparisons = [_BOUND.search(text[-12:]) for text in texts[:-1]]
         self.planned: _Values | None = None
+        self.execution = c_void_p()  # the prepared EXECUTE of that plan (6)
         self.constants: list[int] = []  # of the latest runs
         self.runs = 0  # with those constants
         self.is_reusable = True  # until its plan shows otherwise (5)
-
-    def execution(self, values: _Values) -> str:
-        arguments = ', '.join(f'{value}::BIGINT' for value in values.parameters)
-        return f'EXECUTE {self.name}({arguments})' if arguments else f'EXECUTE {self.name}'
 
     def sort(self, variables: list[int]) -> _Values:
         values = _Values()
@@ -98,8 +100,8 @@ class _Statement:
                 if value not in values.bounds:
                     values.bounds.append(value)
                 values.constants.append(values.bounds.index(value))
-            elif text.endswith(_PARAMETER_PREFIXES):
-                values.parameters.append(value)
+            elif _INSERTED_STEP.fullmatch(text):
+                values.step = value
             else:
                 values.constants.append(value)
         return values
@@ -110,22 +112,21 @@ class _Statement:
         return all(now >= planned for now, planned in zip(values.bounds, self.planned.bounds))
 
     def sql(self, variables: list[int], bounds: list[int]) -> str:
-        sql, parameters = self._texts[0], 0
+        sql = self._texts[0]
         for comparison, value, following in zip(self._comparisons, variables, self._texts[1:]):
             if comparison:
-                condition = _bounded(comparison[1], value, bounds.index(value))
+                condition = _bounded(comparison[1], value, _BOUND_SEQUENCES[bounds.index(value)])
                 sql = sql.removesuffix(comparison[0]) + condition + following.removeprefix(_AFTER_VARIABLE)
-            elif sql.endswith(_PARAMETER_PREFIXES):
-                parameters += 1
-                sql += f'${parameters}{following}'
+            elif _INSERTED_STEP.fullmatch(sql):
+                sql += f"currval('{_STEP_SEQUENCE}'){following}"
             else:
                 sql += f'{value}{following}'
         return sql
 
 
-def _bounded(operator: str, least: int, sequence: int) -> str:
+def _bounded(operator: str, least: int, sequence: str) -> str:
     """Equals `step OPERATOR bound` for each bound from `least` on (3). Only newer rows read the sequence."""
-    exact = f"step {operator} currval('bound{sequence}')"
+    exact = f"step {operator} currval('{sequence}')"
     if operator == '>':
         return f'(step > {least} AND {exact})'
     return f'CASE WHEN step <= {least} THEN true ELSE {exact} END'
@@ -143,12 +144,15 @@ def operators_of(explanation: str) -> set[str]:
 
 
 class KeptPlans:
-    """Those of a database's first connection. Do not use them within a transaction, which a failure would abort."""
+    """Those of a database's first connection. Do not use them within a transaction, which a failure would abort.
+
+    Call `drop_all` before closing the connection.
+    """
 
     def __init__(self, connection: c_void_p) -> None:
         self._library, self._connection = load_library(), connection
         self._statements: dict[tuple[str, ...], _Statement] = {}
-        self._bounds: list[int | None] = [None] * _SEQUENCES
+        self._sequences: dict[str, int] = {}  # their present values
 
     def run(self, sql: str, result: Result) -> bool | None:
         """Fills `result`, and returns whether the statement has failed. None if the caller must run it instead."""
@@ -160,11 +164,10 @@ class KeptPlans:
         values = statement.sort(variables)
         if not (statement.fits(values) or self._plan_if_due(statement, variables, values)):
             return None
-        if not self._set_bounds(values.bounds):
+        if not self._set_sequences(values):
             return None
-        execution = statement.execution(values)
         began = thread_time()
-        has_failed = bool(self._library.duckdb_query(self._connection, execution.encode(), byref(result)))
+        has_failed = bool(self._library.duckdb_execute_prepared(statement.execution, byref(result)))
         if has_failed or thread_time() - began > LIGHT_SECONDS_MAX:
             self._drop(statement)
             statement.runs = 0
@@ -182,26 +185,33 @@ class KeptPlans:
         if statement.constants != values.constants:
             statement.constants, statement.runs = values.constants, 0
         statement.runs += 1
-        if not statement.is_reusable or statement.runs <= RUNS_BEFORE_KEEPING or len(values.bounds) > _SEQUENCES:
+        has_many_bounds = len(values.bounds) > len(_BOUND_SEQUENCES)
+        if not statement.is_reusable or statement.runs <= RUNS_BEFORE_KEEPING or has_many_bounds:
             return False
         self._drop(statement)
         if not self._succeeds(f'EXPLAIN ANALYZE PREPARE {statement.name} AS {statement.sql(variables, values.bounds)}'):
             statement.runs = 0  # if the statement is at fault, its usual route reports that
             return False
         statement.planned = values
-        operators = operators_of(self._explain(statement.execution(values)))
+        execution = f'EXECUTE {statement.name}'
+        operators = operators_of(self._explain(execution))
         statement.is_reusable = bool(operators) and operators <= REUSABLE_OPERATORS
+        if statement.is_reusable:
+            has_failed = self._library.duckdb_prepare(self._connection, execution.encode(), byref(statement.execution))
+            statement.is_reusable = not has_failed
         if not statement.is_reusable:
             self._drop(statement)
         return statement.is_reusable
 
-    def _set_bounds(self, bounds: list[int]) -> bool:
-        for number, bound in enumerate(bounds):
-            if self._bounds[number] != bound:
-                self._bounds[number] = None
-                if not self._succeeds(f"SELECT setval('bound{number}', {bound})"):
-                    return False
-                self._bounds[number] = bound
+    def _set_sequences(self, values: _Values) -> bool:
+        wanted = dict(zip(_BOUND_SEQUENCES, values.bounds))
+        if values.step is not None:
+            wanted[_STEP_SEQUENCE] = values.step
+        for name, value in wanted.items():
+            known = self._sequences.pop(name, None)
+            if known != value and not self._succeeds(f"SELECT setval('{name}', {value})"):
+                return False
+            self._sequences[name] = value
         return True
 
     def drop_all(self) -> None:
@@ -212,6 +222,7 @@ class KeptPlans:
     def _drop(self, statement: _Statement) -> None:
         if statement.planned is not None:
             statement.planned = None
+            self._library.duckdb_destroy_prepare(byref(statement.execution))
             self._succeeds(f'DEALLOCATE {statement.name}')  # otherwise the next plan of that name replaces it
 
     def _explain(self, sql: str) -> str:

@@ -102,3 +102,4 @@ class PreparedStatements:
         self._planned.clear()
         self._runs.clear()
         self._due.clear()
+        self.kept.drop_all()

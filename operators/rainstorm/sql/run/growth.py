@@ -14,6 +14,13 @@ from .stores import StoredRows
 
 # Beyond the memory limit, a statement may add so many rows for each that was stored before its flush.
 GROWTH_MAX = 100
+# A kept plan has its LIMIT as a constant, so that is rounded to so many bits.
+_LIMIT_BITS = 4
+
+
+def _rounded_up(count: int) -> int:
+    unit = 1 << max(0, count.bit_length() - _LIMIT_BITS)
+    return (count + unit - 1) // unit * unit
 
 
 class GrowthLimit:
@@ -29,7 +36,7 @@ class GrowthLimit:
         if memory is None or (self._database.threads > 1 and not self._has_product):
             return store.insert(query, step)
         most = max(memory // store.row_bytes_min, GROWTH_MAX * stored_rows)
-        limited = f'FROM ({query}) LIMIT {variable(most + 1)}'
+        limited = f'FROM ({query}) LIMIT {variable(_rounded_up(most + 1))}'
         # Counting pairs of rows takes no memory, and little time beside writing them.
         is_counted = self._is_product and stored_rows**2 > most
         count: int = self._database.value(f'SELECT count(*) FROM ({limited})') if is_counted else 0

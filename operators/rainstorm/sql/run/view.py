@@ -29,7 +29,7 @@ from .view_input import ViewInput
 SLACK_ROWS = 20_000
 # A flush that adds more than twice as much is logged and handed out in parts of about this size.
 PART_BYTES = 16 << 20
-# Fewer rows are not worth measuring.
+# Fewer rows in each store are not worth measuring, which takes a statement for each.
 MEASURED_ROWS_MIN = 64
 
 
@@ -166,7 +166,7 @@ class View(ViewInput):
     def _divide_if_large(self, before: Progress, counts: dict[str, int]) -> None:
         """`counts` has the rows of each store before the flush."""
         state, progress = self._state, self._state.progress
-        if sum(added_rows(state, counts).values()) + progress.unreleased < MEASURED_ROWS_MIN:
+        if max([progress.unreleased, *added_rows(state, counts).values()]) < MEASURED_ROWS_MIN:
             return
         label_bytes = sum(map(len, self._plan.columns)) if self._has_results else None
         if rows := divided(state, counts, label_bytes, PART_BYTES):
