@@ -2,6 +2,7 @@
 import type { Fault } from '../core/index.ts';
 import { type Attempt, type JobPlan, stageOf } from '../job/index.ts';
 import type { TaskCounts } from './counts.ts';
+import type { IdleReports } from './idle-reports.ts';
 import type { Task, TaskState } from './tasks/task-context.ts';
 import type { TaskDiagnostics } from './tasks/task-diagnostics.ts';
 import type { TupleRates } from './tuple-rates.ts';
@@ -15,6 +16,7 @@ export interface Running {
   /** The external system that it waits for. A report carries it as the fault of a task that has not failed. */
   outage: Fault | null;
   reportDue: boolean;
+  readonly idleReports: IdleReports;
   readonly rates: TupleRates;
   /** The counts already added to this node's totals; null before the attempt runs. */
   totalled: TaskCounts | null;

@@ -63,6 +63,8 @@ import { ChannelHub, type Consumer, isChannelMessage } from './channels/channel-
 import type { ChannelPort } from './channels/output-port.ts';
 import { Peers } from './channels/peers.ts';
 import { Routes } from './channels/routes.ts';
+import type { TaskCounts } from './counts.ts';
+import { IdleReports } from './idle-reports.ts';
 import { hasEnded, keyOf, placeOf, type Running } from './running.ts';
 import { SourceTask } from './sources/source-task.ts';
 import { type StageGauges, sumGauges } from './task-gauges.ts';
@@ -302,6 +304,7 @@ export class Worker {
       noted: null,
       outage: null,
       reportDue: false,
+      idleReports: new IdleReports(),
       rates: new TupleRates(this.#options.clock.now()),
       totalled: null,
     };
@@ -442,7 +445,7 @@ export class Worker {
     running.reportDue = true;
     queueMicrotask(() => {
       running.reportDue = false;
-      this.#leader?.send(this.#report(running));
+      this.#send(running, running.task.counts, { isPeriodic: false });
     });
   }
 
@@ -455,13 +458,18 @@ export class Worker {
         const { counts } = running.task;
         running.rates.measure(counts, this.#options.clock.now());
         this.#total(running, counts);
-        this.#reportSoon(running);
+        if (!running.reportDue) this.#send(running, counts, { isPeriodic: true });
       }
       if (this.#running.size > 0) this.#keepReporting();
     });
   }
 
-  #report({ attempt, task, rates, outage }: Running): TaskReport {
+  #send(running: Running, counts: TaskCounts, { isPeriodic }: { isPeriodic: boolean }): void {
+    const report = this.#report(running, counts);
+    if (running.idleReports.admits(report, isPeriodic)) this.#leader?.send(report);
+  }
+
+  #report({ attempt, task, rates, outage }: Running, counts: TaskCounts): TaskReport {
     const problem = hasEnded(task) ? task.fault : outage;
     const { job, stage, index, epoch } = attempt;
     return {
@@ -472,7 +480,7 @@ export class Worker {
       epoch,
       state: taskStateToWire(task.state),
       fault: problem === null ? null : toWireFault(problem),
-      counts: withWatermark(withLag({ ...task.counts }, task.lag), task.watermark ?? null),
+      counts: withWatermark(withLag({ ...counts }, task.lag), task.watermark ?? null),
       pids: [...task.pids()],
       operator: truncate(task.operator, OPERATOR_CHARS_MAX),
       logFile: this.#options.taskLogPath(attempt),

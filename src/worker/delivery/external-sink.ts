@@ -31,11 +31,12 @@ import {
 import type { PortEvents } from '../channels/output-port.ts';
 import { Backlog } from '../tasks/backlog.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
+import { BacklogLooks } from './backlog-looks.ts';
 import { Delivery } from './delivery.ts';
 import { DeliveryLog, readDelivery } from './delivery-log.ts';
 import { GroupedSink } from './grouped-sink.ts';
 import { awaitsOtherOutputs } from './rehearsal.ts';
-import { BACKLOG_MS, backlogBytesMax, deliveryHost, type TaskSink } from './task-sink.ts';
+import { backlogBytesMax, deliveryHost, type TaskSink } from './task-sink.ts';
 
 export type { TaskSink };
 
@@ -53,6 +54,7 @@ export class ExternalSink implements TaskSink {
   readonly #limits: BatchLimits;
   readonly #stop = new AbortController();
   readonly #backlog = new Backlog();
+  readonly #looks: BacklogLooks;
   readonly #work: Promise<void>[] = [];
   /** These three are null in all but the first task. */
   #log: DeliveryLog | null = null;
@@ -66,6 +68,7 @@ export class ExternalSink implements TaskSink {
     this.#events = events;
     this.#output = sinkAt(context.plan, context.attempt.stage);
     this.#limits = limits;
+    this.#looks = new BacklogLooks(context.services.clock, this.#stop.signal);
   }
 
   /** Null unless the task writes an external sink. The output log must exist. @throws FENCED */
@@ -98,6 +101,10 @@ export class ExternalSink implements TaskSink {
     return { delivered: results - rejected + skipped.length, rejected };
   }
 
+  committed(): void {
+    this.#looks.wake();
+  }
+
   end({ dead = 0 }: { readonly dead?: number }): boolean {
     if (this.#end === 'ahead') {
       // A job that has dead letters and no result fails (`leader/only-failed.ts`).
@@ -112,6 +119,7 @@ export class ExternalSink implements TaskSink {
   pause(): boolean {
     this.#delivery?.driver.hurry();
     if (this.#pause === 'ahead') this.#pause = 'begun';
+    this.#looks.wake();
     return this.#delivery === null || this.#pause === 'done';
   }
 
@@ -151,7 +159,8 @@ export class ExternalSink implements TaskSink {
     const most = backlogBytesMax(this.#limits);
     // Only the first task knows whether a transaction is open.
     const unseen = isUpsert(this.#output.sink) ? TRANSACTION_BYTES_MAX : 0;
-    for (let delivered = 0; !signal.aborted; await sleep(clock, BACKLOG_MS, signal)) {
+    let delivered = 0;
+    while (!signal.aborted) {
       const isPausing = this.#pause === 'begun';
       const { length } = await fs.stat(outputFileName(this.#output));
       this.#backlog.reached(length, clock.now());
@@ -165,6 +174,7 @@ export class ExternalSink implements TaskSink {
       this.isBacklogged = isBacklogged;
       if (isPausing && waiting <= 0) this.#pause = 'done';
       if (hasChanged || isPausing) this.#events.progressed();
+      await this.#looks.next(length === delivered && this.#pause !== 'begun');
     }
   }
 

@@ -6,14 +6,15 @@
  * 3. A task stops taking input while too much is undelivered, unless the group waits for input.
  */
 import { type BatchLimits, boundSink } from '../../connectors/index.ts';
-import { present, sleep } from '../../core/index.ts';
+import { present } from '../../core/index.ts';
 import { commitGroupOf, type JobSink, outputFileName } from '../../job/index.ts';
 import type { PortEvents } from '../channels/output-port.ts';
 import { Backlog } from '../tasks/backlog.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
+import { BacklogLooks } from './backlog-looks.ts';
 import { DeliveryLog, type DeliveryState, readDelivery } from './delivery-log.ts';
 import { GroupDelivery } from './group-delivery.ts';
-import { BACKLOG_MS, backlogBytesMax, deliveryHost, type TaskSink } from './task-sink.ts';
+import { backlogBytesMax, deliveryHost, type TaskSink } from './task-sink.ts';
 
 /** While nothing depends on a sink's progress but its counts, that is read only once in so many looks. */
 const LOOKS_PER_READ = 5;
@@ -30,6 +31,7 @@ export class GroupedSink implements TaskSink {
   readonly #limits: BatchLimits;
   readonly #stop = new AbortController();
   readonly #backlog = new Backlog();
+  readonly #looks: BacklogLooks;
   readonly #work: Promise<void>[] = [];
   /** Only in the lead's task. */
   #lead: { log: DeliveryLog; delivery: GroupDelivery; delivered: Promise<void> } | null = null;
@@ -48,6 +50,7 @@ export class GroupedSink implements TaskSink {
     this.#output = output;
     this.#group = commitGroupOf(output);
     this.#limits = limits;
+    this.#looks = new BacklogLooks(context.services.clock, this.#stop.signal);
   }
 
   /** @throws FENCED */
@@ -73,9 +76,14 @@ export class GroupedSink implements TaskSink {
     return { delivered: (this.#lead?.log.state ?? this.#lastRead).results, rejected: 0 };
   }
 
+  committed(): void {
+    this.#looks.wake();
+  }
+
   end(): boolean {
     if (this.#end === 'ahead') {
       this.#end = 'begun';
+      this.#looks.wake();
       if (this.#lead !== null) this.#own(this.#finish(this.#lead));
     }
     return this.#end === 'done';
@@ -83,6 +91,7 @@ export class GroupedSink implements TaskSink {
 
   pause(): boolean {
     if (this.#pause === 'ahead') this.#pause = 'begun';
+    this.#looks.wake();
     return this.#pause === 'done';
   }
 
@@ -124,7 +133,7 @@ export class GroupedSink implements TaskSink {
   async #watch(): Promise<void> {
     const { fs, clock } = this.#context.services;
     const [{ signal }, lead, most] = [this.#stop, this.#lead, backlogBytesMax(this.#limits)];
-    for (let look = 0; !signal.aborted; look++, await sleep(clock, BACKLOG_MS, signal)) {
+    for (let look = 0; !signal.aborted; look++) {
       const [isPausing, isEnding] = [this.#pause === 'begun', this.#end === 'begun'];
       const { length } = await fs.stat(outputFileName(this.#output));
       this.#backlog.reached(length, clock.now());
@@ -140,6 +149,7 @@ export class GroupedSink implements TaskSink {
         this.#pause = 'done';
       if (isEnding && lead === null && waiting <= 0) this.#end = 'done';
       if (isPausing || isEnding || wasBacklogged !== this.isBacklogged) this.#events.progressed();
+      await this.#looks.next(waiting <= 0 && this.#pause !== 'begun' && this.#end !== 'begun');
     }
   }
 

@@ -8,8 +8,6 @@ import type { TaskContext } from '../tasks/task-context.ts';
 
 /** Undelivered bytes, beyond two batches, at which the tasks stop taking input. */
 const BACKLOG_BYTES = 32 * 1024 * 1024;
-/** Between two looks at the backlog. */
-export const BACKLOG_MS = 200;
 
 export interface TaskSink {
   /** True while the task must take no input. */
@@ -20,6 +18,8 @@ export interface TaskSink {
   warnings: number;
   /** Results that the destination has taken and rejected; only the first task counts them. */
   readonly counts: { readonly delivered?: number; readonly rejected?: number };
+  /** Call it when the task has committed a batch, which may have results. */
+  committed(): void;
   /**
    * Call it once the task's last result is in the output log. True when the task may finish;
    * `progressed` is called when that changes.

@@ -325,6 +325,7 @@ export class StageTask implements Task {
       committed: (inputs, staged) => {
         opened.committed(inputs);
         this.#lag?.committed();
+        this.#external?.committed();
         this.#rounds?.committed(outputs.ports);
         const { shape } = outputs;
         const form = shape.kind === 'lines' ? shape.log : shape.kind;
