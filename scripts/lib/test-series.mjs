@@ -11,8 +11,8 @@ import { root } from './setup.mjs';
 
 const NAMES = {
   cli: 'cluster-results cluster-run cluster-uploads files live-job op-new projects',
-  cluster: `addresses control detection format-2 format-3 format-4 format-4-servers from-now graphs intruders
-    jobs-cut jobs-killed loss mismatch nexmark points queries start time transfers`,
+  cluster: `addresses control detection format-2 format-3 format-4 format-4-servers freshness from-now graphs
+    intruders jobs-cut jobs-killed loss mismatch nexmark points queries start time transfers`,
   'connectors/http': 'proxy sources webhook',
   'connectors/kafka': 'kafka time-recipes',
   'connectors/parquet': 'jobs query-values stored-groups',

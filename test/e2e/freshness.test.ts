@@ -1,8 +1,15 @@
-import { appendFileSync, existsSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { parseJobFile, specFingerprint } from '../../src/job/index.ts';
 import { until } from '../helpers/poll.ts';
-import { jobView, untilCurrent, untilResting } from './helpers/freshness.ts';
+import {
+  addUntilOneWaits,
+  type CountingJob,
+  jobView,
+  lastTotal,
+  untilCurrent,
+  untilResting,
+} from './helpers/freshness.ts';
 import { Place, type Running } from './helpers/place.ts';
 
 delete process.env.RAINSTORM_FRESHNESS;
@@ -54,8 +61,15 @@ class Total {
 
   get shown(): number | undefined {
     if (!existsSync(this.place.path('out.jsonl'))) return undefined;
-    const totals = [...this.place.text('out.jsonl').matchAll(/"total":(\d+)\D/g)];
-    return Number(totals.at(-1)?.[1]);
+    return lastTotal(this.place.text('out.jsonl'));
+  }
+
+  counting(addRow: () => unknown = () => this.add(1)): CountingJob {
+    return {
+      addRow: async () => addRow(),
+      shown: async () => this.shown,
+      view: () => jobView(this.place),
+    };
   }
 
   async reaches(total: number): Promise<void> {
@@ -89,27 +103,28 @@ test('a backlog, a savepoint, an update and a stop do not wait for the rest @lon
     ['update', 'total'],
     ['stop', 'total'],
   ];
-  let total = 2;
-  const addUntilOneWaits = async (): Promise<void> => {
-    for (;;) {
-      job.add(1);
-      total += 1;
-      const isDecided = async () =>
-        job.shown === total || ((await jobView(job.place))?.lagMs ?? 0) > 1500;
-      await until(isDecided, { what: 'a result or a rest' });
-      if (job.shown !== total) return;
-    }
-  };
-  await addUntilOneWaits();
+  let total = await addUntilOneWaits(job.counting(), 2);
   job.add(1, 100_000);
   total += 100_000;
   await job.reaches(total);
   for (const command of commands) {
-    await addUntilOneWaits();
+    total = await addUntilOneWaits(job.counting(), total);
     t.like(await job.place.run(command), { code: 0 });
     await job.reaches(total);
   }
   t.is((await running.ended).code, 0);
+});
+
+test('the new files of a folder rest until a stop @long', async (t) => {
+  const job = new Total(t, "SELECT count(n) AS total FROM 'parts/*.jsonl'");
+  mkdirSync(job.place.path('parts'));
+  let files = 0;
+  const counting = job.counting(() => job.place.write(`parts/${files++}.jsonl`, '{"n":1}\n'));
+  await counting.addRow();
+  job.start('--freshness', '1h');
+  const total = await addUntilOneWaits(counting, 1);
+  t.like(await job.place.run(['stop', 'total']), { code: 0 });
+  await job.reaches(total);
 });
 
 test('the freshness is one second by default, and survives a restart @long', async (t) => {

@@ -12,4 +12,5 @@ import './savepoint-cases.ts';
 import './clock-cases.ts';
 import './time-cases.ts';
 import './from-now-cases.ts';
+import './freshness-cases.ts';
 import '../contract/kafka-cases.ts';
