@@ -2,6 +2,7 @@ import { isAbsolute, join } from 'node:path';
 import { assert } from '../core/index.ts';
 import {
   type FileLocation,
+  isFolderSink,
   isUpsert,
   type JobPlan,
   type JobSink,
@@ -44,7 +45,7 @@ export function creationOf({ id, sink }: JobSink): string {
   return sink.createdBy ?? id;
 }
 
-/** Where the file of a sink is. */
+/** Where the file of a sink is. A local folder counts as a URL, since a connector writes it. */
 export function locateSink({
   spec,
   sink,
@@ -52,6 +53,7 @@ export function locateSink({
   readonly spec: Pick<JobSpec, 'baseDir' | 'names'>;
   readonly sink: SinkSpec;
 }): Location {
+  if (isFolderSink(sink)) return { kind: 'url', url: sink.file };
   return locate({ baseDir: spec.baseDir, names: spec.names }, sink.file); // never an upload
 }
 

@@ -3,6 +3,7 @@
 import type { Connector } from './connector.ts';
 import { httpConnector } from './http/http-connector.ts';
 import { kafkaConnector } from './kafka/kafka-connector.ts';
+import { folderConnector } from './parts/folder-connector.ts';
 import { postgresConnector } from './postgres/postgres-connector.ts';
 import { pythonConnector } from './python/python-connector.ts';
 import { s3Connector } from './s3/s3-connector.ts';
@@ -15,4 +16,5 @@ export const connectors: readonly Connector[] = [
   s3Connector,
   sqliteConnector,
   pythonConnector,
+  folderConnector,
 ];

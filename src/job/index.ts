@@ -171,6 +171,8 @@ export {
 } from './job-settings.ts';
 export {
   ALL_ROWS,
+  FOLDER_CONNECTOR,
+  isFolderSink,
   isUpsert,
   type JobSink,
   type LogFormat,
@@ -243,6 +245,7 @@ export {
   foreignFormat,
   isParquetName,
   namesFiles,
+  namesLocalFolder,
   namesTable,
   refuseForeignName,
 } from './output-name.ts';

@@ -280,6 +280,7 @@ export function sourceList<T extends z.core.$ZodLooseShape>(
   );
 }
 
+const PARTITION_COLUMNS_MAX = 16;
 const SINK_TITLE = 'The sink: where the results are written';
 export const SINK_RULE = 'a map such as { file: counts.txt, format: kv }';
 
@@ -324,6 +325,11 @@ export const sink = field(
       z.enum(SINK_AGAIN).default('fail'),
       'What happens when a finished job is run again; new-files appends the results of input files that no earlier run has read',
       `one of ${SINK_AGAIN.join(', ')} (default fail)`,
+    ),
+    partitionBy: field(
+      z.array(fieldName).min(1).max(PARTITION_COLUMNS_MAX).optional(),
+      'For a folder: the result fields whose values name its Hive partitions',
+      `a list of 1 to ${PARTITION_COLUMNS_MAX} names, such as [day]`,
     ),
     spreadsheet: field(
       z.boolean().optional(),

@@ -60,6 +60,13 @@ export function isUpsert({ keep }: Pick<SinkSpec, 'keep'>): boolean {
   return keep === 'last';
 }
 
+/** The `kind` of the connector that writes a local folder. */
+export const FOLDER_CONNECTOR = 'folder';
+
+export function isFolderSink({ connector }: SinkSpec): boolean {
+  return connector?.kind === FOLDER_CONNECTOR;
+}
+
 /** As `SinkSpec.replacesRows`: the job may delete any number of rows. */
 export const ALL_ROWS = Number.MAX_SAFE_INTEGER;
 

@@ -141,7 +141,7 @@ export interface SourceSpec {
   readonly types?: FieldTypes | undefined;
   /** The columns whose values a sink or a query decodes by `types`, so that none may only look like its type. */
   readonly boundColumns?: readonly string[] | undefined;
-  /** It follows a table, such as Spark's streaming output, whose files are complete once its log lists them. */
+  /** It follows a table, such as Spark's streaming output, whose files are complete once its log lists them, or Parquet files. */
   readonly hasCommitLog?: boolean | undefined;
   /** The columns of its table's primary key. */
   readonly key?: readonly string[] | undefined;
@@ -274,6 +274,8 @@ export interface SinkSpec extends QuerySink {
   readonly committedBy?: number | undefined;
   /** With `csv`: cells that a spreadsheet would run as formulas are written as text. */
   readonly spreadsheet?: boolean | undefined;
+  /** For a folder: the fields whose values name its Hive partitions. */
+  readonly partitionBy?: readonly string[] | undefined;
   /** With `parquet`: the declared types of columns, by name (`data-types.ts`). */
   readonly types?: Readonly<Record<string, string>> | undefined;
   /** The types of the columns of the job's sources, for a sink that stores types. Set when the job is accepted. */

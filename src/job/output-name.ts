@@ -1,7 +1,7 @@
 /** Output file names that promise a format which RainStorm does not write. */
 
 import { fault } from '../core/index.ts';
-import { urlScheme } from './location.ts';
+import { storedName, urlScheme } from './location.ts';
 
 const EXTENSIONS: Readonly<Record<string, string>> = {
   'a Parquet file': 'parquet parq pq',
@@ -38,6 +38,12 @@ export function foreignFormat(file: string): string | null {
 /** False for a topic, table or webhook, whose name has no extension even if it has a dot. */
 export function namesFiles(output: string): boolean {
   return [null, 's3'].includes(urlScheme(output));
+}
+
+/** Whether an output is a local folder: a path that ends with a slash, which options may follow as in a URL. */
+export function namesLocalFolder(output: string): boolean {
+  const isPath = urlScheme(output) === null && storedName(output) === output;
+  return isPath && /\/(?:\?[A-Za-z][\w.-]*=[^/]*)?$/.test(output);
 }
 
 /** Whether an output is a database table, whose `columns` select fields without implying CSV. */

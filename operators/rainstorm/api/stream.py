@@ -202,11 +202,13 @@ class Stream(KeyedSteps):
         apply: bool = False,
         typed: bool = False,
         every: Duration | None = None,
+        partition_by: str | Sequence[str] | None = None,
     ) -> Stream:
-        """Write the stream, as it is at this line, to a file, URL or function. `rainstorm.run()` then runs the job.
+        """Write the stream, as it is at this line, to a file, folder, URL or function. `rainstorm.run()` then runs the job.
 
         Args:
             path: The sink. Its extension chooses the format; the default is JSON Lines.
+                A path that ends with a slash is a folder, which grows by finished files.
                 A function is called as `fn(records, number)` with committed batches and rising numbers. After a
                 crash the last batch may come again, so store its number with the records to be exactly-once.
             format: The format, whatever the extension.
@@ -219,6 +221,7 @@ class Stream(KeyedSteps):
             apply: For the changes of a table or a query: apply them, so that the sink has the current rows.
             typed: Give a function `Decimal`, `datetime` and the other types of the fields, instead of their JSON forms.
             every: Let results wait this long for a function, such as `'1min'`, so that its batches are larger.
+            partition_by: For a folder or S3, the fields whose values name Hive partitions, such as `day=2026-03-01/`.
 
         Returns:
             This stream.
@@ -232,6 +235,7 @@ class Stream(KeyedSteps):
         if keep not in (None, 'all', 'last'):
             raise ValueError(f"keep= must be 'all' or 'last', not {keep!r}")
         given = {'format': format, 'columns': _names(columns), 'keep': keep, 'keyBy': _names(key)}
+        given['partitionBy'] = _names(partition_by)
         options = {**given, 'types': types and dict(types), 'spreadsheet': spreadsheet}
         options = {name: value for name, value in options.items() if value}
         node = self._node
@@ -253,7 +257,7 @@ class Stream(KeyedSteps):
         elif typed or every is not None:
             raise TypeError('typed= and every= apply to a function; a table or a Parquet file gets the types anyway')
         elif again is not None:
-            raise TypeError('again= applies to a function; a file is replaced, and a URL takes ?again=append')
+            raise TypeError('again= applies to a function; a file is replaced, and a folder or URL takes ?again=append')
         else:
             sink = Sink(node, path, options)
         sink.attach()

@@ -39,7 +39,8 @@ class OutputFile:
         is_other = 'format' not in sink.options and extension in OTHER_EXTENSIONS
         has_known_options = sink.options.keys() <= {'format', 'columns', 'keep', 'keyBy', 'apply', 'ofQuery'}
         is_simple = has_known_options and self.format in ('csv', 'json', 'jsonl')
-        if needs_engine(path) or is_other or not is_simple:
+        is_folder = path.partition('?')[0].endswith('/')
+        if needs_engine(path) or is_folder or is_other or not is_simple:
             raise Unreadable(f'cannot write {path} this way under plain Python; use `rainstorm run {sys.argv[0]}`')
         if self.columns and self.format != 'csv':
             raise Unreadable(f"cannot write {path}: JSON Lines has no columns; remove columns=, or pass format='csv'")

@@ -71,6 +71,8 @@ def check_sink(sink: Sink) -> None:
         raise RefusedError(f'the sink {sink.label} is not a folder, and Spark writes only folders; give it a path')
     if options.get('keep') == 'last' or options.keys() & {'types', 'spreadsheet'}:
         raise RefusedError(f'the sink {sink.label} has keep=, types= or spreadsheet=, which Spark lacks; remove it')
+    if 'partitionBy' in options:
+        raise RefusedError(f'the sink {sink.label} has partition_by=, which --spark lacks; remove it')
     is_csv = extension == '.csv' or 'columns' in options
     options.setdefault('format', extension[1:] if extension in OTHER_FORMATS else 'csv' if is_csv else 'json')
     if options['format'] not in ('csv', 'json', 'jsonl') or extension in OTHER_FORMATS:

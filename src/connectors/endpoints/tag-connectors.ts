@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import {
   type JobSpec,
+  namesLocalFolder,
   namesTable,
   refusePassword,
   type SinkSpec,
@@ -14,19 +15,21 @@ import {
 } from '../../job/index.ts';
 import type { Connector } from '../connector.ts';
 import { invalid } from '../external/errors.ts';
+import { folderConnector } from '../parts/folder-connector.ts';
 import { connectors } from '../registry.ts';
 import { checkOptions, type Options, refuseUnknown, splitUrl } from './url-options.ts';
 
 type Role = 'source' | 'sink';
 
 /**
- * `spec` in which every URL has its `connector` and no options in its query. Settings that files have
+ * `spec` in which every URL, and every local folder that is a sink, has its `connector` and no options in its query. Settings that files have
  * too, such as `follow`, become fields of the source or sink. Applying it again changes nothing.
  * @throws CONNECTOR_INVALID, URL_PASSWORD
  */
 export function tagConnectors(spec: JobSpec): JobSpec {
   const entries = [...spec.sources, ...sinkSpecs(spec)];
-  if (entries.every(({ file, connector }) => urlScheme(file) === null && !connector)) return spec;
+  const hasOnlyPaths = entries.every(({ file, connector }) => !urlScheme(file) && !connector);
+  if (hasOnlyPaths && !sinkSpecs(spec).some(({ file }) => namesLocalFolder(file))) return spec;
   const sources = spec.sources.map((source) => tagged(source, 'source'));
   const sinks = sinkSpecs(spec).map((sink) => tagged(sink, 'sink'));
   // Several streams and queries may name one table.
@@ -46,13 +49,15 @@ function isDeclaredTable({ declaredBy, file }: SourceSpec): boolean {
 
 function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spec {
   const scheme = urlScheme(spec.file);
+  const isFolder = role === 'sink' && namesLocalFolder(spec.file);
   // `--source` may have put a file in the place of a URL.
-  if (scheme === null) return spec.connector ? { ...spec, connector: undefined } : spec;
+  if (scheme === null && !isFolder)
+    return spec.connector ? { ...spec, connector: undefined } : spec;
   refusePassword(spec.file);
-  const connector = connectorFor(spec.file, scheme, role);
+  const connector = scheme === null ? folderConnector : connectorFor(spec.file, scheme, role);
   const schema = connector[role]?.options ?? z.strictObject({});
   const own = Object.keys(schema.shape);
-  const text = scheme + spec.file.slice(scheme.length);
+  const text = scheme === null ? spec.file : scheme + spec.file.slice(scheme.length);
   const { url, options: query } = splitUrl(text, (name) => {
     return connector.keepsQuery !== true || own.includes(name) || name === 'again';
   });
@@ -68,6 +73,12 @@ function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spe
   const settings = checkOptions(url, common, picked(given, own, false));
   if (settings.again === 'replace') {
     throw invalid({ url }, 'delivered results are never replaced; remove `again: replace`');
+  }
+  if (settings.partitionBy !== undefined && 'partitionBy' in spec) {
+    throw invalid(
+      { url },
+      'its partition columns are given twice; remove partitionBy from the URL',
+    );
   }
   const isEndless = role === 'source' && connector.source?.isEndless?.(schema.parse(options));
   return {

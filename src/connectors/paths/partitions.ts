@@ -9,11 +9,29 @@ const NULL_VALUE = '__HIVE_DEFAULT_PARTITION__';
 /** Without leading zeros, which mark a code. */
 const PLAIN_INTEGER = /^(?:0|-?[1-9]\d*)$/;
 const INTEGER = /^-?\d+$/;
+/** The characters that Hive escapes (`FileUtils.escapePathName`), and NUL. A space is not among them. */
+const ESCAPED = /[^ -~\u0080-\uffff]|["#%'*/:=?[\\\]^{]/g;
+/** Text that DuckDB would take for null, unless its first character is escaped. */
+const LIKE_NULL = new RegExp(`^(?:null|${NULL_VALUE})$`, 'i');
 
 type Values = ReadonlyMap<string, string | null>;
 
 export function isPartitionFolder(name: string): boolean {
   return name.indexOf('=') > 0;
+}
+
+/** The name of the folder for a value. As in Hive and Spark, empty text shares that of null. */
+export function partitionFolder(column: string, value: string | null): string {
+  if (value === null || value === '') return `${column}=${NULL_VALUE}`;
+  const escaped = value.replace(LIKE_NULL.test(value) ? /^./ : ESCAPED, (char) => {
+    return `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`;
+  });
+  return `${column}=${escaped}`;
+}
+
+/** Whether all readers find this column in the name of a folder. Some skip names that start with a dot or an underscore. */
+export function isPlainColumnName(name: string): boolean {
+  return /^\p{L}[\p{L}\p{M}\p{N}_ -]*$/u.test(name);
 }
 
 /** The values in the path of `file` below the folder `source`; none if that is a pattern. */

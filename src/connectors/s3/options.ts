@@ -1,30 +1,12 @@
 /** The URLs and options of S3 sources and sinks. */
 import { z } from 'zod';
-import { parseDuration } from '../../job/index.ts';
 import { invalid } from '../external/errors.ts';
 import { secretSchema } from '../external/secrets.ts';
+import { duration, partOptions } from '../parts/part-options.ts';
 
-const MIB = 1024 * 1024;
-/** An object is built in memory and sent in one request. */
-const ROLL_BYTES_MAX = 256 * MIB;
-const UNITS: Readonly<Record<string, number>> = {
-  b: 1,
-  kb: 1e3,
-  mb: 1e6,
-  kib: 1024,
-  mib: MIB,
-};
 const S3_URL = /^s3:\/\/([A-Za-z0-9][\w.-]{1,254})(?:\/(.*))?$/s;
 const KEY_BYTES_MAX = 1024;
 export const REGION = /^[a-z0-9-]{1,64}$/;
-
-const duration = z
-  .string()
-  .refine((text) => (parseDuration(text) ?? 0) > 0, 'must be a duration such as 30s');
-
-const size = z.union([z.number(), z.string()]).refine((value) => {
-  return bytesOf(value) >= 1 && bytesOf(value) <= ROLL_BYTES_MAX;
-}, 'must be a size such as 64MiB, at most 256MiB');
 
 const connection = {
   endpoint: z
@@ -47,21 +29,12 @@ export const sourceOptions = z.strictObject({
 
 export const sinkOptions = z.strictObject({
   ...connection,
-  roll: z
-    .strictObject({ size: size.default('64MiB'), every: duration.default('60s') })
-    .prefault({}),
-  compression: z.enum(['none', 'gzip']).default('none'),
+  ...partOptions('60s'),
 });
 
 export type ConnectionOptions = z.output<z.ZodObject<typeof connection>>;
 export type S3SourceOptions = z.output<typeof sourceOptions>;
 export type S3SinkOptions = z.output<typeof sinkOptions>;
-
-/** NaN if `value` is not a size. */
-export function bytesOf(value: number | string): number {
-  const [, amount, unit] = /^(\d+) ?([a-z]*)$/.exec(String(value).toLowerCase()) ?? [];
-  return Number(amount) * UNITS[unit || 'b'];
-}
 
 export function isEndpoint(text: string): boolean {
   if (!URL.canParse(text)) return false;

@@ -121,7 +121,8 @@ export async function resolveInputLists(
     const isStored = !isAlone && ((await lengthOf(fs, name)) ?? 0) > 0;
     const hasCommitLog =
       listed !== null &&
-      (await followsTable(spec, source, fs)) &&
+      ((isFollowedLog({ id, spec }, index) && areParquet(listed)) ||
+        (await followsTable(spec, source, fs))) &&
       // An earlier release may have stored a list of logs, which have no identity.
       (!isStored || 'identity' in (await readInputList({ id }, index, fs))[0]);
     sources.push({ ...source, pattern: !isAlone, ...(hasCommitLog && { hasCommitLog }) });
@@ -150,6 +151,11 @@ export async function resolveInputLists(
     await writer.append({ seq: 1, parts: [jsonLines(files)] });
   }
   return { spec: { ...spec, sources }, notes };
+}
+
+/** A Parquet file cannot grow, so a folder of them is followed as a table is, and not as logs. */
+function areParquet(names: readonly string[]): boolean {
+  return names.length > 0 && names.every((name) => name.endsWith('.parquet'));
 }
 
 /** A file, and in front of it those that it may have been rotated to, oldest first. */

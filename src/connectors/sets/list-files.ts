@@ -1,10 +1,11 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { fault, present, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   formatLocation,
+  isFolderSink,
   type JobSpec,
   type SourceSpec,
   sinkSpecs,
@@ -24,6 +25,9 @@ import {
   matcherOf,
 } from '../paths/file-pattern.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
+
+/** The name of a part (`parts/part-writer.ts`). */
+const PART = /^part-(?:[\da-f]{32}_k|-schema-)/;
 
 type Job = Pick<JobSpec, 'baseDir' | 'names' | 'sink' | 'sinks' | 'uploads'>;
 
@@ -63,9 +67,9 @@ export async function findFiles(
   if (pattern === false || location.kind === 'pipe' || location.kind === 'url') return null;
   const upload = uploadOf(job, file);
   if (upload !== undefined) return upload.isSet ? uploadedFiles(upload, fs) : null;
-  const outputs = sinkSpecs(job).map((sink) => formatLocation(locateSink({ spec: job, sink })));
+  const isOutput = outputMatcher(job);
   const inputs = (names: readonly string[]): readonly string[] =>
-    names.filter((name) => !outputs.includes(formatLocation(locate(job, name))));
+    names.filter((name) => !isOutput(name));
   if (location.kind === 'hydfs') {
     const { name } = location;
     const isName = (await fs.list(name)).includes(name);
@@ -79,6 +83,18 @@ export async function findFiles(
   if (there?.isDirectory()) return inputs(await folderFiles(job, file.replace(/\/?$/, '/')));
   if (!isPattern(file) || (there !== null && pattern === 'auto')) return null;
   return inputs(await patternFiles(job, file));
+}
+
+/** Matches the output files of a job, and the parts that RainStorm has written to its output folders. */
+function outputMatcher(job: Job): (name: string) => boolean {
+  const sinks = sinkSpecs(job);
+  const files = sinks.map((sink) => formatLocation(locateSink({ spec: job, sink })));
+  const folders = sinks.filter(isFolderSink).map(({ file }) => `${resolve(job.baseDir, file)}/`);
+  return (name) => {
+    const path = formatLocation(locate(job, name));
+    if (files.includes(path)) return true;
+    return folders.some((folder) => resolve(path).startsWith(folder) && PART.test(basename(path)));
+  };
 }
 
 /** What a followed source has found at its earlier listings. */

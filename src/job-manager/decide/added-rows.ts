@@ -16,6 +16,7 @@
 import { type Fault, fault } from '../../core/index.ts';
 import {
   ALL_ROWS,
+  isFolderSink,
   isUpsert,
   type JobSink,
   type JobSpec,
@@ -133,7 +134,8 @@ export function refusedRedelivery(spec: JobSpec, delivered: readonly string[]): 
     const { sink } = output;
     const isIntended =
       isAppendedTo(sink) || isUpsert(sink) || ownsRows(sink) || isQueryTable(output);
-    if (delivered.includes(sink.file) && !isIntended)
+    // The check of a folder has looked for the results themselves, so deleting them permits a new run.
+    if (delivered.includes(sink.file) && !isIntended && !isFolderSink(sink))
       obstacles.push(fault('DESTINATION_DELIVERED', { name: spec.name, url: sink.file }));
   }
   return obstacles;

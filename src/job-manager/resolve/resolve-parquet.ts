@@ -1,13 +1,6 @@
 /** Completes and checks the sinks that write Parquet. */
 import { fault } from '../../core/index.ts';
-import {
-  isPipe,
-  type JobSpec,
-  type SinkSpec,
-  sinkSpecs,
-  urlScheme,
-  withSinks,
-} from '../../job/index.ts';
+import { isPipe, type JobSpec, type SinkSpec, sinkSpecs, withSinks } from '../../job/index.ts';
 
 const FORMAT_3_TYPE =
   /^(?:boolean|int32|int64|double|string|binary|json|date|time|timestamp(?:tz)?(?:_ns)?|decimal\(\d+, ?\d+\))$/;
@@ -32,12 +25,12 @@ export function resolveParquetSinks(spec: JobSpec): JobSpec {
   return withSinks(spec, sinks);
 }
 
-function checkSink({ file, again }: SinkSpec): void {
+function checkSink({ file, again, connector }: SinkSpec): void {
   if (isPipe(file)) {
     const problem = 'Parquet is a binary format; name a file, as in --to out.parquet';
     throw fault('PARQUET_SINK_INVALID', { destination: 'stdout', problem });
   }
-  if ((again === 'append' || again === 'new-files') && urlScheme(file) === null) {
+  if ((again === 'append' || again === 'new-files') && connector === undefined) {
     const problem = `\`again: ${again}\` appends, and a Parquet file cannot be extended; use \`again: replace\`, or a file for each run`;
     throw fault('PARQUET_SINK_INVALID', { destination: file, problem });
   }

@@ -26,6 +26,7 @@ import { unsupported } from '../streams/connect-streams.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { hasQuery } from '../streams/limit-tasks.ts';
 import { readingSources, type SourceReader } from '../streams/source-readers.ts';
+import { checkArchivedQuery, refusesChanges } from './check-archive.ts';
 import { QueryFacts, type QueryInput } from './query-facts.ts';
 import { SourceSample } from './source-sample.ts';
 
@@ -210,6 +211,7 @@ function withResultTypes(spec: JobSpec, sourceTypes: FieldTypes | undefined): Jo
  * @throws GRAPH_UNSUPPORTED
  */
 export function sinkOfQuery(spec: JobSpec, given: SinkSpec, plan: QueryResults): SinkSpec {
+  checkArchivedQuery(given, plan);
   const resultColumns = given.columns.length > 0 ? given.columns : plan.columns;
   const types = plan.types?.map((type, i) => [plan.columns[i], type]);
   const results = {
@@ -271,11 +273,13 @@ export function sinkAfterQuery(spec: JobSpec, sink: SinkSpec, plan: QueryResults
 
 /** Only a plan says whether a table or a topic gets rows or upserts, and by which key. @throws GRAPH_UNSUPPORTED */
 export function checkSinkWithoutPlan(spec: JobSpec, sink: SinkSpec): void {
-  if (isUpsert(sink) || !(namesTable(sink.file) || sink.connector?.kind === 'kafka')) return;
+  const isByKey = namesTable(sink.file) || sink.connector?.kind === 'kafka';
+  if (isUpsert(sink) || !(isByKey || refusesChanges(sink))) return;
+  const need = isByKey ? "the key of the query's results" : 'results that never change';
   const option = isQueryJob(spec) ? '--types' : 'types=';
   throw unsupported(
     spec,
-    `${sink.file} needs the key of the query's results, but the columns of its input are unknown until rows arrive; name the columns that the query reads and declare them with ${option}, or, if a source is empty, start the job once it has rows`,
+    `${sink.file} needs ${need}, but the columns of ${isByKey ? 'its' : "the query's"} input are unknown until rows arrive; name the columns that the query reads and declare them with ${option}, or, if a source is empty, start the job once it has rows`,
   );
 }
 

@@ -22,6 +22,7 @@ import {
 } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
 import { type Streams, unsupported } from '../streams/connect-streams.ts';
+import { checkPartitions } from './check-archive.ts';
 import { resolveMirror } from './resolve-mirror.ts';
 import {
   checkSinkWithoutPlan,
@@ -75,6 +76,7 @@ export async function resolveSinks(
     }
     sinks.push(each.length === 1 ? each[0] : merged(output, makers, each));
   }
+  for (const sink of sinks) checkPartitions(sink);
   return withSinks(spec, sinks);
 }
 

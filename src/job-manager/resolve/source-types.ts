@@ -13,7 +13,6 @@ import {
   type SourceSpec,
   sinksOf,
   upstreamOf,
-  urlScheme,
   withSinks,
 } from '../../job/index.ts';
 
@@ -53,7 +52,7 @@ export function withSourceTypes(
     const note = isTable && !spec.queries?.length ? noteOnAmbiguous(sink, sources) : null;
     if (note !== null) notes.add(note);
     // A step may compute larger numbers later, and objects that are stored cannot be widened.
-    const isRolling = sink.format === 'parquet' && urlScheme(sink.file) !== null;
+    const isRolling = sink.format === 'parquet' && sink.connector !== undefined;
     for (const [name, type] of isRolling ? types : []) {
       types.set(
         name,

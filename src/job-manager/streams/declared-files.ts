@@ -87,6 +87,7 @@ export function declaredSink(spec: JobSpec, { options }: DescribedSink, file: st
     again: readsNewFiles(spec) ? 'new-files' : 'replace',
     ...(options.apply === true && { apply: true }),
     ...(options.ofQuery === true && { ofQuery: true }),
+    ...(options.partitionBy && { partitionBy: options.partitionBy }),
     ...(options.types && { types: options.types }),
     ...(options.spreadsheet === true && { spreadsheet: true }),
   };

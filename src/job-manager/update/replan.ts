@@ -221,6 +221,8 @@ function changedSink(stored: SinkSpec, planned: SinkSpec): string | null {
     header: stored.header?.newFields === 'fail' ? header?.columns.join(', ') : undefined,
   });
   if (stored.apply !== planned.apply) return `the sink ${stored.file} would change (apply)`;
+  if (stored.partitionBy?.join() !== planned.partitionBy?.join())
+    return `the sink ${stored.file} would change (partitionBy)`;
   // A mirror without a key of its own has that of its source.
   const keyBy = planned.apply && planned.keyBy.length === 0 ? stored.keyBy : planned.keyBy;
   const setting = differingSetting(settingsOf(stored), settingsOf({ ...planned, keyBy }));

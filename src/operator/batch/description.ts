@@ -83,6 +83,7 @@ const sink = z.object({
       columns: texts.nullish(),
       keep: z.enum(SINK_KEEP).nullish(),
       keyBy: texts.nullish(),
+      partitionBy: texts.nullish(),
       apply: z.boolean().nullish(),
       /** It applies what some steps have made of a query's results. */
       ofQuery: z.boolean().nullish(),

@@ -17,6 +17,7 @@ _KINDS: dict[str, tuple[type, ...]] = {
     'columns': (str, list),
     'keep': (str,),
     'key': (str, list),
+    'partition_by': (str, list),
     'types': (dict,),
     'spreadsheet': (bool,),
 }

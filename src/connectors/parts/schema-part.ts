@@ -1,10 +1,17 @@
 /**
- * pyarrow and DuckDB take the schema of a folder from the file whose name sorts first, and cast the others to it. Objects
- * never change, so whenever the columns of a Parquet sink grow, it stores an object without rows that has the new
+ * pyarrow and DuckDB take the schema of a folder from the file whose name sorts first, and cast the others to it. Parts
+ * never change, so whenever the columns of a Parquet sink grow, it stores a part without rows that has the new
  * schema and sorts before all others.
  */
 import type { JobWarning } from '../../job/index.ts';
 import type { OutputColumn } from '../parquet/output-schema.ts';
+import { PART_PREFIX } from './part-store.ts';
+
+/** A sink, and what it calls a part. */
+interface Named {
+  readonly url: string;
+  readonly noun: string;
+}
 
 /** Above the width of any schema. */
 const WIDTH_LIMIT = 99_999;
@@ -18,19 +25,19 @@ const WIDTHS: Readonly<Record<string, number | undefined>> = {
 };
 const NAMES_SHOWN = 5;
 
-/** Whether objects with the `earlier` columns exist, and would not show readers the schema `now`. */
+/** Whether parts with the `earlier` columns exist, and would not show readers the schema `now`. */
 export function hasGrown(earlier: readonly OutputColumn[], now: readonly OutputColumn[]): boolean {
   return earlier.length > 0 && widthOf(now) > widthOf(earlier);
 }
 
-/** The name after `part-`. A hyphen sorts before the id of any job, and a wider schema gets a lower number. */
-export function schemaObjectName(columns: readonly OutputColumn[]): string {
-  return `-schema-${String(WIDTH_LIMIT - widthOf(columns)).padStart(5, '0')}.parquet`;
+/** A hyphen sorts before the id of any job, and a wider schema gets a lower number. */
+export function schemaPartName(columns: readonly OutputColumn[]): string {
+  return `${PART_PREFIX}-schema-${String(WIDTH_LIMIT - widthOf(columns)).padStart(5, '0')}.parquet`;
 }
 
-/** No schema can give a column to objects that lack it, so the user has to know. Null if there is no new one. */
+/** No schema can give a column to parts that lack it, so the user has to know. Null if there is no new one. */
 export function lateColumnsWarning(
-  { url, isParquet }: { readonly url: string; readonly isParquet: boolean },
+  { url, noun, isParquet }: Named & { readonly isParquet: boolean },
   earlier: readonly string[],
   now: readonly string[],
 ): JobWarning | null {
@@ -42,13 +49,13 @@ export function lateColumnsWarning(
   const remedy = isParquet
     ? 'declare its type with --types (`types` in a job file)'
     : 'list all columns with --columns (`columns` in a job file)';
-  const message = `the earlier objects in ${url} lack the new column ${listed}, so DuckDB needs union_by_name=true to read the folder; to give every object the column, ${remedy}`;
+  const message = `the earlier ${noun}s in ${url} lack the new column ${listed}, so DuckDB needs union_by_name=true to read the folder; to give every ${noun} the column, ${remedy}`;
   return { topic: `late column ${url} ${late[0]}`, message };
 }
 
 /** Null unless a column that had values has become text or JSON. */
 export function textColumnWarning(
-  url: string,
+  { url, noun }: Named,
   earlier: readonly OutputColumn[],
   now: readonly OutputColumn[],
 ): JobWarning | null {
@@ -56,7 +63,7 @@ export function textColumnWarning(
   for (const { name, type } of now) {
     const before = types.get(name) ?? 'null';
     if (before === 'null' || before === type || (type !== 'string' && type !== 'json')) continue;
-    const message = `the column '${name}' in ${url} is now ${type}, and stays ${before} in the earlier objects, which readers have to cast; for one type, run the job with --restart and another folder`;
+    const message = `the column '${name}' in ${url} is now ${type}, and stays ${before} in the earlier ${noun}s, which readers have to cast; for one type, run the job with --restart and another folder`;
     return { topic: `text column ${url} ${name}`, message };
   }
   return null;

@@ -1,0 +1,139 @@
+/** Judges the parts that earlier runs have stored in the folder of a sink, and finds their Parquet columns. */
+import { Readable } from 'node:stream';
+import { isFault, mapConcurrent } from '../../core/index.ts';
+import { formatType, type SinkSpec } from '../../job/index.ts';
+import type { CheckContext } from '../connector.ts';
+import { failed } from '../external/errors.ts';
+import { type OutputColumn, storedType } from '../parquet/output-schema.ts';
+import { ParquetRows, parquetFile } from '../parquet/read-parquet.ts';
+import { partitionValues } from '../paths/partitions.ts';
+import { mapLeaves } from '../types/forms.ts';
+import { PART_PREFIX, type PartStore, type StoredFile } from './part-store.ts';
+import { widthOf } from './schema-part.ts';
+
+/** Each run continues the columns of those before it, so a few are enough even if some ran at the same time. */
+const RUNS_READ = 16;
+const READS_AT_ONCE = 4;
+const SCHEMA_RUN = `${PART_PREFIX}-schema`;
+
+type Context = CheckContext<unknown, SinkSpec>;
+
+/** Jobs store this. */
+export interface EarlierParts {
+  readonly columns?: readonly OutputColumn[];
+}
+
+/** @throws CONNECTOR_FAILED unless the folder has no parts, or the sink may add to them */
+export async function checkEarlierParts(
+  context: Context,
+  store: PartStore,
+  listing: { readonly isDeep: boolean },
+): Promise<EarlierParts> {
+  const { again, format } = context.spec;
+  const { noun } = store;
+  const appends = again === 'append' || again === 'new-files';
+  const latest = new Map<string, StoredFile>();
+  for await (const file of store.list(listing)) {
+    if (!appends) {
+      const problem = `it already has results, such as ${file.shown}, and RainStorm never deletes ${noun}s; delete them, choose another folder, or add to them with the option again=append`;
+      throw failed(context, problem);
+    }
+    checkPartitions(context, file);
+    if (format !== 'parquet') break;
+    noteLatest(latest, file);
+  }
+  if (!appends || format !== 'parquet') return {};
+  const newestFirst = [...latest.values()].sort((a, b) => b.modifiedMs - a.modifiedMs);
+  return { columns: await earlierColumns(context, noun, newestFirst.slice(0, RUNS_READ)) };
+}
+
+/** Readers refuse a folder whose files have different partition columns. */
+function checkPartitions(context: Context, { path, shown }: StoredFile): void {
+  const found = [...partitionValues('.', `./${path}`).keys()].join(', ');
+  if (found === (context.spec.partitionBy ?? []).join(', ')) return;
+  const layout = found === '' ? 'have no partitions' : `are partitioned by ${found}`;
+  const problem = `its earlier results, such as ${shown}, ${layout}; write the new ones in the same way, or choose another folder`;
+  throw failed(context, problem);
+}
+
+/** Keeps the last part of each run, since the parts of a run only ever add columns. */
+function noteLatest(latest: Map<string, StoredFile>, file: StoredFile): void {
+  const name = nameOf(file);
+  const run = /^(.*)-\d+\.parquet$/s.exec(name)?.[1];
+  if (run === undefined || file.size === 0) return;
+  const known = latest.get(run);
+  // Of the schema parts, the first is the newest.
+  const isNewer = known && (run === SCHEMA_RUN ? name < nameOf(known) : name > nameOf(known));
+  if (known === undefined || isNewer) latest.set(run, file);
+}
+
+function nameOf({ path }: StoredFile): string {
+  return path.slice(path.lastIndexOf('/') + 1);
+}
+
+/** @throws CONNECTOR_FAILED if the sink declares another type for one of them */
+async function earlierColumns(
+  context: Context,
+  noun: string,
+  files: readonly StoredFile[],
+): Promise<OutputColumn[]> {
+  const columns = new Map<string, OutputColumn>();
+  const read = (file: StoredFile) => columnsOf(context, noun, file);
+  for await (const found of mapConcurrent(Readable.from(files), READS_AT_ONCE, read)) {
+    for (const column of found) columns.set(column.name, merged(columns.get(column.name), column));
+  }
+  // Another writer may have stored the partition columns too.
+  for (const name of context.spec.partitionBy ?? []) columns.delete(name);
+  const declared = new Map(Object.entries(context.spec.types ?? {}));
+  return Array.from(columns.values(), (column) => {
+    const { name, type } = column;
+    const wanted = declared.get(name);
+    if (wanted === undefined || type === 'null') return column;
+    if (asRead(wanted) === type) return { name, type: wanted, isInferred: false };
+    throw failed(
+      context,
+      `the column '${name}' has the type ${type} in the ${noun}s that are already there, and cannot become ${wanted}; declare that type, or choose another folder`,
+    );
+  });
+}
+
+/** Parts that were stored within the same second may come in any order. */
+function merged(newer: OutputColumn | undefined, older: OutputColumn): OutputColumn {
+  if (newer === undefined || widthOf([older]) > widthOf([newer])) return older;
+  if (!newer.canWiden || older.type === 'null' || older.canWiden) return newer;
+  return { name: newer.name, type: newer.type, isInferred: true };
+}
+
+/** Appending needs no permission to read, so a part that cannot be read is only reported. */
+async function columnsOf(
+  context: Context,
+  noun: string,
+  file: StoredFile,
+): Promise<OutputColumn[]> {
+  try {
+    const input = await file.open();
+    const reading = ParquetRows.open(parquetFile(input, file.size));
+    const { types, widening } = await reading.finally(() => input.close());
+    return Object.entries(types).map(([name, type]) => ({
+      name,
+      type,
+      isInferred: true,
+      ...(type === 'int64' && widening.includes(name) && { canWiden: true as const }),
+    }));
+  } catch (error) {
+    const codes = ['CONNECTOR_FAILED', 'PARQUET_UNREADABLE', 'SOURCE_UNREADABLE'] as const;
+    if (!isFault(error) || !codes.some((code) => error.code === code)) throw error;
+    context.note(
+      `the new ${noun}s may get other column types than ${file.shown}: ${error.message}`,
+    );
+    return [];
+  }
+}
+
+/** The type that a reader finds for a column of the declared one. */
+function asRead(declared: string): string {
+  const { type } = storedType(declared);
+  return formatType(
+    mapLeaves(type, (leaf) => (leaf.kind === 'binary' ? { ...leaf, encoding: 'base64' } : leaf)),
+  );
+}

@@ -1,0 +1,262 @@
+/**
+ * Writes each batch of results as one part, or as one in each of its partitions. A part is named after the sink and the
+ * offset of its batch.
+ *
+ * 1. Delivery repeats a batch exactly, and a part is created only if it is absent. So a retry or a zombie can only write
+ *    a part that belongs there, and the store needs neither progress records nor fencing.
+ * 2. A part is complete when it appears. Nothing stays open between batches, so memory depends on the size of a batch,
+ *    and neither memory nor open files depend on the number of partitions.
+ * 3. All results are judged before the first part of their batch is stored, and all its parts have the same columns.
+ */
+import { promisify } from 'node:util';
+import zlib from 'node:zlib';
+import { failpoint } from '../../core/index.ts';
+import type { SinkFormat, SinkSpec } from '../../job/index.ts';
+import type { CheckedContext } from '../connector.ts';
+import type { DeliveryBatch, Destination, DestinationOptions, Rejection } from '../destination.ts';
+import { failed } from '../external/errors.ts';
+import { type OutputColumn, OutputSchema } from '../parquet/output-schema.ts';
+import { type Results, rowBatches } from '../parquet/row-groups.ts';
+import { SchemaSearch } from '../parquet/schema-search.ts';
+import { writeParquet } from '../parquet/write-parquet.ts';
+import { encodeRows, resultEncoder } from '../results/result-encoder.ts';
+import type { Chunks } from '../results/whole-lines.ts';
+import { RowReader } from '../types/row.ts';
+import type { EarlierParts } from './earlier-parts.ts';
+import type { PartOptions } from './part-options.ts';
+import { PART_PREFIX, type PartStore } from './part-store.ts';
+import { partition, selection, withoutPartitionColumns } from './partitioning.ts';
+import { hasGrown, lateColumnsWarning, schemaPartName, textColumnWarning } from './schema-part.ts';
+
+/** Delivery appends the batch again without them, and then hears of the next ones. */
+const REJECTIONS_MAX = 2000;
+const OFFSET_DIGITS = 16;
+const LINES_AT_ONCE = 8192;
+/** The parts that are stored side by side, and so the most files or connections that are open. */
+const PARTS_AT_ONCE = 8;
+const LF = Buffer.from('\n');
+
+const FILE_TYPES: Readonly<Record<SinkFormat, readonly [extension: string, contentType: string]>> =
+  {
+    value: ['jsonl', 'application/x-ndjson'],
+    json: ['jsonl', 'application/x-ndjson'],
+    kv: ['txt', 'text/plain'],
+    csv: ['csv', 'text/csv'],
+    tsv: ['tsv', 'text/tab-separated-values'],
+    parquet: ['parquet', 'application/vnd.apache.parquet'],
+  };
+
+type Context = CheckedContext<PartOptions, SinkSpec, EarlierParts>;
+/** Gives the content of a part that holds some results of the batch. */
+type Encode = (results: Results) => Promise<Buffer<ArrayBuffer>>;
+
+export class PartWriter implements Destination {
+  readonly delivered = null;
+  readonly #context: Context;
+  readonly #writer: DestinationOptions;
+  readonly #store: PartStore;
+  /** The settings for the content of a part. */
+  readonly #sink: SinkSpec;
+  /** The CSV or Parquet columns of the parts so far. Later parts only add to them. */
+  #columns: unknown;
+
+  constructor(context: Context, writer: DestinationOptions, store: PartStore) {
+    this.#context = context;
+    this.#writer = writer;
+    this.#store = store;
+    this.#sink = withoutPartitionColumns(context.spec);
+    this.#columns = writer.remembered;
+  }
+
+  async append(batch: DeliveryBatch): Promise<readonly Rejection[]> {
+    const given = batch.block ?? untyped(batch.records);
+    if (given.count === 0) return [];
+    const { partitionBy } = this.#context.spec;
+    const name = this.#nameOf(batch.from);
+    const divided =
+      partitionBy &&
+      (await partition(given, partitionBy, (path) => this.#store.pathProblem(path + name)));
+    if (divided && divided.rejections.length > 0)
+      return divided.rejections.slice(0, REJECTIONS_MAX);
+    const results = divided?.results ?? given;
+    const isParquet = this.#sink.format === 'parquet';
+    const encode = await (isParquet ? this.#prepareParquet(results) : this.#prepareText(results));
+    if (typeof encode !== 'function') return encode;
+    if (divided === undefined) await this.#create(name, await encode(results));
+    else {
+      for (const column of divided.missing) await this.#warnOfMissing(column);
+      await inLanes(divided.partitions, async ([path, indexes]) =>
+        this.#create(path + name, await encode(selection(results, indexes))),
+      );
+    }
+    await this.#store.sync();
+    return [];
+  }
+
+  async close(): Promise<void> {
+    await this.#store.close();
+  }
+
+  /** Decides the columns of a batch (3), or finds the results that do not fit the earlier ones. */
+  async #prepareParquet(results: Results): Promise<Encode | Rejection[]> {
+    const { checked, isOfQuery, kernels } = this.#context;
+    const earlier = (this.#columns ?? checked.columns ?? []) as OutputColumn[];
+    const settings = { ...this.#sink, widensToText: isOfQuery === true };
+    const newSchema = (): OutputSchema => new OutputSchema(settings, earlier);
+    const options = { sink: this.#sink, kernels };
+    let schema = await SchemaSearch.find({
+      ...options,
+      log: () => [results],
+      newSchema,
+      accepts: (found, row) => found.misfit(row) === null,
+    });
+    if (schema === null) {
+      schema = newSchema();
+      const rejections = await this.#scan(schema, results);
+      if (rejections.length > 0) return rejections;
+    }
+    const { columns } = schema;
+    this.#requireColumns(columns.length);
+    if (hasGrown(earlier, columns)) await this.#storeSchema(earlier, columns);
+    await this.#remember(columns);
+    return (some) => joined(writeParquet(columns, [some], options));
+  }
+
+  async #scan(schema: OutputSchema, results: Results): Promise<Rejection[]> {
+    const rejections: Rejection[] = [];
+    let index = 0;
+    for await (const batch of rowBatches([results], new RowReader(this.#sink))) {
+      for (const row of batch) {
+        const reason = schema.misfit(row);
+        if (reason === null) schema.add(row);
+        else if (rejections.push({ index, reason }) === REJECTIONS_MAX) return rejections;
+        index += 1;
+      }
+    }
+    return rejections;
+  }
+
+  async #prepareText(results: Results): Promise<Encode> {
+    const sink = this.#sink;
+    const earlier = this.#columns as string[] | null;
+    const header = sink.header && { ...sink.header, columns: earlier ?? sink.header.columns };
+    const encoder = resultEncoder({ ...sink, header });
+    await encoder.scan(() => linesOf(results));
+    if (header !== undefined) {
+      this.#requireColumns(encoder.width);
+      await this.#warnOfLateColumns(earlier ?? [], encoder.columns);
+      await this.#remember(encoder.columns);
+    }
+    const isCompressed = this.#context.options.compression === 'gzip';
+    return async (some) => {
+      const text = await joined(encodeRows(encoder, linesOf(some)));
+      return isCompressed ? promisify(zlib.gzip)(text) : text;
+    };
+  }
+
+  /** A part without columns would lose its rows. */
+  #requireColumns(count: number): void {
+    if (count > 0 || this.#context.spec.partitionBy === undefined) return;
+    const problem = 'the results have only partition columns; add a column, or partition by fewer';
+    throw failed(this.#context, problem);
+  }
+
+  /** Before the columns are remembered, so that a successor repeats it. */
+  async #storeSchema(
+    earlier: readonly OutputColumn[],
+    now: readonly OutputColumn[],
+  ): Promise<void> {
+    const folder = this.#context.spec.partitionBy === undefined ? '' : await this.#firstPartition();
+    if (folder !== null) {
+      const content = await joined(writeParquet(now, [], { sink: this.#sink }));
+      await this.#store.create(folder + schemaPartName(now), content, FILE_TYPES.parquet[1]);
+      await this.#store.sync();
+    }
+    const [before, after] = [earlier, now].map((columns) => columns.map(({ name }) => name));
+    await this.#warnOfLateColumns(before, after);
+    const warning = textColumnWarning(this.#named, earlier, now);
+    if (warning !== null) await this.#context.warn?.(warning);
+  }
+
+  /** The one that readers list first; null if there is none. They refuse a file beside the partitions. */
+  async #firstPartition(): Promise<string | null> {
+    let first: Buffer | null = null;
+    for await (const { path } of this.#store.list({ isDeep: true })) {
+      const folder = Buffer.from(path.slice(0, path.lastIndexOf('/') + 1));
+      if (first === null || Buffer.compare(folder, first) < 0) first = folder;
+    }
+    return first === null ? null : first.toString();
+  }
+
+  get #named(): { readonly url: string; readonly noun: string } {
+    return { url: this.#context.url, noun: this.#store.noun };
+  }
+
+  async #warnOfLateColumns(earlier: readonly string[], now: readonly string[]): Promise<void> {
+    const isParquet = this.#sink.format === 'parquet';
+    const warning = lateColumnsWarning({ ...this.#named, isParquet }, earlier, now);
+    if (warning !== null) await this.#context.warn?.(warning);
+  }
+
+  async #warnOfMissing(column: string): Promise<void> {
+    const { url } = this.#context;
+    const message = `some results lack the partition column '${column}', so they are in the partition for null in ${url}`;
+    await this.#context.warn?.({ topic: `partition column ${url} ${column}`, message });
+  }
+
+  /** Before a part is stored, so that a successor cannot choose other types than it has. */
+  async #remember(columns: unknown): Promise<void> {
+    if (JSON.stringify(columns) === JSON.stringify(this.#columns)) return;
+    await this.#writer.remember(columns);
+    this.#columns = columns;
+  }
+
+  /** The same in every attempt (1). */
+  #nameOf(offset: number): string {
+    const { id, spec, options } = this.#context;
+    const [extension] = FILE_TYPES[spec.format];
+    const name = `${PART_PREFIX}${id}-${String(offset).padStart(OFFSET_DIGITS, '0')}.${extension}`;
+    return options.compression === 'gzip' ? `${name}.gz` : name;
+  }
+
+  async #create(path: string, content: Buffer<ArrayBuffer>): Promise<void> {
+    const { spec, options } = this.#context;
+    const type = options.compression === 'gzip' ? 'application/gzip' : FILE_TYPES[spec.format][1];
+    await this.#store.create(path, content, type);
+    failpoint('part.stored');
+  }
+}
+
+/** Works on `PARTS_AT_ONCE` items at a time. After an error it starts no more, and lets the others end. */
+async function inLanes<T>(items: Iterable<T>, work: (item: T) => Promise<void>): Promise<void> {
+  const waiting = [...items].reverse();
+  const errors: unknown[] = [];
+  const lane = async (): Promise<void> => {
+    for (let item = waiting.pop(); item !== undefined && errors.length === 0; item = waiting.pop())
+      await work(item).catch((error: unknown) => errors.push(error));
+  };
+  await Promise.all(Array.from({ length: PARTS_AT_ONCE }, lane));
+  if (errors.length > 0) throw errors[0];
+}
+
+function untyped(records: readonly Buffer[]): Results {
+  return {
+    count: records.length,
+    typeRuns: [{ from: 0, to: records.length, types: '' }],
+    at: (index) => records[index],
+    lines: (from, to) => Buffer.concat(records.slice(from, to).flatMap((record) => [record, LF])),
+  };
+}
+
+async function* linesOf(results: Results): AsyncGenerator<Uint8Array> {
+  for (let at = 0; at < results.count; at += LINES_AT_ONCE) {
+    yield results.lines(at, Math.min(results.count, at + LINES_AT_ONCE));
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+}
+
+async function joined(chunks: Chunks): Promise<Buffer<ArrayBuffer>> {
+  const all: Uint8Array[] = [];
+  for await (const chunk of chunks) all.push(chunk);
+  return Buffer.concat(all);
+}

@@ -1,0 +1,181 @@
+/**
+ * Divides a batch of results among Hive partitions. As in Hive, a partition column is stored only in the name of its
+ * folder: pyarrow refuses a table whose files have the column too, unless it has guessed the same type from the names.
+ *
+ *   {"id":1,"day":"mon"}   ->   day=mon/   {"id":1}
+ */
+import type { SinkSpec } from '../../job/index.ts';
+import { FieldCursor, skipSpace } from '../../kernels/index.ts';
+import type { Rejection } from '../destination.ts';
+import type { Results } from '../parquet/row-groups.ts';
+import { partitionFolder } from '../paths/partitions.ts';
+import type { TypeRun } from '../result-block.ts';
+
+const [TAB, LF, COMMA, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('\t\n,{}');
+/** Results that are divided without yielding to the event loop. */
+const RESULTS_AT_ONCE = 8192;
+
+export interface Partitioned {
+  /** All results in their order, without the partition columns. */
+  readonly results: Results;
+  /** For the path of each partition, which ends with a slash: the indexes of its results. */
+  readonly partitions: ReadonlyMap<string, readonly number[]>;
+  /** If there are any, the other members are incomplete. */
+  readonly rejections: readonly Rejection[];
+  /** The partition columns that some result lacks. It counts as null there. */
+  readonly missing: ReadonlySet<string>;
+}
+
+/** The settings for the content of the parts. */
+export function withoutPartitionColumns(sink: SinkSpec): SinkSpec {
+  const { partitionBy, columns, header, types } = sink;
+  if (partitionBy === undefined) return sink;
+  const isStored = (name: string): boolean => !partitionBy.includes(name);
+  const storedTypes = Object.entries(types ?? {}).filter(([name]) => isStored(name));
+  const inputHeaders = header?.inputHeaders?.map((names) => names.filter(isStored));
+  return {
+    ...sink,
+    columns: columns.filter(isStored),
+    header: header && { ...header, columns: header.columns.filter(isStored), inputHeaders },
+    types: Object.fromEntries(storedTypes),
+  };
+}
+
+/** @param pathProblem why a partition cannot have this path; null if it can */
+export async function partition(
+  given: Results,
+  columns: readonly string[],
+  pathProblem: (path: string) => string | null,
+): Promise<Partitioned> {
+  const splitter = new RecordSplitter(columns, given.lines().length);
+  const partitions = new Map<string, number[]>();
+  const rejections: Rejection[] = [];
+  const starts = new Int32Array(given.count + 1);
+  for (let index = 0; index < given.count; index++) {
+    if (index % RESULTS_AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve));
+    const found = splitter.split(given.at(index));
+    starts[index + 1] = splitter.length;
+    if (typeof found !== 'string') {
+      rejections.push({ index, reason: found.problem });
+      continue;
+    }
+    const known = partitions.get(found);
+    const problem = known === undefined ? pathProblem(found) : null;
+    if (problem !== null) rejections.push({ index, reason: `its partition ${problem}` });
+    else if (known === undefined) partitions.set(found, [index]);
+    else known.push(index);
+  }
+  const { text, missing } = splitter;
+  const results: Results = {
+    count: given.count,
+    typeRuns: given.typeRuns,
+    at: (index) => text.subarray(starts[index], starts[index + 1] - 1),
+    lines: (from = 0, to = given.count) => text.subarray(starts[from], starts[to]),
+  };
+  return { results, partitions, rejections, missing };
+}
+
+/** The results with these rising indexes. */
+export function selection(all: Results, indexes: readonly number[]): Results {
+  const typeRuns: TypeRun[] = [];
+  let run = 0;
+  for (const [place, index] of indexes.entries()) {
+    while (all.typeRuns[run].to <= index) run += 1;
+    const { types } = all.typeRuns[run];
+    const last = typeRuns.at(-1);
+    if (last?.types === types) typeRuns[typeRuns.length - 1] = { ...last, to: place + 1 };
+    else typeRuns.push({ from: place, to: place + 1, types });
+  }
+  return {
+    count: indexes.length,
+    typeRuns,
+    at: (place) => all.at(indexes[place]),
+    lines: (from = 0, to = indexes.length) =>
+      Buffer.concat(indexes.slice(from, to).map((index) => all.lines(index, index + 1))),
+  };
+}
+
+interface Refused {
+  readonly problem: string;
+}
+
+/** Copies JSON objects to `text`, a line each, without their partition columns. */
+class RecordSplitter {
+  readonly text: Buffer;
+  length = 0;
+  readonly missing = new Set<string>();
+  readonly #columns: readonly string[];
+  readonly #cursor = new FieldCursor();
+  /** The members of the previous record, which the next one usually repeats. `column` is -1 for a stored one. */
+  readonly #members: { readonly spelling: Buffer; readonly column: number }[] = [];
+  /** For each column, the folder of each JSON value so far. */
+  readonly #folders: Map<string, string>[];
+
+  /** @param bytes of all records, with their line feeds */
+  constructor(columns: readonly string[], bytes: number) {
+    this.#columns = columns;
+    this.#folders = columns.map(() => new Map());
+    this.text = Buffer.alloc(bytes);
+  }
+
+  /** Returns the path of its partition. */
+  split(record: Buffer): string | Refused {
+    const values = this.#copy(record);
+    if (values === null) return { problem: 'a partitioned sink needs a JSON object with fields' };
+    let path = '';
+    for (const [column, name] of this.#columns.entries()) {
+      if (values[column] === undefined) this.missing.add(name);
+      const folder = this.#folderOf(column, values[column] ?? 'null');
+      if (typeof folder !== 'string') return folder;
+      path += `${folder}/`;
+    }
+    return path;
+  }
+
+  /** Returns the JSON of each partition column; null unless `record` is an object. */
+  #copy(record: Buffer): (string | undefined)[] | null {
+    const start = skipSpace(record, 0, record.length);
+    if (record[start] !== OPEN_OBJECT) return null;
+    const { text } = this;
+    const cursor = this.#cursor.open(record, start, record.length);
+    const values: (string | undefined)[] = [];
+    let end = this.length;
+    text[end++] = OPEN_OBJECT;
+    for (let member = 0; cursor.next(this.#members[member]?.spelling); member++) {
+      if (!cursor.isExpected) {
+        const spelling = record.subarray(cursor.nameAt, cursor.nameEnd);
+        const column = this.#columns.indexOf(JSON.parse(spelling.toString()));
+        this.#members[member] = { spelling, column };
+      }
+      const { column } = this.#members[member];
+      if (column >= 0) {
+        values[column] = record.toString('utf8', cursor.at, cursor.end);
+        continue;
+      }
+      if (end > this.length + 1) text[end++] = COMMA;
+      // A query marks JSON's null with a tab after it (`types/row.ts`).
+      const valueEnd = record[cursor.end] === TAB ? cursor.end + 1 : cursor.end;
+      end += record.copy(text, end, cursor.nameAt, valueEnd);
+    }
+    if (!cursor.isClosed) return null;
+    text[end++] = CLOSE_OBJECT;
+    text[end++] = LF;
+    this.length = end;
+    return values;
+  }
+
+  #folderOf(column: number, json: string): string | Refused {
+    const known = this.#folders[column].get(json);
+    if (known !== undefined) return known;
+    const name = this.#columns[column];
+    if (json.startsWith('{') || json.startsWith('['))
+      return { problem: `the partition column '${name}' holds a list or an object` };
+    // A number keeps its digits, which a double might not hold.
+    const value: string | null = json === 'null' || json.startsWith('"') ? JSON.parse(json) : json;
+    if (value?.isWellFormed() === false)
+      return { problem: `the partition column '${name}' is not valid Unicode` };
+    const folder = partitionFolder(name, value);
+    this.#folders[column].set(json, folder);
+    return folder;
+  }
+}
