@@ -32,6 +32,7 @@ export const groups = {
   },
   Connectors: {
     files: 'files, folders, logs, stdin, stdout and Parquet',
+    archives: 'folders that grow by finished files; Hive partitions',
     connectors: 'options, secrets, failures and proxies of all connectors',
     kafka: 'topics, schema registries, TLS and SASL',
     postgres: 'connect to PostgreSQL, and read and write tables',

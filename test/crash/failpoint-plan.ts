@@ -119,6 +119,9 @@ export const placesOfMoves: readonly string[] = [
 /** Those that only dead letters pass that are taken in again: `retry-kills.test.ts`. */
 export const placesOfRetries: readonly string[] = ['retry.entry-written', 'retry.decided'];
 
+/** Those that only a folder of parts passes: `part-kills.test.ts`. */
+export const placesOfParts: readonly string[] = ['part.drafted', 'part.stored'];
+
 /** Those that only an update of the code passes: `test/e2e/update.test.ts`. */
 export const placesOfUpdates: readonly string[] = ['update.checked', 'update.decided'];
 

@@ -17,6 +17,7 @@ import {
   placesOfDelivery,
   placesOfLogs,
   placesOfMoves,
+  placesOfParts,
   placesOfReplication,
   placesOfResults,
   placesOfRetries,
@@ -76,6 +77,7 @@ test('every failpoint of the program is in the plan, with every seed @short', (t
     ...placesOfDelivery,
     ...placesOfStates,
     ...placesOfMoves,
+    ...placesOfParts,
   ];
   t.deepEqual(planned.sort(), all.sort());
   const named = Object.keys(places);

@@ -5,7 +5,17 @@
  *    impossible, as at a mount point, they are inside it, and only their extension hides them from DuckDB.
  * 2. Each attempt has its own drafts, and removes those that a crash has left.
  */
-import { access, constants, mkdir, open, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
+import {
+  access,
+  constants,
+  mkdir,
+  open,
+  readdir,
+  realpath,
+  rename,
+  rm,
+  stat,
+} from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { failpoint, present, reasonOf } from '../../core/index.ts';
 import { LOCAL_PATH_BYTES_MAX } from '../../job/index.ts';

@@ -391,3 +391,24 @@ s3Test('a query is edited only while all of its objects are there @long', async 
   await s3.put({ 'edited/3.jsonl': '{"k":1,"n":4}\n' });
   await job.shows('1|9');
 });
+
+s3Test('Hive partitions are written to S3, added to and read back', async (t, place) => {
+  const rows = ['a/b', 'a b', null, 'x'.repeat(1024)].map((k, id) => ({ id, k }));
+  place.write('in.jsonl', rows.map((row) => `${JSON.stringify(row)}\n`).join(''));
+  const copy = (options: string) => [
+    'sql',
+    `COPY (FROM 'in.jsonl') TO '${s3.url('hive/', options)}' (format 'parquet', partition_by (k))`,
+  ];
+  await place.done(t, copy(''));
+  t.deepEqual((await s3.get('hive/k')).map(({ key }) => key.split('/')[1]).sort(), [
+    'k=__HIVE_DEFAULT_PARTITION__',
+    'k=a b',
+    'k=a%2Fb',
+  ]);
+  const repeated = await place.run([...copy(''), '--name', 'other']);
+  t.regex(repeated.stderr, /already has results, such as hive\/k=/);
+  await place.done(t, copy('again=append'));
+  const query = `SELECT id, k, count(*) AS n FROM '${s3.url('hive/')}' GROUP BY ALL ORDER BY id`;
+  const expected = rows.slice(0, 3).map((row) => `${JSON.stringify({ ...row, n: 2 })}\n`);
+  t.is((await place.run(['sql', query])).stdout, expected.join(''));
+});
