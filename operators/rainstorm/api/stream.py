@@ -204,7 +204,7 @@ class Stream(KeyedSteps):
         every: Duration | None = None,
         partition_by: str | Sequence[str] | None = None,
     ) -> Stream:
-        """Write the stream, as it is at this line, to a file, folder, URL or function. `rainstorm.run()` then runs the job.
+        """Write the stream, as it is at this line, to a path, URL or function. `rainstorm.run()` then runs the job.
 
         Args:
             path: The sink. Its extension chooses the format; the default is JSON Lines.
