@@ -32,6 +32,7 @@ print(json.dumps({
 
 /** The options of a Python sink are parameters of `to()`, which the generated API reference covers. */
 const CONNECTOR_PAGES: Record<string, HelpName> = {
+  folder: 'archives',
   kafka: 'kafka',
   http: 'http',
   postgres: 'postgres-reference',

@@ -11,6 +11,7 @@ import {
   sqliteSource,
   startPostgres,
 } from './databases.ts';
+import { folderSink } from './folders.ts';
 import { pythonSink, pythonSource } from './functions.ts';
 import { RETRY_LIMIT, testsOf } from './rules.ts';
 import { s3Sink, s3Source, webhookSink } from './web.ts';
@@ -24,6 +25,7 @@ test.before(() => (postgresMissing === null ? startPostgres(postgres) : undefine
 test.after.always(() => postgres.remove());
 
 const subjects = {
+  'folder sink': folderSink,
   'http sink': webhookSink,
   'postgres sink': postgresSink(postgres),
   'postgres source': postgresSource(postgres),

@@ -32,7 +32,7 @@ test('partition values are escaped as Hive escapes them', (t) => {
     t.is(partitionValues('t', `t/${partitionFolder('k', value)}/part`).get('k'), value);
 });
 
-test('a result without a possible partition is a dead letter', async (t) => {
+test('a result without a possible partition is a dead letter @long', async (t) => {
   const place = new Place(t);
   const good = '{"k":"a","n":9007199254740993,"x":{"k": 1}}\n{ "x":2, "\\u006b":"a" ,"n":true}\n';
   const bad = jsonLines([{ k: 'x'.repeat(254), n: 1 }, { k: [1], n: 1 }, { k: '\ud800' }, [1]]);

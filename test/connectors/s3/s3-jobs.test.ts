@@ -392,7 +392,7 @@ s3Test('a query is edited only while all of its objects are there @long', async 
   await job.shows('1|9');
 });
 
-s3Test('Hive partitions are written to S3, added to and read back', async (t, place) => {
+s3Test('Hive partitions are written to S3, added to and read back @long', async (t, place) => {
   const rows = ['a/b', 'a b', null, 'x'.repeat(1024)].map((k, id) => ({ id, k }));
   place.write('in.jsonl', rows.map((row) => `${JSON.stringify(row)}\n`).join(''));
   const copy = (options: string) => [
