@@ -232,10 +232,7 @@ test.serial('what cannot be a destination is refused before there is a job', asy
       /: the folder \S*\/missing does not exist; create it, or choose another path\n$/,
     ],
     ['folder', cannot('/folder', 'it is a directory')],
-    [
-      'job.yaml/',
-      /^rainstorm: cannot use job\.yaml\/: the folder cannot be written \(.* is a file\)/,
-    ],
+    ['job.yaml/', /job\.yaml\/.* the folder cannot be written \(.* is a file\)/],
     ['/dev/null', cannot('/dev/null', 'it is not a regular file')],
     ['in.txt/out', cannot('/in.txt/out', 'ENOTDIR.*')],
     ['dangling', cannot('/dangling', 'it is a broken symbolic link')],

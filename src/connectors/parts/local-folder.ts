@@ -20,7 +20,7 @@ import { dirname, join, resolve } from 'node:path';
 import { failpoint, present, reasonOf } from '../../core/index.ts';
 import { LOCAL_PATH_BYTES_MAX } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
-import { failed } from '../external/errors.ts';
+import { failed, invalid } from '../external/errors.ts';
 import { openLocalInput } from '../local-input.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
 import { PART_PREFIX, type PartStore, type StoredFile } from './part-store.ts';
@@ -45,14 +45,17 @@ export class LocalFolder implements PartStore {
     this.#root = resolve(context.baseDir, context.url);
   }
 
-  /** Changes nothing. @throws CONNECTOR_FAILED unless the folder can be written, or created */
+  /** Changes nothing. @throws CONNECTOR_INVALID unless the folder can be written, or created */
   async checkWritable(): Promise<void> {
-    await this.#reporting(async () => {
+    try {
       let nearest = this.#root;
       while (!(await exists(nearest))) nearest = dirname(nearest);
       if (!(await stat(nearest)).isDirectory()) throw new Error(`${nearest} is a file`);
       await access(nearest, constants.W_OK | constants.X_OK);
-    });
+    } catch (error) {
+      const problem = `the folder cannot be written (${reasonOf(error)}); choose another path`;
+      throw invalid(this.#context, problem);
+    }
   }
 
   /** Creates the folder, and one for the drafts of this attempt. */
