@@ -13,6 +13,8 @@ type StoredOperator = QueryPlan['operators'][number];
 export interface ExplainedOperator extends StoredOperator {
   /** What the cost of a change grows with. Absent if it does not depend on the size of the state. */
   readonly costGrowsWith?: string;
+  /** The view or output that has such an operator, if the query is a script. */
+  readonly view?: string;
 }
 
 export interface ExplainedQuery
@@ -145,13 +147,18 @@ function reasonFor(plan: JobPlan, stage: number, from: readonly string[]): strin
     : `it runs a different operator process than ${inputs}`;
 }
 
-function explainQuery({ step, plan, partitioning, guessedTypes }: StoredQuery): ExplainedQuery {
-  const explained = plan && { ...plan, operators: plan.operators.map(explainOperator) };
+function explainQuery(query: StoredQuery): ExplainedQuery {
+  const { step, plan, partitioning, guessedTypes, operatorViews = [] } = query;
+  const explained = plan && {
+    ...plan,
+    operators: plan.operators.map((operator, i) => explainOperator(operator, operatorViews[i])),
+  };
   return { step, plan: explained, partitioning, ...(guessedTypes && { guessedTypes }) };
 }
 
 /** A growing cost is stored at the end of the rule, because earlier releases refuse an unknown field. */
-function explainOperator(operator: StoredOperator): ExplainedOperator {
+function explainOperator(operator: StoredOperator, view?: string | null): ExplainedOperator {
   const [rule, costGrowsWith] = operator.rule.split('; cost grows with ');
-  return { ...operator, rule, ...(costGrowsWith && { costGrowsWith }) };
+  if (costGrowsWith === undefined) return operator;
+  return { ...operator, rule, costGrowsWith, ...(view && { view }) };
 }

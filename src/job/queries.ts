@@ -91,6 +91,8 @@ export const compiledQuery = z.strictObject({
   migrations: z.record(z.string(), z.enum(['old', 'new'])).optional(),
   /** The columns whose types come from a sample, as `--types` names them, with those types. Only in a preview. */
   guessedTypes: z.array(z.tuple([z.string(), z.string()])).optional(),
+  /** For each operator of the plan, the view or output that has it. Only in a preview of a script whose cost grows. */
+  operatorViews: z.array(z.string().nullable()).optional(),
   /** Null if the columns of a table are known only from its first records. */
   plan: queryPlan.nullable(),
   /** The topics that only this query reads, and in which a message replaces the row of its key. */

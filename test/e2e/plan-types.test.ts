@@ -46,3 +46,20 @@ test('a name in --types needs quotes only for a comma', (t) => {
   });
   t.throws(() => parseTypeList('a,b=INT'), { message: /not 'a'/ });
 });
+
+test.serial('plan names the view whose cost grows with its state @long', async (t) => {
+  const place = new Place(t);
+  place.write('sales.csv', 'shop,price\nnorth,5\n');
+  place.write(
+    'report.sql',
+    `CREATE VIEW middles AS SELECT shop, median(price) AS middle FROM 'sales.csv' GROUP BY 1;
+     COPY (SELECT shop, sum(price) FROM 'sales.csv' GROUP BY 1) TO 'totals.jsonl';
+     COPY (SELECT shop, stddev(price) FROM 'sales.csv' GROUP BY 1) TO 'spread.jsonl';
+     COPY (FROM middles WHERE middle > 1) TO 'high.jsonl';`,
+  );
+  const { stdout, stderr } = await place.run(['plan', 'report.sql', '--follow']);
+  const named = [...stdout.matchAll(/^ +(.*): the cost of a change grows/gm)].map(
+    ([, name]) => name,
+  );
+  t.deepEqual(named.sort(), ['aggregate in middles', 'aggregate in spread'], stderr);
+});

@@ -16,9 +16,10 @@ from ..formats.data_types import parse_type
 from ..graph.nodes import Map, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, QueryOutput
 from ..runtime.query.binding import Binding
-from ..runtime.query.declarations import declared_types, guessed_types, types_of_unguessed
+from ..runtime.query.declarations import declared_types, types_of_unguessed
 from ..runtime.query.plan_summary import summary_of
 from ..runtime.query.planning import compile_known
+from ..runtime.query.preview import preview_members
 from ..runtime.query.result_form import ResultReaders
 from ..runtime.query.rows import as_columns, sample_of, values_of
 from ..runtime.query.schema import SAMPLE_BYTES, Schema
@@ -143,7 +144,7 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 **timed_changes(graph, node, binding.schemas),
                 'plan': binding.plan and summary_of(binding.plan, _output_names(graph, node), _copied_views(node)),
                 **({'viewPaths': [view['path'] for view in node.expansion.views.values()]} if node.expansion else {}),
-                **(guessed_types(node, binding) if head.get('isPreview') else {}),
+                **(preview_members(node, binding, _output_names(graph, node)) if head.get('isPreview') else {}),
                 'partitioning': _partitioning(graph, node, binding),
                 **({'upserts': topics} if (topics := _upserts(graph, node)) else {}),
                 **({'hasClock': True} if _has_moving_clock(node, binding) else {}),

@@ -150,9 +150,10 @@ function queryLines(explained: ExplainedQuery): string[] {
           .map((row) => `  ${row}`)),
     ...operators
       .filter(({ costGrowsWith }) => costGrowsWith !== undefined)
-      .map(
-        ({ name, costGrowsWith }) => `  ${name}: the cost of a change grows with ${costGrowsWith}`,
-      ),
+      .map(({ name, view, costGrowsWith }) => {
+        const operator = view === undefined ? name : `${name} in ${view}`;
+        return `  ${operator}: the cost of a change grows with ${costGrowsWith}`;
+      }),
     'key' in partitioning
       ? `  can be partitioned by ${partitioning.key.join(', ')}`
       : `  needs a single task, because ${partitioning.obstacle}`,

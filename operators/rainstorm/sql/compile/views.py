@@ -45,6 +45,8 @@ class ShownOperator:
     rule: str
     key: Sequence[str]
     stores: Sequence[ShownStore]
+    # Among the operators of the plan. None if that is not known.
+    position: int | None = None
 
 
 @dataclass
@@ -104,12 +106,12 @@ def describe_views(
         stateful = inlined if apart.plan.is_whole else {key for key, one in found if not _is_table(one)}
         reasons = {one: f'it is inlined into {layout.views[hosts[one]].name}' for one in inlined if one in stateful}
     views = []  # of each operator
-    for owner, operator, stores in zip(owners, plan.operators, _stores_by_operator(noted)):
+    for position, (owner, operator, stores) in enumerate(zip(owners, plan.operators, _stores_by_operator(noted))):
         table = operator.name.removeprefix('table ')
         view = layout.keeper_of(table) if _is_table(operator) else layout.views[owner]
         views.append(view)
         if operator.name != 'select':
-            view.operators.append(ShownOperator(operator.name, operator.rule, operator.key, stores))
+            view.operators.append(ShownOperator(operator.name, operator.rule, operator.key, stores, position))
     _assign_statements(noted, layout, views, inlined)
     for number in range(len(outputs) if plan.order else 0):
         layout.views[output_name(number)].operators.append(_sorting(plan, number))
