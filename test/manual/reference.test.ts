@@ -27,7 +27,7 @@ options = {
 }
 print(json.dumps({
     'options': {heading: sorted(names) for heading, names in options.items()},
-    'functions': [*TABLE_FUNCTIONS, *window_calls._PARAMETERS, 'source', 'csv', 'lines', 'timed', 'lookup'],
+    'functions': [*TABLE_FUNCTIONS, *window_calls._PARAMETERS, 'source', 'csv', 'lines', 'timed', 'late', 'lookup'],
 }))`;
 
 /** The options of a Python sink are parameters of `to()`, which the generated API reference covers. */

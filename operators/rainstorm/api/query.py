@@ -157,9 +157,12 @@ def query_node(
         if 'migration' in options and table not in outline.looked_up:
             raise GraphError('migration of source() applies only to a table in lookup(); move it there')
         _settle_form(inputs[-1])
+        inputs[-1].has_late_reader = table in outline.late_tables
         _add_clock(inputs[-1], reference)
     nodes = [one.node for one in inputs] or [node_of(source(_no_table, bounded=True), 'sql()')]
     made = Query(query, inputs, nodes, shared_types, name)
+    timed_tables = {reference.name for reference in references if reference.time is not None}
+    made.handles_late = bool(timed_tables) and timed_tables <= set(outline.late_tables)
     made.time_zone, made.reads_clock, made.emit = zone, outline.reads_clock, emit
     return made
 
@@ -354,4 +357,5 @@ def _add_clock(table: TableInput, reference: Reference) -> None:
     table.node = table.clock = TableClock(table.node, reference)
     table.clock.keeps_key_order = table.form != ROWS or bool(table.key and (is_topic or reference.view))
     table.clock.needs_file_order = table.clock.keeps_key_order and not is_topic
+    table.clock.handles_late = table.has_late_reader
     table.clock.attach()

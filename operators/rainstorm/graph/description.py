@@ -97,7 +97,7 @@ def _step(graph: Graph, node: Node) -> dict[str, Any]:
         'inputs': [graph.names[visible(upstream)] for upstream in inputs],
         'line': node.line,
     }
-    if any(consumer.kind == 'late' for consumer, _ in graph.consumers[node]):
+    if node.handles_late or any(consumer.kind == 'late' for consumer, _ in graph.consumers[node]):
         described['handlesLate'] = True
     return described
 

@@ -46,6 +46,7 @@ class Node:
     kind = ''
     is_timed: bool
     is_stateful = False
+    handles_late = False  # a query has late() for all records that it counts as late
     is_hidden = False  # the user did not write it, so it has no counts
     keys: Sequence[Key] = ()  # for each input of a keyed step
     was: str | None = None

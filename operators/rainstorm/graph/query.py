@@ -50,6 +50,7 @@ class TableInput:
         self.form = form
         self.clock: TableClock | None = None
         self.ahead = AHEAD_MICROSECONDS  # as in timed(), for the watermark that the query keeps itself
+        self.has_late_reader = False  # the query reads late() of it
         self.spelling: Spelling = {}
         self.declares_quote = False
         self.is_looked_up = False  # the query reads it within lookup()

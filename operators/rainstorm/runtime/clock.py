@@ -33,8 +33,9 @@ from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of
 from .context import NO_FILE, UnsupportedError
 from .held import Held
 from .operator import Operator, StatefulOperator
+from .split_times import ACTIVE_AT, IS_DRAINED, NEWEST_UNORDERED, ORDER, SplitOutliers, newest_in, newest_of_all
+from .split_times import NEWEST as NEWEST
 from .stamps import peak_if_punctual, warn_of_late
-from .wrong_clocks import WrongClocks
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -51,8 +52,6 @@ if TYPE_CHECKING:
     Mark = tuple[int, int, SplitId]
 
 WHOLE_STREAM = (-1, None)
-# A split is stored as a list of these. Only a table has the last.
-NEWEST, ORDER, IS_DRAINED, ACTIVE_AT, NEWEST_UNORDERED = range(5)
 ENDED = 2  # in place of IS_DRAINED (8)
 _SPLITS_PER_INPUT = 1 << 32
 # In the worst case, all held records are sorted again with each chunk.
@@ -93,7 +92,7 @@ class Clock(StatefulOperator):
         self.buffer = SortBuffer(self.state)
         self.held_by: SplitId | None = None
         self.changed: dict[SplitId, int] = {}  # the newest times that the host has not reported yet
-        self._wrong_clocks = WrongClocks(context, self.state, node.step, node.ahead)
+        self.outliers = SplitOutliers(self)
         self._held = Held()
         self._held_order = 0
         self.rebuild()
@@ -129,8 +128,8 @@ class Clock(StatefulOperator):
         chunk.events = events
         self.count(self.node, len(events), 0)
         outliers: set[int] = set()
-        if self.may_have_outliers(split_id, max(events)):
-            outliers.update(self.find_outliers(split_id, events)[0])
+        if self.outliers.may_exist(split_id, max(events)):
+            outliers.update(self.outliers.find(split_id, events)[0])
         if not outliers:
             self._take(chunk, split_id, split)
             return
@@ -140,41 +139,6 @@ class Clock(StatefulOperator):
                 self._take_aside(run, split, self.sorts)
             else:
                 self._take(run, split_id, split)
-
-    def may_have_outliers(self, split_id: SplitId, highest: int) -> bool:
-        if self.late == END or self.node.time is ARRIVAL:  # no record decides the watermark
-            return False
-        return self._wrong_clocks.needs_check(split_id, highest, newest_in(self.splits.data[split_id]))
-
-    def find_outliers(
-        self, split_id: SplitId, times: Sequence[int], newest: int | None = None
-    ) -> tuple[list[int], int | None]:
-        """As `WrongClocks.check`, for the next times of a split (13). `newest` is for times that it has not seen."""
-        newest = self._compared_time(split_id) if newest is None else newest
-        outliers, confirmed = self._wrong_clocks.check(split_id, times, newest)
-        if confirmed is not None:
-            # The job lies in the future, so a split that has had a single record need not wait for a second.
-            firsts: dict[Any, int] = {**self._wrong_clocks.unconfirmed, split_id: confirmed}
-            for other_id, first in firsts.items():
-                self._wrong_clocks.set_unconfirmed(other_id, None)
-                other = self.splits.data[other_id]
-                other[NEWEST] = max(other[NEWEST], first)
-                self.splits.put(other_id, other)
-        return outliers, confirmed
-
-    def _compared_time(self, split_id: SplitId) -> int | None:
-        """The split's newest time. A new one has that of the others, once they have shown where the job's time is."""
-        own = newest_in(self.splits.data[split_id])
-        if own > NEVER:
-            return own
-        newest = self._newest()
-        is_known = newest > NEVER and (self.watermark > NEVER or newest > self._wrong_clocks.limit)
-        return newest if is_known else None
-
-    def _newest(self) -> int:
-        """The highest time of all splits, including those that have ended."""
-        newest: int = max([self.state.task.data.get('closed', NEVER), *map(newest_in, self.splits.data.values())])
-        return newest
 
     def _take(self, chunk: Chunk, split_id: SplitId, split: list[Any]) -> None:
         context, events = self.context, chunk.events or ()
@@ -340,14 +304,17 @@ class Clock(StatefulOperator):
             return chunk
         rejected = [index for index, (t, n) in enumerate(zip(events, highest)) if t < n - late]
         self.context.late[self.node] += len(rejected)
-        if self.rejected.outputs:
+        if self.rejected.outputs or self.node.handles_late:
             late_chunk = chunk.select(rejected)
             late_chunk.times = None
-            self.rejected.emit(late_chunk)
+            self._give_late(late_chunk)
         else:
             warn_of_late(self.node.label, events[rejected[0]], highest[rejected[0]], self.node)
         skipped = set(rejected)
         return chunk.select([index for index in range(len(events)) if index not in skipped])
+
+    def _give_late(self, chunk: Chunk) -> None:
+        self.rejected.emit(chunk)
 
     def _give(self, chunk: Chunk) -> None:
         self.count(self.node, 0, len(chunk.values))
@@ -439,7 +406,7 @@ class Clock(StatefulOperator):
         elif split is not None:
             self.state.task.put('closed', max(newest_in(split), self.state.task.data.get('closed', NEVER)))
             self.splits.delete(split_id)
-            self._wrong_clocks.set_unconfirmed(split_id, None)
+            self.outliers.forget(split_id)
 
     def advance(self, side: int, watermark: int) -> None:
         if watermark == FOREVER:
@@ -501,7 +468,7 @@ class Clock(StatefulOperator):
         if lowest is not None:
             watermark, order, self.held_by = lowest
         else:
-            known = [self._newest()]
+            known = [newest_of_all(self)]
             checks = (self._checked.get(one, 0) for one in self.tracked if self.node.idle and one not in self._ended)
             if self.node.follows_wall_clock and (checked := min(checks, default=self.context.now)):
                 known.append(checked - self.node.idle)
@@ -527,8 +494,3 @@ class Clock(StatefulOperator):
         if len(self.tracked) < 2 or self.buffer.size <= limit or self.held_by is None or self._never_pauses:
             return set()
         return set(self.tracked) - {self.held_by[0]}
-
-
-def newest_in(split: list[Any]) -> int:
-    newest: int = max([split[NEWEST], *split[NEWEST_UNORDERED:]])
-    return newest

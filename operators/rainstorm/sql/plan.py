@@ -42,6 +42,7 @@ _OPTIONAL_OF_INPUTS = (
     'history',
     'is_stamped',
     'rises',
+    'late_of',
 )
 _OPTIONAL_OF_PLANS = (
     'functions',
@@ -198,6 +199,8 @@ class Input:
     # Whether each change gets its own watermark (`compile/stamps.py`), and the store that has where that has risen.
     is_stamped: bool = False
     rises: str = ''
+    # The table whose late rows it gets, with the same columns (`compile/late_rows.py`). No source feeds it then.
+    late_of: str = ''
 
     def take_traits(self, table: Table) -> None:
         self.has_null_keys, self.is_versioned = table.has_null_keys, table.is_versioned

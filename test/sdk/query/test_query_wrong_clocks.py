@@ -103,6 +103,17 @@ class Ahead(Kinds):
 
         self.check(scenario, scaled(('timed',), KINDS[:-1]))
 
+    def test_the_first_rows_of_two_future_partitions_confirm_each_other(self):
+        def scenario(start):
+            job = start()
+            job.wall = -YEAR
+            job.send('a', 0, opened=['a', 'b'])
+            job.send('b', 100)
+            job.notify(ended=['a'])
+            self.assertEqual(counts(job), {0: 1})
+
+        self.check(scenario, scaled(('timed',), ('timed', 'aggregate', 'text')))
+
     def test_a_jump_counts_if_the_wall_clock_has_made_it_too_and_ahead_sets_the_distance(self):
         def scenario(start):
             job = start()

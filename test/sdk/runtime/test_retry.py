@@ -231,7 +231,8 @@ class OtherSteps(unittest.TestCase):
         self.assertRegex(''.join(job.reasons()), '^TooLateError: .* could match have expired$')
 
     def test_unique_returns_a_record_older_than_its_ttl_and_drops_no_newer_one_for_it(self):
-        job = Job(PARSE + TIMED + "s.unique('price', ttl='30s')", False).feed((1, '$7'), (80, '5')).retry()
+        job = Job(PARSE + TIMED + "s.unique('price', ttl='30s')", False)
+        job.feed((1, '$7'), (79, '5'), (80, '5')).retry()  # a single time in the future would move no watermark
         self.assertEqual([one['price'] for one in job.feed((81, '7')).end().results], [5, 7])
         self.assertRegex(''.join(job.reasons()), 'could duplicate have expired')
 

@@ -11,7 +11,7 @@ from rainstorm.sql.run import absorbing, view, view_input
 from sql_model.topic_trial import TopicTrial
 
 FRAMES = 30
-TIMES, DROP_LATE = timed_tables._times, absorbing.drop_late
+TIMES, FIND_LATE = timed_tables._times, absorbing.find_late
 
 
 def without_filters(steps, *others):
@@ -19,7 +19,7 @@ def without_filters(steps, *others):
 
 
 def dropping_changes(database, batch, spec, *others):
-    return DROP_LATE(database, batch, replace(spec, keeps_late=False), *others)
+    return FIND_LATE(database, batch, replace(spec, keeps_late=False), *others)
 
 
 def without_split(clock, split_id, give):
@@ -30,7 +30,7 @@ ALWAYS = property(lambda _: True, lambda *_: None)
 BUGS = {
     'a filtered row moves the watermark': (timed_tables, '_times', without_filters, {}),
     'a filtered row keeps its partition active': (absorbing.Split, 'has_times', ALWAYS, {}),
-    'an update is judged by the time of its row': (view_input, 'drop_late', dropping_changes, {'is_changing': True}),
+    'an update is judged by the time of its row': (view_input, 'find_late', dropping_changes, {'is_changing': True}),
     'an ignored change is not counted': (view.View, 'take_late_changes', lambda _: 0, {'is_changing': True}),
     'the first rows belong to no split': (table_clock.QueryClock, 'absorb_held', without_split, {'is_declared': False}),
 }

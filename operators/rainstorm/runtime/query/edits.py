@@ -26,8 +26,9 @@ from ...sql.api import (
     plan_transition,
 )
 from ..chunk import END, NEVER
-from ..clock import Clock, newest_in
+from ..clock import Clock
 from ..context import UnsupportedError
+from ..split_times import newest_in
 from .planning import compile_final, tables_of
 from .results import output_names, output_operators
 from .sink_keys import TABLE_PREFIX
@@ -70,7 +71,7 @@ class Edits:
     def _sides(self, plan: Plan) -> list[int]:
         """For each table of a plan, its number among the inputs of the query."""
         names = [table.name for table in self._query.node.tables]
-        return [names.index(spec.name) for spec in plan.inputs]
+        return [names.index(spec.late_of or spec.name) for spec in plan.inputs]
 
     def report(self) -> dict[str, Any]:
         """What `apply` would do now, for the `checked` frame."""

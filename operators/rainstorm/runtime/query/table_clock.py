@@ -19,8 +19,9 @@ from ...graph.query import ROWS, Query, QueryOutput, TableClock
 from ...graph.time import Timed
 from ...sql.api import Split, find_tables, outline_of, undeclared_times
 from ..chunk import FOREVER, NEVER, Chunk
-from ..clock import ACTIVE_AT, NEWEST, NEWEST_UNORDERED, Clock, newest_in
+from ..clock import Clock
 from ..context import UnsupportedError
+from ..split_times import ACTIVE_AT, NEWEST, NEWEST_UNORDERED, newest_in
 from ..stamps import warn_of_late
 from .marked_records import marked_records
 from .rows import rows_of
@@ -48,10 +49,10 @@ class _ClockCheck:
         self._seen = seen
 
     def needs_check(self, highest: int, newest: int | None) -> bool:
-        return self._clock.may_have_outliers(self._split_id, highest)
+        return self._clock.outliers.may_exist(self._split_id, highest)
 
     def check(self, times: Sequence[int], newest: int | None) -> tuple[list[int], int | None]:
-        return self._clock.find_outliers(self._split_id, times, newest if self._seen.has_times else None)
+        return self._clock.outliers.find(self._split_id, times, newest if self._seen.has_times else None)
 
 
 class QueryClock(Clock):
@@ -154,6 +155,13 @@ class QueryClock(Clock):
         else:
             self.bypass(count, lambda: self._emitted(chunk))
 
+    def _give_late(self, chunk: Chunk) -> None:
+        """The query reads these records with late()."""
+        if self._query is None:
+            raise UnsupportedError('on Spark, late() in a query needs a single file')
+        with self._query.taking_late_rows():
+            self.emit(chunk)
+
     def _emitted(self, chunk: Chunk) -> bool:
         self.emit(chunk)
         return True
@@ -210,7 +218,8 @@ class QueryClock(Clock):
         if seen.has_times and seen.newest != seen.counted:  # (5)
             split[NEWEST_UNORDERED:] = [seen.newest]
         if seen.first_late is not None:
-            warn_of_late(self.node.label, *seen.first_late, self.node)
+            if not self.node.handles_late:
+                warn_of_late(self.node.label, *seen.first_late, self.node)
             self.context.late[self.node] += seen.dropped
             self.count(self.node, 0, -seen.dropped)
         return True

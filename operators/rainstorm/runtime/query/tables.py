@@ -77,6 +77,10 @@ if TYPE_CHECKING:
 TIME_RANGE = (-9_223_372_022_400_000_000, (1 << 63) - 2)
 
 
+# Takes the place of the split of held records that their clock has found to be late.
+_LATE_ROWS = ('late',)
+
+
 class RowError(ValueError):
     """A record does not fit the columns of its table, or fails an expression."""
 
@@ -203,6 +207,12 @@ class QueryTables(StatefulOperator):
         finally:
             self._held_split = None
 
+    @contextmanager
+    def taking_late_rows(self) -> Iterator[None]:
+        """What is taken meanwhile is late, whatever its time."""
+        with self.holding(_LATE_ROWS), self.absorbing(Split.of_late_rows(), None):
+            yield
+
     def columns(self, side: int) -> tuple[str, ...]:
         binding = self.state.binding
         used = binding.plan.used.get(self.node.tables[side].name, ()) if binding.plan else ()
@@ -284,7 +294,8 @@ class QueryTables(StatefulOperator):
         if rows.data and self.state.binding.plan is None:
             held = side, rows.data, schema.is_csv, rows.types, rows.given, self._held_split
             self._held.put(len(self._held.data), held)
-            self._bind()
+            if self._held_split != _LATE_ROWS:  # the other held records must not be absorbed as late ones
+                self._bind()
         elif rows.data:
             rejected = self._absorb_lines(side, rows.data, rows.given)
             known = {index for index, *_ in rows.failed}  # a rejected message leaves a delete, which may fail too
@@ -495,7 +506,10 @@ class QueryTables(StatefulOperator):
         for number, message in enumerate(binding.plan.warnings):
             warn(f'{self.name} {number}', message)
         for side, split_id, data, given in joined(one for _, one in sorted(self._held.clear().items())):
-            if split_id is None or side not in self._clocks:
+            if split_id == _LATE_ROWS:
+                with self.taking_late_rows():
+                    self._absorb_held(side, data, given)
+            elif split_id is None or side not in self._clocks:
                 self._absorb_held(side, data, given)
             else:
                 self._clocks[side].absorb_held(split_id, partial(self._absorb_held, side, data, given))

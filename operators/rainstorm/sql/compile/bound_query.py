@@ -21,6 +21,7 @@ from ..translate.translation import Translation, stored_table, translate
 from .aliases import place_of_duplicate
 from .doubts import TYPES_TO_TRY, doubts_in, explain_doubt, remedy_for
 from .filenames import with_filenames
+from .late_rows import late_name, late_table, obstacle_to_late_rows
 from .limits import check_width
 from .lists import as_text, numbers_of, with_numbers
 from .nanoseconds import with_microseconds
@@ -60,6 +61,12 @@ class BoundQuery:
 
     def _create(self, name: str, types: Mapping[str, DataType] | None = None) -> None:
         self._create_table(input_name(list(self.tables).index(name)), types or _types_of(self.tables[name]))
+        if self._has_late_rows(name):
+            self._create(late_name(name), types)
+
+    def _has_late_rows(self, name: str) -> bool:
+        reference = self.query.references.get(late_name(name))
+        return reference is not None and reference.late_of == name
 
     def _create_table(self, name: str, types: Mapping[str, DataType]) -> None:
         fields = (f'{identifier(one)} {to_duck(kind)}' for one, kind in zip(distinct_names(types), types.values()))
@@ -128,6 +135,8 @@ class BoundQuery:
 
     def _declare(self, name: str, table: Table) -> None:
         self.tables[name] = table
+        if self._has_late_rows(name):
+            self.tables[late_name(name)] = late_table(table)
         self._create(name)
 
     def tables_with_visible_fields(self) -> set[str]:
@@ -148,6 +157,11 @@ class BoundQuery:
     def _table(self, reference: Reference, tables: Mapping[str, Table]) -> Table:
         """The table of a reference, with the event time that the query gives it."""
         name, place = reference.name, self.query.places[reference.name]
+        if reference.late_of is not None:
+            timed = self._table(self.query.references[reference.late_of], tables)
+            if obstacle := obstacle_to_late_rows(reference.late_of, timed):
+                raise self.query.error(f'{obstacle}.', place)
+            return late_table(timed)
         table = tables.get(name) or next((one for known, one in tables.items() if known.lower() == name.lower()), None)
         if table is None:
             known = f'The tables are: {commas(tables)}.' if tables else "Name a source in quotes: FROM 'orders.csv'."

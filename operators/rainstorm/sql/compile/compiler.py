@@ -248,6 +248,13 @@ class _Compiler(BoundQuery):
 
     def _sources(self, used: list[set[int]], static: list[bool]) -> tuple[Builder, list[tuple[Relation, list[int]]]]:
         inputs, positions = [], []
+        numbers = {name: number for number, name in enumerate(self.tables)}
+        # By the number of an input of late rows, that of its timed table. Both have the columns that either needs.
+        references = self.query.references.values()
+        timed = {numbers[table.name]: numbers[table.late_of] for table in references if table.late_of}
+        used = list(used)
+        for late_rows, origin in timed.items():
+            used[origin] = used[origin] | used[late_rows]
         for index, ((name, table), read) in enumerate(zip(self.tables.items(), used)):
             view = ViewTime(self.database, self.syntax, self.query, index) if self.query.references[name].view else None
             names, read = list(table.columns), read | (view.columns if view else set())
@@ -264,6 +271,10 @@ class _Compiler(BoundQuery):
             inputs[-1].take_traits(table)
             positions.append([names.index(one) for one in kept])
             inputs[-1].computed_time = view.computed(inputs[-1], positions[-1]) if view else None
+        for late_rows, origin in timed.items():
+            spec = inputs[origin]
+            inputs[late_rows] = Input(inputs[late_rows].name, dict(spec.columns), [], [], False, None, None)
+            inputs[late_rows].late_of, positions[late_rows] = spec.name, positions[origin]
         builder = Builder(self.database, self.syntax, inputs, self.edition)
         sources = [(source(builder, n, is_static), positions[n]) for n, is_static in enumerate(static)]
         self._table_stores = len(builder.stores)

@@ -55,6 +55,8 @@ class Outline:
     loads: Sequence[Load] = ()
     # By the name of each function that it calls, in lower case, the byte of the first call.
     calls: Mapping[str, int] = field(default_factory=dict)
+    # The tables whose late rows it reads.
+    late_tables: Sequence[str] = ()
 
     @property
     def is_script(self) -> bool:
@@ -68,7 +70,9 @@ def outline_of(sql: str) -> Outline:
     with closing(Database()) as database:
         query = Query(Syntax(database), sql)
     places = {name: node['query_location'] for name, node in query.places.items()}
-    references, script = list(query.references.values()), query.script
+    references = [table for table in query.references.values() if table.late_of is None]
+    late_tables = [table.late_of for table in query.references.values() if table.late_of is not None]
+    script = query.script
     needs_whole = any(one.get('type') in ('COLLATE', 'RECURSIVE_CTE_NODE') for one in walk(query.node))
     is_view = script.is_plain and not (needs_whole or query.volatile(()) or any(one.time for one in references))
     statement = statements_of(sql)[0] if is_view and not query.looked_up else None
@@ -81,7 +85,8 @@ def outline_of(sql: str) -> Outline:
     reads = query.looked_up, query.read_directly, bool(clock_calls(query.node))
     names = column_names(query.node)
     written = references, places, script.destinations, script.is_plain, view_text
-    return Outline(*written, *traits, strings, *reads, names, script.copied_views, script.loads, _calls(query.node))
+    calls = _calls(query.node)
+    return Outline(*written, *traits, strings, *reads, names, script.copied_views, script.loads, calls, late_tables)
 
 
 def _calls(query: Tree) -> dict[str, int]:

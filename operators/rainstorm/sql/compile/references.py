@@ -17,6 +17,7 @@ from ..script.lookups import tables_by_side
 from ..script.script import read_script
 from .clock_calls import clock_calls
 from .csv_options import SOURCE_USAGE, csv_arguments, lines_arguments, source_options
+from .late_rows import LATE_USAGE, LateView, late_name
 from .limits import check_size, check_tree
 from .timed_views import TimedViews
 
@@ -35,6 +36,8 @@ class Reference:
     If that reads the table through a `view`, `time` is a column of the view.
 
     `csv`, `lines` and `source` are the options of the function of that name, if it reads the table.
+
+    With `late_of`, it is no source, but stands for the late rows of that table (`late_rows.py`).
     """
 
     name: str
@@ -48,6 +51,7 @@ class Reference:
     view: str | None = None
     skip_idle: str | None = None
     ahead: str | None = None
+    late_of: str | None = None
 
 
 def input_name(index: int) -> str:
@@ -69,6 +73,7 @@ class Query:
         self._views = TimedViews(syntax, self.error)
         self.node: Tree = self._rewritten(self.script.node, frozenset())
         self._views.check_readers(self.node, [(input_name(n), name) for n, name in enumerate(self.references)])
+        self._check_late_rows()
 
     @cached_property
     def _sides(self) -> tuple[list[str], list[str]]:
@@ -154,6 +159,8 @@ class Query:
             name = function_name(tree['function'])
             if name == 'timed':
                 return self._timed(tree, ctes)
+            if name == 'late':
+                return self._late(tree)
             if name == 'csv':
                 return self._input(tree, self._csv(tree['function'], tree))
             if name == 'lines':
@@ -228,6 +235,36 @@ class Query:
             raise self.error(f'{reference.name} already has event time. Read {view} without timed().', table)
         self._give_time(replace(reference, **timing, view=view.lower()), table)
         return self._views.timed(view, timing['time'], index, table)
+
+    def _late(self, call: Tree) -> Tree:
+        given = call['function']['arguments']
+        argument = given[0]['expression'] if len(given) == 1 and not given[0]['name'] else {}
+        name = '.'.join(argument['column_names']) if 'column_names' in argument else None
+        path = constant_of(argument) if argument else None
+        if name is None and not isinstance(path, str):
+            raise self.error(f'late() takes the name of a timed view; {LATE_USAGE}', call)
+
+        def late_rows(source: str, table: Tree) -> Tree:
+            return self._input(table, Reference(late_name(source), False, late_of=source))
+
+        def late_input(table: Tree) -> Tree:
+            inputs = {input_name(number): source for number, source in enumerate(self.references)}
+            if table['table_name'] not in inputs:
+                raise self.error(f'late() cannot read the recursive view {name}.', call)
+            return late_rows(inputs[table['table_name']], {**table, 'query_location': call['query_location']})
+
+        if name is not None and (cte := self._views.cte_named(name)) is not None:
+            return LateView(self._syntax, self._views, late_input, lambda text: self.error(text, call)).of(cte, call)
+        source = name or str(path)
+        return late_rows(source, {**call, 'alias': call.get('alias') or default_alias(source)})
+
+    def _check_late_rows(self) -> None:
+        """The call of timed() may come after that of late()."""
+        for name, reference in self.references.items():
+            source = self.references.get(reference.late_of or '')
+            if reference.late_of is not None and (source is None or source.time is None):
+                problem = f'{reference.late_of} has no late rows, because this query does not read it with timed()'
+                raise self.error(f'{problem}; {LATE_USAGE}', self.places[name])
 
     def _csv(self, call: Tree, table: Tree) -> Reference:
         try:

@@ -63,6 +63,20 @@ class TimedViews:
             definition.readers += 1
             self._targets[id(table)] = definition
 
+    def cte_named(self, name: str) -> Tree | None:
+        definition = self._scope.get(name.lower())
+        return None if definition is None else definition.cte
+
+    def cte_behind(self, table: Tree) -> Tree | None:
+        """The view that a table names, or that it gives event time."""
+        if id(table) in self._targets:
+            return self._targets[id(table)].cte
+        inner = table['subquery']['node'].get('from_table', {}) if table['type'] == 'SUBQUERY' else {}
+        if (name := inner.get('table_name', '')).startswith(TIMED_CTE):
+            chain, _ = self._chains[int(name.removeprefix(TIMED_CTE))]
+            return chain[0].cte
+        return None
+
     def source_of(self, name: str, call: Tree) -> str:
         """The name of the input that a view filters and projects. Raises SqlError if it does more."""
         return self._chain(name, call)[1]
@@ -76,7 +90,7 @@ class TimedViews:
         chain = [self._scope[name.lower()]]
         node = chain[0].cte['value']['query_node']
         while True:
-            if found := _obstacle(node):
+            if found := obstacle_in(node):
                 raise refusal(chain[-1].cte['key'], found)
             table = node['from_table']
             if table['type'] == 'SUBQUERY':
@@ -129,7 +143,7 @@ class TimedViews:
                 raise self._error(f'{problem}. Put timed() into a view, and read only that.', call)
 
 
-def _obstacle(node: Tree) -> str:
+def obstacle_in(node: Tree) -> str:
     """What a query does beside filtering and projecting one table, or ''."""
     if node['type'] != 'SELECT_NODE':
         return 'a set operation'

@@ -21,6 +21,7 @@ from .state import State
 # Finding out why a row fails takes a statement, so further rows of a batch get a general message.
 EXPLAINED_ROWS_MAX = 100
 TIME_MAX = 1 << 62  # microseconds
+LATE_NUMBERS = 'FROM late'
 _OVERFLOW = re.compile(r'(Overflow in \w+ of|Could not cast value .* to|Casting value .* to type) DECIMAL\(38\b')
 
 
@@ -62,6 +63,11 @@ class Split:
     first_late: tuple[int, int] | None = None
     ceiling: int = 1 << 63  # the other splits keep the watermark of a changing table at or below it
 
+    @staticmethod
+    def of_late_rows() -> Split:
+        """A split in which every row is late."""
+        return Split(0, (1 << 63) - 1)
+
 
 def counted_times(times: str, split: Split, has_snapshot: bool) -> str:
     """A query for `n`, `time`, and the split's `newest` time with that row, which is null for a row of a snapshot."""
@@ -98,10 +104,10 @@ def without_outliers(
     return Times.of(database, f'FROM ({times.query}) WHERE n NOT IN (FROM outliers)')
 
 
-def drop_late(
+def find_late(
     database: Database, batch: Batch, spec: Input, known: Times, watermark: int | None, split: Split | None
 ) -> tuple[int, int | None]:
-    """Removes the rows below the watermark of their split or table. Returns their number, and the highest time."""
+    """Counts the rows below the watermark of their split or table, as `LATE_NUMBERS`. Also returns the highest time."""
     times, lowest, highest = known.query, known.lowest, known.highest
     if lowest is None or highest is None:
         return 0, None
@@ -127,8 +133,6 @@ def drop_late(
         first = '(SELECT min(n) FROM late)'
         ((time, newest),) = database.rows(f'SELECT arg_max(time, n), max(time) FROM ({times}) WHERE n <= {first}')
         split.first_late = time, newest if earlier is None else max(newest, earlier)
-    if count:
-        batch.remove('FROM late')
     return count, highest
 
 

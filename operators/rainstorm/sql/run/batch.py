@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import nullcontext
+from copy import copy
 from dataclasses import replace
 
 from ..duckdb.database import Database
@@ -141,6 +142,13 @@ class Batch:
     def remove(self, numbers: str) -> None:
         """Removes the rows whose numbers a query selects."""
         self._database.run(f'DELETE FROM {self._table} WHERE {self._number} IN ({numbers})')
+
+    def copy_of(self, numbers: str) -> Batch:
+        """The rows whose numbers a query selects, in a table of their own. What it rejects counts for this batch."""
+        self._database.run(f'CREATE OR REPLACE TEMP TABLE copied AS FROM {self.rows} WHERE n IN ({numbers}) ORDER BY n')
+        other = copy(self)
+        other.rows, other._table, other._number = 'copied', 'copied', 'n'
+        return other
 
     def reject(self, problems: dict[int, str]) -> None:
         if not problems:

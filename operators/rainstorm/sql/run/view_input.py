@@ -12,7 +12,7 @@ from ..duckdb.text import bind
 from ..plan import CLOCK, RESULT, TIME, Plan
 from ..read.input_formats import Blocks, Changes, Format, threads_for
 from ..read.marked_values import read_marks
-from .absorbing import Horizon, Insertion, Split, Times, drop_late, without_outliers
+from .absorbing import LATE_NUMBERS, Horizon, Insertion, Split, Times, find_late, without_outliers
 from .batch import Batch
 from .event_times import event_times
 from .failures import reported
@@ -49,6 +49,8 @@ class ViewInput:
         self._database, self._state = database, state
         self._plan, self._indexes = plan, {one.name: n for n, one in enumerate(plan.inputs)}
         self.timings = Timings(database)
+        # By the name of a timed table, the number of the input for its late rows.
+        self._late_inputs = {spec.late_of: index for index, spec in enumerate(plan.inputs) if spec.late_of}
         self._threads = 1  # for the largest batch since the last flush
         self._intakes = [Intake(database, state, spec, index) for index, spec in enumerate(plan.inputs)]
         self._few_rows = [FewRows(database, state, plan, index) for index in range(len(plan.inputs))]
@@ -138,7 +140,7 @@ class ViewInput:
     def _judge_times(
         self, index: int, batch: Batch, query: str, split: Split | None, horizon: Horizon | None, is_ordered: bool
     ) -> tuple[int, int | None]:
-        """As `drop_late`, for a staged batch of a timed table. `query` selects its times."""
+        """Takes the late rows out of a staged batch, whose times `query` selects. Returns what `find_late` does."""
         spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
         times = Times.of(self._database, query)
         if horizon is not None and (split is not None or spec.late is not None):
@@ -147,11 +149,27 @@ class ViewInput:
         if spec.rises:
             self._insert(spec.rises, rises_query(times.query, progress, split, batch.has_snapshot))
         rule = replace(spec, keeps_late=True) if spec.other_changes and not is_ordered else spec
-        return drop_late(self._database, batch, rule, times, progress.watermark, split)
+        late, highest = find_late(self._database, batch, rule, times, progress.watermark, split)
+        if late and spec.name in self._late_inputs:
+            self._absorb_late(self._late_inputs[spec.name], batch.copy_of(LATE_NUMBERS))
+        if late:
+            batch.remove(LATE_NUMBERS)
+        return late, highest
+
+    def _absorb_late(self, index: int, rows: Batch) -> None:
+        spec = self._plan.inputs[index]
+        for store, count in Insertion(self._database, self._state, spec, index, rows).run().items():
+            self._added(store, count)
+        self._state.progress.tables[index].position += rows.count * spec.is_numbered
+
+    def _with_late_rows(self, table: str) -> list[int]:
+        """The number of a table, and that of the input for its late rows if it has one."""
+        return [numbers[table] for numbers in (self._indexes, self._late_inputs) if table in numbers]
 
     def is_satisfied(self, table: str) -> bool:
         """Whether no further row of a table can change the result, because each LIMIT that reads it is full."""
-        filled = [self._state.stores[name] for name, _ in self._plan.inputs[self._indexes[table]].inserts]
+        specs = [self._plan.inputs[index] for index in self._with_late_rows(table)]
+        filled = [self._state.stores[name] for spec in specs for name, _ in spec.inserts]
         return all(store.is_full for store in filled)
 
     def event_times(self, table: str, data: bytes, guesses: Guesses = NO_GUESSES) -> list[tuple[int, int]]:
@@ -214,7 +232,8 @@ class ViewInput:
 
     def end(self, table: str) -> None:
         """Declares that a table gets no more input, which closes its windows."""
-        progress = self._state.progress.tables[self._indexes[table]]
-        if not progress.has_ended:
-            progress.has_ended = True
-            self._state.cause(TIME)
+        for index in self._with_late_rows(table):
+            progress = self._state.progress.tables[index]
+            if not progress.has_ended:
+                progress.has_ended = True
+                self._state.cause(TIME)

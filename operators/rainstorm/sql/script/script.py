@@ -171,10 +171,12 @@ class _Reader:
     def _used_views(self) -> list[Tree]:
         """An unused view would open its sources. DuckDB might compute a shared one for each of its readers."""
         readers, used = _tables_in(self.outputs), []
+        copied = _late_views(self.outputs)  # late() needs a view's definition, but does not read its rows
         for name, cte in reversed(self._views.items()):
-            if readers[name]:
+            if readers[name] or name in copied:
                 used.append(_materialized(cte) if readers[name] > 1 else cte)
                 readers += _tables_in(cte)
+                copied |= _late_views(cte)
         return used[::-1]
 
 
@@ -185,6 +187,14 @@ def with_materialized_views(query: Tree, views: Collection[str]) -> Tree:
 
 def _materialized(cte: Tree) -> Tree:
     return {**cte, 'value': {**cte['value'], 'materialized': 'CTE_MATERIALIZE_ALWAYS'}}
+
+
+def _late_views(tree: Any) -> set[str]:
+    names = set()
+    for call in walk(tree):
+        for argument in call['arguments'] if function_name(call) == 'late' else ():
+            names.add('.'.join(argument['expression'].get('column_names', ())).lower())
+    return names
 
 
 def _tables_in(tree: Any) -> Counter[str]:
