@@ -13,8 +13,8 @@ export interface ColumnType {
   convert(field: Field): unknown;
 }
 
-/** Arrow's limit. */
-export const STORED_DIGITS_MAX = 76;
+/** Arrow's limit. No such type is inferred, but earlier releases did, and a later file of their folder must agree. */
+const STORED_DIGITS_MAX = 76;
 /** Spark gives Python's decimals as many. */
 export const DEFAULT_SCALE = 18;
 const OPTIONAL = { repetition_type: 'OPTIONAL' } as const;

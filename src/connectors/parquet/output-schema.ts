@@ -12,7 +12,7 @@ import { type DataType, formatType, parseType, type SinkSpec } from '../../job/i
 import { type Field, jsonOf, type Row } from '../types/row.ts';
 import { integerOf, isEmptyCell } from '../types/values.ts';
 import { type ColumnType, columnType, physical } from './column-types.ts';
-import { type InferenceRules, TypeInference } from './type-inference.ts';
+import { type InferenceRules, TypeInference, typeWithoutValues } from './type-inference.ts';
 
 /** As many as a CSV output may have. */
 const COLUMNS_MAX = 16_384;
@@ -133,10 +133,14 @@ export class OutputSchema {
       !this.#hasRows && [...this.#columns.keys()].every((name) => this.#sourceTypes.has(name));
     return Array.from(this.#columns, ([name, { fixed, misfit, inference, canWiden }]) => {
       const given = isCopy && fixed === null && this.#isOnlyFile && this.#sourceTypes.get(name);
-      if (given) return { name, type: formatType(storedType(given).type), isInferred: false };
+      if (given) {
+        const type = formatType(typeWithoutValues(storedType(given).type));
+        return { name, type, isInferred: false };
+      }
       const isFixed = fixed !== null && misfit === null;
       const type = formatType(isFixed ? fixed.column.type : inference.type);
-      const isInferred = !isFixed || fixed.isInferred;
+      // Inferred text would refuse the numbers of later files.
+      const isInferred = isFixed ? fixed.isInferred : !inference.hasWideDecimals;
       const widens = canWiden && isInferred && type === 'int64' && !this.#isOnlyFile;
       return { name, type, isInferred, ...(widens && { canWiden }) };
     });
@@ -153,6 +157,11 @@ export class OutputSchema {
         warnings.set(
           name,
           `${misfitOf(name, fixed.column.type, misfit)}, so it was written as ${type}`,
+        );
+      } else if (inference.hasWideDecimals) {
+        warnings.set(
+          name,
+          `${written} ${type}, because few readers take decimals of over 38 digits`,
         );
       } else if (inference.isMixed) {
         warnings.set(name, `${written} JSON, because no other type holds all of its values`);

@@ -3,16 +3,10 @@
  * list. `json` holds them all.
  */
 import { type DataType, DECIMAL_DIGITS_MAX, parseType } from '../../job/index.ts';
-import { isInteger } from '../types/forms.ts';
+import { isInteger, mapLeaves } from '../types/forms.ts';
 import { elementsOf, type Field, membersOf } from '../types/row.ts';
 import { exactNumber } from '../types/values.ts';
-import {
-  type ColumnType,
-  columnType,
-  DEFAULT_SCALE,
-  keyField,
-  STORED_DIGITS_MAX,
-} from './column-types.ts';
+import { type ColumnType, columnType, DEFAULT_SCALE, keyField } from './column-types.ts';
 
 const INFERRED =
   'boolean duration(us) duration(ns) interval int64 double binary uuid time time_ns date timestamp timestamptz timestamp_ns timestamptz_ns string'
@@ -92,7 +86,7 @@ export class TypeInference {
 
   get type(): DataType {
     const shape = this.#shape;
-    if (shape === 'none') return columnType(this.#declared ?? { kind: 'null' }).type;
+    if (shape === 'none') return typeWithoutValues(this.#declared ?? { kind: 'null' });
     if (shape === 'scalar') return this.#scalarType();
     if (shape === 'text') return { kind: 'string' };
     const fields = new Map([...this.#inner].map(([name, { type }]) => [name, type]));
@@ -113,6 +107,13 @@ export class TypeInference {
   /** True if the column is JSON because no other type holds all of its scalars. */
   get isMixed(): boolean {
     return this.#hasScalars && this.type.kind === 'json';
+  }
+
+  /** Whether it has decimals, or later files may have, with more digits than Spark and Polars read. They become text. */
+  get hasWideDecimals(): boolean {
+    if (!this.#rules.isFinal && isWide(this.#declared)) return true;
+    if (!this.#hasDecimals || this.#digits === null) return false;
+    return this.#digits.whole + this.#digits.scale > DECIMAL_DIGITS_MAX;
   }
 
   /** The type that some values have and the column does not keep; null if nothing is lost. */
@@ -166,26 +167,24 @@ export class TypeInference {
     }
     this.#hasFloats ||= /[.eE]/.test(text);
     this.#hasDecimals ||= type?.kind === 'decimal';
-    const scale = type?.kind === 'decimal' && type.precision === null ? (type.scale ?? 0) : 0;
+    const isOpen = type?.kind === 'decimal' && !isComplete(field, type);
+    const scale = isOpen ? (type.scale ?? 0) : 0;
     this.#digits.whole = Math.max(this.#digits.whole, number.digits.length - number.scale);
     this.#digits.scale = Math.max(this.#digits.scale, number.scale, scale);
   }
 
   #scalarType(): DataType {
     if (this.#first !== null) return this.#first.type;
+    if (this.hasWideDecimals) return { kind: 'string' };
     const { whole, scale } = this.#digits ?? { whole: Number.POSITIVE_INFINITY, scale: 0 };
     const room =
       this.#rules.isFinal || !this.#hasDecimals
         ? 0
         : Math.min(DEFAULT_SCALE, DECIMAL_DIGITS_MAX - whole);
-    const most =
-      this.#hasDecimals && whole + scale > DECIMAL_DIGITS_MAX
-        ? STORED_DIGITS_MAX
-        : DECIMAL_DIGITS_MAX;
     const decimal: DataType | null =
-      whole + scale > most
+      whole + scale > DECIMAL_DIGITS_MAX
         ? null
-        : { kind: 'decimal', precision: most, scale: Math.max(scale, room) };
+        : { kind: 'decimal', precision: DECIMAL_DIGITS_MAX, scale: Math.max(scale, room) };
     if (decimal !== null && this.#hasDecimals) return decimal;
     // 3.0 fits an integer column, but suggests a float; 2 ** 70 fits a double, but is an integer.
     const unwanted = this.#hasFloats ? 'int64' : this.#digits === null ? '' : 'double';
@@ -193,6 +192,15 @@ export class TypeInference {
       this.#candidates.find(({ type }) => type.kind !== unwanted)?.type ?? decimal ?? JSON_TYPE
     );
   }
+}
+
+/** The type of a column for which only this declaration is known. */
+export function typeWithoutValues(declared: DataType): DataType {
+  return columnType(mapLeaves(declared, (leaf) => (isWide(leaf) ? { kind: 'string' } : leaf))).type;
+}
+
+function isWide(type: DataType | undefined): boolean {
+  return type?.kind === 'decimal' && (type.precision ?? 0) > DECIMAL_DIGITS_MAX;
 }
 
 function shapeOf({ kind, text, type }: Field): 'scalar' | 'list' | 'map' | 'struct' | 'json' {
@@ -208,6 +216,6 @@ function isOfFamily(type: DataType | undefined, kind: string): boolean {
 
 /** Whether the type says how to store the value. PostgreSQL's intervals are stored as durations where they are ones. */
 function isComplete({ kind }: Field, type: DataType): boolean {
-  if (type.kind === 'decimal') return type.precision !== null;
+  if (type.kind === 'decimal') return type.precision !== null && !isWide(type);
   return type.kind === 'interval' ? kind === 'nested' : type.kind !== 'integer';
 }

@@ -10,6 +10,7 @@ import { type Blocks, type Converted, type Group, type Kernels, rowGroups } from
 import type { SchemaElement } from './scalar-types.ts';
 import { arrowMetadata } from './write-arrow-schema.ts';
 import { type IndexedChunk, leafPlaces, writeChunk } from './write-chunk.ts';
+import { sparkMetadata } from './write-spark-schema.ts';
 import { WIDENING_KEY } from './writer-metadata.ts';
 
 /** Their bytes have no order, or the library would count empty lists as nulls. */
@@ -104,12 +105,7 @@ export class ParquetFile {
     const [file, types] = [this.#file, this.#types];
     file.schema = schemaOf(types.map((type, i) => type.elements(columns[i].name)));
     file.num_rows = file.row_groups.reduce((sum, { num_rows }) => sum + num_rows, 0n);
-    const arrow = arrowMetadata(new Map(columns.map(({ name }, i) => [name, types[i].type])));
-    const widening = columns.filter(({ canWiden }) => canWiden).map(({ name }) => name);
-    file.kvMetadata =
-      widening.length === 0
-        ? arrow
-        : [...(arrow ?? []), { key: WIDENING_KEY, value: JSON.stringify(widening) }];
+    file.kvMetadata = footerMetadata(columns);
     await file.finish();
     return this.#written();
   }
@@ -137,6 +133,15 @@ export class ParquetFile {
     this.#writer.index = 0;
     return bytes;
   }
+}
+
+/** What readers need to know beside Parquet's own schema; undefined if nothing. */
+export function footerMetadata(columns: readonly OutputColumn[]): ParquetWriter['kvMetadata'] {
+  const fields = new Map(columns.map(({ name, type }) => [name, storedType(type).type]));
+  const entries = [...(arrowMetadata(fields) ?? []), ...sparkMetadata(fields)];
+  const widening = columns.filter(({ canWiden }) => canWiden).map(({ name }) => name);
+  if (widening.length > 0) entries.push({ key: WIDENING_KEY, value: JSON.stringify(widening) });
+  return entries.length > 0 ? entries : undefined;
 }
 
 function schemaOf(columns: readonly SchemaElement[][]): SchemaElement[] {

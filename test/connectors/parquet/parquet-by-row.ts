@@ -6,7 +6,7 @@ import {
   type OutputColumn,
   storedType,
 } from '../../../src/connectors/parquet/output-schema.ts';
-import { arrowMetadata } from '../../../src/connectors/parquet/write-arrow-schema.ts';
+import { footerMetadata } from '../../../src/connectors/parquet/write-parquet.ts';
 import { mapLeaves } from '../../../src/connectors/types/forms.ts';
 import type { Row } from '../../../src/connectors/types/row.ts';
 import type { DataType } from '../../../src/job/index.ts';
@@ -40,7 +40,7 @@ export async function parquetByRow(
     await file.write({ columnData, rowGroupSize: group.length });
   }
   file.schema = schemaOf((leaf) => leaf);
-  file.kvMetadata = arrowMetadata(new Map(columns.map(({ name }, i) => [name, types[i].type])));
+  file.kvMetadata = footerMetadata(columns);
   await file.finish();
   return Buffer.from(writer.getBytes());
 }

@@ -2,8 +2,9 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { OutputSchema } from '../../../src/connectors/parquet/output-schema.ts';
+import { type OutputColumn, OutputSchema } from '../../../src/connectors/parquet/output-schema.ts';
 import { ParquetEncoder } from '../../../src/connectors/parquet/parquet-encoder.ts';
+import { footerMetadata } from '../../../src/connectors/parquet/write-parquet.ts';
 import { resultBlocks } from '../../../src/connectors/result-reader.ts';
 import { type Row, RowReader } from '../../../src/connectors/types/row.ts';
 import type { SinkSpec } from '../../../src/job/index.ts';
@@ -218,7 +219,12 @@ test('text that is not valid Unicode is kept in a JSON column of a Parquet file'
 });
 
 /** The column types for these results, and the warnings. */
-function inferred(sink: Partial<SinkSpec>, types: object, lines: string[], earlier?: []): string[] {
+function inferred(
+  sink: Partial<SinkSpec>,
+  types: object,
+  lines: string[],
+  earlier?: OutputColumn[],
+): string[] {
   const [reader, schema] = [
     new RowReader({ ...SINK, ...sink }),
     new OutputSchema({ ...SINK, ...sink }, earlier),
@@ -246,6 +252,27 @@ test("a field keeps its source column's type only where its value proves it", (t
   ]);
   const selected = { columns: ['a.b.c'], sourceTypes: { a: 'struct<"b.c":decimal(5,2)>' } };
   t.deepEqual(inferred(selected, {}, ['{"a":{"b.c":"1.50"}}']), ['decimal(5,2)']);
+});
+
+test('a file tells Spark how to read the types that it lacks', (t) => {
+  const footerOf = (type: string) => footerMetadata([{ name: 'a', type, isInferred: false }]);
+  t.is(footerOf('timestamp'), undefined);
+  const [{ key, value = '' }] = footerOf('map<uuid,timestamp_ns>') ?? [];
+  t.is(key, 'org.apache.spark.sql.parquet.row.metadata');
+  const type = { type: 'map', keyType: 'binary', valueType: 'long', valueContainsNull: true };
+  t.deepEqual(JSON.parse(value).fields, [{ name: 'a', type, nullable: true, metadata: {} }]);
+});
+
+test('no decimal is wider than Spark and Polars read', (t) => {
+  const types = { a: 'decimal(50,2)', b: 'decimal', c: 'list<decimal(60,0)>' };
+  const wide = '1'.repeat(45);
+  const lines = [`{"a":1.5,"b":"${wide}.5","c":[${wide}]}`];
+  const [a, b, c, warning] = inferred({}, types, lines);
+  t.deepEqual([a, b, c], ['decimal(38,2)', 'string', 'list<string>']);
+  t.regex(warning, /'b' was written as string, because .* 38 digits/);
+  t.is(inferred({}, types, lines, [])[0], 'string', 'a later file may have a wider value');
+  const earlier = [{ name: 'a', type: 'decimal(50,2)', isInferred: true }];
+  t.is(inferred({}, types, lines, earlier)[0], 'decimal(50,2)', 'as an earlier release wrote it');
 });
 
 test('plain lists and objects get a Parquet type only if all of them share it', (t) => {
