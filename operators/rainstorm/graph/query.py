@@ -58,6 +58,7 @@ class TableInput:
         self.migration: str | None = None  # the values that lookup() gives to rows from around one: 'old' or 'new'
         self.is_of_view = False  # the query reads it only through followed views
         self.is_log = False  # the engine has found that its source, whose format is not declared, is a log
+        self.not_null: tuple[str, ...] = ()  # the columns that its database declares NOT NULL
 
     @property
     def has_own_clock(self) -> bool:

@@ -40,7 +40,7 @@ from ..sql.api import (
 from .folders import add_filename, add_logged_columns, add_partitions, unite_schemas, unknown_name, warnings_of_missing
 from .lookup_tables import add_lookup_facts, lookups_of
 from .query_edits import as_next_revision, is_same_edit, with_earlier_columns
-from .sink_types import apply_sink_types, keep_sink_types
+from .sink_types import apply_sink_types, find_loaded_columns, keep_sink_types
 from .source_tables import apply_registered_types, row_types, source_tables
 from .timed_changes import add_order_facts, timed_changes
 
@@ -87,6 +87,7 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 add_order_facts(graph, node, schemas, head['sources'])
                 apply_registered_types(graph, node, schemas, head['sources'])
                 apply_sink_types(graph, node, schemas, head.get('sinkTypes', {}))
+                find_loaded_columns(graph, node, schemas)
             requests = [one for one in head.get('wider', ()) if one.get('step') == name]
             for table, schema in zip(node.tables, schemas):
                 for request in (one for one in requests if one['table'] == table.name):
@@ -406,7 +407,10 @@ def _schema(
         # Only PostgreSQL enforces that a primary key is never null, and only among the rows of one table.
         if facts.get('connector') == 'postgres' and facts['isSole']:
             schema.key = _key_of(table, facts)
-            schema.has_old_rows = schema.form == CHANGES and not schema.key and facts.get('identity') is None
+            table.not_null = tuple(facts.get('notNull', schema.key))
+            # The table of another query may have a null group.
+            lacks_key = not schema.key or not (table.key or set(schema.key) <= set(table.not_null))
+            schema.has_old_rows = schema.form == CHANGES and lacks_key and facts.get('identity') is None
         if facts.get('connector') != 'postgres':
             schema.guessed = [name for name, kind in declared.items() if _EXCEEDS_DUCKDB.search(kind)]
         if facts.get('isFolder') and schema.form == ROWS:
@@ -466,10 +470,11 @@ def _key_of(table: TableInput, facts: Head) -> list[str]:
         )
     proofs = [one for one in facts.get('uniqueKeys', ()) if set(one['columns']) <= set(key)]
     if proofs and all(one['isDeferrable'] for one in proofs):
-        raise SqlError(
-            f'the key of {table.name} is deferrable, so two rows can share it within a transaction. '
-            f'Name other unique columns with {OPTIONS["keys"]}.'
-        )
+        remedy = f'Name other unique columns with {OPTIONS["keys"]}.'
+        if table.is_of_view:
+            remedy = 'To follow a view of that table, recreate the key without DEFERRABLE.'
+        problem = f'the key of {table.name} is deferrable, so two rows can share it within a transaction'
+        raise SqlError(f'{problem}. {remedy}')
     return key
 
 

@@ -366,7 +366,10 @@ class Worker(Planning):
         if index >= 0 and self.runner.take_text(index, data, records, form, read or (lambda: usual(data.decode()))):
             return
         open_batch = Batch if self.context.inputs[producer].source is not None else self.built.open_batch
-        self._work(head, WholeBatch(read()) if read else open_batch(data, records, usual))
+        batch = WholeBatch(read()) if read else open_batch(data, records, usual)
+        if index >= 0:
+            self.runner.mark_empty_strings(index, batch.piece, data, form)
+        self._work(head, batch)
 
     def _work(self, head: Head, batch: Batch) -> None:
         """Process a batch. If that takes long, all but the last part of it are answered on the way."""

@@ -181,6 +181,13 @@ class Runner:
         self._parser = self._parser or ChunkParser()
         return self._parser if piece.made is iter and context.graph.sole_consumer(source) else None
 
+    def mark_empty_strings(self, index: int, piece: Piece, data: bytes, form: dict[str, Any]) -> None:
+        """For a batch that `take_text` has declined. A query that loads CSV into a table needs to know its quotes."""
+        source = self.context.inputs[index].source
+        for query in self.built.queries:
+            if source is not None and source in query.node.inputs:
+                query.with_empty_strings(query.node.inputs.index(source), piece, data, form)
+
     def take_text(self, index: int, data: bytes, count: int, form: dict[str, Any], read: Callable[[], Piece]) -> bool:
         """Give `count` records of source text to a query, a mirror or a step that takes a frame. False if none can."""
         source = self.context.inputs[index].source

@@ -15,7 +15,7 @@ from .compile.awaited import awaited_tables
 from .compile.column_uses import reads_only_members, text_uses
 from .compile.compiler import compile_query
 from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text
-from .compile.copied_columns import copied_columns
+from .compile.copied_columns import copied_columns, loaded_columns
 from .compile.doubts import late_order_warnings
 from .compile.filenames import FILENAME
 from .compile.limits import deep_recursion
@@ -164,6 +164,7 @@ __all__ = [
     'is_number',
     'is_row_by_row',
     'late_order_warnings',
+    'loaded_columns',
     'merged_given',
     'named_objects',
     'needed_spellings',

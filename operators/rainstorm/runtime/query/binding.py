@@ -33,6 +33,8 @@ _LATER_MEMBERS = (
 )
 # These are stored only if they are set, because earlier releases refuse them.
 _OPTIONAL_MEMBERS = ('is_versioned', 'database', 'is_sequential', 'is_one_file', 'choices')
+# These are stored beside the schemas, where earlier releases ignore them.
+_SINK_MEMBERS = ('copied', 'loaded')
 
 
 @dataclass(frozen=True)
@@ -113,7 +115,7 @@ class Binding:
         for schema, later in zip(schemas, guesses):
             members = {name: schema.pop(name) for name in _OPTIONAL_MEMBERS}
             later.update((name, one) for name, one in members.items() if one is not getattr(Schema, name))
-        copied = [one.pop('copied') for one in schemas]
+        of_sinks = {name: [schema.pop(name) for schema in schemas] for name in _SINK_MEMBERS}
         data = {**vars(self), 'schemas': schemas, 'plan': self.plan and self.plan.to_json(), 'guesses': guesses}
         data['edition'] = self.stored_edition
         if self.plan:  # nor in a plan
@@ -124,8 +126,7 @@ class Binding:
         for name in ('revision', 'origin', 'handover', 'lateness', 'edition'):  # these are stored only if they are set
             if not data[name]:
                 del data[name]
-        if any(copied):
-            data['copied'] = copied
+        data.update((name, values) for name, values in of_sinks.items() if any(values))
         return b64encode(zlib.compress(json.dumps(data).encode())).decode()
 
     @staticmethod
@@ -137,8 +138,9 @@ class Binding:
         schemas = [Schema(**one, **guessed) for one, guessed in zip(data['schemas'], guesses)]
         for schema in schemas:
             schema.choices = schema.choices and {name: Choice(*other) for name, other in schema.choices.items()}
-        for schema, copied in zip(schemas, data.get('copied', ())):
-            schema.copied = copied
+        for name in _SINK_MEMBERS:
+            for schema, value in zip(schemas, data.get(name, ())):
+                setattr(schema, name, value)
         optional = ('untyped', 'generation', 'sinks', 'revision', 'lateness')
         others = {name: data[name] for name in optional if name in data}
         if 'guesses' not in data and not data['plan']:

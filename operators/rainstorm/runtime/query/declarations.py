@@ -12,6 +12,8 @@ from .schema import DIGITS, Schema
 TYPE_CHECKING = False
 if TYPE_CHECKING:
 
+    from collections.abc import Mapping
+
     from ...graph.query import Query, TableInput
     from .binding import Binding
 
@@ -63,6 +65,16 @@ def declared_types(node: Query, table: TableInput, schema: Schema) -> dict[str, 
     copied = {name: 'string' if kind == DIGITS else kind for name, kind in schema.copied.items()}
     shared = {column: kind for name, kind in node.types.items() if (column := declared_column(name, table, schema))}
     return {**copied, **shared, **{spelled_column(name, schema) or name: kind for name, kind in table.types.items()}}
+
+
+def columns_with_empty_strings(
+    node: Query, table: TableInput, schema: Schema, types: Mapping[str, str]
+) -> frozenset[str]:
+    """See `empty_strings.py`. A column that has had no value so far may still turn out to hold numbers."""
+    if not schema.loaded:
+        return frozenset()
+    undecided = set(schema.empty).difference(declared_types(node, table, schema))
+    return frozenset(name for name in schema.loaded if types.get(name) == 'string' and name not in undecided)
 
 
 def declared_column(name: str, table: TableInput, schema: Schema) -> str | None:

@@ -94,6 +94,19 @@ class ResultReaders:
                 return True
         return False
 
+    def table_outputs(self) -> set[int]:
+        """The positions of the outputs that go straight to tables, and nowhere else."""
+        consumers = self._graph.consumers
+        outputs = {node.position: node for node, _ in consumers[self._query] if isinstance(node, QueryOutput)}
+        positions = set()
+        for position, output in outputs.items() if outputs else [(0, self._query)]:
+            if all(self._is_table(reader) for reader, _ in consumers[output]):
+                positions.add(position)
+        return positions
+
+    def _is_table(self, node: Node) -> bool:
+        return isinstance(node, Sink) and all(_TABLE.match(sink['path']) for sink in self._facts(node))
+
     def need_floats(self, plan: Plan) -> bool:
         """Whether a step that gets the results would fail on a Decimal, because it combines one with a float."""
         columns = (column for output in plan.each_output() for column in output.columns.items())

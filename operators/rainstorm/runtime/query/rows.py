@@ -21,6 +21,7 @@ from ...graph.nodes import Source
 from ...graph.query import CHANGES, MESSAGES, ROWS
 from ...sql.api import NOT_GIVEN, Csv, contains, parse_line
 from .csv_checks import check_row, is_fence
+from .empty_strings import QUOTED_EMPTY
 from .python_values import BINARY, given_type
 
 TYPE_CHECKING = False
@@ -84,14 +85,16 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
     return None if has_stray_quote or has_leading_blank else data
 
 
-def csv_format(layout: Mapping[str, Any], columns: tuple[str, ...], has_line_breaks: bool) -> Csv:
+def csv_format(
+    layout: Mapping[str, Any], columns: tuple[str, ...], has_line_breaks: bool, empty_strings: frozenset[str]
+) -> Csv:
     """How DuckDB reads the text that `plain_csv` has returned, for a table with these columns."""
     own = layout['names']
     fields = layout.get('fields') or ()
     names = as_columns((*own, *(field['name'] for field in fields)), columns)
     constants = tuple(zip(names[len(own) :], (field['value'] for field in fields)))
     decimals = tuple(layout.get('decimals', ()))
-    return Csv(names[: len(own)], layout['delimiter'][0], '"', has_line_breaks, decimals, constants)
+    return Csv(names[: len(own)], layout['delimiter'][0], '"', has_line_breaks, decimals, constants, empty_strings)
 
 
 def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None) -> bool:
@@ -238,7 +241,7 @@ def _fields_of(record: Any, is_csv: bool, columns: tuple[str, ...]) -> Any:
     """None for a blank line."""
     if isinstance(record, Row):
         fields = zip(as_columns(record._names, columns), record)
-        return {name: None if is_csv and value == '' else value for name, value in fields}
+        return {name: None if is_csv and value == '' and value is not QUOTED_EMPTY else value for name, value in fields}
     if isinstance(record, str):
         if not record.strip():
             return None

@@ -98,6 +98,7 @@ class Schema:
     is_one_file: bool = False  # it is set only for keyed rows in timed() with an idle time
     choices: dict[str, Choice] | None = None  # by column, until the query has been compiled
     copied: dict[str, str] = field(default_factory=dict)  # the types that the sink declares (`hosts/sink_types.py`)
+    loaded: list[str] = field(default_factory=list)  # the CSV columns that are only copied into tables
 
     def take_layout(self, table: TableInput, layout: Mapping[str, Any]) -> None:
         """`layout` has the `delimiter`, `names` and `decimals` that were detected in a CSV file."""
@@ -210,7 +211,7 @@ class Schema:
 
     def extended_by(self, edited: Schema) -> Schema:
         """A copy with what the job has decided for an edited query: the types of its sink, and further columns."""
-        schema = replace(self, copied=edited.copied)
+        schema = replace(self, copied=edited.copied, loaded=edited.loaded)
         if self.columns is not None:
             schema.widen({name: kind for name, kind in (edited.columns or {}).items() if name not in self.columns})
         return schema

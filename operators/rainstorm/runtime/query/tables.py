@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from contextlib import contextmanager, nullcontext
+from dataclasses import replace
 from functools import partial
 from typing import cast
 
@@ -43,7 +44,8 @@ from ..wrong_clocks import SplitCheck, WrongClocks
 from .binding import Binding
 from .column_history import check_columns, extended
 from .csv_checks import may_have_stray_quote, retried_row
-from .declarations import guessed_columns
+from .declarations import columns_with_empty_strings, guessed_columns
+from .empty_strings import mark_empty_strings
 from .followed_views import view_failure
 from .held_batches import joined
 from .held_sample import sample_held
@@ -169,7 +171,7 @@ class QueryTables(StatefulOperator):
             has_line_breaks = b'"' in plain and plain.count(b'\n') != count
             if has_line_breaks and may_have_stray_quote(plain, csv['delimiter'][0], len(csv['names'])):
                 return False
-            data, layout = plain, csv_format(csv, self.columns(side), has_line_breaks)
+            data, layout = plain, csv_format(csv, self.columns(side), has_line_breaks, self._empty_strings(side))
         elif schema.is_csv or schema.has_values or not is_plain_json(data, schema.form):
             return False
         else:
@@ -178,9 +180,24 @@ class QueryTables(StatefulOperator):
         def open_records() -> Callable[[int], Any]:
             return (read().origins if csv else data.decode().split('\n')).__getitem__
 
-        read_rows = (lambda: list(read().records)) if csv else None
-        self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, open_records, read_rows))
+        def read_rows() -> list[Any]:
+            return list(self.with_empty_strings(side, read(), data, form).records)
+
+        batch = QueuedBatch(data, count, self.context.unanswered, open_records, read_rows if csv else None)
+        self._queue(side, layout, batch)
         return True
+
+    def with_empty_strings(self, side: int, piece: Piece, data: bytes, form: Mapping[str, Any]) -> Piece:
+        """Call it for a batch of a source whose records are read one by one."""
+        csv = form if form['format'] == 'csv' else form.get('csv')
+        if csv and b'""' in data and (kept := self._empty_strings(side)):
+            mark_empty_strings(piece, data, csv['delimiter'], csv_format(csv, self.columns(side), True, kept))
+        return piece
+
+    def _empty_strings(self, side: int) -> frozenset[str]:
+        table, schema = self.node.tables[side], self.state.binding.schemas[side]
+        types = self._types(side) if schema.loaded and self.state.binding.plan else {}
+        return columns_with_empty_strings(self.node, table, schema, types)
 
     @contextmanager
     def absorbing(self, split: Split, horizon: Horizon | None) -> Iterator[None]:
@@ -343,7 +360,8 @@ class QueryTables(StatefulOperator):
 
     def _absorb_lines(self, side: int, data: bytes, given: DataType) -> list[tuple[int, Exception]]:
         schema = self.state.binding.schemas[side]
-        layout = self._changes(side) if schema.form != ROWS else CSV_OBJECTS if schema.is_csv else JSON_LINES
+        rows = replace(CSV_OBJECTS, empty_strings=self._empty_strings(side)) if schema.is_csv else JSON_LINES
+        layout = self._changes(side) if schema.form != ROWS else rows
         blocks = [as_column(data) if schema.has_values else data]
         rejected = self._absorb(side, blocks, layout, self._is_ordered(side), given=given)
         if given != NOT_GIVEN:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import closing
 
 from ..duckdb.database import Database
-from ..duckdb.syntax import Syntax, Tree, walk
-from .references import Query
+from ..duckdb.syntax import Syntax, Tree, ctes_of, walk
+from .references import Query, input_name
 
 _STAR_OPTIONS = ('columns', 'expr', 'replace_list', 'rename_list', 'qualified_exclude_list')
 
@@ -21,7 +21,27 @@ def copied_columns(sql: str, columns: Collection[str]) -> dict[str, str]:
         query = Query(Syntax(database), sql)
         if not query.is_row_by_row():
             return {}
-    node = query.node
+    return _copies(query.node, columns)
+
+
+def loaded_columns(sql: str, tables: Mapping[str, Sequence[str]], outputs: Collection[int]) -> dict[str, list[str]]:
+    """For each of `tables` that only the outputs at these positions read, the columns that all of its readers copy."""
+    with closing(Database()) as database:
+        query = Query(Syntax(database), sql)
+    count = len(query.script.destinations)
+    nodes = [cte['value']['query_node'] for cte in ctes_of(query.node)[-count:]] if count > 1 else [query.node]
+    loads = [node for position, node in enumerate(nodes) if position in outputs and query.is_row_by_row(node)]
+    scans = [node['table_name'] for node in walk(query.node) if node.get('type') == 'BASE_TABLE']
+    loaded = {}
+    for number, name in enumerate(query.references):
+        readers = [node for node in loads if node['from_table']['table_name'] == input_name(number)]
+        if name in tables and len(readers) == scans.count(input_name(number)):
+            copies = [_copies(node, tables[name]) for node in readers]
+            loaded[name] = [column for column in tables[name] if all(column in copied for copied in copies)]
+    return loaded
+
+
+def _copies(node: Tree, columns: Collection[str]) -> dict[str, str]:
     by_name = {name.lower(): name for name in columns}
     if len(by_name) < len(columns) or node['from_table']['column_name_alias']:
         return {}

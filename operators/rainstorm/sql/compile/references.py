@@ -111,9 +111,9 @@ class Query:
                 return 'sampling', node
         return None
 
-    def is_row_by_row(self) -> bool:
-        """Whether it only filters and converts the rows of one table, whatever their columns are."""
-        query = self.node
+    def is_row_by_row(self, output: Tree | None = None) -> bool:
+        """Whether it, or that output, only filters and converts the rows of one table, whatever their columns are."""
+        query = output or self.node
         if query['type'] != 'SELECT_NODE' or query['from_table']['type'] != 'BASE_TABLE' or query['cte_map']['map']:
             return False
         is_grouped = query['aggregate_handling'] != 'STANDARD_HANDLING' or query['group_expressions'] or query['having']

@@ -63,6 +63,7 @@ class Csv:
     has_line_breaks: bool = True  # whether a quoted field may have one
     decimals: tuple[int, ...] = ()  # the positions of the columns with a decimal comma
     constants: tuple[tuple[str, str | None], ...] = ()  # further fields of all rows, from partition folders
+    empty_strings: frozenset[str] = frozenset()  # the columns in which "" is not null
 
     def read(self, database: Database, blocks: Blocks, wanted: Columns) -> Raw:
         database.input.write(*blocks)
@@ -74,7 +75,8 @@ class Csv:
         table = (
             f'read_csv({literal(database.input.path)}, columns = {{{fields}}}, header = false, auto_detect = false, '
             f'delim = {literal(self.delimiter)}, quote = {literal(self.quote)}, escape = {literal(self.quote)}, '
-            f'strict_mode = true, max_line_size = {size}, buffer_size = {size}, parallel = {is_parallel})'
+            f'strict_mode = true, max_line_size = {size}, buffer_size = {size}, parallel = {is_parallel}'
+            f'{", allow_quoted_nulls = false" if self.empty_strings else ""})'
         )
         # Each file of a folder may need its own statement, and planning a conversion takes milliseconds.
         values = [self._field(name) for name in wanted]
@@ -86,7 +88,10 @@ class Csv:
             constant = dict(self.constants).get(name)
             return f'{literal(constant)}::VARCHAR' if constant else None
         position = self.columns.index(name)
-        return with_decimal_point(f'f{position}') if position in self.decimals else f'f{position}'
+        field = f'f{position}'
+        if self.empty_strings and name not in self.empty_strings:
+            field = f"nullif({field}, '')"
+        return with_decimal_point(field) if position in self.decimals else field
 
     def repair(self, data: bytes, wanted: Collection[str]) -> Iterator[Repaired]:
         csv.field_size_limit(max(csv.field_size_limit(), len(data)))
@@ -110,6 +115,7 @@ class JsonLines:
     """One object on each line. A value of any type may be given as a string."""
 
     is_empty_null: bool = False
+    empty_strings: frozenset[str] = frozenset()  # the columns to which `is_empty_null` does not apply
 
     def read(self, database: Database, blocks: Blocks, wanted: Columns, is_strict: bool = False) -> Raw:
         """With `is_strict`, the caller refuses rows of nulls, and values that may have been rounded."""
@@ -133,7 +139,9 @@ class JsonLines:
         )
         is_marked = any(one is not block for one, block in zip(marked, blocks))
         values = [
-            _texts(field, kind, is_marked) if name in structs else self.value(field, kind, is_marked)
+            _texts(field, kind, is_marked)
+            if name in structs or name in self.empty_strings
+            else self.value(field, kind, is_marked)
             for field, (name, kind) in zip(fields, wanted.items())
         ]
         positions = frozenset(n for n, name in enumerate(wanted) if name in structs)
@@ -144,7 +152,7 @@ class JsonLines:
 
         `from_json` converts values as `read_json` does, but it overlooks repeated fields and values of the wrong shape.
         """
-        if not wanted or distinct_names(wanted) != list(wanted) or self._structs(wanted):
+        if not wanted or distinct_names(wanted) != list(wanted) or self._structs(wanted) or self.empty_strings:
             return None
         data = b''.join(blocks)
         if any(isinstance(one, ValueError) for one in self.repair(data, wanted)):
