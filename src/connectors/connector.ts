@@ -283,6 +283,8 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
   mirrorFacts?(checked: Checked): MirrorFacts | undefined;
   /** For a query, by column name. */
   meanings?(checked: Checked): ColumnMeanings | undefined;
+  /** For a query: the columns that the table declared `NOT NULL` at submission. */
+  notNull?(checked: Checked): readonly string[] | undefined;
   /** True for a source that never ends by itself; it is followed without being told to. */
   isEndless?(options: Options): boolean;
   /** True for a source that is one file. Submission stores its `download`, and `open` is not used. */

@@ -24,6 +24,7 @@ import {
 import { declaredFields } from './source/source-types.ts';
 import { groupKeys, parentsOf } from './source/table-groups.ts';
 import type { FoundTable } from './source/table-state.ts';
+import { checkViewTables } from './source/view-tables.ts';
 import { pinCommit } from './verify/pinned-commit.ts';
 import { pinTable } from './verify/pinned-table.ts';
 
@@ -68,7 +69,8 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
       const found = { schema: table.schema, table: table.table, oid: table.oid };
       const meanings = await columnMeanings(connection, table.oid);
       const database = await databaseIdentity(connection);
-      return { ...found, ...parents, ...mirror, ...omissions, meanings, database };
+      const notNull = table.columns.filter(({ isNotNull }) => isNotNull).map(({ name }) => name);
+      return { ...found, ...parents, ...mirror, ...omissions, meanings, notNull, database };
     } finally {
       connection.close();
     }
@@ -78,11 +80,16 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
 
   pinCommit,
 
-  checkUse: checkAccess,
+  checkUse(source, job, index) {
+    checkAccess(source, job, index);
+    checkViewTables(source, job, index);
+  },
 
   mirrorFacts: ({ mirror }) => mirror,
 
   meanings: ({ meanings }) => meanings,
+
+  notNull: ({ notNull }) => notNull,
 
   async declare(context) {
     const connection = await Connection.open(context);

@@ -74,7 +74,8 @@ async function translated(
     schema: relation.schema,
     name: relation.table,
     sql,
-    digest,
+    // A table that is swapped for another of the same name leaves the definition as it was.
+    digest: `${digest}/${tables.map(({ oid }) => oid)}`,
     latitudes,
     tables: tables.map((table) => baseTable(context, table)),
     columns: columns.map(({ name, fieldType }, i) => ({ name, type: fieldType, ...sqlTypes[i] })),

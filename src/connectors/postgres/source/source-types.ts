@@ -2,6 +2,7 @@
 import { type FieldTypes, parseType } from '../../../job/index.ts';
 import type { DeclaredFields } from '../../connector.ts';
 import type { Connection } from '../client/connection.ts';
+import { keyOfTable } from './table-key.ts';
 
 const NUMERIC = 1700;
 /** A type modifier includes the size of a length word. */
@@ -46,17 +47,13 @@ export async function declaredFields(
      WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum`,
     [table],
   );
-  const key = await connection.query(
-    `SELECT attname FROM pg_constraint, unnest(conkey) WITH ORDINALITY AS k (number, place), pg_attribute
-     WHERE conrelid = $1 AND contype = 'p' AND attrelid = conrelid AND attnum = k.number ORDER BY k.place`,
-    [table],
-  );
+  const key = await keyOfTable(connection, table);
   const typed = columns.map(({ attname, atttypid, atttypmod }) => {
     return { name: attname, type: Number(atttypid), modifier: Number(atttypmod) };
   });
   return {
     types: await fieldTypes(connection, typed),
-    ...(key.length > 0 && { key: key.map(({ attname }) => attname) }),
+    ...(key.length > 0 && { key }),
   };
 }
 

@@ -21,6 +21,8 @@ export interface TableMarks {
   /** Digests of their OIDs and of their files. */
   readonly members: string;
   readonly files: string;
+  /** Likewise, of when they were attached. A partition may be changed between DETACH and ATTACH. Earlier releases stored none. */
+  readonly links?: string;
   /** Earlier releases stored none. */
   readonly fields?: ColumnMarks;
   /** Why the table must be copied again. It stays until that is done. */
@@ -83,7 +85,8 @@ export function unreportedChange(
 ): JobWarning | null {
   const known = digests(now.members.filter(({ oid }) => oid <= before.newest));
   const attached = now.members.some(({ oid, wasAttached }) => oid > before.newest && wasAttached);
-  if (attached || known.members !== before.members) {
+  const reattached = before.links !== undefined && known.links !== before.links;
+  if (attached || reattached || known.members !== before.members) {
     const message =
       'a partition has been attached, detached or dropped, and PostgreSQL reports no changes for the rows that it held';
     return { topic: 'partitions', message };
@@ -108,9 +111,12 @@ export function unreportedChange(
   return { topic: 'files', message };
 }
 
-function digests(members: readonly Member[]): Pick<TableMarks, 'members' | 'files'> {
+function digests(
+  members: readonly Member[],
+): Required<Pick<TableMarks, 'members' | 'files' | 'links'>> {
   return {
     members: digest(members.map(({ oid }) => oid)),
     files: digest(members.map(({ file }) => file)),
+    links: digest(members.map(({ attachedBy }) => attachedBy ?? '')),
   };
 }

@@ -8,6 +8,8 @@ import type { Connection } from '../client/connection.ts';
 
 const ACTIONS = ['insert', 'update', 'delete', 'truncate'];
 
+import { keyIndex } from './table-key.ts';
+
 /** The table that submission found. Changes are matched by its OID, so it may be renamed later. */
 export interface FoundTable extends TableName {
   readonly oid: number;
@@ -19,6 +21,7 @@ export interface FoundTable extends TableName {
   readonly mirror?: MirrorFacts;
   /** Earlier releases stored none. */
   readonly meanings?: ColumnMeanings;
+  readonly notNull?: readonly string[];
   /** The columns that the user may not read, if any. The job must not need them (`column-access.ts`). */
   readonly ungranted?: readonly string[];
   /** Likewise, the columns and the kinds of changes that the named publication leaves out. */
@@ -37,6 +40,8 @@ export interface Member {
   readonly file: number;
   /** It became a partition in a later transaction than the one that created it. */
   readonly wasAttached: boolean;
+  /** The transaction that last made it a partition; null for the table itself. */
+  readonly attachedBy: string | null;
 }
 
 export interface PublicationState {
@@ -123,7 +128,8 @@ export async function readTableState(
            'oid', c.oid::bigint, 'name', format('%I.%I', nspname, relname), 'kind', relkind,
            'isLogged', relpersistence = 'p', 'file', relfilenode::bigint,
            'wasAttached', EXISTS (SELECT FROM pg_inherits i JOIN pg_type t ON t.oid = reltype
-                                  WHERE inhrelid = c.oid AND NOT i.xmin = t.xmin))
+                                  WHERE inhrelid = c.oid AND NOT i.xmin = t.xmin),
+           'attachedBy', (SELECT min(xmin::text) FROM pg_inherits WHERE inhrelid = c.oid AND c.oid <> ${table.oid}))
          FROM tree JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = relnamespace
          ORDER BY c.oid),
        'columns', (SELECT encode(sha256(string_agg(concat(attnum, '/', xmin), ' ' ORDER BY attnum)::bytea), 'base64')
@@ -135,7 +141,7 @@ export async function readTableState(
                        FROM pg_attribute a WHERE attrelid = ${table.oid} AND attnum > 0 ORDER BY attnum),
        'key', ARRAY(SELECT attname FROM pg_index JOIN pg_attribute ON attrelid = indrelid
                       AND attnum = ANY (indkey[:indnkeyatts - 1])
-                    WHERE indrelid = ${table.oid} AND indisprimary ORDER BY attname),
+                    WHERE indexrelid = (${keyIndex(table.oid)}) ORDER BY attname),
        'named', (SELECT json_build_object('oid', c.oid::bigint, 'kind', relkind)
                  FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
                  WHERE nspname = ${literal(table.schema)} AND relname = ${literal(table.table)}),

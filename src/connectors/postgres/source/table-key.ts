@@ -1,0 +1,32 @@
+/**
+ * The key of a table that a job reads. That is its primary key, with one addition: the table of a changing query has a
+ * unique constraint instead if its key may be null (`sink/own-table.ts`), and other jobs should still get that key.
+ */
+import { quoteName } from '../../sql/statements.ts';
+import { OWN_TABLE_MARK } from '../../sql/table-settings.ts';
+import { holds } from '../client/catalog.ts';
+import type { Connection } from '../client/connection.ts';
+
+/** A query for the OID of the key's index. The oldest unique constraint is the sink's. */
+export function keyIndex(table: number): string {
+  return `SELECT conindid FROM pg_constraint k JOIN pg_class c ON c.oid = conrelid
+    WHERE conrelid = ${table} AND (contype = 'p' OR contype = 'u' AND relreplident = 'f' AND NOT condeferrable
+      AND obj_description(c.oid, 'pg_class') = '${OWN_TABLE_MARK}')
+    ORDER BY contype, k.oid LIMIT 1`;
+}
+
+/** None if a row has a null in them, because a mirror takes no null key, but does take a table without a key. */
+export async function keyOfTable(connection: Connection, table: number): Promise<string[]> {
+  const columns = await connection.query(
+    `SELECT indrelid::regclass AS table, attname AS name,
+       NOT attnotnull AND has_column_privilege(attrelid, attnum, 'SELECT') AS may_be_null
+     FROM pg_index, unnest(indkey) WITH ORDINALITY AS k (number, place), pg_attribute
+     WHERE indexrelid = (${keyIndex(table)}) AND place <= indnkeyatts AND attrelid = indrelid AND attnum = number
+     ORDER BY place`,
+  );
+  for (const { table: relation, name, may_be_null } of columns) {
+    const hasNull = `EXISTS (SELECT FROM ${relation} WHERE ${quoteName(name)} IS NULL)`;
+    if (may_be_null === 't' && (await holds(connection, hasNull))) return [];
+  }
+  return columns.map(({ name }) => name);
+}
