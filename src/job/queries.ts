@@ -9,6 +9,8 @@ const queryResults = z.strictObject({
   columns: texts,
   /** Those of the columns. They are stored only for `outputs`, since earlier releases do not know them. */
   types: texts.optional(),
+  /** The columns that cannot be null. They are not stored either. */
+  neverNull: texts.optional(),
   /** The columns that identify a result; none if there is at most one, null if nothing does. */
   key: texts.nullable(),
   /** The key is only for sinks that need one. A topic does not, and gets changes. */

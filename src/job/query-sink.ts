@@ -19,6 +19,8 @@ export interface QuerySink {
   /** Their types, and whether they are those of a job's new version. Not stored either. */
   readonly resultTypes?: Readonly<Record<string, string>> | undefined;
   readonly isOfNewVersion?: boolean | undefined;
+  /** Likewise, the columns that cannot be null. */
+  readonly neverNull?: readonly string[] | undefined;
   /** The table has the key or the columns of other results. The first transaction empties it, and keeps only these columns. */
   readonly reshapedTo?: readonly string[] | undefined;
 }

@@ -207,6 +207,10 @@ def _stream_node(table: str, streams: Mapping[str, Stream]) -> Node:
         remedy = f"name a source in quotes, as in FROM '{table}.csv'"
         if not OPTIONS['keys'].startswith('--'):
             remedy += f', or pass a stream, as in sql(..., {table}=stream)'
+        remedy += (
+            f". For a table of PostgreSQL, write FROM 'postgres://USER@HOST/DATABASE/{table}', or create your query "
+            'as a view there and name that view'
+        )
         raise GraphError(f'there is no table {table}; {remedy}')
     node = node_of(stream, f'the table {table}')
     return node.inputs[0] if node.is_hidden and node.kind == 'transform' else node

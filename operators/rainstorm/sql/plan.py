@@ -101,6 +101,7 @@ class Table:
         has_commits: Whether each of its changes has the field `commit`, with which that database orders them.
         is_sequential: Whether its changes come in their order, and with their commits if they have transactions.
         is_postgres: Whether it is a table of PostgreSQL, whose users may expect that dialect.
+        not_null: The columns that it declares NOT NULL. That may change, so no statement may rely on it.
     """
 
     columns: Mapping[str, str]
@@ -123,6 +124,7 @@ class Table:
     has_commits: bool = False
     is_sequential: bool = False
     is_postgres: bool = False
+    not_null: tuple[str, ...] = ()
 
     def as_inserts(self, other_changes: str) -> Table:
         """It has no key, because a deleted row may be inserted again."""
@@ -359,6 +361,8 @@ class Plan:
     # of the stores of windows and sessions, and the stores whose input is never retracted.
     closings: dict[str, list[Closing]] = field(default_factory=dict, compare=False)
     insert_only: list[str] = field(default_factory=list, compare=False)
+    # For each output, the columns that cannot be null as its tables are now. Only submission needs it.
+    never_null: list[list[str]] = field(default_factory=list, compare=False)
 
     def each_output(self) -> list[Plan]:
         """For each output, a plan that describes its results as if they were the only ones. It cannot run."""
@@ -429,7 +433,7 @@ class Plan:
     def to_json(self) -> dict[str, Any]:
         # Columns are listed as pairs, because JavaScript reorders the names of an object that look like numbers.
         data = asdict(self)
-        del data['closings'], data['insert_only']
+        del data['closings'], data['insert_only'], data['never_null']
         for name in _OPTIONAL_OF_PLANS:
             if not data[name]:  # earlier releases refuse an unknown member
                 del data[name]

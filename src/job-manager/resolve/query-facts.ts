@@ -196,6 +196,7 @@ function declaredFacts(spec: JobSpec, index: number): object {
     identity: table?.identity,
     uniqueKeys: table?.uniqueKeys,
     meanings: side?.meanings?.(checked),
+    notNull: side?.notNull?.(checked),
     partitions,
     database: follow ? readBy : undefined,
     isReloaded: reload !== undefined,

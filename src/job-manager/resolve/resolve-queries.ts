@@ -185,13 +185,15 @@ export function sinkTypesOf(spec: JobSpec): FieldTypes | undefined {
 
 /** `spec` without what only the checks of its sinks need. */
 export function withoutResultShapes(spec: JobSpec): JobSpec {
-  const sinks = sinkSpecs(spec).map(
-    ({ resultColumns: _, resultTypes: __, isOfNewVersion: ___, resultView: ____, ...sink }) => sink,
-  );
+  const sinks = sinkSpecs(spec).map((sink) => {
+    const { resultColumns, resultTypes, isOfNewVersion, resultView, neverNull, ...stored } = sink;
+    return stored;
+  });
   const queries = spec.queries?.map((query) => {
     if (query.plan === null) return query;
-    const { types: _, ...plan } = query.plan;
-    return { ...query, plan };
+    const { types, neverNull, ...plan } = query.plan;
+    const outputs = plan.outputs?.map(({ neverNull, ...output }) => output);
+    return { ...query, plan: { ...plan, ...(outputs && { outputs }) } };
   });
   return withSinks({ ...spec, ...(queries && { queries }) }, sinks);
 }
@@ -217,6 +219,7 @@ export function sinkOfQuery(spec: JobSpec, given: SinkSpec, plan: QueryResults):
   const results = {
     resultColumns,
     ...(types && { resultTypes: Object.fromEntries(types) }),
+    ...(plan.neverNull && { neverNull: plan.neverNull }),
     ...(spec.replaces && { isOfNewVersion: true }),
     ...(plan.view !== undefined && {
       view: plan.view,

@@ -6,6 +6,7 @@ import { Place } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { submitSink } from '../sql/table-sink.ts';
+import { followedRun } from './followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 
 const server = new PostgresServer();
@@ -74,6 +75,21 @@ testUnless(postgresMissing, 'whatever spoils a result fails the job, and is name
     await server.sql(migration.replaceAll('?', table));
     await t.throwsAsync(writer.apply(put({ id: 1, n: 2 }), deletion({ id: 1 })), { message });
   }
+});
+
+testUnless(postgresMissing, 'a trigger counts even if a write has waited for it', async (t) => {
+  const writer = await open(t, 'raced', RESULTS);
+  await writer.apply(put({ id: 1, n: 1 }));
+  const commit =
+    await server.begin(`CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+    CREATE TRIGGER late BEFORE UPDATE ON raced FOR EACH ROW EXECUTE FUNCTION skip()`);
+  const failure = t.throwsAsync(writer.apply(put({ id: 1, n: 2 })), {
+    message: /the trigger late/,
+  });
+  const waiting = "SELECT pid FROM pg_locks WHERE relation = 'raced'::regclass AND NOT granted";
+  await until(async () => (await server.sql(waiting)).length > 0, { what: 'the waiting write' });
+  await commit();
+  await failure;
 });
 
 testUnless(postgresMissing, 'a view that blocks a wider type costs no row', async (t) => {
@@ -147,4 +163,70 @@ testUnless(postgresMissing, 'a source needs only the columns that it reads @long
   await shows('paid|1');
   await server.sql("ALTER PUBLICATION listed SET (publish = 'insert')");
   t.is((await job.ended).code, 1);
+});
+
+testUnless(postgresMissing, 'a load tells empty strings from nulls @long', async (t) => {
+  t.timeout(600_000);
+  const { place, url } = commands(t);
+  const text = 'id,middle,note\n1,"",a\n2,K,\n3,"x,"""",y",""\n"",,""\n';
+  // DuckDB reads the first itself, Python the second, and Python the third after DuckDB has failed.
+  const files = { plain: text, windows: text.replaceAll('\n', '\r\n'), broken: `${text}5,a,b,c\n` };
+  const statements = [
+    `COPY (SELECT id, middle IS NULL AS lacks FROM 'other.csv') TO '${url('lacks')}'`,
+  ];
+  place.write('other.csv', text);
+  for (const [name, content] of Object.entries(files)) {
+    place.write(`${name}.csv`, content);
+    statements.push(`COPY (FROM '${name}.csv') TO '${url(name)}'`);
+  }
+  place.write('load.sql', statements.join(';\n'));
+  await place.done(t, ['run', 'load.sql']);
+  const rows = ['1||a', '2|K|NULL', '3|x,"",y|', 'NULL|NULL|'];
+  for (const name of Object.keys(files))
+    t.deepEqual(await server.sql(`TABLE ${name} ORDER BY 1`), rows, name);
+  t.deepEqual(await server.sql('SELECT count(*) FROM lacks WHERE lacks'), ['2']);
+  const printed = await place.run(['sql', "SELECT middle FROM 'plain.csv' WHERE id = 1"]);
+  t.is(printed.stdout, '{"middle":null}\n');
+});
+
+testUnless(postgresMissing, 'a table takes null groups from the start @long', async (t) => {
+  t.timeout(600_000);
+  const place = new Place(t);
+  const secret = place.write('password', PASSWORD);
+  const url = (table: string) => `'${server.directUrl(table)}?password.file=${secret}'`;
+  const shows = (query: string, rows: string) =>
+    until(async () => String(await server.sql(query).catch(String)) === rows, { what: rows });
+  await server.sql(`CREATE TABLE orders (id int PRIMARY KEY, country text, shop text NOT NULL, price int);
+    INSERT INTO orders VALUES (1, 'DE', 'a', 5)`);
+  const totals = (key: string) =>
+    `COPY (SELECT ${key}, sum(price) AS total FROM ${url('orders')} GROUP BY 1) TO ${url(`by_${key}`)};`;
+  place.write('totals.sql', totals('country') + totals('shop'));
+  const job = followedRun(t, place, ['run', 'totals.sql', '--follow']);
+  await shows('TABLE by_country', 'DE|5');
+  const keys =
+    "SELECT conrelid::regclass, contype FROM pg_constraint WHERE conname ~ '^by_.*key$' ORDER BY conname";
+  t.deepEqual(await server.sql(keys), ['by_country|u', 'by_shop|p']);
+  await server.sql(`CREATE TABLE targets (country text REFERENCES by_country (country));
+    CREATE VIEW shops AS SELECT shop, total FROM by_shop GROUP BY shop;
+    CREATE PUBLICATION of_totals FOR TABLE by_country, by_shop`);
+
+  // Another job still gets the key of that table.
+  const doubling = `SELECT country, 2 * total::int AS twice FROM ${url('by_country')}`;
+  const other = new Place(t);
+  other.write('doubled.sql', `COPY (${doubling}) TO ${url('doubled')}`);
+  const next = followedRun(t, other, ['run', 'doubled.sql', '--follow']);
+  await shows('TABLE doubled', 'DE|10');
+  await server.sql("INSERT INTO orders VALUES (2, NULL, 'a', 7)");
+  await shows('TABLE doubled ORDER BY 1', 'DE|10,NULL|14');
+  await server.sql('UPDATE orders SET price = 8');
+  await shows('TABLE doubled ORDER BY 1', 'DE|16,NULL|16');
+  next.interrupt();
+  await next.ended;
+
+  await server.sql(
+    "ALTER TABLE orders ALTER shop DROP NOT NULL; INSERT INTO orders VALUES (3, 'DE', NULL, 1)",
+  );
+  const { code, stderr } = await job.ended;
+  t.is(code, 1);
+  t.regex(stderr.replace(/\s+/g, ' '), /has a null key.* the view shops depends on it/);
 });

@@ -329,3 +329,65 @@ serialTest('a bag of rows is exact after kills, also during verify and a rebuild
   await last.ends(0);
   t.deepEqual(await shop.slots(), []);
 });
+
+serialTest(
+  'a table whose type would round the view is refused, also after a migration',
+  async (t) => {
+    const more = `CREATE VIEW prices AS SELECT id, total FROM orders;
+    CREATE TABLE live_prices (id bigint PRIMARY KEY, total numeric(9,1))`;
+    const shop = await ViewShop.create(t, server, 'rounded', more);
+    const words = shop.copying(['prices']);
+    const refused = await shop.place.run(words);
+    t.regex(refused.stderr.replace(/\s+/g, ' '), /'total' is numeric\(9,1\), which would change/);
+    await shop.sql('DROP TABLE live_prices');
+    const first = shop.start(words);
+    await shop.untilEqual(first, 'live_prices', 'TABLE prices');
+    await shop.sql(`CREATE VIEW dashboard AS TABLE live_prices; DROP VIEW prices;
+    CREATE VIEW prices AS SELECT id, (total + 0.004)::numeric(10,3) AS total FROM orders`);
+    const { code, stderr } = await first.ended;
+    t.not(code, 0);
+    t.regex(stderr.replace(/\s+/g, ' '), /the view rounded.dashboard/);
+    await shop.sql('DROP VIEW dashboard');
+    await shop.untilEqual(shop.start(words), 'live_prices', 'TABLE prices');
+  },
+);
+
+serialTest('a view survives a reattached partition and a swapped table', async (t) => {
+  const more = `CREATE TABLE hits (id int PRIMARY KEY, n int, twice int GENERATED ALWAYS AS (2 * n) STORED)
+      PARTITION BY RANGE (id);
+    CREATE TABLE low PARTITION OF hits FOR VALUES FROM (0) TO (10); INSERT INTO hits VALUES (1, 5);
+    CREATE VIEW total AS SELECT sum(n) AS n FROM hits; CREATE VIEW doubled AS SELECT id, twice FROM hits;
+    CREATE VIEW mixed AS SELECT id, city FROM low JOIN stores USING (id)`;
+  const shop = await ViewShop.create(t, server, 'swapped', more);
+  const refusalOf = async (views: string[]): Promise<string> =>
+    (await shop.place.run(shop.copying(views, '--dry-run', '--json'))).stdout;
+  t.regex(
+    await refusalOf(['doubled']),
+    /view swapped.doubled: it reads the generated column twice/,
+  );
+  t.regex(await refusalOf(['total', 'mixed']), /view swapped.mixed: it joins the partition/);
+
+  const running = shop.start(shop.copying(['total']));
+  await shop.untilEqual(running, 'live_total', 'SELECT 5');
+  await shop.sql(`ALTER TABLE hits DETACH PARTITION low; UPDATE low SET n = 100;
+    ALTER TABLE hits ATTACH PARTITION low FOR VALUES FROM (0) TO (10)`);
+  await shop.untilEqual(running, 'live_total', 'SELECT 100');
+  await shop.sql(`CREATE TABLE fresh (LIKE hits INCLUDING ALL); INSERT INTO fresh VALUES (1, 7);
+    ALTER TABLE hits RENAME TO old; ALTER TABLE fresh RENAME TO hits;
+    CREATE OR REPLACE VIEW total AS SELECT sum(n) AS n FROM hits`);
+  await shop.untilEqual(running, 'live_total', 'SELECT 7');
+});
+
+serialTest('a view continues from a savepoint with other tasks', async (t) => {
+  const shop = await ViewShop.create(t, server, 'saved');
+  const first = shop.start(shop.copying(['sales'], '--tasks', '2'));
+  await shop.untilEqual(first, 'live_sales', 'TABLE sales');
+  await shop.place.done(t, ['savepoint', 'saved', 'point', '--stop']);
+  await first.ended;
+  await shop.sql("UPDATE orders SET status = 'paid'; DELETE FROM orders WHERE id = 1");
+  const second = shop.start(shop.copying(['sales'], '--from', 'point'));
+  await shop.untilEqual(second, 'live_sales', 'TABLE sales');
+  t.true((await shop.verify()).proved);
+  await shop.sql('CREATE OR REPLACE VIEW paid AS SELECT * FROM orders WHERE id > 2');
+  await shop.untilEqual(second, 'live_sales', 'TABLE sales');
+});

@@ -28,6 +28,7 @@ def summary_of(plan: Plan, names: Sequence[str] = (), views: Sequence[str | None
             **({'isKeyOptional': True} if one.is_key_optional else {}),
             **({'isMaintained': True} if one.is_maintained else {}),
             **(_view_traits(one, views[number]) if views else {}),
+            **_never_null(plan, number),
         }
         for number, (name, one) in enumerate(zip(names, plan.each_output()))
     ]
@@ -46,7 +47,13 @@ def summary_of(plan: Plan, names: Sequence[str] = (), views: Sequence[str | None
         **({'mayRepeatNulls': True} if plan.may_repeat_nulls else {}),
         **({'outputs': outputs} if plan.outputs else {}),
         **(_view_traits(plan, views[0]) if views and not plan.outputs else {}),
+        **({} if plan.outputs else _never_null(plan, 0)),
     }
+
+
+def _never_null(plan: Plan, output: int) -> dict[str, Any]:
+    """A plan that has been read from a binding does not know them."""
+    return {'neverNull': plan.never_null[output]} if plan.never_null else {}
 
 
 def _view_traits(output: Plan, view: str | None) -> dict[str, Any]:

@@ -131,6 +131,7 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         has_commits=schema.database is not None and table.is_direct,
         is_sequential=schema.is_sequential,
         is_postgres=str(getattr(table.origin, 'path', '')).startswith(('postgres://', 'postgresql://')),
+        not_null=table.not_null,
     )
     return found.as_inserts(SKIP) if table.takes_inserts and changing else found
 

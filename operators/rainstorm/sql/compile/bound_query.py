@@ -30,6 +30,8 @@ from .references import Query, Reference, input_name
 from .suspects import is_about_text, with_owners, with_type
 from .timed_tables import check_time_type, spell_view_times, with_time
 
+_UNKNOWN_FUNCTION = re.compile(r'\w+ Function with name \S+ (does not exist|is not in the catalog)')
+
 
 def _types_of(table: Table) -> dict[str, DataType]:
     return {column: parse_type(kind) for column, kind in table.columns.items()}
@@ -206,6 +208,11 @@ class BoundQuery:
         for name, column in doubts:
             text += f'\n{explain_doubt(name, column, self.tables[name].doubts[column])}. '
             text += remedy_for(self.tables[name], column)
+        if _UNKNOWN_FUNCTION.match(message) and any(table.is_postgres for table in self.tables.values()):
+            text += (
+                "\nThis query has DuckDB's functions. For PostgreSQL's, such as to_char, create the query as a view in "
+                'the database, and read that view.'
+            )
         if 'TIMESTAMPTZ_NS' in message.partition('\n')[0]:
             text += '\nFew functions accept nanoseconds with a time zone. Cast the value, as in ts::TIMESTAMPTZ.'
         if 'column' in message.lower():

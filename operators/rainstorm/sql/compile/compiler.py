@@ -13,7 +13,7 @@ from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.optimizers import FOR_PLANNING, allow_optimizers
 from ..duckdb.python_calls import PythonCalls, PythonFunction, check_names
 from ..duckdb.stubs import register_condition
-from ..duckdb.syntax import Tree, walk
+from ..duckdb.syntax import Tree, ctes_of, walk
 from ..duckdb.text import columns, commas, distinct_names, identifier, parameter, without_nul
 from ..duckdb.types import from_duck, parse_duck
 from ..meaning import json_meanings
@@ -22,6 +22,7 @@ from ..read.new_fields import known_fields
 from ..script.copies import check_key
 from ..script.script import output_name, with_materialized_views
 from ..translate.dialect import dialect_warnings
+from ..translate.nullability import Nullability
 from ..translate.trees import Trees
 from .bound_query import BoundQuery
 from .builder import Builder, Recomputation
@@ -94,7 +95,7 @@ def _compile_query(
         watched = compiler.tables_with_visible_fields()
         compiler.use_clock()
         plan = compiler.compile()
-        plan.warnings += compiler.dialect_warnings()
+        compiler.add_advice(plan)
     plan.functions, plan.meanings = digests, json_meanings(plan.columns)
     plan.warnings += list_warnings(compiler.tables, plan)
     plan.warnings += text_order_warnings(compiler.query.node, compiler.tables, plan)
@@ -200,13 +201,22 @@ class _Compiler(BoundQuery):
         except DuckError as error:
             raise SqlError(f'cannot compile the query: {error.summary}') from None
 
-    def dialect_warnings(self) -> list[str]:
-        """They are about the query as it was written, before any rewriting."""
-        if not any(table.is_postgres for table in self.tables.values()):
-            return []
+    def add_advice(self, plan: Plan) -> None:
+        """Adds what no statement depends on. It is about the query as it was written, before any rewriting."""
+        has_postgres = any(table.is_postgres for table in self.tables.values())
+        if not (has_postgres or any(output.key for output in plan.each_output())):
+            return
         inputs = {input_name(n): table for n, table in enumerate(self.declared_tables)}
-        trees = Trees(self.database, self.syntax)
-        return dialect_warnings(trees, self.written, inputs, self.query.script.followed_views)
+        nullability = Nullability(self.written, inputs)
+        outputs = [self.written]
+        if plan.outputs:
+            queries = {cte['key']: cte['value']['query_node'] for cte in ctes_of(self.written)}
+            outputs = [queries[output_name(n)] for n in range(len(plan.outputs))]
+        plan.never_null = [nullability.never_null(query, names) for query, names in zip(outputs, self.names)]
+        if has_postgres:
+            trees = Trees(self.database, self.syntax)
+            followed = self.query.script.followed_views
+            plan.warnings += dialect_warnings(trees, self.written, inputs, followed, nullability)
 
     def _by_rules(self) -> Plan:
         if any(one.get('class') == 'COLLATE' for one in walk(self.query.node)):

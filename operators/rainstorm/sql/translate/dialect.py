@@ -15,6 +15,7 @@ from ..duckdb.text import distinct_names
 from ..duckdb.types import DEFAULT_SCALE, INTEGERS, to_duck
 from ..plan import Table
 from .comparisons import Comparisons
+from .nullability import Nullability
 from .numbers import decimal_of
 from .queries import Queries
 from .scopes import Column, Scope
@@ -26,7 +27,9 @@ _LIKES = ('~~', '!~~', '~~*', '!~~*')
 _SUSPECTS = frozenset(('/', 'round', 'date_part', *_AVERAGES, *_LIKES))
 
 
-def dialect_warnings(trees: Trees, query: Tree, inputs: Mapping[str, Table], followed: Collection[str]) -> list[str]:
+def dialect_warnings(
+    trees: Trees, query: Tree, inputs: Mapping[str, Table], followed: Collection[str], nullability: Nullability
+) -> list[str]:
     """`inputs` has each table by the name that the query has for it. At least one is PostgreSQL's.
 
     `followed` names the views of the database, whose generated SQL already has PostgreSQL's meaning.
@@ -34,7 +37,7 @@ def dialect_warnings(trees: Trees, query: Tree, inputs: Mapping[str, Table], fol
     views = [cte for cte in query['cte_map']['map'] if cte['key'] in followed]
     generated = {id(node) for node in walk(views)}
     written = [node for node in walk(query) if id(node) not in generated]
-    suspects = [node for node in written if _is_suspect(node)]
+    suspects = [node for node in written if _is_suspect(node, nullability)]
     if all(node['type'] == 'SELECT_NODE' for node in suspects):  # these only serve to resolve ORDER BY
         return []
     traced = _TracedQuery(trees, query, inputs)
@@ -52,10 +55,12 @@ def dialect_warnings(trees: Trees, query: Tree, inputs: Mapping[str, Table], fol
     ]
 
 
-def _is_suspect(node: Tree) -> bool:
+def _is_suspect(node: Tree, nullability: Nullability) -> bool:
+    if node.get('type') == 'DESCENDING':
+        return node['null_order'] == 'ORDER_DEFAULT' and nullability.may_sort_nulls(node)
     if node.get('class') == 'CAST':
         return _cast_type(node) in (('DECIMAL', False), ('VARCHAR', True))
-    return function_name(node) in _SUSPECTS or node.get('type') in ('SELECT_NODE', 'DESCENDING')
+    return function_name(node) in _SUSPECTS or node.get('type') == 'SELECT_NODE'
 
 
 def _cast_type(cast: Tree) -> tuple[str, bool]:
@@ -71,7 +76,6 @@ class _TracedQuery:
         self._trees = trees
         self._values: dict[int, Tree] = {}
         self._postgres: set[int] = set()
-        self._keys: set[int] = set()
         # By an item of ORDER BY, the result column that it names.
         self._selected: dict[int, Tree] = {}
         columns = {alias: list(self._columns(table)) for alias, table in inputs.items()}
@@ -80,12 +84,10 @@ class _TracedQuery:
             Queries(Comparisons(trees, Findings()), columns, self._values).query(query, Scope())
 
     def _columns(self, table: Table) -> Iterator[Column]:
-        for spelled, (name, kind) in zip(distinct_names(table.columns), table.columns.items()):
+        for spelled, kind in zip(distinct_names(table.columns), table.columns.values()):
             definition = self._trees.define(to_duck(parse_type(kind)))
             if table.is_postgres:
                 self._postgres.add(definition)
-            if name in table.key and not table.has_null_keys:
-                self._keys.add(definition)
             yield Column('', spelled, Value(defined(reference(spelled), definition)))
 
     def difference(self, node: Tree) -> str | None:
@@ -112,11 +114,9 @@ class _TracedQuery:
 
     def _of_order(self, order: Tree) -> str | None:
         sorted_by: Tree = self._selected.get(id(order)) or order['expression']
-        if order['null_order'] != 'ORDER_DEFAULT' or not self._is_of_postgres(sorted_by):
+        if not self._is_of_postgres(sorted_by):
             return None
-        value = self._trees.resolved(self._values[id(sorted_by)])
-        is_never_null = function_name(value) in ('count', 'count_star') or self._trees.is_among(value, self._keys)
-        return None if is_never_null else 'DESC, which puts nulls last here (add NULLS FIRST or NULLS LAST)'
+        return 'DESC, which puts nulls last here (add NULLS FIRST or NULLS LAST)'
 
     def _of_cast(self, cast: Tree) -> str | None:
         if _cast_type(cast)[0] == 'VARCHAR':

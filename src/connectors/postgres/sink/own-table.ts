@@ -222,7 +222,10 @@ async function usedByView(
   );
 }
 
-/** Replaces the table's primary key, if it still has one, with a unique constraint. */
+/**
+ * Replaces the table's primary key, if it has one, with a unique constraint. It has one if an earlier release created it,
+ * or if a source column was `NOT NULL` then.
+ */
 export async function allowNullKeys(
   connection: Connection,
   target: TableName & { readonly keys: readonly string[] },
@@ -234,6 +237,19 @@ export async function allowNullKeys(
     [table],
   );
   if (primary === undefined) return;
+  const [user] = await connection.query(
+    `SELECT coalesce('view ' || ev_class::regclass, pg_describe_object(classid, objid, 0)) AS name
+     FROM pg_constraint k JOIN pg_depend ON deptype = 'n' AND (refclassid, refobjid) IN (
+         ('pg_constraint'::regclass, k.oid), ('pg_class'::regclass, conindid))
+       LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid
+     WHERE contype = 'p' AND conrelid = $1::regclass ORDER BY 1 LIMIT 1`,
+    [table],
+  );
+  if (user !== undefined) {
+    throw new TableObstacle(
+      `a result has a null key, so the primary key must become a unique constraint, but the ${user.name} depends on it; drop that`,
+    );
+  }
   await lock();
   const nullable = target.keys.map((key) => `ALTER COLUMN ${quoteName(key)} DROP NOT NULL`);
   await connection.query(

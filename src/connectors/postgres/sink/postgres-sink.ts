@@ -46,6 +46,7 @@ import { readingTable } from './readable-table.ts';
 import { ownKey } from './reshape-table.ts';
 import { inspectAtSubmission } from './table-inspection.ts';
 import { TableLocks } from './table-locks.ts';
+import { viewTypeProblems } from './view-types.ts';
 
 type Context = CheckContext<ConnectionOptions, SinkSpec>;
 
@@ -57,6 +58,8 @@ interface CheckedTarget extends TableFindings {
   readonly newTypes?: FieldTypes;
   /** If the table holds a followed view, the SQL type of each column. */
   readonly viewTypes?: readonly (readonly [string, string])[];
+  /** A result may have a null in its key, so a table that the sink creates gets no primary key. */
+  readonly hasNullableKey?: true;
 }
 
 /** The schema is fixed at submission, so that a changed search path cannot move the table. */
@@ -84,7 +87,8 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
       const database = await databaseIdentity(connection);
       const { resultView } = context.spec;
       const ofView = resultView && { viewTypes: typesOfView(resultView, database) };
-      return { ...target, ...declaredColumns(context.spec), ...ofView, database };
+      const ofKey = hasNullableKey(context) && { hasNullableKey: true as const };
+      return { ...target, ...declaredColumns(context.spec), ...ofView, ...ofKey, database };
     } finally {
       connection.close();
     }
@@ -103,6 +107,14 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
     open: async (sinks) => openTableGroup(await connectTables(sinks)),
   },
 };
+
+/** Replacing a primary key at the first null group would fail once a view or a foreign key depends on it. */
+function hasNullableKey(context: Context): boolean {
+  const { ofQuery, isMaintained, neverNull = [] } = context.spec;
+  return (
+    Boolean(ofQuery && isMaintained) && keyColumns(context).some((key) => !neverNull.includes(key))
+  );
+}
 
 /** The tables share the connection of the first. */
 async function connectTables(
@@ -127,6 +139,7 @@ async function connectTables(
     transaction: 0,
     deferredIn: null,
     catalog: new CatalogCache(),
+    inspected: new Map(),
   };
   const locks = new TableLocks(first.context, session);
   const names = sinks.map(({ context }) => ({
@@ -139,6 +152,7 @@ async function connectTables(
       context,
       others: names.toSpliced(i, 1),
       keys: keyColumns(context),
+      hasNullableKey: context.checked.hasNullableKey === true,
       isMirror: context.spec.apply === true,
       hasSourceColumns: context.spec.mirrored !== undefined,
       isOfQuery: context.isOfQuery,
@@ -194,10 +208,7 @@ async function checkTarget(context: Context, connection: Connection): Promise<Ch
       `EXPLAIN INSERT INTO ${name} (writer) VALUES ('') ON CONFLICT (writer) DO UPDATE SET epoch = ${name}.epoch`,
     );
   }
-  const findings = table && {
-    ...(await checkTable(context, connection, table)),
-    ...(await inspectAtSubmission(context, connection, table)),
-  };
+  const findings = table && (await findingsAbout(context, connection, table));
   if (table !== null && (await isUnlogged(connection, table))) {
     const outcome = (await mayKeepMarker(connection, schema))
       ? 'the job then fails'
@@ -217,6 +228,22 @@ async function checkTarget(context: Context, connection: Connection): Promise<Ch
   const hasRows = await holds(connection, `EXISTS (SELECT FROM ${quoteTable(table)})`);
   const names = progress && { id: quoteTable(table), progress: quoteTable(progress) };
   return { schema, hasRows, ...findings, ...(names && (await findOwner(names, connection))) };
+}
+
+async function findingsAbout(
+  context: Context,
+  connection: Connection,
+  table: TableDefinition,
+): Promise<Omit<CheckedTarget, 'schema'>> {
+  const shape = await checkTable(context, connection, table);
+  const inspected = await inspectAtSubmission(context, connection, table);
+  const { resultView } = context.spec;
+  if (resultView === undefined) return { ...shape, ...inspected };
+  const viewTypes = new Map(typesOfView(resultView, await databaseIdentity(connection)));
+  for (const retyped of Object.keys(shape.newTypes ?? {})) viewTypes.delete(retyped);
+  const obstacles = await viewTypeProblems(connection, table, viewTypes);
+  obstacles.push(...(inspected.obstacles ?? []));
+  return { ...shape, ...inspected, ...(obstacles.length > 0 && { obstacles }) };
 }
 
 async function checkTable(

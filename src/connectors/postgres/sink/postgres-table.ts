@@ -6,6 +6,7 @@ import type { ConnectorContext } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
 import {
   type Advanced,
+  BeginAgain,
   type ForeignKey,
   type KeyKind,
   type PendingDeletions,
@@ -54,8 +55,9 @@ import { addMissingKey, dropOldShape } from './reshape-table.ts';
 import { RowWriter } from './row-writer.ts';
 import { inspectWhileRunning, isExact } from './table-inspection.ts';
 import type { TableLocks } from './table-locks.ts';
-import { NO_OBJECTS, readObjects } from './table-objects.ts';
+import { commitIfUnchanged, NO_OBJECTS, readObjects, type TableObjects } from './table-objects.ts';
 import { rowsOf } from './upsert.ts';
+import { viewTypeProblems } from './view-types.ts';
 import { BEGIN } from './write-transaction.ts';
 
 /** The tables of a group share it. */
@@ -66,6 +68,8 @@ export interface Session {
   /** The last transaction that has deferred its constraints. */
   deferredIn: number | null;
   readonly catalog: CatalogCache;
+  /** By table, what the transaction relies on to keep it equal to its results. */
+  readonly inspected: Map<string, TableObjects>;
   reconnect(): Promise<Connection>;
 }
 
@@ -143,6 +147,7 @@ export class PostgresTable implements SqlTable {
   async begin(): Promise<void> {
     this.#session.transaction += 1;
     this.#session.catalog.begun();
+    this.#session.inspected.clear();
     await this.query(BEGIN);
   }
 
@@ -151,7 +156,11 @@ export class PostgresTable implements SqlTable {
   }
 
   async commit(): Promise<void> {
-    await this.#connection.query('COMMIT').catch(throwRejection);
+    const inspected = [...this.#session.inspected.values()];
+    if (!(await commitIfUnchanged(this.#connection, inspected).catch(throwRejection))) {
+      await this.query('ROLLBACK');
+      throw new BeginAgain();
+    }
     this.#session.catalog.committed();
   }
 
@@ -178,6 +187,7 @@ export class PostgresTable implements SqlTable {
 
   async inspect(): Promise<void> {
     const { context, others } = this.#target;
+    if (isExact(context.spec)) this.#session.inspected.set(this.id, this.#objects);
     await this.#cached('inspected', () => inspectWhileRunning(context, this.#objects, others));
   }
 
@@ -188,6 +198,7 @@ export class PostgresTable implements SqlTable {
   }
 
   async write(rows: readonly Row[]): Promise<void> {
+    await this.#checkViewTypes();
     try {
       if (isOwnTable(this.#definition)) {
         await this.#adaptWithKey(rows);
@@ -210,6 +221,7 @@ export class PostgresTable implements SqlTable {
   async load(puts: Puts): Promise<number> {
     const [{ table, keys }, target] = [this.#keyed, this.#target];
     if (!takesCopy(table)) return 0;
+    await this.#checkViewTypes();
     const { writable, isAlwaysSet, isReplaced } = this.#rows;
     const fields = [...puts.typings.keys()];
     const named = table.columns.filter(({ name }) => fields.includes(name));
@@ -437,6 +449,16 @@ export class PostgresTable implements SqlTable {
     throw new TransactionRejected(
       `the table cannot be altered while its rows await a deferred constraint (${serverError(error)?.message})`,
     );
+  }
+
+  /** Not in `inspect`, because the first transaction may still give the table the view's types. */
+  async #checkViewTypes(): Promise<void> {
+    const [table, { viewTypes }] = [this.#definition, this.#target];
+    if (table === null || viewTypes === undefined) return;
+    const [problem] = await this.#cached('view types', (connection) =>
+      viewTypeProblems(connection, table, viewTypes),
+    );
+    if (problem !== undefined) await this.#reject(new TableObstacle(problem));
   }
 
   /** Under a publication, PostgreSQL refuses to delete from a table without a replica identity, as earlier releases created them. */

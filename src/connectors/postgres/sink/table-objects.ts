@@ -1,6 +1,6 @@
 /** Reads everything on a table, or on one of its partitions, that can change, keep or hide a row that a sink writes. */
 import type { TableDefinition } from '../client/catalog.ts';
-import type { Connection } from '../client/connection.ts';
+import { type Connection, serverError } from '../client/connection.ts';
 
 export type Command = 'INSERT' | 'UPDATE' | 'DELETE';
 
@@ -46,6 +46,9 @@ export interface TableObjects {
   readonly unidentified: { readonly table: string; readonly publication: string } | null;
   /** The names of the columns that the user may read. */
   readonly readable: readonly string[];
+  /** The OIDs of the table and its partitions, and their `versionOf`. */
+  readonly members: readonly number[];
+  readonly version: number;
 }
 
 /** Of a table that the transaction has created. */
@@ -55,6 +58,8 @@ export const NO_OBJECTS: TableObjects = {
   policies: null,
   unidentified: null,
   readable: [],
+  members: [],
+  version: 0,
 };
 
 /** The values of `tgenabled` and `ev_enabled`, other than `A`, that fire in this session. */
@@ -72,6 +77,18 @@ const IS_PUBLISHED = `puballtables
   OR EXISTS (SELECT FROM pg_depend of_schema JOIN pg_depend of_publication USING (classid, objid)
              WHERE classid = to_regclass('pg_catalog.pg_publication_namespace')
                AND of_schema.refobjid = u.relnamespace AND of_publication.refobjid = p.oid)`;
+
+/** No server has this setting, so reading it fails. */
+const CHANGED = 'rainstorm.table_has_new_triggers_or_policies';
+
+/** An expression that changes with the triggers, rules and policies of an array of tables. Those of two arrays add up. */
+function versionOf(tables: string): string {
+  return `(SELECT coalesce(sum(version::bigint), 0) FROM unnest(${tables}) AS member, LATERAL (
+    SELECT xmin::text FROM pg_trigger WHERE tgrelid = member AND NOT tgisinternal
+    UNION ALL SELECT xmin::text FROM pg_rewrite WHERE ev_class = member
+    UNION ALL SELECT xmin::text FROM pg_policy WHERE polrelid = member
+    UNION ALL SELECT row_security_active(member)::int::text) AS versions (version))`;
+}
 
 const OBJECTS = `WITH RECURSIVE tree (id) AS (
     SELECT $1::oid UNION
@@ -108,6 +125,7 @@ const OBJECTS = `WITH RECURSIVE tree (id) AS (
       SELECT json_build_object('table', u.oid::regclass, 'publication', quote_ident(pubname))
       FROM unidentified u, pg_publication p WHERE (pubupdate OR pubdelete) AND (${IS_PUBLISHED})
       ORDER BY u.oid, pubname LIMIT 1),
+    'members', ARRAY(SELECT id::bigint FROM tree), 'version', ${versionOf('ARRAY(TABLE tree)')},
     'readable', ARRAY(
       SELECT attname FROM pg_attribute
       WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND has_column_privilege(attrelid, attnum, 'SELECT'))
@@ -119,4 +137,27 @@ export async function readObjects(
 ): Promise<TableObjects> {
   const [{ json }] = await connection.query(OBJECTS, [oid]);
   return JSON.parse(json);
+}
+
+/**
+ * Commits, unless one of these tables no longer has the objects that the transaction has read. It may have waited for the
+ * migration that added one, and then written rows without reading them back. Now its locks keep further migrations out.
+ * @returns false if the transaction must be rolled back
+ */
+export async function commitIfUnchanged(
+  connection: Connection,
+  tables: readonly TableObjects[],
+): Promise<boolean> {
+  const members = tables.flatMap((table) => table.members);
+  const version = tables.reduce((sum, table) => sum + table.version, 0);
+  const isUnchanged = `${versionOf(`'{${members}}'::oid[]`)} = ${version}`;
+  // An error skips the COMMIT, so the check needs no round trip of its own.
+  const check = `SELECT CASE WHEN ${isUnchanged} THEN '' ELSE current_setting('${CHANGED}') END; `;
+  try {
+    await connection.query(`${members.length > 0 ? check : ''}COMMIT`);
+    return true;
+  } catch (error) {
+    if (serverError(error)?.message.includes(CHANGED)) return false;
+    throw error;
+  }
 }
