@@ -1,7 +1,11 @@
 import test from 'ava';
+import type { WalOutput } from '../../src/kernels/index.ts';
+import type { ChannelPort } from '../../src/worker/channels/output-port.ts';
 import { Unacked } from '../../src/worker/channels/unacked.ts';
 import { Rest } from '../../src/worker/sources/rest.ts';
+import { RestGate } from '../../src/worker/sources/rest-gate.ts';
 import { Backlog } from '../../src/worker/tasks/backlog.ts';
+import { ManualClock } from '../leader/helpers/manual-clock.ts';
 
 const FEW = { bytes: 100 };
 
@@ -35,6 +39,31 @@ test('a rest leaves time for the slowest recent flush and for the sink', (t) => 
 
 test('a change that is older than the rest ends it sooner', (t) => {
   t.is(resting(10_000).leftMs(0, { ...FEW, since: -4000 }), 5500);
+});
+
+test('changes that have waited in the source do not wait again once they have been read', (t) => {
+  const clock = new ManualClock();
+  const deliveredAt: number[] = [];
+  const gate: RestGate = new RestGate({
+    clock,
+    source: { bytesRead: 0 },
+    ports: new Map([[0, { placedSeq: 0, ackedSeq: 0 } as ChannelPort]]),
+    hasTicks: false,
+    deliver: () => deliveredAt.push(clock.now()),
+    due: () => gate.progressed(false),
+  });
+  gate.rest.freshnessMs = 10_000;
+  const read = (firstSeq: number, ageMs: number): void => {
+    gate.rest.ranDry(true);
+    const output: WalOutput = { consumer: 0, firstSeq, count: 1, block: Buffer.alloc(64) };
+    gate.pass([output]);
+    gate.passedRecordsOf(clock.wall() - ageMs);
+  };
+  read(1, 0);
+  read(2, 10_000);
+  read(3, 0);
+  clock.advance(10_000);
+  t.deepEqual(deliveredAt, [0, 0, 9500]);
 });
 
 test('the input that a source has at its start begins no rest', (t) => {

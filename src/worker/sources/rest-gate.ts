@@ -36,6 +36,8 @@ export class RestGate {
   readonly #rounds: Unacked;
   #held: WalOutput[] = [];
   #heldBytes = 0;
+  /** The wall time of the oldest held record, as far as it is known. */
+  #heldSince = Number.POSITIVE_INFINITY;
   #isHurried = false;
   /** A read was put off during the rest, and has not been made up for (2). */
   #owesRead = false;
@@ -96,6 +98,13 @@ export class RestGate {
     this.#releaseIfDue();
   }
 
+  /** The records that were last passed date from `since`. They may already have waited for a whole rest, unread. */
+  passedRecordsOf(since: number): void {
+    if (this.#held.length === 0) return;
+    this.#heldSince = Math.min(this.#heldSince, since);
+    this.#releaseIfDue();
+  }
+
   close(): void {
     this.#timer?.timer.cancel();
   }
@@ -106,7 +115,8 @@ export class RestGate {
     this.rest.received(intake?.receivedBytes ?? source.bytesRead, now);
     if (this.#isHurried || intake?.isAwaited) return 0; // (3)
     const bytes = this.#heldBytes + (intake?.waitingBytes ?? 0);
-    const ageMs = clock.wall() - (intake?.oldestCommitAt ?? clock.wall());
+    const wall = clock.wall();
+    const ageMs = wall - Math.min(intake?.oldestCommitAt ?? wall, this.#heldSince);
     return this.rest.leftMs(now, { bytes, since: now - ageMs });
   }
 
@@ -116,6 +126,7 @@ export class RestGate {
     if (leftMs > 0) return this.#wakeIn(leftMs);
     const [released, now] = [this.#held, this.#options.clock.now()];
     [this.#held, this.#heldBytes] = [[], 0];
+    this.#heldSince = Number.POSITIVE_INFINITY;
     const lastSeqs = new Map(released.map((out) => [out.consumer, out.firstSeq + out.count - 1]));
     const hasRecords = released.some(({ block }) => !isMarker(block));
     if (hasRecords && this.rest.sent(now)) {

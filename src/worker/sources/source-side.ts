@@ -350,11 +350,12 @@ export class SourceSide {
     this.transactions.sent(step);
   }
 
-  /** Call it after each `take`, once its records and markers have been sent. */
-  wasRead({ kind }: SourceStep): void {
+  /** Call it after each `take`, once its records and markers have been sent. @param since their wall time */
+  wasRead({ kind }: SourceStep, since: number): void {
     if (this.resting === null) return;
     const { gate } = this.resting;
     gate.wasRead();
+    if (kind === 'records') this.sent.then(() => gate.passedRecordsOf(since), this.#broken);
     if (kind !== 'waiting') return;
     const isCurrent = this.source.isReachable !== false;
     // Records that are still being logged precede this point, and must not wait for a rest.

@@ -406,7 +406,7 @@ export class SourceTask implements Task {
     if (step.kind === 'records') live.send(step);
     live.sendClock(live.clock?.after(step));
     live.lag?.took(step, since);
-    live.wasRead(step);
+    live.wasRead(step, since);
     if (step.kind === 'records') {
       this.#countRead(live);
       return pacer.emitted(step.count);
