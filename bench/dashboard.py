@@ -77,6 +77,9 @@ def trickle(options: argparse.Namespace, folder: Path) -> None:
     shop = Shop(options.port, 'trickle', options.orders[0])
     for freshness in options.freshness:
         with dashboard(options.executable, shop, folder / 'trickle', freshness) as job:
+            # The tables of a job that resumes are already current, so only a new change shows that it has started.
+            shop.commit()
+            job.catch_up()
             for rate in options.rates:
                 steady_load(job, rate, max(5, freshness))
                 backends = shop.other_backends()
