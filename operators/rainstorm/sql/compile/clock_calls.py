@@ -243,7 +243,6 @@ class _Marking:
         return marker
 
     def _margin(self, bound: Tree, place: Tree) -> int:
-        """That of `ClockTest`, for an expression of c0."""
         """That of `ClockTest`, for an expression of c0. Raises SqlError unless each of its steps is known to rise."""
         syntax = self._syntax
         if bound['class'] == 'COLUMN_REF':
@@ -252,6 +251,8 @@ class _Marking:
             operand, rising = step
             own_margin = LOCAL_MARGIN_SECONDS if may_fall_in_zone(syntax, rising, self._sample(operand)) else 0
             return max(self._margin(operand, place), own_margin)
+        if bound['class'] == 'CAST' and str(syntax.evaluate(f'typeof({self._sample(bound)})')).startswith('DECIMAL'):
+            return self._margin(bound['child'], place)
         name = function_name(bound)
         given = arguments(bound)
         with_clock = [position for position, argument in enumerate(given) if columns_in(argument)]

@@ -49,8 +49,23 @@ function applyRule(
   return dropsClock ? refuse(CLOCK_AS_VALUE) : result;
 }
 
+/** For a refused signature that has an accepted relative. */
+function adviceFor(signature: string): string {
+  if (SCALARS.has(signature.replaceAll('numeric', 'float8')))
+    return '; cast its argument to float8';
+  const withJsonb = signature.replace(/json(?!b)/g, 'jsonb');
+  return SCALARS.has(withJsonb) || SET_RETURNING.has(withJsonb) ? '; use jsonb' : '';
+}
+
 export function applyOperator(signature: string, args: readonly Value[], site: CallSite): Value {
-  return applyRule(SCALARS.get(signature) ?? refuse(`the operator ${signature}`), args, site);
+  // PostgreSQL computes constants first, so this fails there even in a branch that no row takes.
+  const dividesConstant = /^[/%]\(/.test(signature) && typeof args[0].constant === 'string';
+  if (dividesConstant && Number(args[1].constant ?? 1) === 0) refuse('a constant divided by zero');
+  return applyRule(
+    SCALARS.get(signature) ?? refuse(`the operator ${signature}${adviceFor(signature)}`),
+    args,
+    site,
+  );
 }
 
 export function operatorCall(node: TreeNode, scope: Scope, args: readonly Value[]): Value {
@@ -120,9 +135,10 @@ export function routineCall(node: TreeNode, scope: Scope, operand: Translate): V
   const targets = query.nodes('targetList').filter((target) => !target.flag('resjunk'));
   const type = scope.translation.typeOf(node);
   if (targets.length !== 1) refuse(`the function ${routine.signature}, which returns a row`);
-  const returned = isExpression(query)
-    ? operand(targets[0].node('expr'), inner)
-    : firstRow(query, inner);
+  const returned =
+    isPlainSelect(query) && !query.flag('hasTargetSRFs')
+      ? operand(targets[0].node('expr'), inner)
+      : firstRow(query, inner);
   const result = implicitCast(returned, type, scope);
   const nullable = args.filter(({ constant }) => constant === undefined || constant === null);
   if (!routine.isStrict || nullable.length === 0) return result;
@@ -131,9 +147,10 @@ export function routineCall(node: TreeNode, scope: Scope, operand: Translate): V
   return heldIn(`CASE WHEN ${isGiven} THEN ${result.sql} END`, result);
 }
 
-function isExpression(query: TreeNode): boolean {
+/** A SELECT without clauses, aggregates, windows or subqueries. */
+export function isPlainSelect(query: TreeNode): boolean {
   const clauses = ['rtable', 'cteList', 'havingQual', 'limitCount', 'limitOffset', 'groupingSets'];
-  const calls = ['hasAggs', 'hasWindowFuncs', 'hasTargetSRFs', 'hasSubLinks'];
+  const calls = ['hasAggs', 'hasWindowFuncs', 'hasSubLinks'];
   const hasClause = clauses.some((name) => query.has(name)) || query.node('jointree').has('quals');
   return !hasClause && !calls.some((name) => query.flag(name));
 }
@@ -145,7 +162,7 @@ function firstRow(query: TreeNode, scope: Scope): Value {
 
 function bodyOf(routine: Routine, parameters: readonly Value[], scope: Scope): [TreeNode, Scope] {
   const name = `function ${routine.signature}`;
-  if (routine.isBuiltIn) refuse(`the ${name}`);
+  if (routine.isBuiltIn) refuse(`the ${name}${adviceFor(routine.signature)}`);
   if (routine.language !== 'sql') refuse(`the ${name}, which is written in ${routine.language}`);
   if (routine.obstacle !== undefined) refuse(`the ${name}, which ${routine.obstacle}`);
   if (routine.hasSettings) refuse(`the ${name}, which has SET`);

@@ -16,6 +16,17 @@ const DISPUTED =
   '[\\x{149}\\x{19b}\\x{1f0}\\x{264}\\x{282}\\x{390}\\x{3b0}\\x{587}\\x{1c80}-\\x{1c8f}\\x{1d8e}\\x{1e96}-\\x{1e9e}\\x{1f50}-\\x{1fff}' +
   '\\x{2c2f}\\x{2c5f}\\x{a794}\\x{a7b8}-\\x{a7ff}\\x{fb00}-\\x{fb17}\\x{10570}-\\x{105bf}\\x{10d40}-\\x{10d8f}\\x{16e40}-\\x{16edf}]';
 
+/** Most marks, unusual digits, circled letters, and the letters in title case. Libraries disagree on which are part of a word. */
+const DISPUTED_IN_WORDS =
+  '[^\\PM\\x{300}-\\x{344}\\x{fe00}-\\x{fe0f}]|[\\p{Nl}\\p{Lt}\\x{1c4}-\\x{1f3}\\x{24b6}-\\x{24e9}\\x{1f130}-\\x{1f189}]|[^\\P{Nd}0-9]';
+
+/** The text, if its letters are exactly those that Unicode calls so. */
+export function withCommonLetters(sql: string): string {
+  const message =
+    "a text has a character that may be a letter, depending on the server's libraries";
+  return fill(failIf(`regexp_matches($1, '${DISPUTED_IN_WORDS}')`, message, '$1'), [sql]);
+}
+
 function known(collation: Collation | undefined): Collation {
   return collation ?? refuse('text whose collation is ambiguous');
 }

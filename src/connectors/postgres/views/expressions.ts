@@ -13,6 +13,7 @@ import type { TreeNode } from './node-tree.ts';
 import { extreme, listOf, unify } from './ordering.ts';
 import { refuse } from './refusal.ts';
 import { attempt, type Scope, scopeAbove } from './scope.ts';
+import { jsonbSubscript } from './signatures/jsonb.ts';
 import { CLOCK_AS_VALUE } from './signatures/rule.ts';
 import { inZone } from './signatures/times.ts';
 import { arrayComparison, sublink } from './subqueries.ts';
@@ -188,6 +189,8 @@ function array(node: TreeNode, scope: Scope): Value {
 /** DuckDB would count a negative index from the end. */
 function subscript(node: TreeNode, scope: Scope): Value {
   const list = expression(node.node('refexpr'), scope);
+  if (list.type.name === 'jsonb')
+    return jsonbSubscript(list, values(node, scope, 'refupperindexpr'));
   if (!list.type.element) refuse(`a subscript of the type ${list.type.name}`);
   if (node.list('refupperindexpr').length > 1) refuse('an array with several dimensions');
   const [upper] = values(node, scope, 'refupperindexpr');

@@ -16,6 +16,7 @@ import {
   identifier,
   isNumeric,
   MODIFIER_BIAS,
+  mapList,
   type Value,
 } from './values.ts';
 
@@ -136,6 +137,7 @@ function relationEntry(entry: TreeNode, scope: Scope): Entry {
   if (entry.has('tablesample')) refuse('TABLESAMPLE');
   if (relation.kind === 'v') return rowsEntry(viewRows(relation, scope), scope);
   checkTable(relation, name, entry.flag('inh'));
+  if (relation.columns.length === 0) refuse(`the table ${name}, which has no columns`);
   const read = translation.tables.get(relation.oid) ?? new Set();
   translation.tables.set(relation.oid, read);
   const alias = translation.alias();
@@ -200,10 +202,7 @@ function functionRows(entry: TreeNode, scope: Scope): Rows {
     const rows = tableCall(first, scope, expression);
     return hasOrdinality ? refuse('WITH ORDINALITY on a function in SQL') : rows;
   }
-  const columns = lists.map((list) => {
-    const known = list ?? refuse('this function in ROWS FROM');
-    return elementOf(`unnest(${known.sql})`, known);
-  });
+  const columns = lists.flatMap((list) => unnested(list ?? refuse('this function in ROWS FROM')));
   if (hasOrdinality) {
     const lengths = lists.map((list) => `len(${list?.sql})`);
     columns.push({
@@ -212,6 +211,14 @@ function functionRows(entry: TreeNode, scope: Scope): Rows {
     });
   }
   return { sql: `SELECT ${selectList(columns)}`, columns };
+}
+
+function unnested(list: Value): Value[] {
+  if (list.fields === undefined) return [elementOf(`unnest(${list.sql})`, list)];
+  return Object.entries(list.fields).map(([name, type]) => ({
+    sql: `unnest(${mapList(list.sql, (record) => `${record}.${name}`)})`,
+    type,
+  }));
 }
 
 function valuesRows(entry: TreeNode, scope: Scope): Rows {

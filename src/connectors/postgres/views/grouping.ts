@@ -5,6 +5,7 @@
 import { present } from '../../../core/index.ts';
 import { callSite, routineOf } from './calls.ts';
 import { nullOf } from './constants.ts';
+import type { Datum, Interval } from './datums.ts';
 import { expression } from './expressions.ts';
 import type { FromClause } from './from-clause.ts';
 import { type Item, TreeNode, walk } from './node-tree.ts';
@@ -12,9 +13,11 @@ import { requireEquality } from './ordering.ts';
 import { refuse } from './refusal.ts';
 import { attempt, Layer, type Scope } from './scope.ts';
 import { AGGREGATES, WINDOW_FUNCTIONS } from './signatures/accepted.ts';
+import { canonical } from './signatures/jsonb.ts';
 import { type AggregateCall, resultOf } from './signatures/rule.ts';
+import { inZone } from './signatures/times.ts';
 import { orderBy, type SortKey, sortKeyOf, targetOf } from './sorting.ts';
-import { heldIn, type Value } from './values.ts';
+import { BIGINT, heldIn, type Value } from './values.ts';
 
 /** What follows a layer: the rest of a SELECT from FROM on, and the scope of its expressions. */
 export interface Stage {
@@ -82,8 +85,14 @@ export function grouped(query: TreeNode, rows: Stage, from: FromClause): Stage {
   const byShape = new Map<string, Value>();
   for (const clause of query.nodes('groupClause')) {
     const node = targetOf(clause, query.nodes('targetList')).node('expr');
-    const key = checkedKey(expression(node, keyScope), node, keyScope);
-    keys.set(clause.number('tleSortGroupRef'), key);
+    const key = expression(node, keyScope);
+    if (key.type.name === 'jsonb' && !query.has('groupingSets')) {
+      // Equal values may be spelled differently, as 1.5 and 1.50 are. PostgreSQL shows any one of them.
+      keys.set(clause.number('tleSortGroupRef'), heldIn(`${canonical(key.sql)}::VARCHAR`, key));
+      byShape.set(shapeOf(node, from), heldIn(layer.add(`min(${key.sql}::VARCHAR)::JSON`), key));
+      continue;
+    }
+    keys.set(clause.number('tleSortGroupRef'), checkedKey(key, node, keyScope));
     byShape.set(shapeOf(node, from), layer.pass(key));
   }
   const keyList = (references: readonly number[]): string =>
@@ -141,7 +150,7 @@ function filterOf(node: TreeNode, scope: Scope): string {
 function applyAggregate(
   node: TreeNode,
   scope: Scope,
-  call: Pick<AggregateCall, 'args' | 'isDistinct' | 'aggregate' | 'sorted'>,
+  call: Pick<AggregateCall, 'args' | 'isDistinct' | 'isWindow' | 'aggregate' | 'sorted'>,
 ): Value {
   const { signature } = routineOf(node, scope);
   const rule =
@@ -161,8 +170,27 @@ function readsInOrder(scope: Scope, isOrdered: boolean): void {
     refuse('a call that takes its order from a subquery; give it an ORDER BY of its own');
 }
 
+/** `count(DISTINCT (a, b))`. Such a row is never null, and its null fields count as equal, as in a struct. */
+function countOfRows(node: TreeNode, scope: Scope, layer: Layer): Value {
+  const fields = node.nodes('args')[0].node('expr').nodes('args');
+  if (fields.length === 0) refuse('a row without fields');
+  const members = fields.map(
+    (field, place) => `p${place} := ${checkedKey(expression(field, scope), field, scope).sql}`,
+  );
+  const distinct = node.has('aggdistinct') ? 'DISTINCT ' : '';
+  const sql = layer.add(
+    `count(${distinct}struct_pack(${members.join(', ')}))${filterOf(node, scope)}`,
+  );
+  return { sql, type: BIGINT };
+}
+
 function aggregate(node: TreeNode, scope: Scope, layer: Layer): Value {
   const targets = node.nodes('args');
+  if (
+    routineOf(node, scope).signature === 'count(any)' &&
+    targets[0].node('expr').tag === 'ROWEXPR'
+  )
+    return countOfRows(node, scope, layer);
   const values = targets.map((target) => expression(target.node('expr'), scope));
   const args = values.filter((_, place) => !targets[place].flag('resjunk'));
   const isDistinct = node.has('aggdistinct');
@@ -183,7 +211,8 @@ function aggregate(node: TreeNode, scope: Scope, layer: Layer): Value {
   }
 
   function call(name: string, operands: readonly string[], order: readonly SortKey[] = []): string {
-    if (isDistinct && order.length > 0 && order[0].sql !== operands[0])
+    // A key without a direction has been refused already.
+    if (isDistinct && order[0]?.direction && order[0].sql !== operands[0])
       refuse(`DISTINCT in this aggregate of the type ${args[0].type.name}`);
     const keys = isDistinct ? order.slice(0, 1) : order;
     const ordered = keys.length === 0 ? '' : ` ORDER BY ${orderBy(keys)}`;
@@ -244,6 +273,7 @@ export function windowed(query: TreeNode, before: Stage): Stage {
     return applyAggregate(node, scope, {
       args: node.nodes('args').map((child) => expression(child, scope)),
       isDistinct: false,
+      isWindow: true,
       aggregate: (name, operands) => layer.add(`${name}(${operands.join(', ')})${over}`),
       sorted,
     });
@@ -265,7 +295,10 @@ function windowSql(
   const sorted = clauses.map((clause) => expression(nodeOf(clause), scope));
   const order = clauses.map((clause, place) => {
     const key = sortKeyOf(clause, nodeOf(clause), sorted[place], scope);
-    return { ...key, sql: layer.add(key.sql) };
+    // DuckDB would add an offset to an instant in the job's zone.
+    const hasOffset = window.has('startOffset') || window.has('endOffset');
+    const isShifted = hasOffset && sorted[place].type.name === 'timestamptz';
+    return { ...key, sql: layer.add(isShifted ? inZone(key.sql, 'UTC') : key.sql) };
   });
   const parts = [
     keys.length > 0 && `PARTITION BY ${keys.join(', ')}`,
@@ -273,6 +306,16 @@ function windowSql(
     frameSql(window, sorted[0], scope),
   ];
   return parts.filter(Boolean).join(' ');
+}
+
+function checkRange(type: string, offset: Datum, { translation }: Scope): void {
+  if (/^(?:int[248]|date|timestamp)$/.test(type)) return;
+  if (type !== 'timestamptz') refuse(`a RANGE frame with an offset over the type ${type}`);
+  const { months, days } = offset as Interval;
+  if ((months !== 0 || days !== 0) && !/UTC$/.test(translation.timeZone()))
+    refuse(
+      'a RANGE frame of days or months over a timestamptz; write it in hours, or order by a date',
+    );
 }
 
 function frameSql(window: TreeNode, sorted: Value | undefined, scope: Scope): string {
@@ -286,8 +329,7 @@ function frameSql(window: TreeNode, sorted: Value | undefined, scope: Scope): st
     const { sql, constant } = expression(window.node(field), scope);
     if (constant === undefined || constant === null || sql.includes('-'))
       refuse('a frame whose offset is negative or not a constant');
-    if (unit === 'RANGE' && !/^(?:int[248]|date|timestamp)$/.test(sorted?.type.name ?? ''))
-      refuse(`a RANGE frame with an offset over the type ${sorted?.type.name}`);
+    if (unit === 'RANGE') checkRange(sorted?.type.name ?? '', constant, scope);
     return `${sql} ${name}`;
   }
 

@@ -68,6 +68,9 @@ function withClause(query: TreeNode, scope: Scope, ctes: Map<string, Rows>): str
   for (const cte of query.nodes('cteList')) {
     if (cte.number('cterefcount') === 0) continue;
     if (cte.has('search_clause') || cte.has('cycle_clause')) refuse('SEARCH or CYCLE');
+    // PostgreSQL stops such a recursion when it has enough rows, and a job would run out of memory.
+    if (cte.flag('cterecursive') && query.has('limitCount') && !query.has('sortClause'))
+      refuse('WITH RECURSIVE under a LIMIT without ORDER BY; end the recursion with a condition');
     const [name, alias] = [cte.text('ctename'), translation.alias()];
     const declare = (columns: readonly Value[]): unknown => ctes.set(name, { sql: alias, columns });
     const body = cte.node('ctequery');
@@ -174,6 +177,7 @@ function selectStage(query: TreeNode, scope: Scope, from: FromClause): Stage {
     const isSet = node.tag === 'FUNCEXPR' && node.flag('funcretset');
     const key = isSet ? earlier.computed?.(node, earlier) : undefined;
     const list = isSet && key === undefined ? listCall(node, earlier, expression) : undefined;
+    if (list?.fields) refuse('a function that returns records, outside FROM');
     return list && elementOf(layer.add(`unnest(${list.sql})`), list);
   });
 }

@@ -1,7 +1,7 @@
 /** Subqueries in expressions, and comparisons with ANY or ALL. */
-import { applyOperator, callSite, signatureOf } from './calls.ts';
+import { applyOperator, callSite, isPlainSelect, listCall, signatureOf } from './calls.ts';
 import { nullOf } from './constants.ts';
-import type { TreeNode } from './node-tree.ts';
+import { type TreeNode, walk } from './node-tree.ts';
 import { requireEquality, unify } from './ordering.ts';
 import { refuse } from './refusal.ts';
 import type { Scope } from './scope.ts';
@@ -19,10 +19,16 @@ export function sublink(node: TreeNode, scope: Scope, expression: Translate): Va
   const [kind, query] = [node.number('subLinkType'), node.node('subselect')];
   if (kind === ROW_COMPARE) refuse('a comparison of a row with a subquery');
   if (kind === ARRAY) return arrayOf(query, scope);
+  const isQuantified = kind === ANY || kind === ALL;
+  if (isQuantified && isSetCall(query) && fitsLambda(node.node('testexpr'))) {
+    const inner = { ...scope, outer: scope, computed: undefined };
+    const list = listCall(query.nodes('targetList')[0].node('expr'), inner, expression);
+    if (list !== undefined) return listComparison(node, list, scope, expression);
+  }
   const rows = translation.query(query, scope);
   if (kind === EXISTS) return { sql: `(EXISTS (${rows.sql}))`, type: BOOLEAN };
   if (kind === SCALAR) return heldIn(`(${rows.sql})`, rows.columns[0]);
-  if (kind !== ANY && kind !== ALL) refuse('this kind of subquery');
+  if (!isQuantified) refuse('this kind of subquery');
 
   const alias = translation.alias();
   const subqueryColumns = rows.columns.map((column, place) =>
@@ -40,6 +46,40 @@ export function sublink(node: TreeNode, scope: Scope, expression: Translate): Va
   const sql =
     `CASE WHEN EXISTS (SELECT 1 ${from} WHERE ${decisive}) THEN ${kind === ANY} ` +
     `WHEN NOT EXISTS (SELECT 1 ${from} WHERE ${test.sql} IS NULL) THEN ${kind === ALL} END`;
+  return { sql, type: BOOLEAN };
+}
+
+/** `SELECT unnest(...)` and the like, without any clause. */
+function isSetCall(query: TreeNode): boolean {
+  const [target, ...others] = query.nodes('targetList');
+  if (others.length > 0 || !isPlainSelect(query)) return false;
+  const [call, ...inside] = walk(target.node('expr'));
+  const returnsSet = (node: TreeNode): boolean =>
+    node.tag === 'FUNCEXPR' && node.flag('funcretset');
+  return returnsSet(call) && !inside.some(returnsSet);
+}
+
+/** A lambda cannot contain a subquery, or read a column of an outer query. */
+function fitsLambda(test: TreeNode): boolean {
+  const isOuter = (node: TreeNode): boolean => node.tag === 'VAR' && node.number('varlevelsup') > 0;
+  return ![...walk(test)].some((node) => node.tag === 'SUBLINK' || isOuter(node));
+}
+
+/** `x IN (SELECT unnest(list))`. A subquery would also be computed for the rows that CASE or AND has ruled out. */
+function listComparison(node: TreeNode, list: Value, scope: Scope, expression: Translate): Value {
+  if (list.isRefused) return { ...nullOf(BOOLEAN), isRefused: true };
+  const test = (item: string): string =>
+    expression(node.node('testexpr'), { ...scope, subqueryColumns: [elementOf(item, list)] }).sql;
+  // A null array has no rows.
+  return quantified(`coalesce(${mapList(list.sql, test)}, [])`, node.number('subLinkType') === ANY);
+}
+
+/** ANY or ALL of a list of truth values. */
+function quantified(results: string, isAny: boolean): Value {
+  const sql = bind([results], (all) => {
+    const isComplete = `len(list_filter(${all}, lambda __result: __result IS NULL)) = 0`;
+    return `CASE WHEN list_contains(${all}, ${isAny}) THEN ${isAny} WHEN ${isComplete} THEN ${!isAny} END`;
+  });
   return { sql, type: BOOLEAN };
 }
 
@@ -83,9 +123,5 @@ export function arrayComparison(
   const results = bind([left.sql, list.sql], (ours, items) =>
     mapList(items, (item) => compare(heldIn(ours, left), elementOf(item, list))),
   );
-  const sql = bind([results], (all) => {
-    const isComplete = `len(list_filter(${all}, lambda __result: __result IS NULL)) = 0`;
-    return `CASE WHEN list_contains(${all}, ${isAny}) THEN ${isAny} WHEN ${isComplete} THEN ${!isAny} END`;
-  });
-  return { sql, type: BOOLEAN };
+  return quantified(results, isAny);
 }

@@ -23,6 +23,8 @@ export interface Value {
   readonly constant?: Datum | undefined;
   /** Those of `ARRAY[...]` or of a constant array. */
   readonly elements?: readonly Value[] | undefined;
+  /** The columns of a set of records, which is held as a list of structs. */
+  readonly fields?: Readonly<Record<string, PgType>>;
   /** The parts of a comparison that DuckDB's own operator makes. */
   readonly comparison?: {
     readonly left: string;

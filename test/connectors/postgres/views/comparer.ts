@@ -102,6 +102,11 @@ export class Comparer {
     return [await this.#client.query({ text, values, rowMode: 'array' })].flat().at(-1)?.rows ?? [];
   }
 
+  async columnCount(select: string): Promise<number> {
+    const { fields } = await this.#client.query(`SELECT * FROM (${select}) AS counted LIMIT 0`);
+    return fields.length;
+  }
+
   async translate(view: string): Promise<TranslatedView> {
     const [{ oid }] = await this.query('SELECT $1::regclass::oid AS oid', [view]);
     return translateView(this.#connection, Number(oid), tableName);

@@ -199,6 +199,48 @@ export const SAMPLES: Readonly<Record<string, Samples>> = {
   },
   _numeric: { sqlType: 'numeric[]', usual: words('{} {1.50} {1.5,10} {1.5,9,NULL} {-1}') },
   _mood: { sqlType: 'mood[]', usual: words('{} {sad} {happy,sad} {ok,NULL}') },
+  rates: { sqlType: 'numeric(8,3)', usual: words('0 1 -1 1.05 0.001 -12.345 9999.999') },
+  seconds: {
+    sqlType: 'float8',
+    usual: words('0 -1.5 1700000000 1700000000.1234565 946684800.0000005'),
+    extreme: words('NaN Infinity -3e11 1e13'),
+    generated: signed(10),
+  },
+  elapsed: {
+    sqlType: 'interval',
+    usual: ['0', '1 day 02:03:04.9', '100 hours', '1 month -1 day 59 seconds'],
+    extreme: ['-90 minutes'],
+  },
+  spans: {
+    sqlType: 'text',
+    usual: [
+      'x',
+      '',
+      '1 day',
+      '-3 days',
+      '0 seconds',
+      '90 MINUTES',
+      '2 weeks',
+      '14 months',
+      '1 year',
+      '999999 hours',
+    ],
+    extreme: ['1.5 days', '1 day ago', '5', '01:30'],
+  },
+  dated: {
+    sqlType: 'text',
+    usual: words('2024-02-29 2023-02-29 2024-13-01 2024-03-31 1969-12-31 x'),
+    extreme: ['2024-2-9', '2024/02/09', '0000-01-01', '2024-00-00', '2024-02-09 10:00', ''],
+  },
+  object: {
+    sqlType: 'jsonb',
+    usual: [
+      '{}',
+      '{"a": 1.50, "ab": null}',
+      '{"b": {"a": [1.0]}, "a": "x", "é": 2, "": 3, "a/b": 4}',
+    ],
+    extreme: words('[] ["a"] 1 null'),
+  },
   spelled: {
     sqlType: 'text',
     usual: ['', 'x', '0', '-0', '1', ' 12 ', '+7', '-007', '40000', '3000000000', '1 2'],

@@ -30,6 +30,7 @@ export interface Outcome {
 }
 
 const ROWS_MAX = 5000;
+const DUPLICATE_COLUMN = '42701';
 const PIECE =
   /--[^\n]*|\/\*.*?\*\/|^\\[^\n]*|[eE]'(?:[^'\\]|\\.)*'|'[^']*'|"[^"]*"|(\$\w*\$).*?\1|BEGIN ATOMIC.*?\bEND\b|\w+|./gms;
 const QUERY = /^(?:select|with|values|table|\()/i;
@@ -60,11 +61,8 @@ export async function tryScript(
   for (const statement of statementsOf(script).filter((text) => !IGNORED.test(text))) {
     const isQuery = QUERY.test(statement);
     if (isQuery && !isWanted(statement)) continue;
-    const sql = isQuery
-      ? `DROP VIEW IF EXISTS tried; CREATE VIEW tried AS ${statement}`
-      : statement;
     const view = isQuery ? 'tried' : VIEW.exec(statement)?.[1];
-    const error = await errorOf(comparer.query(sql));
+    const error = await errorOf(isQuery ? createView(comparer, statement) : comparer.query(statement));
     if (view === undefined || !isWanted(statement)) continue;
     const found =
       error === null
@@ -75,6 +73,18 @@ export async function tryScript(
     report({ statement, ...found });
   }
   return outcomes;
+}
+
+async function createView(comparer: Comparer, select: string): Promise<void> {
+  try {
+    await comparer.query(`DROP VIEW IF EXISTS tried; CREATE VIEW tried AS ${select}`);
+  } catch (error) {
+    if ((error as { code?: string }).code !== DUPLICATE_COLUMN) throw error;
+    // A query may repeat the name of a column, and a view may not.
+    const length = await comparer.columnCount(select);
+    const names = Array.from({ length }, (_, place) => `column${place + 1}`);
+    await comparer.query(`CREATE VIEW tried (${names}) AS ${select}`);
+  }
 }
 
 function errorOf(result: Promise<unknown>): Promise<string | null> {

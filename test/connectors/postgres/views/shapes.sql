@@ -42,3 +42,11 @@ SELECT id, code, code = 'Ab c ' AS is_first, city::char(2) AS short, id::char(3)
 SELECT id FROM sales WHERE n <> 3 AND 12 / (n - 3) > 1 AND CASE WHEN shop = 2 THEN true ELSE price / (shop - 2) > 0 END;
 SELECT id FROM sales WHERE at < now() - interval '1 day' AND day < current_date - 7 AND at <= date_trunc('month', current_date) - interval '1 month'
   AND day < current_date - interval '1 year';
+SELECT id, extract(year FROM at) < extract(year FROM now()) - 1 AS old, date_part('year', day) = date_part('year', current_date) + 1 AS next,
+  rate < extract(year FROM current_date) AS low, n < extract(year FROM now())::int - 2020 AS few, at < date_trunc('hour', now()) AS past FROM sales;
+SELECT id, CASE WHEN n > 5 AND shop IN (SELECT unnest(string_to_array(CASE WHEN n > 5 THEN '1,2,' || n ELSE 'x' END, ',')::int[])) THEN 1 END AS listed,
+  n <> ALL (SELECT generate_series(1, shop)) AS beyond FROM sales;
+SELECT (jsonb_build_array(n / 5, state))[1] AS state, count(DISTINCT (shop, n > 4)) FROM sales GROUP BY 1;
+SELECT id, key, value FROM sales, jsonb_each_text(jsonb_build_object('price', price, 'day', day));
+SELECT id, count(*) OVER (ORDER BY at RANGE interval '500 hours' PRECEDING) FROM sales;
+SELECT var_pop(100000000 + n::float8), stddev(1e9 + n::float8) FROM sales;

@@ -40,7 +40,10 @@ const STAND_INS: Readonly<Record<string, readonly string[]>> = {
 const LINEAR = split(
   'b ^a c$ [a-c]+ (a)(b*) \\d+\\.?\\d* \\s+ [^,]+ (.),(.) ^(?:a.)c{1,2} [[:digit:]-]+ \\\\ é',
 );
-const REGULAR = [...LINEAR, ...split('^(a|ab)(c|bc)?$ a.b ^$ (ab)+?c \\S\\D []A] [A-C]{2}')];
+const REGULAR = [
+  ...LINEAR,
+  ...split('^(a|ab)(c|bc)?$ a.b ^$ (ab)+?c \\S\\D []A] [A-C]{2} ^\\w+$ \\W [[:alpha:]]{2}'),
+];
 const NEVER_EMPTY = split(', \\s+ [a-b] ^a b*c');
 const DATE_FIELDS = 'epoch century day decade dow doy isodow isoyear month quarter week YEAR';
 const CLOCK_FIELDS = 'hour minute second milliseconds microseconds';
@@ -66,6 +69,7 @@ const TIME_PATTERNS = texts(
   'Month MONTH month Mon MON mon, Day DAY Dy dy|',
   'FMMonth FMDD, FMYYYY FMDay FMHH12:FMMI am PM FMYY FMMS',
   'IYYY-"W"IW-ID "Q"Q WW DDD D YY HH MS yyyymmdd',
+  'W DDth FMDDTH',
 );
 const NUMBER_PATTERNS = texts(
   ...'999 9 000 FM999 FM0000 999.99 990.00 FM999.99 FM990.00 FM9.90 FM90.09 9,999,999.99 FM$999,999,990.00 $0,000 FM990.0% 9099 9G999D99'.split(
@@ -78,11 +82,26 @@ const ARGUMENTS: readonly (readonly [RegExp, ...(readonly Argument[] | null)[]])
   [/^(?:round|trunc)\(numeric,/, ['numeric', 'cents', 'wide'], numbers(0, 1, 2, 4, -1, -3)],
   [/^(?:var|stddev)\w*\(int4/, ['modest4']],
   [/^(?:var|stddev)\w*\(int8/, ['modest8']],
+  [/^text::interval/, ['spans']],
+  [/^to_(?:date|timestamp)\(text/, ['dated'], texts('YYYY-MM-DD')],
+  [/^to_timestamp\(float8/, ['seconds']],
+  [/^date_bin\(/, ["=interval '15 minutes'", "=interval '7 days'"]],
+  [/^(?:\^|pow|power)\(numeric/, ['rates'], numbers(2, 3)],
+  [/^chr\(/, ['small', 'int4']],
+  [/^generate_subscripts\(/, ['_text'], ['small']],
+  [/^\|\|\(jsonb,jsonb/, ['object'], ['object']],
+  [/^-\(jsonb/, ['object']],
+  [/^to_char\(interval/, ['elapsed'], texts('HH24:MI:SS', 'mi ss')],
+  [/^to_char\(float8/, null, NUMBER_PATTERNS.slice(3, 13)],
+  [/^regexp_(?:like|match)\(text,text,text/, null, split('(a)(b*) ^A'), texts('i')],
+  [/^regexp_matches\(text,text,text/, null, [...NEVER_EMPTY, ...split('(.),(.?)')], split('g gi')],
+  [/^regexp_(?:like|substr|matches)\(/, null, LINEAR.slice(3, 9)],
+  [/^regexp_count\(/, null, NEVER_EMPTY],
   [/^text::/, ['spelled']],
   [/^numeric::text/, ['cents']],
   [/^(?:substr|substring|left|right|[lr]pad|repeat)\(text,int4/, null, ['small']],
   [/^(?:split_part)\(/, null, null, ['small']],
-  [/^array_(?:length|upper)\(/, null, ['small']],
+  [/^array_(?:length|lower|upper)\(/, null, ['small']],
   [/^array_to_string\(/, ['_int4', '_text', '_mood']],
   [/^make_date\(/, ['small', '=2024'], ['small'], ['small']],
   [/^generate_series\(int4/, ['small'], ['small'], ['small']],
@@ -90,7 +109,7 @@ const ARGUMENTS: readonly (readonly [RegExp, ...(readonly Argument[] | null)[]])
   [/^concat\(/, ['text', 'cents', 'bool', 'bpchar', 'timestamp', 'jsonb']],
   [
     /^(?:to_jsonb|jsonb_build_array|jsonb_agg)\(/,
-    ['text', 'cents', 'bool', 'jsonb', '_text', 'mood'],
+    ['text', 'cents', 'bool', 'jsonb', '_text', 'mood', 'date', 'timestamp'],
   ],
   [/^!?~~\*?\(/, null, ['text', ...texts('a%', '%B_', '_', 'a\\%', '%É', '__x')]],
   [/^!?~\*?\(/, null, REGULAR.filter((pattern) => !pattern.includes('é'))],
@@ -115,6 +134,7 @@ const ARGUMENTS: readonly (readonly [RegExp, ...(readonly Argument[] | null)[]])
   [/^to_char\(/, null, NUMBER_PATTERNS.slice(3, 7)],
   [/^#>>?\(/, null, PATHS],
   [/^->>?\(jsonb,int4/, null, ['small']],
+  [/^<@\(jsonb/, CONTAINED.slice(0, 3).map((json) => `=${literal(json)}::jsonb`)],
   [/^@>\(jsonb/, null, CONTAINED.map((json) => `=${literal(json)}::jsonb`)],
   [/^\?[|&]\(/, null, ["='{a,b}'::text[]"]],
   [/^string_agg\(/, null, texts(', ')],
@@ -155,6 +175,40 @@ const WRITTEN: Readonly<Record<string, readonly (readonly string[])[]>> = {
       'small',
     ],
   ),
+  'timestamp(timestamp,int4)': [['a1::timestamp(0)', 'timestamp']],
+  'timestamptz(timestamptz,int4)': [['a1::timestamptz(2)', 'timestamptz']],
+  'make_timestamp(int4,int4,int4,int4,int4,float8)': [
+    ['make_timestamp(2024, a1, a2, 0, 0, 0)', 'small', 'small'],
+    ['make_timestamp(a1, 2, 28, a1, a2, abs(a2) / 3.0)', 'small', 'small'],
+  ],
+  'make_interval(int4,int4,int4,int4,int4,int4,float8)': [
+    ['make_interval(a1, a2, a1, a2, a1, a2, a1 / 7.0)', 'small', 'small'],
+    ['make_interval(days => a1)', 'int4'],
+  ],
+  'jsonb_each(jsonb)': [
+    [
+      '(SELECT jsonb_agg(ARRAY[to_jsonb(key), value] ORDER BY n) FROM jsonb_each(a1) WITH ORDINALITY e (key, value, n))',
+      'jsonb',
+    ],
+  ],
+  'jsonb_each_text(jsonb)': [
+    [
+      '(SELECT array_agg(key || value ORDER BY n) FROM jsonb_each_text(a1) WITH ORDINALITY e (key, value, n))',
+      'jsonb',
+    ],
+  ],
+  'jsonb_object_agg(any,any)': [
+    [
+      'jsonb_object_agg(a1, a2 ORDER BY place) FILTER (WHERE a1 IS NOT NULL)::text',
+      'text',
+      'cents',
+    ],
+    ['jsonb_object_agg(a1, a2 ORDER BY place)::text', 'int4', 'jsonb'],
+  ],
+  'mode(anyelement)': ['small', 'mood', 'numeric'].map((samples) => [
+    'mode() WITHIN GROUP (ORDER BY a1 DESC)',
+    samples,
+  ]),
   'count()': [['count(*)', 'int4']],
   'percentile_cont(float8,float8)': ['0.5', '0.9', '0'].map((fraction) => [
     `percentile_cont(${fraction}) WITHIN GROUP (ORDER BY a1 DESC)`,

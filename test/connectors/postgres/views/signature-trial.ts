@@ -35,6 +35,12 @@ function samplesSql(name: string): string {
   return parts.join(' UNION ALL ');
 }
 
+function inCollationC({ expression, columns }: Case): string {
+  return expression.replace(/\ba(\d)\b/g, (column, number) =>
+    /text|char/.test(SAMPLES[columns[number - 1]].sqlType) ? `(${column} COLLATE "C")` : column,
+  );
+}
+
 export class SignatureTrial {
   readonly #comparer: Comparer;
   readonly #tables = new Set<string>();
@@ -92,6 +98,9 @@ export class SignatureTrial {
         .map((problem) => `${tried.signature}: ${expression} of ${tried.columns}: ${problem}`);
     } catch (error) {
       if (!(error instanceof ViewRefusal)) throw error;
+      // Outside the locale C, the remedy that the refusal names must work.
+      if (error.message.includes('add COLLATE "C"') && !expression.includes('COLLATE'))
+        return this.run({ ...tried, expression: inCollationC(tried) });
       return [`${tried.signature}: ${expression}: refused: ${error.problems[0].what}`];
     }
   }

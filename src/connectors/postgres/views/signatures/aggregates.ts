@@ -12,8 +12,9 @@ import {
 } from '../decimals.ts';
 import { extreme, unify } from '../ordering.ts';
 import { refuse } from '../refusal.ts';
-import { bind, failIf, fill, heldIn, type Value } from '../values.ts';
+import { bind, failIf, fill, heldIn, mapList, type Value } from '../values.ts';
 import { jsonArray, jsonOf } from './jsonb.ts';
+import { objectAgg } from './jsonb-objects.ts';
 import {
   type AggregateCall,
   constantText,
@@ -88,10 +89,19 @@ function exactDeviation(call: AggregateCall, isSample: boolean): Value {
 
 /** The last digits depend on the order of the rows, in PostgreSQL too. So does whether a square overflows. */
 function floatSpread(name: string): AggregateRule {
-  return ({ aggregate, args: [{ sql }], translation }) => {
+  return ({ aggregate, args: [{ sql }], translation, isWindow }) => {
     translation.latitudes.add('float');
     const checked = failIf('NOT abs($1) < 1e150', 'value out of range for a variance', '$1');
-    return aggregate(name, [fill(checked, [`${sql}::DOUBLE`])]);
+    const number = fill(checked, [`${sql}::DOUBLE`]);
+    // A list for each row of a window would take quadratic time.
+    if (isWindow) return aggregate(name, [number]);
+    // DuckDB's running mean loses more digits than PostgreSQL's sums do, unless the values are first moved close to zero.
+    const moved = bind([aggregate('list', [number])], (all) =>
+      bind([all, `list_min(${all})`], (values, least) =>
+        mapList(values, (value) => `${value} - ${least}`),
+      ),
+    );
+    return `list_aggregate(${moved}, '${name}')`;
   };
 }
 
@@ -140,7 +150,7 @@ function fractionOf(value: Value): string {
 
 /** The values that are not null, in the order of WITHIN GROUP. */
 function sortedValues({ aggregate, args, sorted }: AggregateCall): string {
-  return `list_filter(${aggregate('list', [args[1].sql], sorted())}, lambda __item: __item IS NOT NULL)`;
+  return `list_filter(${aggregate('list', [args[args.length - 1].sql], sorted())}, lambda __item: __item IS NOT NULL)`;
 }
 
 function percentileCont(call: AggregateCall): string {
@@ -158,6 +168,22 @@ function percentileCont(call: AggregateCall): string {
 function percentileDisc(call: AggregateCall): Value {
   const template = `$1[greatest(ceil(${fractionOf(call.args[0])} * len($1))::BIGINT, 1)]`;
   return heldIn(fill(template, [sortedValues(call)]), call.args[1]);
+}
+
+/** Of the most frequent values, the first. Equal values are neighbours, so each run begins where its value is first found. */
+function mode(call: AggregateCall): Value {
+  const sql = bind([sortedValues(call)], (values) => {
+    const isFirst = `__place = 1 OR ${values}[__place] <> ${values}[__place - 1]`;
+    const starts = `list_append(list_filter(range(1, len(${values}) + 1), lambda __place: ${isFirst}), len(${values}) + 1)`;
+    return bind([values, starts], (all, places) => {
+      const lengths = mapList(
+        `range(1, len(${places}))`,
+        (run) => `${places}[${run} + 1] - ${places}[${run}]`,
+      );
+      return fill('$1[$2[list_position($3, list_max($3))]]', [all, places, lengths]);
+    });
+  });
+  return heldIn(sql, call.args[0]);
 }
 
 export const AGGREGATE_RULES: Rules<AggregateCall> = {
@@ -180,6 +206,8 @@ export const AGGREGATE_RULES: Rules<AggregateCall> = {
   'array_agg(anynonarray)': arrayAgg,
   'jsonb_agg(anyelement)': ({ aggregate, args, sorted }) =>
     `${jsonArray(aggregate('list', [jsonOf(args[0])], sorted()))}::JSON`,
+  'jsonb_object_agg(any,any)': objectAgg,
+  'mode(anyelement)': mode,
   'percentile_cont(float8,float8)': percentileCont,
   'percentile_disc(float8,anyelement)': percentileDisc,
 };

@@ -3,7 +3,7 @@ import type { Interval } from '../datums.ts';
 import { listOf, requireEquality, unify } from '../ordering.ts';
 import { refuse } from '../refusal.ts';
 import { bind, duckType, elementOf, failIf, fill, heldIn, mapList, type Value } from '../values.ts';
-import { splitByPattern } from './patterns.ts';
+import { matchRows, splitByPattern } from './patterns.ts';
 import { printed } from './printing.ts';
 import { type Call, each, type Rule, type Rules } from './rule.ts';
 import { joined, SPLIT } from './text.ts';
@@ -45,6 +45,7 @@ function concatenate({ args, type }: Call): Value {
 export const ARRAYS: Rules = {
   'cardinality(anyarray)': 'len($1)::INTEGER',
   ...each(['array_length(anyarray,int4)', 'array_upper(anyarray,int4)'], LENGTH),
+  'array_lower(anyarray,int4)': 'CASE WHEN $2 = 1 AND len($1) > 0 THEN 1 END',
   '@>(anyarray,anyarray)': comparing(containment('$1', '$2')),
   '<@(anyarray,anyarray)': comparing(containment('$2', '$1')),
   '&&(anyarray,anyarray)': comparing('list_has_any($1, $2)'),
@@ -60,6 +61,7 @@ export const ARRAYS: Rules = {
       '||(anycompatible,anycompatiblearray)',
       'array_cat(anycompatiblearray,anycompatiblearray)',
       'array_append(anycompatiblearray,anycompatible)',
+      'array_prepend(anycompatible,anycompatiblearray)',
     ],
     concatenate,
   ),
@@ -115,5 +117,8 @@ export const SETS: Rules = {
     timeSeries,
   ),
   'string_to_table(text,text)': SPLIT,
+  ...each(['regexp_matches(text,text)', 'regexp_matches(text,text,text)'], matchRows),
+  'generate_subscripts(anyarray,int4)':
+    'CASE WHEN $2 = 1 THEN generate_series(1, len($1))::INTEGER[] END',
   'regexp_split_to_table(text,text)': splitByPattern,
 };

@@ -1,4 +1,5 @@
 /** `=`, `<>`, `<`, `<=`, `>` and `>=`. */
+import { asDecimal } from '../decimals.ts';
 import { orderKey, requireEquality, unify } from '../ordering.ts';
 import { refuse } from '../refusal.ts';
 import { BOOLEAN, type Value } from '../values.ts';
@@ -22,6 +23,8 @@ function comparable({ args, translation }: Call): Value[] {
     return args.map((value) => asInstant(value, translation));
   if (args.some(({ type }) => type.name === 'float8'))
     return args.map((value) => ({ ...value, sql: `${value.sql}::DOUBLE` }));
+  // The compiler could not tell that the text of a number rises.
+  if (args.some((value) => value.isClock && value.form)) return unify(args.map(asDecimal));
   return unify(args);
 }
 

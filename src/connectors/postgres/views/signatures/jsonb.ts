@@ -4,6 +4,7 @@
  * DuckDB's functions would read 1.50 as a double. So each number is first *wrapped* in a string that begins with a null
  * character, which no `jsonb` contains, and is unwrapped afterwards.
  */
+import { constantOf } from '../constants.ts';
 import { type Jsonb, jsonbText } from '../datums.ts';
 import {
   asDecimal,
@@ -14,6 +15,7 @@ import {
   TEXT_FORM,
   toFloat,
 } from '../decimals.ts';
+import { listOf } from '../ordering.ts';
 import { refuse } from '../refusal.ts';
 import {
   bind,
@@ -24,25 +26,27 @@ import {
   literal,
   mapList,
   newVariable,
+  TEXT,
   type Value,
 } from '../values.ts';
 import { type Call, constantText, each, filled, INTEGERS, type Rule, type Rules } from './rule.ts';
+import { inCommonEra } from './times.ts';
 
 const STRING = '"(?:[^"\\\\]|\\\\.)*"';
 const MARK = '"\\u0000';
 const MARK_PATTERN = '"\\\\u0000';
 
-function wrapped(json: string): string {
+export function wrapped(json: string): string {
   const marked = `regexp_replace(${json}::VARCHAR, '(${STRING})|(-?[0-9][0-9.]*)', '\\1${MARK_PATTERN}\\2"', 'g')`;
   return `replace(${marked}, '${MARK}"', '')::JSON`;
 }
 
-function unwrapped(json: string): string {
+export function unwrapped(json: string): string {
   return `regexp_replace(${json}::VARCHAR, '${MARK_PATTERN}([^"]*)"', '\\1', 'g')::JSON`;
 }
 
 /** Without white space, trailing zeros or needless escapes, so that equal values have equal text. */
-function canonical(json: string): string {
+export function canonical(json: string): string {
   return `regexp_replace(json(${wrapped(json)})::VARCHAR, '(${MARK_PATTERN}-?\\d+)(?:\\.0*|(\\.\\d*[1-9])0*)"', '\\1\\2"', 'g')::JSON`;
 }
 
@@ -59,7 +63,7 @@ export function jsonbToText(json: string): string {
 }
 
 /** What `->>` gives for a wrapped value. */
-function asText(json: string): string {
+export function asText(json: string): string {
   return bind([json], (item) => {
     const scalar = `regexp_replace(json_extract_string(${item}, '$'), '^\\x00', '')`;
     return `CASE WHEN json_type(${item}) IN ('OBJECT', 'ARRAY') THEN ${spaced(item)} ELSE ${scalar} END`;
@@ -67,7 +71,7 @@ function asText(json: string): string {
 }
 
 /** A pointer would also take a number for an index. */
-function member(json: string, key: string): string {
+export function member(json: string, key: string): string {
   const pointer = `'/' || replace(replace(${key}, '~', '~0'), '/', '~1')`;
   return fill("CASE WHEN json_type($1) = 'OBJECT' THEN json_extract($1, $2) END", [json, pointer]);
 }
@@ -80,7 +84,7 @@ function item(json: string, index: string): string {
   ]);
 }
 
-function atPath({ args: [json, path] }: Call): string {
+function atPath({ args: [json, path] }: Pick<Call, 'args'>): string {
   let sql = wrapped(json.sql);
   for (const step of path.elements ?? refuse('a path that is not a constant')) {
     const key = constantText(step, 'a step of a path');
@@ -92,6 +96,17 @@ function atPath({ args: [json, path] }: Call): string {
       );
   }
   return sql;
+}
+
+/** `json['a'][0]`, whose subscripts are a path. */
+export function jsonbSubscript(json: Value, subscripts: readonly Value[]): Value {
+  const elements = subscripts.map((step) =>
+    constantOf(constantText(step, 'a subscript of a jsonb'), TEXT),
+  );
+  return {
+    sql: unwrapped(atPath({ args: [json, listOf(elements, { name: '_text', element: TEXT })] })),
+    type: json.type,
+  };
 }
 
 /** PostgreSQL holds a scalar as an array of one item, and its subscript shows that. */
@@ -156,7 +171,7 @@ function hasKeys(word: string): Rule {
   };
 }
 
-function requiring(kind: string, json: string, result: (json: string) => string): string {
+export function requiring(kind: string, json: string, result: (json: string) => string): string {
   return bind([json], (whole) =>
     failIf(
       `json_type(${whole}) <> '${kind}'`,
@@ -179,6 +194,8 @@ export function jsonOf(value: Value): string {
   if (['jsonb', 'bool', ...INTEGERS].includes(type.name)) return `${sql}::VARCHAR`;
   if (type.labels || ['text', 'varchar', 'unknown', 'uuid'].includes(type.name))
     return `to_json(${sql})::VARCHAR`;
+  if (type.name === 'date' || type.name === 'timestamp')
+    return `to_json(replace(${inCommonEra(sql)}::VARCHAR, ' ', 'T'))::VARCHAR`;
   if (type.name === 'numeric' && formOf(value).hasFixedScale)
     return `${asDecimal(value).sql}::VARCHAR`;
   return refuse(
@@ -235,6 +252,7 @@ export const JSONB: Rules = {
   '<>(jsonb,jsonb)': ({ args }) =>
     `(${args.map(({ sql }) => `${canonical(sql)}::VARCHAR`).join(' <> ')})`,
   '@>(jsonb,jsonb)': ({ args }) => containment(args[0], args[1]),
+  '<@(jsonb,jsonb)': ({ args }) => containment(args[1], args[0]),
   '?(jsonb,text)': ({ args }) => hasKey(args[0].sql, args[1].sql),
   '?|(jsonb,_text)': hasKeys('OR'),
   '?&(jsonb,_text)': hasKeys('AND'),

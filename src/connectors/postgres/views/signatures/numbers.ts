@@ -13,6 +13,7 @@ import {
   rounded,
   SCALE_MAX,
   toFloat,
+  unscaled,
 } from '../decimals.ts';
 import { refuse } from '../refusal.ts';
 import { DIGITS_MAX, duckType, failIf, fill, type Value } from '../values.ts';
@@ -26,7 +27,9 @@ import {
   pairs,
   type Rule,
   type Rules,
+  resultOf,
 } from './rule.ts';
+import { rising } from './times.ts';
 
 const OUT_OF_RANGE = 'value out of range';
 
@@ -104,6 +107,45 @@ function floatToNumeric(digits: number): Rule {
   };
 }
 
+/** A numeric to a small constant power, by multiplication. PostgreSQL keeps at least 16 digits of it. */
+function exactPower({ args: [base, exponent], translation }: Call): Value {
+  const count = Number(exponent.constant ?? Number.NaN);
+  if (![2, 3, 4].includes(count))
+    refuse('a power of a numeric, other than a square, cube or fourth power; cast it to float8');
+  translation.latitudes.add('quotient');
+  let product = base;
+  for (let factors = 1; factors < count; factors++) product = multiply(product, base);
+  return { ...product, form: { ...formOf(product), hasFixedScale: false, isCut: true } };
+}
+
+/** The last digit depends on the mathematical library, in PostgreSQL too. */
+function approximate(template: string): Rule {
+  return (call) => {
+    call.translation.latitudes.add('float');
+    return filled(template, call);
+  };
+}
+
+function logarithm(name: string): Rule {
+  return approximate(
+    failIf('$1 <= 0', 'cannot take logarithm of zero or a negative number', `${name}($1)`),
+  );
+}
+
+/** An infinite operand fails too, because the systems have different rules for it. */
+const FLOAT_POWER = failIf(
+  'NOT isfinite($1 + $2 + pow($1, $2)) OR (pow($1, $2) = 0 AND $1 <> 0)',
+  'a power is undefined or out of range',
+  'pow($1, $2)',
+);
+
+/** Such as `extract(year FROM now()) - 1`, which `template` keeps simple enough for the compiler. */
+function keepingClock(signature: string, template: Rule): void {
+  const usual = NUMBERS[signature];
+  const ofClock = rising(template);
+  NUMBERS[signature] = (call) => resultOf(call.args[0].isClock ? ofClock : usual, call);
+}
+
 export const NUMBERS: Rules = {
   ...each(
     INTEGERS.map((type) => `mod(${type},${type})`),
@@ -143,6 +185,16 @@ export const NUMBERS: Rules = {
   'floor(float8)': 'floor($1)',
   ...each(['ceil(float8)', 'ceiling(float8)'], 'ceil($1)'),
   'sqrt(float8)': failIf('$1 < 0', 'cannot take square root of a negative number', 'sqrt($1)'),
+  ...each(
+    ['^(float8,float8)', 'power(float8,float8)', 'pow(float8,float8)'],
+    approximate(FLOAT_POWER),
+  ),
+  'exp(float8)': approximate(
+    failIf('isfinite($1) AND (isinf(exp($1)) OR exp($1) = 0)', OUT_OF_RANGE, 'exp($1)'),
+  ),
+  'ln(float8)': logarithm('ln'),
+  ...each(['log(float8)', 'log10(float8)'], logarithm('log10')),
+  ...each(['^(numeric,numeric)', 'power(numeric,numeric)', 'pow(numeric,numeric)'], exactPower),
   'numeric(float4)': floatToNumeric(6),
   'numeric(float8)': floatToNumeric(15),
   'float4(numeric)': ({ args, type }) => toFloat(args[0], duckType(type)),
@@ -157,6 +209,10 @@ export const NUMBERS: Rules = {
     combine('%', args[0], args[1]),
   ),
   '*(numeric,numeric)': ({ args }) => multiply(args[0], args[1]),
+  'div(numeric,numeric)': ({ args }) => {
+    const scale = Math.max(...args.map((value) => formOf(value).scale));
+    return `(${unscaled(args[0], scale)} // ${unscaled(args[1], scale)})`;
+  },
   '/(numeric,numeric)': ({ args, translation }) => {
     translation.latitudes.add('quotient');
     return divide(args[0], args[1]);
@@ -197,3 +253,9 @@ for (const integer of INTEGERS) {
     NUMBERS[`${integer}(${float})`] = (call) => filled(`$1::${duckType(call.type)}`, call);
   }
 }
+for (const operator of ['+', '-']) {
+  keepingClock(`${operator}(numeric,numeric)`, NUMBERS[`${operator}(numeric,numeric)`]);
+  for (const type of ['int4', 'float8'])
+    keepingClock(`${operator}(${type},${type})`, `$1 ${operator} $2`);
+}
+for (const type of ['numeric', 'float8']) keepingClock(`int4(${type})`, '$1::INTEGER');

@@ -1,8 +1,8 @@
 /** LIKE, ILIKE, SIMILAR TO and regular expressions. */
-import { changeCase, requireExactEquality } from '../collations.ts';
+import { changeCase, requireExactEquality, withCommonLetters } from '../collations.ts';
 import { constantOf } from '../constants.ts';
 import { refuse } from '../refusal.ts';
-import { bind, failIf, fill, literal, type Value } from '../values.ts';
+import { bind, failIf, fill, literal, mapList, type Value } from '../values.ts';
 import { padded } from './printing.ts';
 import { type Pattern, rewritePattern } from './regular-expressions.ts';
 import { type Call, constantText, each, type Rules } from './rule.ts';
@@ -58,8 +58,13 @@ function similar({ args, type }: Call): Value {
 }
 
 function matches({ args: [value, pattern], collation }: Call, ignoresCase: boolean): string {
-  const { source } = rewritePattern(constantText(pattern, ROLE), collation, ignoresCase);
-  return `regexp_matches(${subject(value)}, ${literal(source)})`;
+  const { source, hasLetterClass } = rewritePattern(
+    constantText(pattern, ROLE),
+    collation,
+    ignoresCase,
+  );
+  const text = hasLetterClass ? withCommonLetters(subject(value)) : subject(value);
+  return `regexp_matches(${text}, ${literal(source)})`;
 }
 
 function flagsOf(value: Value | undefined, allowed: RegExp): string {
@@ -68,11 +73,12 @@ function flagsOf(value: Value | undefined, allowed: RegExp): string {
 }
 
 /** For a function whose result depends on where a match ends. */
-function linearPattern({ args, collation }: Call, flags = ''): Pattern {
+function linearPattern({ args, collation }: Call, flags = ''): Pattern & { readonly text: string } {
   const pattern = rewritePattern(constantText(args[1], ROLE), collation, flags.includes('i'));
   if (!pattern.isLinear)
     refuse('extracting or replacing with |, a repeated group or a lazy quantifier');
-  return { ...pattern, source: literal(pattern.source) };
+  const text = pattern.hasLetterClass ? withCommonLetters(args[0].sql) : args[0].sql;
+  return { ...pattern, source: literal(pattern.source), text };
 }
 
 /** The systems continue differently after an empty match. */
@@ -85,18 +91,39 @@ function requireProgress({ args }: Call): void {
     refuse('a repeated search with a regular expression that matches empty text');
 }
 
-function extracted(call: Call, result: (groups: string[]) => string): string {
-  const { source, groups } = linearPattern(call);
-  const numbers = groups === 0 ? [0] : Array.from({ length: groups }, (_, place) => place + 1);
-  return bind([call.args[0].sql], (text) => {
-    const parts = numbers.map((number) => `regexp_extract(${text}, ${source}, ${number})`);
-    return `CASE WHEN regexp_matches(${text}, ${source}) THEN ${result(parts)} END`;
+/** Without groups, the whole match stands in. */
+function groupNumbers(groups: number): number[] {
+  return groups === 0 ? [0] : Array.from({ length: groups }, (_, place) => place + 1);
+}
+
+function extracted(call: Call, result: (groups: string[], whole: string) => string): string {
+  const pattern = linearPattern(call, flagsOf(call.args[2], /^i?$/));
+  const { source, groups } = pattern;
+  return bind([pattern.text], (text) => {
+    const group = (number: number): string => `regexp_extract(${text}, ${source}, ${number})`;
+    return `CASE WHEN regexp_matches(${text}, ${source}) THEN ${result(groupNumbers(groups).map(group), group(0))} END`;
   });
+}
+
+/** For each group, the list of its texts in all matches. */
+function allMatches(call: Call, flags: string): string[] {
+  const { source, groups, text } = linearPattern(call, flags);
+  requireProgress(call);
+  return groupNumbers(groups).map((number) => `regexp_extract_all(${text}, ${source}, ${number})`);
+}
+
+/** The rows of `regexp_matches`. */
+export function matchRows(call: Call): string {
+  const flags = flagsOf(call.args[2], /^(?:g?i?|ig)$/);
+  if (!flags.includes('g')) return extracted(call, (groups) => `[[${groups.join(', ')}]]`);
+  const lists = allMatches(call, flags);
+  const items = (match: string): string[] => lists.map((_, place) => `${match}[${place + 1}]`);
+  return mapList(`list_zip(${lists.join(', ')})`, (match) => `[${items(match).join(', ')}]`);
 }
 
 function replace(call: Call): string {
   const flags = flagsOf(call.args[3], /^[gi]*$/);
-  const { source, groups } = linearPattern(call, flags);
+  const { source, groups, text } = linearPattern(call, flags);
   if (flags.includes('g')) requireProgress(call);
   const replacement = constantText(call.args[2], 'the replacement of regexp_replace()').replace(
     /\\(.?)/gs,
@@ -106,22 +133,29 @@ function replace(call: Call): string {
       return mark === '\\' ? whole : `\\${whole}`;
     },
   );
-  return `regexp_replace(${call.args[0].sql}, ${source}, ${literal(replacement)}${flags.includes('g') ? ", 'g'" : ''})`;
+  return `regexp_replace(${text}, ${source}, ${literal(replacement)}${flags.includes('g') ? ", 'g'" : ''})`;
 }
 
 export function splitByPattern(call: Call): string {
-  const { source } = linearPattern(call);
+  const { source, text } = linearPattern(call);
   requireProgress(call);
   // DuckDB would find the start of the text again after each separator.
   if (/(?<!\[)\^/.test(source)) refuse('splitting by a regular expression with ^');
-  return `string_split_regex(${call.args[0].sql}, ${source})`;
+  return `string_split_regex(${text}, ${source})`;
 }
 
 export const PATTERNS: Rules = {
   'like_escape(text,text)': likeEscape,
   'similar_to_escape(text)': similar,
   'substring(text,text)': (call) => extracted(call, ([first]) => first),
-  'regexp_match(text,text)': (call) => extracted(call, (groups) => `[${groups.join(', ')}]`),
+  ...each(['regexp_match(text,text)', 'regexp_match(text,text,text)'], (call) =>
+    extracted(call, (groups) => `[${groups.join(', ')}]`),
+  ),
+  'regexp_substr(text,text)': (call) => extracted(call, (_, whole) => whole),
+  'regexp_count(text,text)': (call) => `len(${allMatches(call, '')[0]})::INTEGER`,
+  ...each(['regexp_like(text,text)', 'regexp_like(text,text,text)'], (call) =>
+    matches(call, flagsOf(call.args[2], /^i?$/) === 'i'),
+  ),
   ...each(['regexp_replace(text,text,text)', 'regexp_replace(text,text,text,text)'], replace),
   'regexp_split_to_array(text,text)': splitByPattern,
 };

@@ -12,6 +12,8 @@ export interface Pattern {
   readonly source: string;
   readonly groups: number;
   readonly isLinear: boolean;
+  /** It is right only for a text `withCommonLetters`. */
+  readonly hasLetterClass: boolean;
 }
 
 const TOKEN = /\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\]|\\.|\(\?.?|\{\d+(?:,\d*)?\}|./gsu;
@@ -28,12 +30,18 @@ const ASCII_CLASSES: Readonly<Record<string, string>> = {
   upper: 'A-Z',
   lower: 'a-z',
 };
+const LETTER_CLASSES: Readonly<Record<string, string>> = {
+  word: '\\pL0-9_',
+  alpha: '\\pL',
+  alnum: '\\pL0-9',
+};
 const SHORTHANDS: Readonly<Record<string, string>> = { d: 'digit', s: 'space', w: 'word' };
 const CONTROLS: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 const WIDE_SPACES =
   '\\x{1680}\\x{2000}-\\x{2006}\\x{2008}-\\x{200a}\\x{2028}\\x{2029}\\x{205f}\\x{3000}';
 
 class Rewriter {
+  hasLetterClass = false;
   readonly #collation: Collation | undefined;
   readonly #ignoresCase: boolean;
 
@@ -80,6 +88,10 @@ class Rewriter {
       return provider === 'i' || characters === 'PG_UNICODE_FAST' ? '\\p{Nd}' : ascii;
     if (name === 'space' && provider === 'c') return ascii + WIDE_SPACES;
     if (name === 'space' && provider === 'i') return `${ascii}\\x1c-\\x1f\\x85\\p{Z}`;
+    if (Object.hasOwn(LETTER_CLASSES, name) && provider !== 'b') {
+      this.hasLetterClass = true;
+      return LETTER_CLASSES[name];
+    }
     return refuse(
       `the class [:${name}:] in the collation ${collation}; add COLLATE "C", or list the characters`,
     );
@@ -124,7 +136,7 @@ export function rewritePattern(
     previous = isLazy ? '|' : token;
   }
   if (depth !== 0) refuse('a regular expression with unbalanced parentheses');
-  return { source, groups, isLinear };
+  return { source, groups, isLinear, hasLetterClass: rewriter.hasLetterClass };
 }
 
 function checkQuantifier(token: string, previous: string): void {

@@ -19,6 +19,7 @@ export interface Call {
 
 export interface AggregateCall extends Call {
   readonly isDistinct: boolean;
+  readonly isWindow?: boolean;
   /** The column with a call of one of DuckDB's aggregates, which has this call's DISTINCT, FILTER and OVER. */
   aggregate(name: string, operands: readonly string[], order?: readonly SortKey[]): string;
   /** The call's ORDER BY. Only a rule that depends on the order asks for it. */

@@ -1,5 +1,5 @@
 /** Functions of text. Positions count code points in both systems. */
-import { changeCase, isAsciiOnly, requireExactEquality } from '../collations.ts';
+import { changeCase, isAsciiOnly, requireExactEquality, withCommonLetters } from '../collations.ts';
 import { refuse } from '../refusal.ts';
 import { failIf, fill, literal, MODIFIER_BIAS, mapList, type Value } from '../values.ts';
 import { printed } from './printing.ts';
@@ -59,11 +59,15 @@ function withLength({ args: [value, modifier, isExplicit], type }: Call): Value 
 }
 
 function initcap({ args: [{ sql }], collation }: Call): string {
-  if (!isAsciiOnly(collation))
+  const isAscii = isAsciiOnly(collation);
+  // ICU finds words by rules of its own.
+  if (!isAscii && collation?.provider !== 'c')
     refuse(`initcap() in the collation ${collation?.name}; add COLLATE "C"`);
-  const runs = `regexp_extract_all(${sql}, '[A-Za-z0-9]+|[^A-Za-z0-9]+')`;
-  const capitalized =
-    "CASE WHEN regexp_matches($1, '^[A-Za-z0-9]') THEN upper(left($1, 1)) || lower(substr($1, 2)) ELSE $1 END";
+  const word = isAscii ? 'A-Za-z0-9' : '\\pL0-9';
+  const runs = `regexp_extract_all(${isAscii ? sql : withCommonLetters(sql)}, '[${word}]+|[^${word}]+')`;
+  const first = changeCase('upper', 'left($1, 1)', collation);
+  const rest = changeCase('lower', 'substr($1, 2)', collation);
+  const capitalized = `CASE WHEN regexp_matches($1, '^[${word}]') THEN ${first} || ${rest} ELSE $1 END`;
   return joined(
     mapList(runs, (run) => fill(capitalized, [run])),
     "''",
@@ -124,6 +128,7 @@ export const TEXTS: Rules = {
   'rpad(text,int4,text)': pad('rpad'),
   'repeat(text,int4)': 'repeat($1, $2)',
   'reverse(text)': ({ args }) => joined(`list_reverse(string_split(${args[0].sql}, ''))`, "''"),
+  'chr(int4)': failIf('$1 = 0', 'null character not permitted', 'chr($1)'),
   'ascii(text)': 'ascii($1)',
   'md5(text)': 'md5($1)',
   ...each(['varchar(varchar,int4,bool)', 'bpchar(bpchar,int4,bool)'], withLength),

@@ -20,6 +20,7 @@ import {
 
 const DAY_UNITS = ['day', 'week', 'month', 'quarter', 'year'];
 const CLOCK_UNITS = ['second', 'minute', 'hour'];
+const SEASONS = [Date.UTC(2026, 0, 1), Date.UTC(2026, 6, 1)];
 const MONTHS_FROM_NOW =
   "months added to the current time, which goes backwards at the end of a month; start from current_date, or write '30 days'";
 
@@ -113,6 +114,12 @@ function unitOf(value: Value): string {
     : refuse(`the unit ${unit} of date_trunc()`);
 }
 
+/** Whether the zone's hours now begin with those of UTC, in winter and in summer. */
+function hasWholeHours(timeZone: string): boolean {
+  const minutes = new Intl.DateTimeFormat('en', { timeZone, minute: 'numeric' });
+  return SEASONS.every((instant) => Number(minutes.format(instant)) === 0);
+}
+
 function truncate({ args: [unitName, time, zoneName], translation }: Call): string {
   const unit = unitOf(unitName);
   const truncated = (sql: string): string => `date_trunc('${unit}', ${sql})`;
@@ -122,6 +129,8 @@ function truncate({ args: [unitName, time, zoneName], translation }: Call): stri
     : translation.timeZone();
   if (DAY_UNITS.includes(unit) || /UTC$/.test(zone))
     return inZone(truncated(inZone(time.sql, zone)), zone);
+  if (time.isClock && (unit !== 'hour' || hasWholeHours(zone)))
+    return inZone(truncated(inZone(time.sql, 'UTC')), 'UTC');
   // Within a day PostgreSQL keeps the offset, which tells the two passes through a repeated hour apart.
   if (time.isClock) refuse(`date_trunc('${unit}') of the current time in the zone ${zone}`);
   const local = inZone('$1', zone);
@@ -141,7 +150,9 @@ function between(template: string): string {
 
 const keepsMidnight = ({ args }: Call): boolean =>
   args.some((value) => value.isClock && isMidnight(value));
-const startsDay = ({ args }: Call): boolean => DAY_UNITS.includes(unitOf(args[0]));
+/** Midnight in another zone is none in the database's. */
+const startsDay = ({ args }: Call): boolean =>
+  args.length === 2 && DAY_UNITS.includes(unitOf(args[0]));
 const toInstant = rising(
   ({ args, translation }) => asInstant(args[0], translation).sql,
   keepsMidnight,
@@ -191,6 +202,10 @@ export const TIMES: Rules = {
   ...each(
     TIME_TYPES.map((type) => `-(${type},interval)`),
     rising((call) => shift('-', call)),
+  ),
+  ...each(
+    TIME_TYPES.map((type) => `+(interval,${type})`),
+    rising((call) => shift('+', { ...call, args: call.args.toReversed() })),
   ),
   '-(date,date)': between('($1 - $2)::INTEGER'),
   '-(timestamp,timestamp)': between('$1 - $2'),

@@ -1,9 +1,9 @@
 /** The common patterns of `to_char`. */
-import { fromInteger, rounded, SCALE_MAX, unscaled } from '../decimals.ts';
+import { fixedForm, fromInteger, numeric, rounded, SCALE_MAX, unscaled } from '../decimals.ts';
 import { refuse } from '../refusal.ts';
-import { bind, literal } from '../values.ts';
+import { bind, duckType, failIf, fill, literal, NUMERIC } from '../values.ts';
 import { type Call, constantText, each, type Rules } from './rule.ts';
-import { inCommonEra, localTime } from './times.ts';
+import { inCommonEra, intervalParts, localTime } from './times.ts';
 
 /** Each with its value for the time `$`, and its width. */
 const NUMBERS: Readonly<Record<string, readonly [string, number]>> = {
@@ -20,6 +20,7 @@ const NUMBERS: Readonly<Record<string, readonly [string, number]>> = {
   ID: ['isodow($)', 1],
   IW: ['week($)', 2],
   WW: ['(dayofyear($) + 6) // 7', 2],
+  W: ['(day($) + 6) // 7', 1],
   Q: ['quarter($)', 1],
   HH24: ['hour($)', 2],
   HH12: ['(hour($) + 11) % 12 + 1', 2],
@@ -40,14 +41,28 @@ const KEYWORDS = [...Object.keys(NUMBERS), ...Object.keys(NAMES)].sort(
 );
 /** Keywords of PostgreSQL that begin with one of ours. */
 const LONGER = 'SSSS|YYY(?!Y)|IDDD|Y,YYY';
-const TIME_TOKEN = new RegExp(`"[^"\\\\]*"|(?:FM)?(?:${LONGER}|${KEYWORDS.join('|')})|.`, 'gis');
+const TIME_TOKEN = new RegExp(
+  `"[^"\\\\]*"|(?:FM)?(?:${LONGER}|DDTH|${KEYWORDS.join('|')})|.`,
+  'gis',
+);
+const INTERVAL_TOKEN = /^(?:HH24|hh24|MI|mi|SS|ss|[:. ])$/;
+const FLOAT_DIGITS = 15;
 /** In these, D is a point and G a comma. */
 const POINT_LOCALES = /^(?:C|POSIX|en_US|en_GB)(?:\.|$)/;
 const NUMBER_PATTERN = /^(FM|fm)?([$€£#]*)([09]{1,3}(?:,[09]{3})+|[09]+)(?:\.([09]+))?([% ]*)$/;
 
+/** @param spelling `th` or `TH` */
+function ordinalSuffix(day: string, spelling: string): string {
+  const suffix = `CASE WHEN ${day} IN (1, 21, 31) THEN 'st' WHEN ${day} IN (2, 22) THEN 'nd' WHEN ${day} IN (3, 23) THEN 'rd' ELSE 'th' END`;
+  return spelling === 'th' ? suffix : `upper(${suffix})`;
+}
+
 function timeField(token: string, time: string): string {
   if (token.length > 1 && token.startsWith('"')) return literal(token.slice(1, -1));
   if (/^[^A-Za-z"\\]$/.test(token)) return literal(token);
+  const ordinal = /^(.*(?:DD|dd))(th|TH)$/.exec(token);
+  if (ordinal)
+    return `${timeField(ordinal[1], time)} || ${ordinalSuffix(`day(${time})`, ordinal[2])}`;
   const word = token.replace(/^(?:FM|fm)/, '');
   const [keyword, isFilled] = [word.toUpperCase(), word === token];
   const isCapitalized =
@@ -79,7 +94,38 @@ function formatTime({ args: [time, pattern], translation }: Call): string {
   });
 }
 
-function formatNumber({ args: [value, pattern], translation }: Call): string {
+/** Only the parts below a day. As in PostgreSQL, the hours may exceed 23, and days are not shown. */
+function formatInterval({ args: [length, pattern] }: Call): string {
+  const tokens = constantText(pattern, 'the pattern of to_char()').match(TIME_TOKEN) ?? [];
+  if (tokens.length === 0 || !tokens.every((token) => INTERVAL_TOKEN.test(token)))
+    refuse('a pattern of to_char() for an interval, other than of HH24, MI and SS');
+  return bind([length.sql], (interval) => {
+    const fields = tokens.map((token) => {
+      const part = NUMBERS[token.toUpperCase()]?.[0].replace('$', () => interval);
+      return part === undefined ? literal(token) : `printf('%02d', ${part})`;
+    });
+    const message = 'to_char() has met a negative interval';
+    const text = `CASE WHEN ${interval} IS NOT NULL THEN ${fields.join(' || ')} END`;
+    return failIf(`${intervalParts(interval)[2]} < 0`, message, text);
+  });
+}
+
+/** PostgreSQL rounds a float's exact binary value, shows at most 15 digits, and keeps the sign of a rounded zero. */
+function formatFloat(call: Call): string {
+  const [float, pattern] = call.args;
+  const places =
+    /[.D]([09]*)/.exec(constantText(pattern, 'the pattern of to_char()'))?.[1].length ?? 0;
+  if (places >= FLOAT_DIGITS) refuse(`to_char() of a float with ${places} decimal places`);
+  const isLong = `NOT abs($1) < 1e${FLOAT_DIGITS - places} - 1`;
+  const checked = failIf(isLong, `to_char() of a float has more than ${FLOAT_DIGITS} digits`, '$1');
+  return bind([fill(checked, [float.sql])], (number) => {
+    const form = fixedForm(places);
+    const decimal = numeric(`printf('%.${places}f', ${number})::${duckType(NUMERIC, form)}`, form);
+    return formatNumber({ ...call, args: [decimal, pattern] }, `signbit(${number})`);
+  });
+}
+
+function formatNumber({ args: [value, pattern], translation }: Call, isNegative?: string): string {
   const text = constantText(pattern, 'the pattern of to_char()');
   const hasPoint = POINT_LOCALES.test(translation.definitions.settings.numberLocale);
   const plain = hasPoint ? text.replace('D', '.').replaceAll('G', ',') : text;
@@ -112,7 +158,7 @@ function formatNumber({ args: [value, pattern], translation }: Call): string {
       whole = `reverse(rtrim(regexp_replace(reverse(${whole}), '(...)', '\\1,', 'g'), ','))`;
     const overflow = literal(`${wholePattern}${point}${fractionPattern}`.replace(/[09]/g, '#'));
     const digits = `CASE WHEN strlen(${significant}) > ${wholeDigits.length} THEN ${overflow} ELSE ${whole} || '${point}' || ${fraction} END`;
-    const signed = `CASE WHEN ${integer} < 0 THEN '-' ELSE '' END || ${digits}`;
+    const signed = `CASE WHEN ${isNegative ?? `${integer} < 0`} THEN '-' ELSE '' END || ${digits}`;
     const aligned = fillMode
       ? signed
       : `lpad(${signed}, ${1 + wholePattern.length + point.length + places}, ' ')`;
@@ -123,4 +169,6 @@ function formatNumber({ args: [value, pattern], translation }: Call): string {
 export const TO_CHAR: Rules = {
   ...each(['to_char(timestamp,text)', 'to_char(timestamptz,text)'], formatTime),
   ...each(['to_char(numeric,text)', 'to_char(int4,text)', 'to_char(int8,text)'], formatNumber),
+  'to_char(float8,text)': formatFloat,
+  'to_char(interval,text)': formatInterval,
 };
