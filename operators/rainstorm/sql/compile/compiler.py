@@ -44,6 +44,7 @@ from .outputs import combined, cte_columns, tagged_query, untagged
 from .partitioning import with_event_time
 from .reader import PlanReader, Sorted, used_columns
 from .references import Query, input_name
+from .refused_views import check_each_view
 from .relation import Relation
 from .rules import with_types
 from .sessions import with_session_markers
@@ -72,7 +73,11 @@ def compile_query(
         SqlError: The query is invalid or refused.
     """
     options = functions, time_zone, like, prefers_changes, like.edition if like else edition
-    return trying_money_as_text(lambda typed: _compile_query(sql, typed, *options), tables)
+    try:
+        return trying_money_as_text(lambda typed: _compile_query(sql, typed, *options), tables)
+    except SqlError:
+        check_each_view(sql, lambda script: _compile_query(script, tables, (), time_zone, None, False, edition))
+        raise
 
 
 def _compile_query(

@@ -6,7 +6,7 @@ import type { Routine } from './definitions.ts';
 import { nodesOf, TreeNode } from './node-tree.ts';
 import type { PgType } from './pg-type.ts';
 import { refuse } from './refusal.ts';
-import type { Rows, Scope } from './scope.ts';
+import { placeOf, type Rows, type Scope } from './scope.ts';
 import { SCALARS, SET_RETURNING } from './signatures/accepted.ts';
 import { type Call, CLOCK_AS_VALUE, type Rule, resultOf } from './signatures/rule.ts';
 import { BOOLEAN, heldIn, TEXT, type Value } from './values.ts';
@@ -45,6 +45,7 @@ function applyRule(
 ): Value {
   if (args.some((value) => value.isRefused)) return { ...nullOf(type), isRefused: true };
   const result = resultOf(rule, { args, collation, type, translation: scope.translation });
+  if (result.comparison?.hasClock) scope.translation.clockPlace ??= placeOf(scope);
   const dropsClock = args.some((value) => value.isClock) && !result.isClock && !result.comparison;
   return dropsClock ? refuse(CLOCK_AS_VALUE) : result;
 }

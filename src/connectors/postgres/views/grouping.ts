@@ -17,7 +17,7 @@ import { canonical } from './signatures/jsonb.ts';
 import { type AggregateCall, resultOf } from './signatures/rule.ts';
 import { inZone } from './signatures/times.ts';
 import { orderBy, type SortKey, sortKeyOf, targetOf } from './sorting.ts';
-import { BIGINT, heldIn, type Value } from './values.ts';
+import { BIGINT, heldIn, isCheap, type Value } from './values.ts';
 
 /** What follows a layer: the rest of a SELECT from FROM on, and the scope of its expressions. */
 export interface Stage {
@@ -141,10 +141,19 @@ export function grouped(query: TreeNode, rows: Stage, from: FromClause): Stage {
   };
 }
 
-function filterOf(node: TreeNode, scope: Scope): string {
-  return node.has('aggfilter')
-    ? ` FILTER (WHERE ${expression(node.node('aggfilter'), scope).sql})`
-    : '';
+interface Filter {
+  readonly clause: string;
+  /** DuckDB computes an operand also for the rows that FILTER leaves out, where it may fail, as `1 / n` does. */
+  guard(sql: string): string;
+}
+
+function filterOf(node: TreeNode, scope: Scope): Filter {
+  if (!node.has('aggfilter')) return { clause: '', guard: (sql) => sql };
+  const condition = expression(node.node('aggfilter'), scope).sql;
+  return {
+    clause: ` FILTER (WHERE ${condition})`,
+    guard: (sql) => (sql === '*' || isCheap(sql) ? sql : `CASE WHEN ${condition} THEN ${sql} END`),
+  };
 }
 
 function applyAggregate(
@@ -177,9 +186,10 @@ function countOfRows(node: TreeNode, scope: Scope, layer: Layer): Value {
   const members = fields.map(
     (field, place) => `p${place} := ${checkedKey(expression(field, scope), field, scope).sql}`,
   );
+  const filter = filterOf(node, scope);
   const distinct = node.has('aggdistinct') ? 'DISTINCT ' : '';
   const sql = layer.add(
-    `count(${distinct}struct_pack(${members.join(', ')}))${filterOf(node, scope)}`,
+    `count(${distinct}${filter.guard(`struct_pack(${members.join(', ')})`)})${filter.clause}`,
   );
   return { sql, type: BIGINT };
 }
@@ -215,9 +225,10 @@ function aggregate(node: TreeNode, scope: Scope, layer: Layer): Value {
     if (isDistinct && order[0]?.direction && order[0].sql !== operands[0])
       refuse(`DISTINCT in this aggregate of the type ${args[0].type.name}`);
     const keys = isDistinct ? order.slice(0, 1) : order;
-    const ordered = keys.length === 0 ? '' : ` ORDER BY ${orderBy(keys)}`;
+    const guardedKeys = keys.map((key) => ({ ...key, sql: filter.guard(key.sql) }));
+    const ordered = keys.length === 0 ? '' : ` ORDER BY ${orderBy(guardedKeys)}`;
     return layer.add(
-      `${name}(${isDistinct ? 'DISTINCT ' : ''}${operands.join(', ')}${ordered})${filter}`,
+      `${name}(${isDistinct ? 'DISTINCT ' : ''}${operands.map(filter.guard).join(', ')}${ordered})${filter.clause}`,
     );
   }
 
@@ -264,7 +275,8 @@ export function windowed(query: TreeNode, before: Stage): Stage {
     );
     const keyScope = { ...before.scope, clause: scope.clause };
     const written = windowSql(window, query.nodes('targetList'), keyScope, keyed.layer);
-    const over = `${filterOf(node, scope)} OVER (${written})`;
+    const filter = filterOf(node, scope);
+    const over = `${filter.clause} OVER (${written})`;
     const sorted = (): SortKey[] => {
       readsInOrder(scope, window.has('orderClause'));
       return [];
@@ -274,7 +286,8 @@ export function windowed(query: TreeNode, before: Stage): Stage {
       args: node.nodes('args').map((child) => expression(child, scope)),
       isDistinct: false,
       isWindow: true,
-      aggregate: (name, operands) => layer.add(`${name}(${operands.join(', ')})${over}`),
+      aggregate: (name, operands) =>
+        layer.add(`${name}(${operands.map(filter.guard).join(', ')})${over}`),
       sorted,
     });
   });

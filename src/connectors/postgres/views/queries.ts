@@ -93,6 +93,7 @@ function recursion(
   declare: (columns: readonly Value[]) => void,
 ): Rows {
   if (query.has('cteList')) refuse('WITH inside a recursive query');
+  outer.translation.isRecursive = true;
   const scope = { ...outer, outer, ctes: new Map() };
   const operation = query.node('setOperations');
 

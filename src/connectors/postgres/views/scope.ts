@@ -40,6 +40,9 @@ export class Translation {
   readonly functions = new Set<number>();
   readonly latitudes = new Set<Latitude>();
   usesTimeZone = false;
+  isRecursive = false;
+  /** Where the current time is first compared. */
+  clockPlace: string | undefined;
   #aliases = 0;
 
   constructor(definitions: Definitions, tableSql: TableSql, query: Translation['query']) {
@@ -150,6 +153,10 @@ export function scopeAbove(scope: Scope, levels: number): Scope {
   return levels === 0 ? scope : scopeAbove(present(scope.outer, 'an outer query'), levels - 1);
 }
 
+export function placeOf({ clause, owner }: Scope): string {
+  return clause === '' ? owner : `${clause} of ${owner}`;
+}
+
 /** Notes a problem and goes on with `fallback`, so that one refusal lists all of them. */
 export function attempt<Result>(
   scope: Scope,
@@ -160,7 +167,7 @@ export function attempt<Result>(
     return translate();
   } catch (error) {
     if (!(error instanceof Unsupported)) throw error;
-    const place = scope.clause === '' ? scope.owner : `${scope.clause} of ${scope.owner}`;
+    const place = placeOf(scope);
     const { problems } = scope.translation;
     const isKnown = problems.some((known) => known.what === error.message && known.place === place);
     if (!isKnown) problems.push({ what: error.message, place });

@@ -35,6 +35,7 @@ export function sublink(node: TreeNode, scope: Scope, expression: Translate): Va
     heldIn(`${alias}.c${place + 1}`, column),
   );
   const test = expression(node.node('testexpr'), { ...scope, subqueryColumns });
+  if (test.comparison?.hasClock) refuse('the current time beside ANY, ALL or IN with a subquery');
   const from = `FROM (${rows.sql}) AS ${alias}`;
   if (test.comparison && !test.comparison.left.includes(`${alias}.`)) {
     const { left, operator, right } = test.comparison;

@@ -5,6 +5,7 @@ import { formOf, inForm, SCALE_MAX, TEXT_FORM } from './decimals.ts';
 import {
   type Catalog,
   type Definitions,
+  type Relation,
   type RelationColumn,
   readDefinitions,
   readSettings,
@@ -89,6 +90,32 @@ function shown(value: Value): Value {
   return isPadded ? inForm(value, TEXT_FORM) : value;
 }
 
+/** Notes the problems that no single expression or clause has. */
+function checkWhole(view: Relation, translation: Translation): void {
+  const name = `${view.schema}.${view.table}`;
+  const names = new Set(view.columns.map((column) => column.name.toLowerCase()));
+  if (names.size < view.columns.length || names.size === 0) {
+    const what =
+      names.size === 0 ? 'a result without columns' : 'columns whose names differ only in case';
+    translation.problems.push({ what, place: `view ${name}` });
+  }
+  for (const relation of translation.tables.keys()) {
+    const { schema, table, ancestors } = present(
+      translation.definitions.relations.get(relation),
+      'a table of a view',
+    );
+    // A publication sends a change under only one name, so the two would need separate slots.
+    if (ancestors.some((ancestor) => translation.tables.has(ancestor))) {
+      const what = `the partition ${schema}.${table} beside its partitioned table`;
+      translation.problems.push({ what, place: `view ${name}` });
+    }
+  }
+  if (translation.isRecursive && translation.clockPlace !== undefined) {
+    const what = 'the current time beside WITH RECURSIVE, which each tick would compute again';
+    translation.problems.push({ what, place: translation.clockPlace });
+  }
+}
+
 function translated(
   definitions: Definitions,
   oid: number,
@@ -106,20 +133,7 @@ function translated(
       values: rows.columns.map((column, place) => shown(heldIn(`__view.c${place + 1}`, column))),
     };
   });
-  const names = new Set(view.columns.map((column) => column.name.toLowerCase()));
-  if (names.size < view.columns.length || names.size === 0) {
-    const what =
-      names.size === 0 ? 'a result without columns' : 'columns whose names differ only in case';
-    translation.problems.push({ what, place: `view ${name}` });
-  }
-  for (const relation of translation.tables.keys()) {
-    const { schema, table, ancestors } = relationOf(relation);
-    // A publication sends a change under only one name, so the two would need separate slots.
-    if (ancestors.some((ancestor) => translation.tables.has(ancestor))) {
-      const what = `the partition ${schema}.${table} beside its partitioned table`;
-      translation.problems.push({ what, place: `view ${name}` });
-    }
-  }
+  checkWhole(view, translation);
   if (translation.problems.length > 0) throw new ViewRefusal(name, translation.problems);
 
   const items = view.columns.map(

@@ -30,6 +30,7 @@ export interface Value {
     readonly left: string;
     readonly operator: string;
     readonly right: string;
+    readonly hasClock: boolean;
   };
   /** It is a rising function of the current time, which only a comparison may use. */
   readonly isClock?: boolean;
@@ -109,6 +110,10 @@ export function failIf(condition: string, message: string, otherwise: string): s
 const CHEAP = /^(?:[\w."]+|'[^']{0,40}'|\(-[\d.]+\))(?:::\w+(?:\(\d+,\d+\))?)*$/;
 let variables = 0;
 
+export function isCheap(sql: string): boolean {
+  return CHEAP.test(sql);
+}
+
 /** A name for the parameter of a lambda. `withNumberedVariables` makes these repeatable. */
 export function newVariable(): string {
   variables += 1;
@@ -122,7 +127,7 @@ export function withNumberedVariables<Result>(translate: () => Result): Result {
 
 /** `body` of the operands, each of which is written and computed once, however often `body` uses it. */
 export function bind(operands: readonly string[], body: (...names: string[]) => string): string {
-  if (operands.every((operand) => CHEAP.test(operand))) return body(...operands);
+  if (operands.every(isCheap)) return body(...operands);
   const variable = newVariable();
   // A lambda cannot read the columns of an outer query, so the cheap operands are passed too.
   const members = operands.map((operand, place) => `p${place} := ${operand}`);
@@ -136,8 +141,8 @@ export function fill(template: string, operands: readonly string[]): string {
     `(${template.replace(/\$(\d)/g, (_, number) => names[number - 1])})`;
   const uses: string[] = template.match(/\$\d/g) ?? [];
   const repeated = uses.filter((use, place) => uses.indexOf(use) !== place);
-  const isCheap = repeated.every((use) => CHEAP.test(operands[Number(use[1]) - 1]));
-  return isCheap ? filled(...operands) : bind(operands, filled);
+  const repeatsCheaply = repeated.every((use) => isCheap(operands[Number(use[1]) - 1]));
+  return repeatsCheaply ? filled(...operands) : bind(operands, filled);
 }
 
 export function mapList(list: string, change: (item: string) => string): string {

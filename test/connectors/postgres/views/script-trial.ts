@@ -62,7 +62,9 @@ export async function tryScript(
     const isQuery = QUERY.test(statement);
     if (isQuery && !isWanted(statement)) continue;
     const view = isQuery ? 'tried' : VIEW.exec(statement)?.[1];
-    const error = await errorOf(isQuery ? createView(comparer, statement) : comparer.query(statement));
+    const error = await errorOf(
+      isQuery ? createView(comparer, statement) : comparer.query(statement),
+    );
     if (view === undefined || !isWanted(statement)) continue;
     const found =
       error === null

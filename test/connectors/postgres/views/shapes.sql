@@ -50,3 +50,5 @@ SELECT (jsonb_build_array(n / 5, state))[1] AS state, count(DISTINCT (shop, n > 
 SELECT id, key, value FROM sales, jsonb_each_text(jsonb_build_object('price', price, 'day', day));
 SELECT id, count(*) OVER (ORDER BY at RANGE interval '500 hours' PRECEDING) FROM sales;
 SELECT var_pop(100000000 + n::float8), stddev(1e9 + n::float8) FROM sales;
+SELECT shop, sum(12 / (n - 3)) FILTER (WHERE n <> 3) AS total, string_agg(DISTINCT (12 / (n - 3))::text, ', ') FILTER (WHERE n <> 3) AS listed,
+  max(12 / (shop - 2)) FILTER (WHERE shop <> 2) OVER () AS most FROM sales GROUP BY shop;

@@ -77,6 +77,36 @@ testUnless(
 
 testUnless(
   postgresMissing,
+  'a view that could not run is refused by name, and not by an error about generated SQL',
+  async (t) => {
+    const counting = 'WITH RECURSIVE r (n) AS (SELECT id FROM events UNION ALL SELECT n + 1 FROM r';
+    const script = `CREATE TABLE events (id int PRIMARY KEY, at timestamptz, tags text[]);
+      CREATE TABLE bare ();
+      ${counting}) SELECT n FROM r LIMIT 3;
+      ${counting} WHERE n < 3) SELECT n FROM r, events WHERE at < now();
+      SELECT 1 AS one FROM events WHERE now() > ANY (SELECT at FROM events);
+      SELECT CASE WHEN id < 0 THEN 7 / 0 END FROM events;
+      SELECT count(*) FROM bare;
+      SELECT id, tag FROM events, unnest(tags) tag WHERE at < now() ORDER BY at < now(), id LIMIT 3`;
+    const outcomes = await inDatabase(server.port, LOCALES.c, (comparer) =>
+      tryScript(comparer, script),
+    );
+    const reasons = outcomes.map(({ details }) => details[0].split(/[,;:]/)[0]);
+    t.deepEqual(reasons, [
+      'WITH RECURSIVE under a LIMIT without ORDER BY',
+      'the current time beside WITH RECURSIVE',
+      'the current time beside ANY',
+      'a constant divided by zero',
+      'the table public.bare',
+      // Only the compiler finds this one.
+      'cannot follow the view followed',
+    ]);
+  },
+  SERIAL,
+);
+
+testUnless(
+  postgresMissing,
   "each form of a query has PostgreSQL's rows while its tables change @long",
   async (t) => {
     const script = readFileSync(join(import.meta.dirname, 'shapes.sql'), 'utf8');

@@ -40,7 +40,7 @@ function compare(operator: string, call: Call): Value {
   return {
     sql: `(${left} ${operator} ${right})`,
     type: BOOLEAN,
-    comparison: { left, operator, right },
+    comparison: { left, operator, right, hasClock: args.some((value) => value.isClock) },
   };
 }
 

@@ -29,7 +29,7 @@ import {
   TEXT,
   type Value,
 } from '../values.ts';
-import { type Call, constantText, each, filled, INTEGERS, type Rule, type Rules } from './rule.ts';
+import { type Call, constantText, each, INTEGERS, type Rule, type Rules } from './rule.ts';
 import { inCommonEra } from './times.ts';
 
 const STRING = '"(?:[^"\\\\]|\\\\.)*"';
@@ -181,9 +181,17 @@ export function requiring(kind: string, json: string, result: (json: string) => 
   );
 }
 
-function number({ args: [json] }: Call): Value {
+/** The operand of a cast to a number or a boolean. Since PostgreSQL 18, the null of JSON gives NULL and not an error. */
+function castOperand({ args: [{ sql }], translation }: Call): string {
+  if (translation.definitions.settings.version < 18) return sql;
+  return fill("CASE WHEN json_type($1) <> 'NULL' THEN $1 END", [sql]);
+}
+
+function number(call: Call): Value {
   const isOther = "NOT regexp_matches($1::VARCHAR, '^ *-?\\d')";
-  const digits = fill(failIf(isOther, 'a jsonb is not a number', 'trim($1::VARCHAR)'), [json.sql]);
+  const digits = fill(failIf(isOther, 'a jsonb is not a number', 'trim($1::VARCHAR)'), [
+    castOperand(call),
+  ]);
   return numeric(inOneSpelling(digits), TEXT_FORM);
 }
 
@@ -266,13 +274,13 @@ export const JSONB: Rules = {
     (call) => `${rounded(number(call), 0).sql}::${duckType(call.type)}`,
   ),
   'bool(jsonb)': (call) =>
-    filled(
+    fill(
       failIf(
         "json_type($1) <> 'BOOLEAN'",
         'a jsonb is not a boolean',
         "trim($1::VARCHAR) = 'true'",
       ),
-      call,
+      [castOperand(call)],
     ),
   'to_jsonb(anyelement)': ({ args }) => `${jsonOf(args[0])}::JSON`,
   'jsonb_build_object(any)': buildObject,

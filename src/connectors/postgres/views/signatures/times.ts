@@ -66,7 +66,7 @@ export function rising(rule: Rule, isMidnight?: (call: Call) => boolean): Rule {
     const result = resultOf(rule, call);
     const clock = call.args.find((value) => value.isClock);
     if (clock === undefined) return result;
-    if (call.args.some((value) => value !== clock && value.constant === undefined))
+    if (call.args.some((value) => value !== clock && (value.constant ?? null) === null))
       refuse(CLOCK_AS_VALUE);
     return { ...result, isClock: true, isMidnight: isMidnight?.(call) ?? false };
   };

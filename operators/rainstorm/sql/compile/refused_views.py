@@ -1,0 +1,22 @@
+"""Names the followed view that a compiler's error is about. The user has not written its SQL, and cannot read it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ..duckdb.errors import SqlError
+from ..script.statements import NAME, statements_of
+
+
+def check_each_view(sql: str, compile_script: Callable[[str], object]) -> None:
+    """Compiles each followed view of a script that has failed, and raises SqlError for the first that fails alone."""
+    for statement in statements_of(sql):
+        keywords, definition = statement.take(r'CREATE FOLLOWED VIEW\b')
+        if not keywords:
+            continue
+        name, _ = definition.take(NAME)
+        try:
+            compile_script(f'{statement.text};\nFROM {name.text}')
+        except SqlError as error:
+            reason = str(error).partition('\n')[0]
+            raise SqlError(f'cannot follow the view {name.name}: {reason}') from error
