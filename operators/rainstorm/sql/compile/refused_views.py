@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ..duckdb.errors import SqlError
+from ..duckdb.errors import LibraryError, SqlError
 from ..script.statements import NAME, statements_of
 
 
@@ -17,6 +17,8 @@ def check_each_view(sql: str, compile_script: Callable[[str], object]) -> None:
         name, _ = definition.take(NAME)
         try:
             compile_script(f'{statement.text};\nFROM {name.text}')
+        except LibraryError:
+            raise
         except SqlError as error:
             reason = str(error).partition('\n')[0]
             raise SqlError(f'cannot follow the view {name.name}: {reason}') from error

@@ -15,7 +15,7 @@ const PARTS = [
   { keyword: 'SS', pattern: '[0-5]\\d', otherwise: '0' },
 ];
 const TOKEN = /YYYY|yyyy|MM|mm|DD|dd|HH24|hh24|MI|mi|SS|ss|"T"|./gs;
-const COUNT_AND_UNIT = '(?i)-?\\d{1,6} (?:second|minute|hour|day|week|month|year)s?';
+const COUNT_AND_UNIT = '(?i)-?\\d{1,6} (?:sec|second|min|minute|hour|day|week|mon|month|year)s?';
 const MICROS_PER_DAY = 86_400_000_000n;
 /** PostgreSQL counts from the year 2000, which matters to how it rounds. */
 const EPOCH_SECONDS = 946_684_800;
