@@ -199,7 +199,6 @@ export const SAMPLES: Readonly<Record<string, Samples>> = {
   },
   _numeric: { sqlType: 'numeric[]', usual: words('{} {1.50} {1.5,10} {1.5,9,NULL} {-1}') },
   _mood: { sqlType: 'mood[]', usual: words('{} {sad} {happy,sad} {ok,NULL}') },
-  rates: { sqlType: 'numeric(8,3)', usual: words('0 1 -1 1.05 0.001 -12.345 9999.999') },
   seconds: {
     sqlType: 'float8',
     usual: words('0 -1.5 1700000000 1700000000.1234565 946684800.0000005'),

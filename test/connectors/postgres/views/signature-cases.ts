@@ -86,7 +86,6 @@ const ARGUMENTS: readonly (readonly [RegExp, ...(readonly Argument[] | null)[]])
   [/^to_(?:date|timestamp)\(text/, ['dated'], texts('YYYY-MM-DD')],
   [/^to_timestamp\(float8/, ['seconds']],
   [/^date_bin\(/, ["=interval '15 minutes'", "=interval '7 days'"]],
-  [/^(?:\^|pow|power)\(numeric/, ['rates'], numbers(2, 3)],
   [/^chr\(/, ['small', 'int4']],
   [/^generate_subscripts\(/, ['_text'], ['small']],
   [/^\|\|\(jsonb,jsonb/, ['object'], ['object']],

@@ -166,12 +166,10 @@ export class SignatureTrial {
     const expected = await comparer.expected(view, `tried WHERE id = ANY ('{${succeeding}}')`);
     const lines = answer.rows.filter((line) => succeeding.includes(Number(/\d+/.exec(line)?.[0])));
     const actual = await comparer.actual(view, 'tried', lines);
-    // The manual promises only 16 digits for a variance of values without a declared scale, and for a power.
-    const isPower = /^(?:\^|pow|power)\(numeric/.test(tried.signature);
+    // The manual promises only 16 digits for a variance of values without a declared scale.
     const isUnscaledVariance = tried.signature.startsWith('var') && tried.columns[0] === 'numeric';
     const needsAllDigits = ([id, result]: (string | null)[]): boolean =>
       !isUnscaledVariance &&
-      !isPower &&
       !isExtreme(Number(id)) &&
       Math.abs(Number(result)) >= EXACT_QUOTIENT_MIN &&
       !view.latitudes.includes('float');

@@ -107,17 +107,6 @@ function floatToNumeric(digits: number): Rule {
   };
 }
 
-/** A numeric to a small constant power, by multiplication. PostgreSQL keeps at least 16 digits of it. */
-function exactPower({ args: [base, exponent], translation }: Call): Value {
-  const count = Number(exponent.constant ?? Number.NaN);
-  if (![2, 3, 4].includes(count))
-    refuse('a power of a numeric, other than a square, cube or fourth power; cast it to float8');
-  translation.latitudes.add('quotient');
-  let product = base;
-  for (let factors = 1; factors < count; factors++) product = multiply(product, base);
-  return { ...product, form: { ...formOf(product), hasFixedScale: false, isCut: true } };
-}
-
 /** The last digit depends on the mathematical library, in PostgreSQL too. */
 function approximate(template: string): Rule {
   return (call) => {
@@ -194,7 +183,6 @@ export const NUMBERS: Rules = {
   ),
   'ln(float8)': logarithm('ln'),
   ...each(['log(float8)', 'log10(float8)'], logarithm('log10')),
-  ...each(['^(numeric,numeric)', 'power(numeric,numeric)', 'pow(numeric,numeric)'], exactPower),
   'numeric(float4)': floatToNumeric(6),
   'numeric(float8)': floatToNumeric(15),
   'float4(numeric)': ({ args, type }) => toFloat(args[0], duckType(type)),
