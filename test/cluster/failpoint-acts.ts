@@ -98,6 +98,9 @@ export const failpointsAlone: readonly string[] = [
   'delivery.before-append',
   'delivery.appended-not-logged',
   'delivery.rejected-not-written',
+  // of sinks that write parts: test/crash/part-kills.test.ts
+  'part.drafted',
+  'part.stored',
   // of inputs that are taken in again: test/crash/retry-kills.test.ts
   'retry.decided',
   'retry.entry-written',

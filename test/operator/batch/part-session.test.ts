@@ -85,6 +85,7 @@ test('results that answer no record commit with the next part, and the newest fe
     paused: [],
     satisfied: [1],
     postponed: undefined,
+    queries: undefined,
     unflushed: undefined,
     ...kept,
     newest: { 0: { x: 2, y: 1 } },
