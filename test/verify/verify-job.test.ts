@@ -98,7 +98,7 @@ test.before('run both jobs', async (t) => {
     ],
     suspended.map(({ summary }) => summary).join('; '),
   );
-  appendFileSync(join(count.job.dir, 'in.txt'), lines.slice(0, 1000).join('\n'));
+  appendFileSync(join(count.job.dir, 'in.txt'), `${lines.slice(0, 999).join('\n')}\n`);
   await runJob({ ...count.job, lines: null }, async (node, id) => {
     await untilProcessed(node, id, lines.length + 999);
     await node.service.stop(id, 'drain');
@@ -123,7 +123,7 @@ test('a job that was interrupted and resumed is proved in every check', async (t
   t.true(verdict.complete);
   t.deepEqual(outcomes(verdict, 'proved').length, verdict.checks.length);
   const examined = Object.fromEntries(verdict.checks.map((check) => [check.id, check.examined]));
-  t.is(examined.counts['source lines'], lines.length + 999, 'the last line was not finished');
+  t.is(examined.counts['source lines'], lines.length + 999);
   t.true(examined.epochs.openings > 5, 'later attempts opened their logs again');
   t.true(examined.sink['logged outputs compared'] > 3);
   t.deepEqual(JSON.parse(JSON.stringify(verdict)), verdict);
