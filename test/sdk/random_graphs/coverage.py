@@ -10,13 +10,15 @@ from rainstorm.graph.aggregate import Aggregate
 READ = 'decides how bytes become records, before the first step'
 WRITE = 'decides how the engine writes the results of the last step'
 SERVER = 'needs a Kafka or PostgreSQL server, and gives the graph plain dictionaries'
-# What the generator need not use, and why it cannot change the results of a graph.
+CLOCKS = 'acts only on future times or silent partitions, which test_query_wrong_clocks.py gives it'
+# What the generator need not use, and why.
 EXEMPT = {
     **{f'{source}({option})': READ for source in ('lines', 'jsonl', 'csv') for option in ('encoding', 'skip')},
     **{f'csv({option})': READ for option in ('delimiter', 'header', 'decimal')},
     **{f'{source}({option})': READ for source in ('jsonl', 'csv') for option in ('columns', 'typed')},
     **{f'to({option})': WRITE for option in ('format', 'columns', 'keep', 'key', 'types', 'spreadsheet', 'again')},
-    **dict.fromkeys(('to(typed)', 'to(every)'), WRITE),
+    **dict.fromkeys(('to(typed)', 'to(every)', 'to(partition_by)'), WRITE),
+    **{f'{step}({option})': CLOCKS for step in ('timed', 'aggregate') for option in ('ahead', 'skip_idle')},
     **dict.fromkeys(('changes', 'jsonl(envelope)', 'Message', 'to(apply)'), SERVER),
     **dict.fromkeys(('Stream.run', 'Stream.test', 'Stream.collect'), 'another way to start the same graph'),
     'sql': 'has its own random queries, with DuckDB as their model (test_sql_property.py)',
