@@ -133,7 +133,7 @@ BUGS = [
     ('a postponed flush is forgotten', postponed_flush, State, '_apply', unlogged_causes),
     ('a flush is postponed without a waiting batch', postponed_flush, QueryOperator, 'settle', always_busy),
     ('queued batches are left over', kill_after_combined_batches, QueryOperator, 'absorb_queues', only_the_last),
-    ('an entry lacks its rows', postponed_flush, StoredRows, 'export', lambda *_: b''),
+    ('an entry lacks its rows', postponed_flush, StoredRows, 'export_lines', lambda *_: b''),
     ('the sampled records are not logged', kill_before_the_columns_are_known, ViewState, 'changes', unlogged_samples),
 ]
 
