@@ -14,7 +14,7 @@ const operators = join(folder, '../../operators');
 /** The package, and the fakes and models that the tests share. */
 export const PYTHONPATH = [operators, folder].join(delimiter);
 /** Only ends a module that hangs; on a busy machine, the longest takes minutes. */
-const RUN_MS = 600_000;
+const RUN_MS = 1_500_000;
 
 /** A module with two halves is two tests: the short half, and with the tag `longTag` the whole module. */
 export function testPythonModules(modules: readonly string[], longTag: string): void {
