@@ -1,4 +1,4 @@
-/** The time and state that a task's queries have reported last. They stay in memory, and begin anew with each process. */
+/** The time and state that a task's queries have reported last. They stay in memory, and reset with each process. */
 import type { Clock } from '../../core/index.ts';
 import type { ReportedQuery } from '../../operator/index.ts';
 
