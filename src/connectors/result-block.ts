@@ -1,11 +1,12 @@
 import { assert } from '../core/index.ts';
-import type { LogFormat } from '../job/index.ts';
+import type { LogFormat, ResultEncoding } from '../job/index.ts';
 import {
   ByteSink,
   type Bytes,
   bytesOf,
   CONTROL,
   controlAt,
+  encodingIn,
   isResult,
   MARK,
   markOf,
@@ -24,6 +25,8 @@ export interface TypeRun {
   readonly from: number;
   readonly to: number;
   readonly types: string;
+  /** Their form, if it is not JSON. With `parquet`, each index stands for many rows. */
+  readonly encoding?: ResultEncoding;
 }
 
 interface Columns {
@@ -71,7 +74,8 @@ export class ResultBlock {
     const count = lineFeeds.length;
     const starts = new Int32Array(count);
     for (let i = 1; i < count; i++) starts[i] = lineFeeds[i - 1] + 1;
-    const typeRuns = count === 0 ? [] : [{ from: 0, to: count, types }];
+    const typeRuns: TypeRun[] = [];
+    addRun(typeRuns, count, types);
     const text = bytesOf(bytes);
     return new ResultBlock({
       text,
@@ -109,13 +113,21 @@ export class ResultBlock {
   }
 
   typesAt(index: number): string {
+    return this.#runAt(index).types;
+  }
+
+  encodingAt(index: number): ResultEncoding | undefined {
+    return this.#runAt(index).encoding;
+  }
+
+  #runAt(index: number): TypeRun {
     let [low, high] = [0, this.typeRuns.length - 1];
     while (low < high) {
       const middle = (low + high) >> 1;
       if (this.typeRuns[middle].to <= index) low = middle + 1;
       else high = middle;
     }
-    return this.typeRuns[low].types;
+    return this.typeRuns[low];
   }
 
   /** The bytes of a value, without its line feed. */
@@ -159,10 +171,10 @@ export class ResultBlock {
     if (indexes.size === 0) return this;
     const isKept = (_: number, index: number): boolean => !indexes.has(index);
     const typeRuns: TypeRun[] = [];
-    for (const { from, to, types } of this.typeRuns) {
+    for (const { from, to, types, encoding = '' } of this.typeRuns) {
       let end = typeRuns.at(-1)?.to ?? 0;
       for (let index = from; index < to; index++) if (!indexes.has(index)) end++;
-      addRun(typeRuns, end, types);
+      addRun(typeRuns, end, encoding + types);
     }
     const codes = this.#codes?.map((code, index) =>
       code === CONTROL.move && indexes.has(index + 1) ? CONTROL.delete : code,
@@ -219,9 +231,11 @@ function parse(bytes: Buffer, ends: Int32Array, format: LogFormat, initial: stri
 }
 
 /** Extends `runs` up to the index `to`. */
-function addRun(runs: TypeRun[], to: number, types: string): void {
+function addRun(runs: TypeRun[], to: number, declaration: string): void {
   const last = runs.at(-1);
   if (to === (last?.to ?? 0)) return;
-  if (last?.types === types) runs[runs.length - 1] = { ...last, to };
-  else runs.push({ from: last?.to ?? 0, to, types });
+  const encoding = encodingIn(declaration);
+  const types = declaration.slice(encoding?.length);
+  if (last?.types === types && last.encoding === encoding) runs[runs.length - 1] = { ...last, to };
+  else runs.push({ from: last?.to ?? 0, to, types, ...(encoding && { encoding }) });
 }

@@ -305,6 +305,7 @@ export { readerOfSource, sendingSources, sourcesReadBy, withGroups } from './sha
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
 export {
   notesOnLostTypes,
+  type ResultEncoding,
   type SinkFeed,
   sinkFeeds,
   sinksByOutput,

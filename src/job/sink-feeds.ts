@@ -9,6 +9,12 @@ import { isUpsert, type JobSink, logFormat, matchesKeysByValue, sinksOf } from '
 import { type FieldRef, type JobSpec, NO_FIELD } from './job-spec.ts';
 import { namesTable } from './output-name.ts';
 
+/** A form other than JSON in which results may be logged; see `kernels/encodings.ts`. */
+export type ResultEncoding = 'copy' | 'parquet';
+
+/** The first `pythonApi` whose nodes can read encoded results. */
+const ENCODINGS_API = 6;
+
 /** As the `open` frame has it. */
 export interface SinkFeed {
   /** It may send control lines, and must escape a result that starts with their mark. */
@@ -19,6 +25,8 @@ export interface SinkFeed {
   readonly infinite?: true;
   /** Every sink stores JSON columns that no step can have changed, so their numbers must keep their digits. */
   readonly copiesJson?: true;
+  /** Its only sink also takes results in this form. */
+  readonly encoding?: ResultEncoding;
   /** The kinds of its sinks, such as `kafka` or `file`. */
   readonly connectors: readonly string[];
   /** Its lines cross a pass-through stage, which may cut and interleave them anywhere. */
@@ -42,9 +50,12 @@ export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed
       const key = keyOf(spec, sinks, controls);
       const connectors = [...new Set(sinks?.map(({ sink }) => sink.connector?.kind ?? 'file'))];
       const bag = sinks?.every(({ sink }) => sink.isBag) ? { isBag: true as const } : {};
+      const mayEncode = typed && (spec.pythonApi ?? 0) >= ENCODINGS_API && sinks?.length === 1;
+      const encoding = mayEncode ? encodingOf(sinks[0], forwarded) : undefined;
+      const encoded = encoding && { encoding };
       return [
         name,
-        { controls, typed, ...infinite, ...copies, ...bag, connectors, forwarded, key },
+        { controls, typed, ...infinite, ...copies, ...bag, ...encoded, connectors, forwarded, key },
       ];
     });
   return Object.fromEntries(feeds);
@@ -92,6 +103,14 @@ export function notesOnLostTypes(spec: JobSpec): string[] {
       ({ sink }) =>
         `warning: ${sink.file} gets dates, decimals and bytes from Python as plain JSON, because a stage that is no Python stream shares its results; give the stream a sink of its own`,
     );
+}
+
+function encodingOf({ sink }: JobSink, isForwarded: boolean): ResultEncoding | undefined {
+  // A pass-through stage numbers each result, a folder may reject one, and an upsert sink may replace one.
+  const takesRowGroups = !isForwarded && sink.connector === undefined && !isUpsert(sink);
+  const keepsColumns = sink.columns.length === 0 && sink.types === undefined;
+  if (sink.format === 'parquet' && takesRowGroups && keepsColumns) return 'parquet';
+  return undefined;
 }
 
 function hasColumns({ sink }: JobSink): boolean {

@@ -5,7 +5,7 @@
  *   put     = [ key TAB ] line
  *   control = mark ( ( "D" / "M" ) key TAB object    ; delete; the object has the key fields
  *                  / "X" [ TAB columns ]             ; truncate; the SQL types of a mirror's next rows
- *                  / "T" types                       ; of the following results; empty: none
+ *                  / "T" [ encoding ] types          ; of the following results (`encodings.ts`); empty: none
  *                  / "B" / "E"                       ; begin and end of a transaction
  *                  / "C" [ number *( "," number ) ] ) ; commit mark (`job/commit-groups.ts`)
  *
@@ -18,7 +18,8 @@
  *    several tasks can share a log.
  * 5. Answers have no keys. On its way through a pass-through stage, a line carries its own types: `mark "T" types TAB line`.
  */
-import type { LogFormat } from '../job/index.ts';
+import type { LogFormat, ResultEncoding } from '../job/index.ts';
+import { encodingIn, resultsIn } from './encodings.ts';
 
 const LF = 10;
 
@@ -71,11 +72,15 @@ export function putLine(result: Uint8Array, format: LogFormat, types: string): U
 }
 
 /** The puts, deletions and truncations among whole lines of a log. */
-export function countResults(bytes: Uint8Array, format: LogFormat): number {
+export function countResults(log: Uint8Array, format: LogFormat): number {
+  const bytes = Buffer.from(log.buffer, log.byteOffset, log.length);
   const mark = markOf(format);
   let results = 0;
+  let encoding: ResultEncoding | undefined;
   for (let at = 0, end = bytes.indexOf(LF); end >= 0; at = end + 1, end = bytes.indexOf(LF, at)) {
-    if (isResult(controlAt(bytes, at, mark))) results += 1;
+    const code = controlAt(bytes, at, mark);
+    if (code === CONTROL.types) encoding = encodingIn(bytes.subarray(at + 2, end));
+    if (isResult(code)) results += resultsIn(bytes, at, encoding);
   }
   return results;
 }
@@ -100,12 +105,16 @@ export function shownResults(
 ): string[] {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   const shown: string[] = [];
+  let encoding: ResultEncoding | undefined;
   for (let at = 0, end = 0; shown.length < count && at < text.length; at = end + 1) {
     end = text.indexOf(LF, at);
     if (end < 0) end = text.length;
     const code = controlAt(text, at, markOf(format));
     const line = text.toString('utf8', at, Math.min(end, at + most));
-    if (code === PUT) shown.push(line);
+    if (code === CONTROL.types) encoding = encodingIn(text.subarray(at + 2, end));
+    else if (code === PUT && encoding === 'parquet')
+      shown.push(`${resultsIn(text, at, encoding)} rows as Parquet`);
+    else if (code === PUT) shown.push(line);
     else if (code === CONTROL.truncate) shown.push(SHOWN_TRUNCATION);
     else if (isResult(code)) shown.push(shownDeletion(line.slice(line.indexOf('\t') + 1)));
   }

@@ -18,11 +18,12 @@
  * cannot. The json line is what `JSON.stringify` gives for the decoded strings.
  */
 import { assert, unsetBytes } from '../core/index.ts';
-import type { FieldRef, LogFormat, SinkFormat } from '../job/index.ts';
+import type { FieldRef, LogFormat, ResultEncoding, SinkFormat } from '../job/index.ts';
 import { columns, type GivenAnswers, parseAnswers } from './answers.ts';
 import { type AnswerFault, answerFault } from './commit.ts';
 import { CONTROL, controlAt, isResult, KEYED_MARK, MARK, markOf, PUT } from './control-lines.ts';
 import { appendCsv } from './csv-field.ts';
+import { encodingIn, resultsIn } from './encodings.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 import { findMember } from './json-member.ts';
 import { appendJsonString } from './json-string.ts';
@@ -162,8 +163,9 @@ function formatEach(
       else appendTsv(out, fields.from, fields.at, fields.end);
       appendByte(TAB);
     }
-    if (code !== PUT) {
+    if (code !== PUT || writer.encoding !== undefined) {
       out.append(answers, at, end + 1 - at);
+      if (code === PUT) lines += resultsIn(answers.bytes, at, writer.encoding);
       continue;
     }
     if (args.objectsOnly === true && !isObject(answers, at, end)) {
@@ -202,6 +204,8 @@ function copyUnmarked({ objectsOnly }: FormatSinkArgs, answers: Bytes, first: nu
 
 /** Writes the control lines of a log. It declares types only before a result, and only if they change. */
 class LogWriter {
+  /** Of the puts that follow in the log. */
+  encoding: ResultEncoding | undefined;
   /** Negative if the log has no control lines. */
   readonly #mark: number;
   /** The types that the answers have in force, and those that the log has. */
@@ -259,6 +263,7 @@ class LogWriter {
     this.#declared = types;
     if (isSame) return;
     this.#instants = null;
+    this.encoding = encodingIn(types);
     this.#begin(CONTROL.types);
     out.append(bytesOf(types), 0, types.length);
     appendByte(LF);

@@ -49,6 +49,7 @@ class PartOutput:
             sink.key, sink.has_controls, sink.is_forwarded = feed['key'], feed['controls'], feed['forwarded']
             sink.is_typed, sink.keeps_infinity = feed['typed'], feed.get('infinite', False)
             sink.is_bag = feed.get('isBag', False)
+            sink.encoding = feed.get('encoding', '')
             sink.connectors = feed.get('connectors', sink.connectors)
         return sink
 

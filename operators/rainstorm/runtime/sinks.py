@@ -56,6 +56,7 @@ class LineSink(Operator):
         self.keeps_infinity = False
         self.is_forwarded = False
         self.is_bag = False
+        self.encoding = ''
         self.default_types = ''  # of results that declare none
         self.fields: Sequence[str] = ()  # of all results, if a query declares them
         self.is_unmarked = True  # it may have written something since its last commit mark
@@ -90,7 +91,7 @@ class LineSink(Operator):
             self.write(count, data)
 
     def write_lines(self, count: int, data: bytes, types: str) -> None:
-        """Write lines that are already formatted. `types` is the JSON text of their field types, or empty."""
+        """Write lines that are already formatted. `types` has their encoding and field types, or is empty."""
         self.is_unmarked = True
         self.write(count, self._typed(data, types if self.is_typed else ''))
 

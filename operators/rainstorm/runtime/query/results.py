@@ -82,7 +82,7 @@ class Results:
 
     def drain(self, view: View, is_first: bool) -> int:
         """Return the number of results. They form one transaction in each sink, even if they take several calls."""
-        total, forms = 0, [(one.form, one.times) for one in self._outputs]
+        total, forms = 0, [(output.form, output.times, output.encoding) for output in self._outputs]
         for number, output in enumerate(self._outputs):
             if output.needs_unique_nulls and not view.has_begun_results:
                 self._count_null_keys(number, view.null_keys(number))
@@ -164,6 +164,14 @@ class _Output:
         self._open: dict[LineSink, None] = {}  # the sinks that are in a transaction
         self._changes: list[bytes] = []
         self._is_in_parts = False
+        encodings = {sink.encoding for sink in sinks}
+        is_shared = len(encodings) == 1 and len(sinks) == len(consumers)
+        self._encoding = encodings.pop() if is_shared and self.form != 'changes' else ''
+
+    @property
+    def encoding(self) -> str:
+        """The form besides JSON that all consumers take, if any. A tap needs JSON."""
+        return self._encoding if self._operator.context.tap is None else ''
 
     def _terms(self, sink: LineSink) -> Mapping[str, bool]:
         context = self._operator.context
@@ -192,6 +200,9 @@ class _Output:
             tap.results(self._operator.node, lines.data)
         if lines.kind == 'preview':
             self._apply(self.rekeyed, [lines.data] if self.rekeyed else [], puts=False)
+        elif lines.encoding:
+            for sink in (*self._upserting, *self._appending):
+                sink.write_lines(lines.count, lines.data, lines.encoding + self._types)
         elif self.form == 'upserts':
             self._write(self._upserting, lines.count, lines.data, lines.kind == 'delete')
         else:

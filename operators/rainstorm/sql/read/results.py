@@ -41,6 +41,8 @@ class Lines:
     data: bytes
     # The number of the output that they belong to.
     output: int = 0
+    # If set, `data` has the rows in this form instead of as JSON; see native-proto/batch.md.
+    encoding: str = ''
 
 
 def json_text(value: str, duck: DuckType, depth: int = 0) -> str:

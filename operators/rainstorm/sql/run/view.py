@@ -217,15 +217,18 @@ class View(ViewInput):
             times: The columns by which to sort the rows of an append-only plan that has no ORDER BY.
             previews: Whether results that come in parts first come once with the kind 'preview'.
         """
-        return self.results_in([(form, times)] * len(self._outputs), previews)
+        return self.results_in([(form, times, '')] * len(self._outputs), previews)
 
-    def results_in(self, forms: Sequence[tuple[str, Sequence[str]]], previews: bool) -> Iterator[Lines]:
-        """The same as `results`, with a form and times for each output. The outputs come one after the other."""
+    def results_in(self, forms: Sequence[tuple[str, Sequence[str], str]], previews: bool) -> Iterator[Lines]:
+        """The same as `results`, with a form, times and an encoding for each output. They come one after the other.
+
+        An encoding is an offer: any piece may be JSON instead.
+        """
         progress = self._state.progress
         rows = self._next_results
         queries = [
             lines_query(plan, form, rows, times, progress.sent is not None, self._plan.rows_of_output(n))
-            for n, (plan, (form, times)) in enumerate(zip(self._outputs, forms))
+            for n, (plan, (form, times, _)) in enumerate(zip(self._outputs, forms))
         ]
         if not self._has_results:
             progress.sent = None
