@@ -98,7 +98,7 @@ def _is_plain(node: Node) -> bool:
 
 
 def _cut_query(graph: Graph, query: Node) -> list[Part]:
-    """The engine asks for this only if `hosts/compiling.py` has found no obstacle."""
+    """The engine asks for this only if `hosts/compiled_frame.py` has found no obstacle."""
     read = Part('read', 'serial')
     keyed = Part('keyed', 'keyed', f'the tasks of {query.label} share its rows by key')
     merge = Part('merge', 'serial', f'one task combines the results of {query.label}')

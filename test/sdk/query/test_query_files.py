@@ -14,7 +14,7 @@ from halves import long, scaled
 from rainstorm import _warnings
 from rainstorm._encoding import Unreadable
 from rainstorm.graph.nodes import GraphError
-from rainstorm.hosts import compiling
+from rainstorm.hosts import new_tables
 from rainstorm.runtime.context import UnsupportedError
 from rainstorm.runtime.query.csv_checks import check_row, retried_row
 from rainstorm.sql.api import JSON_LINES, Table, View, are_maps, compile_query, infer_columns
@@ -72,7 +72,7 @@ class Logs(unittest.TestCase):
 class Documents(unittest.TestCase):
     def sampled(self, value):
         text = json.dumps(value, indent=2).encode()
-        return [json.loads(one) for one in compiling._records({'isAll': False}, text[: len(text) // 2])]
+        return [json.loads(one) for one in new_tables._records({'isAll': False}, text[: len(text) // 2])]
 
     def test_a_sample_that_ends_inside_a_value_has_no_part_of_it(self):
         items = [{'id': n} for n in range(50)]
@@ -80,8 +80,8 @@ class Documents(unittest.TestCase):
         self.assertEqual(self.sampled([{'data': []}, {'data': items}]), [{'data': []}])
 
     def test_the_engine_decides_whether_the_only_array_is_a_row(self):
-        self.assertEqual(compiling._records({'isAll': True}, b'[1, 2]', True), ['[1, 2]'])
-        self.assertEqual(compiling._records({'isAll': True, 'hasItems': True}, b'[1, 2]', True), ['1', '2'])
+        self.assertEqual(new_tables._records({'isAll': True}, b'[1, 2]', True), ['[1, 2]'])
+        self.assertEqual(new_tables._records({'isAll': True, 'hasItems': True}, b'[1, 2]', True), ['1', '2'])
 
     def test_scalars_and_arrays_are_the_column_json_whatever_the_indentation(self):
         for items in ([1, None, 3], [[[1], [2]], [[3]]]):

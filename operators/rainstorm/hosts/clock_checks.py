@@ -1,0 +1,61 @@
+"""Refuses a query whose sources cannot move its watermarks or its `now()` safely."""
+
+from __future__ import annotations
+
+from ..graph.nodes import Source
+from ..graph.query import Query
+from ..runtime.query.binding import Binding
+from ..runtime.query.schema import Schema
+from ..sql.api import (
+    SqlError,
+    awaited_tables,
+    default_alias,
+    find_tables,
+)
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from ..graph.graph import Graph
+
+    Head = dict[str, Any]
+
+
+def check_watermarks(node: Query, schemas: list[Schema]) -> None:
+    """Only a `Timed` node has a watermark for each partition. An earlier release gave none to changes."""
+    tables = zip(node.tables, schemas)
+    names = [table.name for table, schema in tables if schema.is_partitioned and not table.node.is_timed]
+    for table in find_tables(node.text) if names else ():
+        if table.time is not None and table.name in names:
+            raise SqlError(
+                f'the job began without a watermark for each partition of {table.name}, so the changes of a slower '
+                'partition would be late. Start over with --restart.'
+            )
+
+
+def has_moving_clock(node: Query, binding: Binding) -> bool:
+    is_followed = any(schema.followed for schema in binding.schemas)
+    return is_followed and (node.reads_clock if binding.plan is None else binding.plan.has_clock)
+
+
+def check_clock(graph: Graph, node: Query, binding: Binding, sources: Mapping[str, Head]) -> None:
+    """Only a source reports how far it has been read."""
+    facts = (sources.get(graph.names[step], {}) for step in graph.upstream(node) if isinstance(step, Source))
+    if has_moving_clock(node, binding) and any(source.get('isStage') and source['follow'] for source in facts):
+        raise SqlError(
+            'now() cannot be used on the followed results of another stage, because its clock could run ahead of '
+            'them. Let the query read the source itself, or put the earlier steps into the same Python file.'
+        )
+
+
+def check_idle(node: Query, binding: Binding) -> None:
+    """A clock that waits for a watermark would stop whenever that source is silent."""
+    awaited = awaited_tables(binding.plan) if binding.plan else []
+    for table, schema in zip(node.tables, binding.schemas):
+        if table.name in awaited and schema.followed and table.needs_rows_to_advance:
+            raise SqlError(
+                f'a result depends on now() and on rows that wait for the watermark of {default_alias(table.name)}, '
+                "so now() would stop while that source is silent. Give its timed() an idle time, such as idle := '1m'."
+            )

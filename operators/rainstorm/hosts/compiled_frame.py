@@ -1,0 +1,193 @@
+"""Describes compiled queries to the engine (`src/job/queries.ts`)."""
+
+from __future__ import annotations
+
+from ..formats.data_types import parse_type
+from ..graph.nodes import Map, Source
+from ..graph.query import CHANGES, MESSAGES, ROWS, Query, QueryOutput
+from ..runtime.query.binding import Binding
+from ..runtime.query.declarations import declared_types
+from ..runtime.query.plan_summary import summary_of
+from ..runtime.query.preview import preview_members
+from ..sql.api import (
+    is_number,
+    is_row_by_row,
+    outline_of,
+)
+from .clock_checks import has_moving_clock
+from .lookup_tables import lookups_of
+from .query_edits import with_earlier_columns
+from .source_tables import source_tables
+from .timed_changes import timed_changes
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from ..graph.graph import Graph
+
+    Head = dict[str, Any]
+
+
+def compiled_frame(graph: Graph, head: Head, bindings: Mapping[Query, Binding], digests: Mapping[Query, str]) -> Head:
+    """The members of the answer to the `compile` frame `head`."""
+    frame: Head = {'namedFiles': [], 'queries': []}
+    for node, binding in bindings.items():
+        frame['queries'].append(_described(graph, node, binding, digests[node], head))
+        for table, schema in zip(node.tables, binding.schemas):
+            if schema.filename == '':
+                frame['namedFiles'].append(graph.names[table.origin])
+    last = list(bindings.values())[-1].plan if bindings else None
+    if last and last.append_only and not last.outputs:
+        frame['resultTypes'] = last.columns
+    return frame
+
+
+def _described(graph: Graph, node: Query, binding: Binding, digest: str, head: Head) -> Head:
+    outputs = _output_names(graph, node)
+    members = {
+        'step': graph.names[node],
+        'digest': digest,
+        'binding': binding.encode(),
+        'reads': _reads(graph, node, binding),
+        'projections': _projections(graph, node, with_earlier_columns(binding)),
+        **source_tables(graph, node, with_earlier_columns(binding), head['sources']),
+        **lookups_of(graph, node, binding),
+        **timed_changes(graph, node, binding.schemas),
+        'plan': binding.plan and summary_of(binding.plan, outputs, _copied_views(node)),
+        'partitioning': _partitioning(graph, node, binding),
+    }
+    optional = {
+        'declaredNumbers': _declared_numbers(graph, node, binding),
+        'identities': _identities(graph, node, binding),
+        'changesOf': _steps_with_changes(graph, node, binding),
+        'hasChangesFromSteps': _has_changes_from_steps(graph, node, binding, head),
+        'callsFunctions': bool(node.python_functions),
+        'tableClocks': _table_clocks(graph, node, binding),
+        'viewPaths': node.expansion and [view['path'] for view in node.expansion.views.values()],
+        'upserts': _upserts(graph, node),
+        'hasClock': has_moving_clock(node, binding),
+        'isEdited': bool(binding.revision),
+        'isScript': node.is_script,
+        'mayChange': binding.plan is None and _may_change(node, binding),
+    }
+    members.update((name, value) for name, value in optional.items() if value)
+    if head.get('isPreview'):
+        members.update(preview_members(node, binding, outputs))
+    return members
+
+
+def _output_names(graph: Graph, node: Query) -> list[str]:
+    """An output goes by the name of its first sink or step."""
+    outputs = [output for output, _ in graph.consumers[node] if isinstance(output, QueryOutput)]
+    return [graph.names[graph.consumers[output][0][0]] for output in outputs]
+
+
+def _copied_views(node: Query) -> list[str | None] | None:
+    """For each output, the path of the view whose rows it has. None unless the query follows a view."""
+    if node.expansion is None:
+        return None
+    return [name and node.expansion.views[name]['path'] for name in outline_of(node.text).copied_views]
+
+
+def _partitioning(graph: Graph, node: Query, binding: Binding) -> Head:
+    """The key by which several tasks can share the query, or the obstacle."""
+    before = graph.upstream(node)
+    others = [step for step in graph.nodes if step not in before]
+    if binding.plan is None:
+        return {'obstacle': 'the columns of its tables are unknown until rows arrive'}
+    if binding.revision:
+        return {'obstacle': 'it has been edited with --from-now'}
+    if sum(isinstance(step, Query) for step in graph.nodes) > 1:
+        return {'obstacle': 'its file has another query'}
+    if any(not step.inputs or not {node, *others}.issuperset(step.inputs) for step in others):
+        return {'obstacle': 'its file has a stream that does not pass through it'}
+    found = binding.plan.partitioning
+    return {'obstacle': binding.plan.obstacle} if found is None else {'key': found.key}
+
+
+def _may_change(node: Query, binding: Binding) -> bool:
+    """Whether a query that has no plan yet may retract results."""
+    if not any(schema.followed for schema in binding.schemas):
+        return False
+    is_changing = (
+        schema.form != ROWS or table.key or (isinstance(table.origin, Query) and schema.columns is None)
+        for table, schema in zip(node.tables, binding.schemas)
+    )
+    return any(is_changing) or not is_row_by_row(node.text)
+
+
+def _reads(graph: Graph, node: Query, binding: Binding) -> dict[str, dict[str, str]]:
+    """Without a plan, any column may be read."""
+    sources = [step for step in graph.upstream(node) if isinstance(step, Source)]
+    reads: dict[str, dict[str, str]] = {graph.names[source]: {} for source in sources}
+    for table, schema in zip(node.tables, binding.schemas):
+        if isinstance(table.origin, Source) and schema.columns and not schema.is_inferred:
+            used = binding.plan.used[table.name] if binding.plan else schema.columns
+            reads[graph.names[table.origin]].update(item for item in schema.columns.items() if item[0] in used)
+    return reads
+
+
+def _declared_numbers(graph: Graph, node: Query, binding: Binding) -> dict[str, dict[str, str]]:
+    """For each followed source of changes, the columns that are declared as another number than it has."""
+    found: dict[str, dict[str, str]] = {}
+    for table, schema in zip(node.tables, binding.schemas):
+        if isinstance(table.origin, Source) and schema.followed and schema.form == CHANGES and not schema.is_inferred:
+            for name, kind in declared_types(node, table, schema).items():
+                if (schema.columns or {}).get(name, kind) != kind and is_number(parse_type(kind)):
+                    found.setdefault(graph.names[table.origin], {})[name] = kind
+    return found
+
+
+def _identities(graph: Graph, node: Query, binding: Binding) -> dict[str, list[str]]:
+    """For each source of changes, the columns by which the query finds the old row. Without a key, there are none."""
+    return {
+        graph.names[table.origin]: schema.key
+        for table, schema in zip(node.tables, binding.schemas)
+        if isinstance(table.origin, Source) and (schema.key or schema.has_old_rows)
+    }
+
+
+def _steps_with_changes(graph: Graph, node: Query, binding: Binding) -> list[str]:
+    tables = [(table.node, schema.form) for table, schema in zip(node.tables, binding.schemas)]
+    with_rows = {step for step, form in tables if form != CHANGES}
+    steps = {step for step, _ in tables if isinstance(step, Map) and not step.is_hidden}
+    return sorted(graph.names[step] for step in steps if step not in with_rows)
+
+
+def _has_changes_from_steps(graph: Graph, node: Query, binding: Binding, head: Head) -> bool:
+    """An earlier stage of a job file counts as a step."""
+    tables = zip(node.tables, binding.schemas)
+    waiting = [table.node for table, schema in tables if schema.form != ROWS and not table.takes_inserts]
+    while waiting:
+        step = waiting.pop()
+        if isinstance(step, Source) and head['sources'].get(graph.names[step], {}).get('isStage'):
+            return True
+        if isinstance(step, (Source, Query)):
+            continue
+        if not step.is_hidden and step.kind not in ('timed', 'union', 'late'):
+            return True
+        waiting.extend(step.inputs)
+    return False
+
+
+def _table_clocks(graph: Graph, node: Query, binding: Binding) -> list[str]:
+    tables = (table for table, schema in zip(node.tables, binding.schemas) if schema.form == CHANGES)
+    return [graph.names[table.node] for table in tables if table.has_own_clock and table.has_idle]
+
+
+def _upserts(graph: Graph, node: Query) -> list[str]:
+    topics = [table for table in node.tables if table.form == MESSAGES and isinstance(table.stream, Source)]
+    unshared = [topic for topic in topics if graph.sole_consumer(topic.stream) in (node, topic.clock or node)]
+    return [graph.names[topic.stream] for topic in unshared]
+
+
+def _projections(graph: Graph, node: Query, binding: Binding) -> dict[str, list[str]]:
+    """For each source whose rows only this query reads, the columns that it needs. A record has at least one."""
+    return {
+        graph.names[table.node]: binding.plan.used[table.name] or list(schema.columns)[:1]
+        for table, schema in zip(node.tables, binding.schemas)
+        if binding.plan and schema.columns and schema.form == ROWS
+        if isinstance(table.node, Source) and graph.sole_consumer(table.node) is node
+    }

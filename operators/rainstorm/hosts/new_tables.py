@@ -1,0 +1,186 @@
+"""Finds the schema of a query's table from what the engine knows about its source, and from a sample."""
+
+from __future__ import annotations
+
+import io
+import json
+import re
+from contextlib import suppress
+from dataclasses import asdict
+
+from .._encoding import Unreadable
+from .._files import Format, line_end_problem, pieces_of
+from .._json_values import is_spread, values_in
+from .._table import Dialect, TableReader
+from ..graph.nodes import Source
+from ..graph.query import CHANGES, OPTIONS, ROWS, Query
+from ..runtime.query.rows import as_columns, sample_of, values_of
+from ..runtime.query.schema import SAMPLE_BYTES, Schema
+from ..sql.api import (
+    SqlError,
+    json_meanings,
+)
+from .folders import add_logged_columns, add_partitions, unite_schemas
+from .source_tables import row_types
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from ..graph.graph import Graph
+    from ..graph.query import TableInput
+
+    Head = dict[str, Any]
+
+# DuckDB's intervals have no nanoseconds, and its decimals at most 38 digits.
+_EXCEEDS_DUCKDB = re.compile(r'\bduration\(|\bdecimal\((39|[4-9]\d|\d{3,}),')
+
+
+class NewTable:
+    """A table whose schema comes from the facts about its source."""
+
+    def __init__(
+        self, graph: Graph, node: Query, table: TableInput, sources: Mapping[str, Head], samples: bytes
+    ) -> None:
+        self.table, self.facts = table, sources.get(graph.names[table.origin], {})
+        self.fields: dict[str, set[str]] = {}  # by sampled file, where the engine does not warn of missing ones
+        self.schema = _schema(graph, node, table, sources, samples, self.fields)
+        if not table.has_lines:
+            add_logged_columns(self.schema, self.facts)
+        if isinstance(table.origin, Source):
+            add_partitions(node, self.schema, self.facts)
+
+
+def _schema(
+    graph: Graph,
+    node: Query,
+    table: TableInput,
+    sources: Mapping[str, Head],
+    samples: bytes,
+    fields: dict[str, set[str]],
+) -> Schema:
+    upstream = [sources.get(graph.names[step], {}) for step in graph.upstream(table.node) if isinstance(step, Source)]
+    schema = Schema(table.form, any(source.get('follow') for source in upstream))
+    origin = table.origin
+    if not isinstance(origin, Source):
+        return schema
+    facts = sources.get(graph.names[origin], {})
+    if facts.get('connector') == 'postgres' and facts['follow'] and not facts['envelope']:
+        raise SqlError(f'{table.name} would miss the deletions of its table. Read it with rainstorm.changes().')
+    if facts.get('connector') == 'postgres' and facts['envelope']:
+        schema.form = CHANGES
+    schema.is_csv, schema.is_partitioned = 'csv' in facts, facts.get('isPartitioned', False)
+    if schema.is_csv:
+        schema.take_layout(table, facts['csv'])
+    declared = row_types(facts, 'types', schema.form)
+    schema.is_log = table.is_log = facts.get('isLog', False)
+    schema.has_values = schema.form == ROWS and facts.get('hasValues', False)
+    if table.has_lines:
+        for file in (facts, *facts.get('further', ())):
+            if 'sample' not in file:
+                continue
+            text = samples[slice(*file['sample'])].decode('latin-1')
+            if problem := line_end_problem(text, table.name if file is facts else file['file']):
+                raise SqlError(problem)
+        schema.columns = {'line': 'string'}
+    elif declared and facts.get('connector') != 'sqlite':  # in which a column need not have a type
+        schema.columns, schema.meanings = declared, facts.get('meanings', {})
+        # Only PostgreSQL enforces that a primary key is never null, and only among the rows of one table.
+        if facts.get('connector') == 'postgres' and facts['isSole']:
+            schema.key = _key_of(table, facts)
+            table.not_null = tuple(facts.get('notNull', schema.key))
+            # The table of another query may have a null group.
+            lacks_key = not schema.key or not (table.key or set(schema.key) <= set(table.not_null))
+            schema.has_old_rows = schema.form == CHANGES and lacks_key and facts.get('identity') is None
+        if facts.get('connector') != 'postgres':
+            schema.guessed = [name for name, kind in declared.items() if _EXCEEDS_DUCKDB.search(kind)]
+        if facts.get('isFolder') and schema.form == ROWS:
+            unite_schemas(schema, facts)
+        if facts.get('connector') not in ('postgres', 'kafka') and schema.form == ROWS:  # Parquet
+            schema.meanings = {name: asdict(meaning) for name, meaning in json_meanings(schema.columns).items()}
+    elif 'sample' in facts:
+        data, types = _sample(table, schema, facts, samples, fields)
+        schema.detect_maps(node, table, data)
+        if schema.has_values:
+            fields.clear()
+        has_all = all(file.get('isAll') for file in (facts, *facts.get('further', ())))
+        is_whole = has_all and not facts['follow'] and len(data) < SAMPLE_BYTES
+        schema.sample(data, declared or types, table.spelling, node.text, is_whole=is_whole)
+        if schema.columns is None and schema.is_csv and not facts['follow']:
+            schema.take_header(facts['csv']['names'])
+    return schema
+
+
+def _sample(
+    table: TableInput, schema: Schema, facts: Head, samples: bytes, fields: dict[str, set[str]]
+) -> tuple[bytes, dict[str, str]]:
+    """The rows of all sampled files, and the types that they declare. Notes the names in each file in `fields`."""
+    data, types, names = b'', dict[str, str](), tuple[str, ...]()
+    for file in (facts, *facts.get('further', ())):
+        if layout := file.get('csv'):
+            own = as_columns(tuple(layout['names']), names)
+            file, names = {**file, 'csv': {**layout, 'names': own}}, tuple(dict.fromkeys((*names, *own)))
+        records = _records(file, samples[slice(*file['sample'])], schema.has_values)
+        if schema.has_values:
+            data += values_of(records).data
+            continue
+        rows, declared = sample_of(records, table, schema.form, schema.is_csv)
+        data, types = data + rows, {**declared, **types}
+        is_known = facts['follow'] if layout else file['isAll'] and schema.form == ROWS
+        if is_known and facts.get('further') and not file.get('isPicked'):
+            fields[file['file']] = _names_in(rows)
+    return data, types
+
+
+def _names_in(rows: bytes) -> set[str]:
+    names: set[str] = set()
+    for line in rows.splitlines():
+        with suppress(ValueError, RecursionError):  # the line fails again when the job reads it
+            names.update(map(str.lower, row) if isinstance(row := json.loads(line), dict) else ())
+    return names
+
+
+def _key_of(table: TableInput, facts: Head) -> list[str]:
+    """The key of a PostgreSQL table. Its changes must report the old key, and no two rows may ever share one."""
+    identity = facts.get('identity')
+    key = list(table.key or identity or facts.get('key', ()))
+    if hidden := [name for name in key if identity and name not in identity]:
+        raise SqlError(
+            f'{table.name} does not report the old value of the key {hidden[0]}. '
+            'Leave out the key, or run ALTER TABLE ... REPLICA IDENTITY FULL.'
+        )
+    proofs = [unique for unique in facts.get('uniqueKeys', ()) if set(unique['columns']) <= set(key)]
+    if proofs and all(unique['isDeferrable'] for unique in proofs):
+        remedy = f'Name other unique columns with {OPTIONS["keys"]}.'
+        if table.is_of_view:
+            remedy = 'To follow a view of that table, recreate the key without DEFERRABLE.'
+        problem = f'the key of {table.name} is deferrable, so two rows can share it within a transaction'
+        raise SqlError(f'{problem}. {remedy}')
+    return key
+
+
+def _records(facts: Head, sample: bytes, has_values: bool = False) -> list[Any]:
+    """Those of the beginning of a source, which may end inside a record."""
+    sample = sample if facts['isAll'] else sample[: sample.rfind(b'\n') + 1] or sample
+    if layout := facts.get('csv'):
+        reader = TableReader(Dialect(), 'the source')
+        reader.delimiter, reader.decimals = layout['delimiter'], layout['decimals']
+        reader.name_columns(tuple(layout['names']))
+        reader.header = layout.get('repeated', [])
+        piece = reader.take(sample.decode('utf-8', 'replace'), facts['isAll'])
+        return list(piece.records) if piece else []
+    text = sample.decode('utf-8', 'surrogateescape')
+    if has_values and not facts.get('hasItems'):
+        return text.split('\n')
+    records: list[Any] = []
+    try:
+        if has_values or (not facts['isAll'] and is_spread(text, False)):
+            pieces = values_in(iter([text]), 1, 'the source', not facts['isAll'], has_values)
+        else:
+            pieces = pieces_of(io.BytesIO(sample), 'the source', Format('jsonl', 'utf-8'))
+        for piece in pieces:
+            records += piece.records
+    except Unreadable:
+        pass  # the job reports the fault when it reads the source
+    return records
