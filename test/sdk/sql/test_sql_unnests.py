@@ -9,8 +9,10 @@ from sql_model.trial import Trial, table
 
 LISTS = '(SELECT *, CASE WHEN v = 0 THEN NULL WHEN v = 1 THEN [] ELSE [k, v, v, NULL] END AS items FROM a)'
 TOTALS = f'SELECT item, count(*) AS n, sum(id) AS ids FROM {LISTS}, UNNEST(items) AS t(item) GROUP BY 1'
+ITEMS = f'SELECT id, item FROM {LISTS}, UNNEST(items) AS t(item)'
 QUERIES = [
     TOTALS,
+    ITEMS,
     f'SELECT item, max(place) FROM {LISTS}, UNNEST(items) WITH ORDINALITY AS t(item, place) GROUP BY 1',
     f'SELECT item, count(*) FROM {LISTS} LEFT JOIN UNNEST(items) AS t(item) ON true GROUP BY 1',
     f'SELECT x, y, count(*) FROM {LISTS}, UNNEST(items) AS t(x), UNNEST(items) AS u(y) WHERE x > y GROUP BY 1, 2',
@@ -21,7 +23,7 @@ QUERIES = [
 class Unnests(unittest.TestCase):
     def test_results_equal_the_batch_answer(self):
         for seed, sql in enumerate(scaled(QUERIES[:1], QUERIES)):
-            for mode in ('changing', 'appending') if seed == 0 else ('changing',):
+            for mode in ('changing', 'appending') if seed <= 1 else ('changing',):
                 with self.subTest(sql=sql, mode=mode):
                     Trial(sql, [mode, mode], seed).run()
 
@@ -32,8 +34,13 @@ class Unnests(unittest.TestCase):
         stored = CostTrial(TOTALS, 'appending', edition=FIRST_EDITION).plan
         self.assertEqual([operator.name for operator in stored.operators], ['window', 'inner join', 'aggregate'])
 
-    def test_items_that_reach_the_sink_stay_changes_with_a_warning(self):
-        plan = compile_query(f'SELECT id, item FROM {LISTS}, UNNEST(items) AS t(item)', {'a': table('appending')})
+    def test_items_that_reach_the_sink_stay_changes_and_need_no_state(self):
+        plan = compile_query(ITEMS, {'a': table('appending')})
+        self.assertEqual((plan.append_only, plan.statements, plan.warnings), (False, [], []))
+
+    def test_windows_over_items_stay_changes_with_a_warning(self):
+        sql = f'SELECT epoch(ts)::BIGINT // 5, sum(item) FROM {LISTS}, UNNEST(items) AS t(item) GROUP BY 1'
+        plan = compile_query(sql, {'a': table('timed')})
         self.assertFalse(plan.append_only)
         self.assertRegex(' '.join(plan.warnings), r'call unnest\(\) in the select list')
 

@@ -3,18 +3,22 @@
 DuckDB can *flatten* it into an `unnest` in the select list, which works row by row. Otherwise it numbers all rows of
 `t` and joins them with their items, so a change costs as much as the table, and the results count as retractable.
 
-Released programs rely on getting changes from such a query. So the flat plan is used only if its results have the same
-form, as those of an aggregate do, or if the joined plan is refused, as before a lookup.
+Released programs rely on getting changes from such a query. So the flat plan hands out its results in the form of the
+joined one. Only where it would also hand them out later, once the watermark has passed, does the joined plan stay.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
+from ..duckdb.text import parameter
 from ..plan import Plan
 from .builder import Builder
+from .event_time import NOW
 from .lookups import ChangingStream
+from .optional_keys import Results
 
 Compile = Callable[[], tuple[Plan, Builder]]
 _ADVICE = (
@@ -38,8 +42,32 @@ def cheaper_plan(joined: Compile, flat: Compile, has_lookups: bool) -> tuple[Pla
         return released
     if _forms(cheaper[0]) == _forms(released[0]):
         return cheaper
-    released[0].warnings.append(_ADVICE)
-    return released
+    plan, builder = cheaper
+    if _waits_for_watermark(plan):
+        released[0].warnings.append(_ADVICE)
+        return released
+    outputs = list(map(_in_form_of, plan.outputs, released[0].outputs))
+    return replace(_in_form_of(plan, released[0]), outputs=outputs), builder
+
+
+def _waits_for_watermark(plan: Plan) -> bool:
+    for table in range(len(plan.inputs)):
+        watermark = parameter(f'{NOW}.watermark{table}')
+        if any(watermark in statement.query for statement in plan.statements):
+            return True
+    return False
+
+
+def _in_form_of(results: Results, released: Results) -> Results:
+    """Both have the same rows at all times, so what the rules have proved of `released` holds for `results` too."""
+    return replace(
+        results,
+        append_only=released.append_only,
+        is_maintained=released.is_maintained,
+        key=released.key,
+        is_key_optional=released.is_key_optional,
+        may_repeat_nulls=released.may_repeat_nulls,
+    )
 
 
 def _forms(plan: Plan) -> list[tuple[object, ...]]:
