@@ -10,7 +10,7 @@ const ACTIONS: Readonly<Record<DryRun['action'], string>> = {
   start: 'start a new job',
   restore: 'start a new job from the savepoint',
   resume: 'resume it',
-  attach: 'follow it, and change nothing',
+  attach: 'follow it, and keep its code and state',
   update: 'update it in place',
   rebuild: 'rebuild it in a new job',
   'new-version': 'build a new version, which replaces the results once it has caught up',

@@ -29,3 +29,7 @@ export function parseFreshness(text: string): number | null {
   const ms = text === '0' ? 0 : parseDuration(text);
   return ms !== null && ms <= FRESHNESS_MS_MAX ? ms : null;
 }
+
+export function formatFreshness(ms: number): string {
+  return ms === 0 ? '0' : formatDuration(ms);
+}

@@ -42,7 +42,7 @@ export {
   traceLines,
   withReachedState,
 } from './dead-letter.ts';
-export { FRESHNESS_MS_MAX, formatDuration, parseDuration } from './duration.ts';
+export { FRESHNESS_MS_MAX, formatDuration, formatFreshness, parseDuration } from './duration.ts';
 export { headlineOf } from './exception-line.ts';
 export type { Guarantees } from './explain-plan.ts';
 export {

@@ -86,7 +86,10 @@ test('a trickle rests until the freshness is lowered, which does not restart the
   t.is(resting.freshnessMs, 3_600_000);
   t.is(job.shown, 2);
 
+  const dryRun = ['update', 'total', '--freshness', '5s', '--dry-run'];
+  t.regex((await job.place.run([...dryRun, '--keep-state'])).stdout, /freshness would become 5s$/m);
   job.place.write('total.sql', 'an edit that is not applied');
+  t.regex((await job.place.run(dryRun)).stdout, /would become 5s, and it keeps its code/);
   const updated = await job.place.run(['update', 'total', '--freshness', '0']);
   t.regex(updated.stdout, /has a freshness of 0, and keeps its code/);
   await job.reaches(112);

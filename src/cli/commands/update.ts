@@ -5,7 +5,7 @@ import type { DryRun, Service, Updated } from '../../api/index.ts';
 import { Fault, fault, isFault, present, randomId, systemRandom } from '../../core/index.ts';
 import {
   clusterSpec,
-  formatDuration,
+  formatFreshness,
   type JobSettings,
   type JobSpec,
   planJob,
@@ -44,12 +44,22 @@ const EDIT_FLAGS = [
   'keepState',
   'overwrite',
   'replaceRows',
-  'dryRun',
   'args',
   'env',
 ] as const;
 
+async function previewFreshness(line: CommandLine, io: Io, freshnessMs: number): Promise<DryRun> {
+  const { name, job, state } = await ask(line, io, (service) => service.job(line.words[1]));
+  const unchanged = { sources: [], views: [], sinks: [], discards: [], obstacles: [] };
+  const notes = [
+    `its freshness would become ${formatFreshness(freshnessMs)}, and it keeps its code`,
+  ];
+  return { name, job: { id: job, state }, action: 'update', ...unchanged, notes };
+}
+
 async function changeFreshness(line: CommandLine, io: Io, freshnessMs: number): Promise<ExitCode> {
+  if (line.flags.dryRun)
+    return printDryRun(line, io, await previewFreshness(line, io, freshnessMs));
   const request = {
     job: line.words[1],
     id: randomId(systemRandom),
@@ -60,7 +70,7 @@ async function changeFreshness(line: CommandLine, io: Io, freshnessMs: number): 
     const { job, revision } = await service.update(request);
     return { ...(await service.job(job)), freshnessMs, revision };
   });
-  const freshness = freshnessMs === 0 ? '0' : formatDuration(freshnessMs);
+  const freshness = formatFreshness(freshnessMs);
   const text = `job ${view.name} (${view.job.slice(0, 8)}) has a freshness of ${freshness}, and keeps its code`;
   await printResult(line, io, { text, json: view });
   return 0;
@@ -281,7 +291,7 @@ arguments, and --env adds or replaces a variable. See \`rainstorm help code-chan
 
 With a name or an id and no option but --freshness, only the freshness changes: the job does not
 pause, and keeps its code. See \`rainstorm help freshness\`.`,
-  flags: [...REACH_FLAGS, ...EDIT_FLAGS, 'freshness', 'name', 'quiet', 'json'],
+  flags: [...REACH_FLAGS, ...EDIT_FLAGS, 'dryRun', 'freshness', 'name', 'quiet', 'json'],
   words: [1, 1],
   run: update,
 };

@@ -3,6 +3,7 @@ import type { DryRun, Effect } from '../../api/index.ts';
 import { canRebuildFrom, countRows, startsWithSnapshot } from '../../connectors/index.ts';
 import { isFault, present } from '../../core/index.ts';
 import {
+  formatFreshness,
   isPipe,
   isUpsert,
   type JobPlan,
@@ -10,6 +11,7 @@ import {
   type JobSpec,
   namesTable,
   ownsRows,
+  readFreshness,
   readsNewFiles,
   type SinkSpec,
   type SourceSpec,
@@ -55,7 +57,17 @@ export async function describeDecision(
     return { name, job, action: 'refuse', ...NO_EFFECTS, discards, obstacles };
   }
   const effects = await effectsOf(options, decision, context);
-  return { name, job, ...effects, discards, obstacles: [] };
+  const notes = [...effects.notes, ...(await freshnessNotes(options, context))];
+  return { name, job, ...effects, notes, discards, obstacles: [] };
+}
+
+async function freshnessNotes(
+  { fs }: InspectOptions,
+  { command: { freshnessMs }, facts: { earlier } }: Context,
+): Promise<string[]> {
+  if (freshnessMs === undefined || !earlier) return [];
+  if (freshnessMs === (await readFreshness(fs, earlier.view.job))) return [];
+  return [`its freshness would become ${formatFreshness(freshnessMs)}`];
 }
 
 async function effectsOf(options: InspectOptions, plan: Plan, context: Context): Promise<Effects> {
