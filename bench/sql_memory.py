@@ -1,6 +1,6 @@
 """What a change costs if a query's memory limit is a quarter of its state. All times are CPU times.
 
-    PYTHONPATH=operators python3 bench/sql_memory.py [--rows 2000000] [--changes 1,100] [--rounds 15]
+    PYTHONPATH=operators python3 bench/sql_memory.py [--rows 2000000] [--changes 1,100] [--rounds 30]
 
 A join of orders with their customers feeds a grouped sum, and stores about `--rows` rows. It runs twice, each time in a
 new process: without a limit, and then with a quarter of the memory that its stores took. Each change updates random
@@ -137,9 +137,9 @@ def measure(options: argparse.Namespace, memory_limit: int | None) -> Figures:
             change(1)
             for store in view._state.stores.values():
                 store.await_compaction()
+        figures.stored_rows, figures.state_bytes = view.state_rows, tracked_bytes(view)  # without indexes
         for count in options.changes:
             figures.change_seconds[count] = median(change(count) for _ in range(options.rounds))
-        figures.stored_rows, figures.state_bytes = view.state_rows, tracked_bytes(view)
         figures.resident_bytes = int(re.findall(r'VmHWM:\s+(\d+)', Path('/proc/self/status').read_text())[0]) << 10
     shop.check()
     return figures
@@ -171,7 +171,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('--rows', type=int, default=2_000_000)
     parser.add_argument('--changes', type=integers, default=[1, 100])
-    parser.add_argument('--rounds', type=int, default=15)
+    parser.add_argument('--rounds', type=int, default=30)
     options = parser.parse_args()
     ample = report('no limit', options, None)
     memory_limit = ample.state_bytes // 4

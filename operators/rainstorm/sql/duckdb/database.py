@@ -16,6 +16,7 @@ from .instances import take_instance
 from .library import Result, load_library
 from .prepared import PreparedStatements
 from .result_rows import fetch_rows
+from .table_file import TableFile
 from .text import commas, literal, with_variables
 
 if TYPE_CHECKING:
@@ -108,6 +109,7 @@ class Database:
         self._files = [self.file, self.input, *self.group_files]
         if threads != 1:
             self.run(f'SET threads = {threads}')
+        self.table_file = TableFile(spill_directory, self.run) if spill_directory else None
         if spill_directory:
             self.run(f'SET temp_directory = {literal(spill_directory)}')
         # The files are reused, so DuckDB must not cache them. Results must not depend on the machine's time zone.
@@ -150,14 +152,24 @@ class Database:
         return self.has_ample_memory_beside(0)
 
     def has_ample_memory_beside(self, further_bytes: int) -> bool:
+        if self.table_file and self.table_file.is_used:
+            return False
         used = 'SELECT sum(memory_usage_bytes + temporary_storage_bytes)::BIGINT FROM duckdb_memory()'
         return self.memory_limit is None or 6 * (self.value(used) + further_bytes) < self.memory_limit
 
     def close(self) -> None:
         self.disconnect()
         self._library.duckdb_close(byref(self._database))
-        for one in self._files:
-            one.close()
+        for file in self._files:
+            file.close()
+        if self.table_file:
+            self.table_file.remove()
+
+    def move_to_file(self, tables: Sequence[str]) -> dict[str, int]:
+        """See `TableFile.move`."""
+        assert self.table_file is not None
+        self._statements.clear()  # a prepared statement fails once a database that it has used is detached
+        return self.table_file.move(tables)
 
     def use_threads(self, threads: int) -> None:
         """For all further statements. Each change makes DuckDB return the process's free memory to the system."""

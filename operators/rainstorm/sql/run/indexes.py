@@ -2,7 +2,8 @@
 
 A lookup of a few keys skips most of a sorted store. One of a hundred keys finds some in nearly every block, and takes
 10 ms for each million stored rows. With an index it takes about 10 µs for each row that it finds. An index needs up to
-50 bytes a row and cannot spill, so a store gets one only while memory is ample.
+50 bytes a row and cannot spill, so a store gets one only while memory is ample. Otherwise all stores move to a file in
+which a scan can skip more (`duckdb/table_file.py`).
 
 DuckDB uses an index only if the scan has no filter on another column. So each lookup moves before the other filters,
 and OFFSET 0 keeps those behind it:
@@ -65,6 +66,7 @@ class Indexes:
         self._database, self._stores = database, stores
         self._new_rows: Counter[str] = Counter()  # since the last flush, by store
         self._scans: Counter[str] = Counter()  # that an index would have saved, by store
+        self._lacks_memory = False  # for an index that was due
 
     def note_added(self, store: str, count: int) -> None:
         self._new_rows[store] += count
@@ -91,10 +93,24 @@ class Indexes:
             if scans < SCANS_BEFORE_INDEXING or not store.can_be_indexed:
                 continue
             del self._scans[name]
+            self._database.run(f'SET dynamic_or_filter_threshold = {_INDEXED_KEYS_MAX}')
             if self._database.has_ample_memory_beside(store.count * _INDEX_BYTES_PER_ROW):
-                self._database.run(f'SET dynamic_or_filter_threshold = {_INDEXED_KEYS_MAX}')
                 store.create_index()
                 return
+            self._lacks_memory = True
+
+    def move_to_file_if_due(self) -> None:
+        """Rows get new ids, so no snapshot or large flush may be in progress."""
+        file = self._database.table_file
+        if file is None:
+            return
+        is_due = file.is_overgrown if file.is_used else self._lacks_memory
+        if not is_due:
+            return
+        for store in self._stores.values():
+            store.cancel_compaction()
+        for name, count in self._database.move_to_file(list(self._stores)).items():
+            self._stores[name].note_copied(count)
 
 
 @lru_cache(maxsize=4096)

@@ -213,6 +213,8 @@ class State:
                         store.merge_hot_keys(boundaries)
                 elif store.count > self._slack and not is_pinned:
                     store.clear()
+            if not is_pinned:
+                self.indexes.move_to_file_if_due()
 
     def _note_expired(self) -> None:
         """Rows that the clock has passed die without input, so their stores would never double and be compacted."""

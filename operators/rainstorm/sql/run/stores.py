@@ -90,9 +90,16 @@ class StoredRows:
         name = self._layout.name
         if self._database.value(f'SELECT count(*) FROM {name} WHERE {condition}'):
             self.cancel_compaction()
-            self.count = self._database.run(f'CREATE OR REPLACE TABLE {name} AS FROM {name} WHERE NOT ({condition})')
-            self._count_after_compaction, self._first_run = min(self._count_after_compaction, self.count), 0
-            self._begin_table()
+            kept = self._database.run(f'CREATE OR REPLACE TABLE {name} AS FROM {name} WHERE NOT ({condition})')
+            self.note_copied(kept)
+
+    def note_copied(self, count: int) -> None:
+        """A copy with `count` of its rows, in their order, has replaced the table."""
+        if count != self.count:
+            self._first_run = 0
+        self.count = count
+        self._count_after_compaction = min(self._count_after_compaction, count)
+        self._begin_table()
 
     def live_count(self, values: Mapping[str, str]) -> int:
         if not self._layout.dead or not self.count:
