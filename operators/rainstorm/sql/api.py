@@ -49,6 +49,7 @@ from .read.json_lines import parse_line
 from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
 from .read.members import PATH_SEPARATOR, column_of_path, with_members
+from .read.mixed_values import Narrowing, narrowings, type_at, with_type_at
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
 from .read.results import Lines
 from .read.row_groups import RowGroups
@@ -64,6 +65,10 @@ from .run.view_input import Absorbed
 from .script.loads import Load
 
 __all__ = [
+    'Narrowing',
+    'narrowings',
+    'type_at',
+    'with_type_at',
     'ALL_PLACES',
     'AT_POSITION',
     'BYTES',

@@ -60,7 +60,10 @@ class Task:
         earlier = {name: {step: one[own] for step, one in self.stored.items()} for name, own in members.items()}
         head = {'kind': 'compile', 'sources': {self._part['sources'][0]: {**facts, **sampled}}, **earlier}
         head['wider'] = self.wider
-        self.stored = {one['step']: one for one in process.ask(head, self._sample or b'')[0][0]['queries']}
+        compiled = process.ask(head, self._sample or b'')[0][0]
+        if 'error' in compiled:
+            raise UnsupportedError(compiled['error'])
+        self.stored = {query['step']: query for query in compiled['queries']}
         return self.restart()
 
     def restart(self, from_snapshot: bool = False) -> Task:
@@ -207,8 +210,6 @@ class Followed(unittest.TestCase):
 
     def test_declared_types_keep_their_dead_letters(self) -> None:
         task = Task('SELECT sum(price) AS total FROM t', WHOLE).send(WHOLE)
-        with self.assertRaisesRegex(NarrowTypesError, "does not accept.*'BIGINT'} to send such rows"):
-            task.send(priced('free'))
         self.assertEqual(task.declare({'price': 'BIGINT'}).send(priced('free', 2.5)).failed, 2)
 
     def test_a_job_of_an_earlier_release_widens_and_takes_declarations(self) -> None:
@@ -222,10 +223,9 @@ class Followed(unittest.TestCase):
         task = earlier().send(MIXED)
         self.assertEqual((task.results, task.failed), ([("{'total': 70.5}", 1)], 0))
         task = earlier()
-        with self.assertRaisesRegex(NarrowTypesError, "resume with types={'shelf': 'INTEGER', 'price': 'BIGINT'} to"):
-            task.send(priced('free'))
+        self.assertEqual(task.send(priced('free')).failed, 1)
         task.declare({'shelf': 'INTEGER', 'price': 'BIGINT'}).send(priced('free', 1))
-        self.assertEqual((task.results, task.failed), ([("{'total': 60.0}", 1)], 1))
+        self.assertEqual((task.results, task.failed), ([("{'total': 60.0}", 1)], 2))
         task = earlier().declare({'shelf': 'INTEGER', 'price': 'DOUBLE'}).send(MIXED)
         self.assertEqual(task.results, [("{'total': 70.5}", 1)])
 

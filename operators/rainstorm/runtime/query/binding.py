@@ -8,7 +8,7 @@ from base64 import b64decode, b64encode
 from dataclasses import dataclass, field, replace
 
 from ...graph.query import ROWS
-from ...sql.api import FIRST_EDITION, LATEST_EDITION, Handover, Plan
+from ...sql.api import FIRST_EDITION, LATEST_EDITION, Handover, Narrowing, Plan
 from .result_form import has_final_rows
 from .schema import NUMBER_TYPES, Choice, Schema
 
@@ -34,7 +34,7 @@ _LATER_MEMBERS = (
 # These are stored only if they are set, because earlier releases refuse them.
 _OPTIONAL_MEMBERS = ('is_versioned', 'database', 'is_sequential', 'is_one_file', 'choices')
 # These are stored beside the schemas, where earlier releases ignore them.
-_SINK_MEMBERS = ('copied', 'loaded')
+_SEPARATE_MEMBERS = ('copied', 'loaded', 'narrowings')
 
 
 @dataclass(frozen=True)
@@ -113,9 +113,10 @@ class Binding:
         # Earlier releases ignore a further member here, but not in a schema.
         guesses = [{name: one.pop(name) for name in _LATER_MEMBERS} for one in schemas]
         for schema, later in zip(schemas, guesses):
+            del schema['sampled_lines']
             members = {name: schema.pop(name) for name in _OPTIONAL_MEMBERS}
             later.update((name, one) for name, one in members.items() if one is not getattr(Schema, name))
-        of_sinks = {name: [schema.pop(name) for schema in schemas] for name in _SINK_MEMBERS}
+        separate = {name: [schema.pop(name) for schema in schemas] for name in _SEPARATE_MEMBERS}
         data = {**vars(self), 'schemas': schemas, 'plan': self.plan and self.plan.to_json(), 'guesses': guesses}
         data['edition'] = self.stored_edition
         if self.plan:  # nor in a plan
@@ -126,7 +127,7 @@ class Binding:
         for name in ('revision', 'origin', 'handover', 'lateness', 'edition'):  # these are stored only if they are set
             if not data[name]:
                 del data[name]
-        data.update((name, values) for name, values in of_sinks.items() if any(values))
+        data.update((name, values) for name, values in separate.items() if any(values))
         return b64encode(zlib.compress(json.dumps(data).encode())).decode()
 
     @staticmethod
@@ -138,9 +139,11 @@ class Binding:
         schemas = [Schema(**one, **guessed) for one, guessed in zip(data['schemas'], guesses)]
         for schema in schemas:
             schema.choices = schema.choices and {name: Choice(*other) for name, other in schema.choices.items()}
-        for name in _SINK_MEMBERS:
+        for name in _SEPARATE_MEMBERS:
             for schema, value in zip(schemas, data.get(name, ())):
                 setattr(schema, name, value)
+        for schema in schemas:
+            schema.narrowings = [Narrowing(*fields) for fields in schema.narrowings]
         optional = ('untyped', 'generation', 'sinks', 'revision', 'lateness')
         others = {name: data[name] for name in optional if name in data}
         if 'guesses' not in data and not data['plan']:

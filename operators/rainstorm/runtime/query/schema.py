@@ -22,6 +22,7 @@ from ...sql.api import (
     NOT_GIVEN,
     PATH_SEPARATOR,
     REQUEST,
+    Narrowing,
     Plan,
     Spelling,
     ambiguous_columns,
@@ -99,6 +100,9 @@ class Schema:
     choices: dict[str, Choice] | None = None  # by column, until the query has been compiled
     copied: dict[str, str] = field(default_factory=dict)  # the types that the sink declares (`hosts/sink_types.py`)
     loaded: list[str] = field(default_factory=list)  # the CSV columns that are only copied into tables
+    # Until the query has been compiled: the sample, or what `usable_types.py` has found in it.
+    sampled_lines: str = ''
+    narrowings: list[Narrowing] = field(default_factory=list)
 
     def take_layout(self, table: TableInput, layout: Mapping[str, Any]) -> None:
         """`layout` has the `delimiter`, `names` and `decimals` that were detected in a CSV file."""
@@ -165,6 +169,7 @@ class Schema:
         self.columns = {**inferred, **declared}
         self.empty = _empty_paths(self.doubts)
         self.is_inferred = True
+        self.sampled_lines = '' if declared else data.decode(errors='replace')
         # Declared types count too: SQLite does not enforce its types, and a later message may have another schema.
         self.guessed = list(self.columns)
         if not self.is_csv:

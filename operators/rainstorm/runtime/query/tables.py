@@ -58,6 +58,7 @@ from .rows import csv_format, is_plain_json, plain_csv, rows_of, values_of
 from .schema import SAMPLE_BYTES, Schema, detects_decimals
 from .state import ViewState
 from .type_choices import compile_sampled
+from .usable_types import AcceptedTypes
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -125,6 +126,7 @@ class QueryTables(StatefulOperator):
         self.state.functions, self.state.newest_revision = node.python_functions, binding.revision
         self.state.writes_lines = context.logs_rows_as_lines
         self._held = self.state.table('held')  # (1)
+        self._accepted = AcceptedTypes(context, node, first)
         self._queues: dict[int, Queue] = {}  # (2)
         self._split: Split | None = None  # see `absorbing`
         self._horizon: Horizon | None = None  # of that split
@@ -448,23 +450,39 @@ class QueryTables(StatefulOperator):
                     self._widening().apply_declared()
                 self._has_new_types = False
             while True:
-                schema, schemas = self.state.binding.schemas[side], self.state.binding.schemas
-                guessed = guessed_columns(self.node, self.node.tables[side], schema)
-                guessed.difference_update(self._fixed_columns(side))
-                may_grow = bool(schema.guessed) and schema.schema_id is None
-                is_open = may_grow and self.context.can_rebuild and not any(one.followed for one in schemas)
-                empty = self.state.empty_paths(side, guessed)
-                known = schema.tried, schema.are_commas_usual, schema.named, schema.is_inferred
-                as_written = self.state.as_written(side, self.node.tables[side].name)
+                guesses = self._guesses(side, given)
                 try:
                     with reading:
-                        return read(Guesses(guessed, is_open, schema.is_csv, empty, *known, as_written, given))
+                        return read(guesses)
                 except FirstValues as found:
                     with self.context.unhurried:
                         self._widening().give_types(side, found)
                 except NarrowTypes as found:
                     with self.context.unhurried:
                         self._widening().widen(side, found)
+
+    def _guesses(self, side: int, given: DataType) -> Guesses:
+        binding = self.state.binding
+        table, schema = self.node.tables[side], binding.schemas[side]
+        guessed = guessed_columns(self.node, table, schema).difference(self._fixed_columns(side))
+        may_grow = bool(schema.guessed) and schema.schema_id is None
+        is_followed = any(other.followed for other in binding.schemas)
+        if self._accepted.binding is not binding:
+            self._accepted = AcceptedTypes(self.context, self.node, binding)
+        return Guesses(
+            columns=guessed,
+            is_open=may_grow and self.context.can_rebuild and not is_followed,
+            is_csv=schema.is_csv,
+            empty=self.state.empty_paths(side, guessed),
+            tried=schema.tried,
+            are_commas_usual=schema.are_commas_usual,
+            named=schema.named,
+            is_sampled=schema.is_inferred,
+            as_written=self.state.as_written(side, table.name),
+            given=given,
+            accepts=partial(self._accepted.accepts, side),
+            rejects_unusable=is_followed and schema.is_inferred,
+        )
 
     def _widening(self) -> EmptyColumns:
         """What gives the query wider types, as far as the readers of its results allow."""

@@ -17,6 +17,7 @@ from ...sql.api import SqlError, column_of_path, default_alias, sql_type
 from .declarations import declared_types, guessed_columns
 from .planning import compile_final
 from .schema import Choice
+from .usable_types import SampleNarrowing
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -37,6 +38,10 @@ _TYPE_CHARS_MAX = 400
 
 def compile_choosing(node: Query, schemas: Sequence[Schema], compile_plan: Callable[[], Plan | None]) -> Plan | None:
     """Leaves the chosen types in `schemas`, which `compile_plan` reads. Raises SqlError."""
+    return SampleNarrowing(node, schemas, lambda: _choose(node, schemas, compile_plan)).compile()
+
+
+def _choose(node: Query, schemas: Sequence[Schema], compile_plan: Callable[[], Plan | None]) -> Plan | None:
     columns = [
         (side, name)
         for side, schema in enumerate(schemas)

@@ -20,6 +20,7 @@ from .given_types import BYTES, NOT_GIVEN, given_member, with_given
 from .input_formats import JSON_LINES, JsonLines
 from .maps import are_alike, is_map, values_of
 from .members import PATH_SEPARATOR, paths_to, text_members, with_members
+from .plain_values import TEXT_PATTERNS, TIME_PATTERNS
 from .spellings import is_ambiguous, is_number, respelled
 from .wider_types import EXACT_FRACTIONS
 
@@ -27,27 +28,6 @@ from .wider_types import EXACT_FRACTIONS
 _SCREENED_ROWS = 100
 # Deeper objects and arrays stay JSON, because each level of lists doubles the time that DuckDB needs for planning.
 NESTING_MAX = 10
-_DAY = r'\d{4}-\d\d-\d\d'
-_CLOCK = r'\d\d:\d\d(:\d\d(\.\d+)?)?'
-_ZONE = r' ?(Z|[+-]\d\d(:?\d\d)?)'
-# The first type whose pattern and conversion accept every value wins.
-_TIME_PATTERNS = {
-    'date': _DAY,
-    'timestamp': f'{_DAY}([T ]{_CLOCK})?',
-    'timestamp_ns': f'{_DAY}([T ]{_CLOCK})?',
-    'timestamptz': f'{_DAY}([T ]{_CLOCK}({_ZONE})?)?',
-    'timestamptz_ns': f'{_DAY}([T ]{_CLOCK}({_ZONE})?)?',
-    'time': r'\d\d:\d\d:\d\d(\.\d+)?',
-}
-_NUMBER = r' *-?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)? *'
-_TEXT_PATTERNS = {
-    'boolean': '(?i)true|false',
-    'int64': r' *-?\d+ *',
-    'integer': r' *-?\d+ *',
-    'double': f'{_NUMBER}|NaN|-?Infinity',
-    **dict.fromkeys(map(format_type, EXACT_FRACTIONS), _NUMBER),
-    **_TIME_PATTERNS,
-}
 # Numbers and dates as people write them, such as ($1,200.50), 13/01/2026 and 1 Mar 2026. No type reads these.
 _LOOKS_ORDERED = (
     r"[\s(+\-−\p{Sc}]*\p{Nd}[\p{Nd}.．,'’\p{Zs}]*[\s)\-%\p{Sc}]*"
@@ -144,9 +124,9 @@ def _infer(
         numbered = f'SELECT {commas(as_columns(raw.values))}, row_number() OVER () - 1 AS place FROM {raw.table}'
         database.run(f'INSERT INTO sample SELECT {cells} FROM ({numbered})')
     _insert_members(database, list(members.values()), len(strings))
-    patterns = _TEXT_PATTERNS if format.is_empty_null else _TIME_PATTERNS
+    patterns = TEXT_PATTERNS if format.is_empty_null else TIME_PATTERNS
     if 'date_formats' in spelling:  # 20260105 may be a date
-        patterns = {**_TIME_PATTERNS, **patterns}
+        patterns = {**TIME_PATTERNS, **patterns}
     found = {paths[n]: kind for n, kind in _text_types(database, len(paths), patterns, spelling)}
     numbers = [n for n, path in enumerate(paths) if path in found and is_number(found[path])]
     ambiguous = _ambiguous(database, [n for n in numbers if paths[n][0] in spelling.get('ambiguous', ())])

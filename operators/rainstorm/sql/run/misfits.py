@@ -6,7 +6,8 @@ This runs only for a batch in which a row has a problem or a field is new, or a 
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import compress
 
@@ -35,6 +36,7 @@ from ..read.input_formats import CSV_OBJECTS, JSON_LINES, Blocks, Csv, Format, J
 from ..read.long_numbers import written_json
 from ..read.maps import MANY_KEYS
 from ..read.members import PATH_SEPARATOR, column_of_path
+from ..read.mixed_values import UsableTypes, may_fit
 from ..read.new_fields import new_fields, warn_of_new_fields
 from ..read.postgres_values import request_for
 from ..read.typed_rows import TypedRows, is_ambiguity, is_misfit, misfit_column, misfit_value
@@ -62,6 +64,8 @@ class Guesses:
         is_sampled: False if a first file has declared the types. Its decimals are exact, and never become doubles.
         as_written: The `watchable_columns` that have had no value which another reading would take differently.
         given: The type of the Python values in the rows of the batch (`read/given_types.py`).
+        accepts: Whether the query is valid if a column has another type.
+        rejects_unusable: Whether a value that needs a type which the query does not accept is rejected.
     """
 
     columns: Collection[str] = ()
@@ -74,6 +78,8 @@ class Guesses:
     is_sampled: bool = True
     as_written: Collection[str] = ()
     given: DataType = NOT_GIVEN
+    accepts: Callable[[str, str], bool] = field(default=lambda column, kind: True)
+    rejects_unusable: bool = False
 
 
 NO_GUESSES = Guesses()
@@ -113,6 +119,7 @@ class Misfits:
     def __init__(self, database: Database, spec: Input, blocks: Blocks, input_format: Format, guesses: Guesses) -> None:
         self._database, self._spec, self._blocks = database, spec, blocks
         self._format, self._guesses = input_format, guesses
+        self._nested_types: dict[str, list[DataType]] = {}
 
     def check_values(self, problems: Iterable[str]) -> None:
         """Raises NarrowTypes if one of the problems of the rows is due to a guess."""
@@ -122,7 +129,8 @@ class Misfits:
             if ambiguity := next((one for one in found if is_ambiguity(one, text)), None):
                 raise SqlError(f'{self._spec.name}: {ambiguity}')
         names = [name for name in self._spec.columns if name in self._guesses.columns]
-        if not _by_column([[problem] for problem in found], names):
+        first_misfits = _by_column([[problem] for problem in found], names)
+        if all(self._are_unusable(name, misfits) for name, misfits in first_misfits.items()):
             return
         types, first = dict(self._spec.columns), ''
         while misfits := self._misfits(types, names):
@@ -138,6 +146,21 @@ class Misfits:
             names.remove(unfit)
         if first:
             raise NarrowTypes({name: kind for name, kind in types.items() if kind != self._spec.columns[name]}, first)
+
+    def _are_unusable(self, name: str, problems: Sequence[str]) -> bool:
+        """A quick test, so that a stream with a poison value in every batch does not read each one again and again."""
+        if not self._guesses.rejects_unusable:
+            return False
+        values = {misfit_value(problem, name) for problem in problems}
+        if self._guesses.is_csv and any(',' in value for value in values):
+            return False  # see `_check_commas`
+        for kind in self._candidates(name, problems):
+            if any(may_fit(value, kind) for value in values) and self._may_become(name, format_type(kind)):
+                return False
+        return True
+
+    def _may_become(self, name: str, kind: str) -> bool:
+        return not self._guesses.rejects_unusable or self._guesses.accepts(name, kind)
 
     def _check_commas(self, misfits: Mapping[str, list[str]]) -> None:
         kinds = {}
@@ -159,11 +182,14 @@ class Misfits:
         while tried := {name: format_type(candidates[name].pop(0)) for name in left if candidates[name]}:
             found = self._misfits({**wider, **tried}, names)
             for name, kind in tried.items():
-                if name not in found:
-                    wider[name] = kind
+                is_better = len(found.get(name, ())) < len(left[name])
+                if not (is_better and self._may_become(name, kind)):
+                    continue
+                wider[name] = kind
+                if name in found:
+                    left[name] = found[name]
+                else:
                     del left[name]
-                elif len(found[name]) < len(left[name]):
-                    wider[name], left[name] = kind, found[name]
         return wider, left
 
     def check_watches(self, watched: Sequence[Watch]) -> list[str]:
@@ -213,8 +239,38 @@ class Misfits:
             if is_sampled and (exact := given_replacement(kind, given_member(self._guesses.given, name))):
                 kinds.insert(0, exact)
             return [one for one in kinds if format_type(one) not in self._guesses.tried.get(name, ())]
-        found, _ = self._inferred(name, f'{converted("value", kind, name in self._spec.inferred)} IS NULL')
-        return [common_type(with_nulls(kind, name, self._guesses.empty), found), ('json',), ('string',)]
+        if name not in self._nested_types:
+            self._nested_types[name] = self._nested_candidates(name, kind)
+        return list(self._nested_types[name])
+
+    def _nested_candidates(self, name: str, kind: DataType) -> list[DataType]:
+        is_unfit = f'{converted("value", kind, name in self._spec.inferred)} IS NULL'
+        known = with_nulls(kind, name, self._guesses.empty)
+        has_python_values = given_member(self._guesses.given, name) != NOT_GIVEN
+        if self._guesses.rejects_unusable and isinstance(self._format, JsonLines) and not has_python_values:
+            usable = self._usable_type(name, known, is_unfit)
+            return [] if usable == known else [usable]
+        found, _ = self._inferred(name, is_unfit)
+        return [common_type(known, found), ('json',), ('string',)]
+
+    def _usable_type(self, name: str, known: DataType, condition: str) -> DataType:
+        """That for the values of a nested column that meet a condition."""
+
+        def accepts(kind: DataType) -> bool:
+            return self._guesses.accepts(name, format_type(kind))
+
+        values = []
+        for (text,) in self._database.texts(self._values(name, condition)):
+            with suppress(ValueError, RecursionError):  # its row stays rejected
+                values.append(json.loads(text))
+        return UsableTypes(self._database, known, accepts).for_values(values)
+
+    def _values(self, name: str, condition: str) -> str:
+        """A query for the values of a column that meet a condition, as text for CSV and otherwise as JSON."""
+        kind: DataType = ('string',) if isinstance(self._format, Csv) else ('json',)
+        raw = self._format.read(self._database, self._blocks, {name: kind})
+        values = f'SELECT {raw.values[0]} AS value FROM {raw.table}'
+        return f'SELECT {written_json("value")} FROM ({values}) WHERE value IS NOT NULL AND ({condition})'
 
     def _misfits(self, types: Mapping[str, str], names: Sequence[str]) -> dict[str, list[str]]:
         """Reads the batch with these types, and gives the problems of those of `names` that have any."""
@@ -304,9 +360,7 @@ class Misfits:
     def _inferred(self, name: str, condition: str, struct_keys: int = 0) -> tuple[DataType, dict[str, str]]:
         """The type and doubts of the column's values that meet a condition. It is 'null' where they have only nulls."""
         is_text = isinstance(self._format, Csv)
-        raw = self._format.read(self._database, self._blocks, {name: ('string',) if is_text else ('json',)})
-        values = f'FROM (SELECT {raw.values[0]} AS value FROM {raw.table}) WHERE value IS NOT NULL AND ({condition})'
-        sample = f'SELECT {written_json("value")} {values} LIMIT {SAMPLED_VALUES}'
+        sample = f'{self._values(name, condition)} LIMIT {SAMPLED_VALUES}'
         texts = [one for (one,) in self._database.texts(sample)]
         lines = ''.join(f'{{"v":{json.dumps(one) if is_text else one}}}\n' for one in texts) or '{"v":null}\n'
         layout = CSV_OBJECTS if self._guesses.is_csv else JSON_LINES

@@ -1,0 +1,201 @@
+"""Keeps the inferred types of a query to those that it accepts, so that `"temp": "ERR"` cannot end `avg(temp)`.
+
+1. A query accepts a type if it compiles with it. That depends on no row, so a recovery decides as the first run did.
+2. A place that the sample has made text or JSON gets a narrower type only if the query is invalid without that.
+3. Only a followed query rejects rows for it. A bounded one fails, because its user can correct it and run it again.
+4. DuckDB rounds JSON to compare it with 30. So numbers beside an object stay JSON only if the query accepts text too.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...formats.data_types import format_type, parse_type
+from ...graph.query import OPTIONS
+from ...sql.api import (
+    Narrowing,
+    SqlError,
+    default_alias,
+    is_number,
+    narrowings,
+    sql_type,
+    type_at,
+    with_nulls,
+    with_text_for_null,
+    with_type_at,
+)
+from .declarations import guessed_columns
+from .planning import compile_final
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from ...graph.query import Query
+    from ...sql.api import Plan
+    from ..context import Context
+    from .binding import Binding
+    from .schema import Schema
+
+    # The number of a table, and a narrower type for a place in it.
+    Candidate = tuple[int, Narrowing]
+
+# An invalid query is compiled with so many sets of narrower types at most.
+_ATTEMPTS_MAX = 200
+
+
+class AcceptedTypes:
+    """Remembers which other types a running query would accept for its columns (1)."""
+
+    def __init__(self, context: Context, node: Query, binding: Binding) -> None:
+        self.binding = binding
+        self._context = context
+        self._node = node
+        self._answers: dict[tuple[int, str, str], bool] = {}
+
+    def accepts(self, side: int, column: str, kind: str) -> bool:
+        if (side, column, kind) not in self._answers:
+            with self._context.unhurried:
+                self._answers[side, column, kind] = self._compiles(side, column, kind)
+        return self._answers[side, column, kind]
+
+    def _compiles(self, side: int, column: str, kind: str) -> bool:
+        schemas = [replace(schema) for schema in self.binding.schemas]
+        schemas[side].widen({column: kind})
+        try:
+            compile_final(self._node, schemas, self.binding.plan)
+        except SqlError:
+            return False
+        return True
+
+
+class SampleNarrowing:
+    """Compiles a query over new samples, and leaves the types that it needs in `schemas` (2)."""
+
+    def __init__(self, node: Query, schemas: Sequence[Schema], compile_plan: Callable[[], Plan | None]) -> None:
+        self._node = node
+        self._schemas = schemas
+        self._sampled = [_copy_of(schema) for schema in schemas]
+        self._compile_plan = compile_plan
+        self._is_followed = any(schema.followed for schema in schemas)
+
+    def compile(self) -> Plan | None:
+        """Raises SqlError."""
+        chosen: list[Candidate] = []
+        try:
+            plan = self._compile_plan()
+        except SqlError as error:
+            chosen, plan = self._search(error)
+        if plan is not None and (numbers := self._numbers_in_json(plan, chosen)) is not None:
+            chosen += numbers
+            plan = self._compile_with(chosen)
+        for side, schema in enumerate(self._schemas):
+            # Without a plan, the choice waits for the columns of another table.
+            schema.narrowings = self._narrowings(side) if plan is None else []
+            schema.sampled_lines = ''
+        if plan is not None:
+            plan.warnings += [self._warning(side, narrowing) for side, narrowing in chosen if narrowing.misfit]
+        return plan
+
+    def _narrowings(self, side: int) -> list[Narrowing]:
+        """They take a while to find, and most queries never ask."""
+        table, schema = self._node.tables[side], self._sampled[side]
+        if schema.sampled_lines and schema.is_inferred:
+            guessed = guessed_columns(self._node, table, schema).difference(schema.wider)
+            text = self._node.text.lower()
+            if 'columns' not in text:  # COLUMNS(*) computes with those that the query does not name
+                guessed = {name for name in guessed if name.lower() in text or name == table.time}
+            columns = {name: kind for name, kind in (schema.columns or {}).items() if name in guessed}
+            found = narrowings(schema.sampled_lines, columns, schema.is_csv, schema.spelling(table.spelling))
+            schema.narrowings = [narrowing for narrowing in found if self._is_followed or not narrowing.misfit]  # (3)
+            schema.sampled_lines = ''
+        return schema.narrowings
+
+    def _candidates(self) -> list[Candidate]:
+        candidates = []
+        for side in range(len(self._schemas)):
+            candidates += [(side, narrowing) for narrowing in self._narrowings(side)]
+        return candidates
+
+    def _search(self, first_error: SqlError) -> tuple[list[Candidate], Plan | None]:
+        """The fewest candidates that make the query valid. A set is extended only if it has made progress."""
+        candidates = self._candidates()
+        errors = {str(first_error)}
+        promising: list[list[Candidate]] = [[]]
+        attempts = 0
+        while promising and attempts < _ATTEMPTS_MAX:
+            earlier = promising.pop(0)
+            for candidate in candidates:
+                chosen = [*earlier, candidate]
+                if not self._apply(chosen):
+                    continue
+                attempts += 1
+                try:
+                    return chosen, self._compile_plan()
+                except SqlError as error:
+                    if str(error) not in errors or _opens_members(candidate, candidates):
+                        errors.add(str(error))
+                        promising.append(chosen)
+        raise first_error
+
+    def _numbers_in_json(self, plan: Plan, chosen: list[Candidate]) -> list[Candidate] | None:
+        """The further candidates for (4). None if none had to be tried, so that `plan` still stands."""
+        reads_json = any('json' in kind for table in plan.inputs for kind in table.columns.values())
+        suspects = []
+        for side, narrowing in self._candidates() if reads_json and self._is_followed else ():
+            column_type = parse_type((self._schemas[side].columns or {})[narrowing.column])
+            if type_at(column_type, narrowing.place) == ('json',) and is_number(parse_type(narrowing.kind)):
+                suspects.append((side, narrowing))
+        found: list[Candidate] = []
+        for side, narrowing in suspects:
+            accepts_text = self._is_valid([*chosen, *found, (side, narrowing._replace(kind='string'))])
+            if not accepts_text and self._is_valid([*chosen, *found, (side, narrowing)]):
+                found.append((side, narrowing))
+        return found if suspects else None
+
+    def _is_valid(self, chosen: list[Candidate]) -> bool:
+        try:
+            self._compile_with(chosen)
+        except SqlError:
+            return False
+        return True
+
+    def _compile_with(self, chosen: list[Candidate]) -> Plan | None:
+        self._apply(chosen)
+        return self._compile_plan()
+
+    def _apply(self, chosen: list[Candidate]) -> bool:
+        """Gives the schemas their sampled types, and then these. False if the candidates do not go together."""
+        for schema, sampled in zip(self._schemas, self._sampled):
+            vars(schema).update(vars(_copy_of(sampled)))
+        for side, (column, place, kind, _) in chosen:
+            schema = self._schemas[side]
+            column_type = with_nulls(parse_type((schema.columns or {})[column]), column, schema.empty)
+            if type_at(column_type, place) not in (('string',), ('json',)):
+                return False
+            schema.widen({column: format_type(with_type_at(column_type, place, parse_type(kind)))})
+        return True
+
+    def _warning(self, side: int, narrowing: Narrowing) -> str:
+        name = '.'.join(filter(None, (narrowing.column, *narrowing.place)))
+        kind = sql_type(format_type(with_text_for_null(parse_type(narrowing.kind))))
+        return (
+            f'{name} of {default_alias(self._node.tables[side].name)} is read as {kind}, because the query cannot use '
+            f'values such as {narrowing.misfit}; their rows become dead letters. To confirm that, declare the type '
+            f'with {OPTIONS["types"]}'
+        )
+
+
+def _copy_of(schema: Schema) -> Schema:
+    """Compiling may add the column `filename`."""
+    return replace(schema, columns=None if schema.columns is None else dict(schema.columns))
+
+
+def _opens_members(candidate: Candidate, candidates: Sequence[Candidate]) -> bool:
+    """Whether it makes a struct or list whose members have candidates of their own."""
+    side, outer = candidate
+    for other_side, inner in candidates:
+        is_below = len(inner.place) > len(outer.place) and inner.place[: len(outer.place)] == outer.place
+        if is_below and (other_side, inner.column) == (side, outer.column):
+            return True
+    return False
