@@ -5,12 +5,12 @@ The column is followed by its names, in any scope. Whatever is not known to igno
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from ..duckdb.syntax import Tree, arguments, function_name, walk
+from ..duckdb.syntax import Tree, arguments, function_name, order_keys, walk
 from ..meaning import Meaning
-from .trees import literal_of
+from .trees import GROUP_BY_ALL, literal_of
 
 # These see only the elements and their order.
 _OF_ELEMENTS = frozenset(
@@ -23,29 +23,73 @@ _NULL_TESTS = ('OPERATOR_IS_NULL', 'OPERATOR_IS_NOT_NULL')
 
 def with_array_uses(meaning: Meaning, query: Tree, column: str) -> Meaning:
     nodes = list(walk(query))
-    items = [item for node in nodes for item in node.get('select_list', ())]
-    tables = (node for node in nodes if node.get('type') in ('BASE_TABLE', 'SUBQUERY') and 'class' not in node)
-    rows = {(one['alias'] or one.get('table_name', '')).lower() for one in tables}
-    names = {column.lower()}
+    items: list[Tree] = []
+    for node in nodes:
+        items += node.get('select_list', ())
+    array = _Array(column, _table_names(nodes))
+    array.add_aliases(items)
 
-    def has_it(node: Tree) -> bool:
-        path = [name.lower() for name in node.get('column_names', ())]
-        is_row = len(path) == 1 and path[0] in rows
-        return is_row or not names.isdisjoint(path[-1:]) or node.get('class') in ('STAR', 'POSITIONAL_REFERENCE')
+    # These three uses ignore the bounds.
+    copies = [item for item in items if array.may_be(item)]
+    null_tested: list[Tree] = []
+    iterated: list[Tree] = []
+    for node in nodes:
+        if node.get('type') in _NULL_TESTS:
+            null_tested += node['children']
+        elif function_name(node) == 'count' and not node['distinct']:
+            null_tested += arguments(node)
+        elif function_name(node) in _OF_ELEMENTS:
+            iterated += filter(array.may_be, arguments(node))
+    harmless = {id(node) for node in copies + null_tested + iterated}
 
-    while aliases := {one['alias'].lower() for one in items if has_it(one) and one['alias']} - names:
-        names |= aliases
-    copies = [one for one in items if has_it(one)]
-    tested = [one for node in nodes if node.get('type') in _NULL_TESTS for one in node['children']]
-    counts = (node for node in nodes if function_name(node) == 'count' and not node['distinct'])
-    tested += [one for node in counts for one in arguments(node)]
-    iterated = [one for node in nodes if function_name(node) in _OF_ELEMENTS for one in arguments(node) if has_it(one)]
-    known = set(map(id, (*copies, *tested, *iterated)))
-    others = [*(one for one in nodes if id(one) not in known), *(one for node in nodes for one in _by_position(node))]
-    is_joined = any(name.lower() in names for node in nodes for name in node.get('using_columns', ()))
-    is_untraced = is_joined or any(_hides_names(node, bool(copies)) for node in nodes)
-    needs_bounds = is_untraced or any(map(has_it, others))
-    return replace(meaning, is_copied=bool(copies), is_iterated=bool(iterated), needs_bounds=needs_bounds)
+    def needs_bounds(node: Tree) -> bool:
+        is_other_use = id(node) not in harmless and array.may_be(node)
+        is_used_by_position = any(map(array.may_be, _by_position(node)))
+        is_joined = any(name.lower() in array.names for name in node.get('using_columns', ()))
+        return is_other_use or is_used_by_position or is_joined or _hides_names(node, bool(copies))
+
+    return replace(
+        meaning,
+        is_copied=bool(copies),
+        is_iterated=bool(iterated),
+        needs_bounds=any(map(needs_bounds, nodes)),
+    )
+
+
+class _Array:
+    """The names, in lower case, by which a query can reach the array."""
+
+    def __init__(self, column: str, tables: set[str]) -> None:
+        self.names = {column.lower()}
+        self._tables = tables
+
+    def may_be(self, node: Tree) -> bool:
+        """Whether a node may stand for the array, or for a row that has it."""
+        if node.get('class') in ('STAR', 'POSITIONAL_REFERENCE'):
+            return True
+        path = node.get('column_names')
+        if not path:
+            return False
+        name = path[-1].lower()
+        is_row = len(path) == 1 and name in self._tables
+        return is_row or name in self.names
+
+    def add_aliases(self, items: Sequence[Tree]) -> None:
+        while True:  # an outer query may rename an alias again
+            aliases = {item['alias'].lower() for item in items if self.may_be(item) and item['alias']}
+            if aliases <= self.names:
+                return
+            self.names |= aliases
+
+
+def _table_names(nodes: Sequence[Tree]) -> set[str]:
+    names = set()
+    for node in nodes:
+        is_expression = 'class' in node  # which can have the type SUBQUERY too
+        if node.get('type') in ('BASE_TABLE', 'SUBQUERY') and not is_expression:
+            name = node['alias'] or node.get('table_name', '')
+            names.add(name.lower())
+    return names
 
 
 def _by_position(node: Tree) -> Iterator[Tree]:
@@ -54,16 +98,18 @@ def _by_position(node: Tree) -> Iterator[Tree]:
         yield from node['subquery']['node'].get('select_list', ())
     if not (items := node.get('select_list')):
         return
-    keys = list(node['group_expressions'])
-    takes_all = node['aggregate_handling'] == 'FORCE_AGGREGATES'
+    keys = [*node['group_expressions'], *order_keys(node)]
+    uses_all = node['aggregate_handling'] == GROUP_BY_ALL
     for modifier in node['modifiers']:
-        keys += [*modifier.get('distinct_on_targets', ()), *(one['expression'] for one in modifier.get('orders', ()))]
-        takes_all |= modifier['type'] == 'DISTINCT_MODIFIER' and not modifier['distinct_on_targets']
+        if modifier['type'] == 'DISTINCT_MODIFIER':
+            keys += modifier['distinct_on_targets']
+            uses_all |= not modifier['distinct_on_targets']
     positions = [int(text) for kind, text in map(literal_of, keys) if kind == 'INTEGER']
-    if takes_all or (positions and any(one['class'] == 'STAR' for one in items)):
-        yield from items
-    else:
-        yield from (item for n, item in enumerate(items, 1) if n in positions)
+    if positions and any(item['class'] == 'STAR' for item in items):
+        uses_all = True  # the width of a star is not known, so a position may mean any item
+    for position, item in enumerate(items, 1):
+        if uses_all or position in positions:
+            yield item
 
 
 def _hides_names(node: Tree, is_copied: bool) -> bool:

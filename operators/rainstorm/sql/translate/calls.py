@@ -38,16 +38,19 @@ _MATCHING = re.compile(r'regexp_\w+|replace|split_part|strpos|translate')
 
 class Calls:
     def __init__(self, comparisons: Comparisons) -> None:
-        self._comparisons, self._numbers = comparisons, comparisons.numbers
-        self._trees, self._findings = comparisons.trees, comparisons.findings
+        self._comparisons = comparisons
+        self._numbers = comparisons.numbers
+        self._trees = comparisons.trees
+        self._findings = comparisons.findings
 
     def call(self, node: Tree, values: list[Value]) -> Value:
         """`values` are the translated arguments. The other parts of `node` have been translated too."""
         name = str(node['function_name']).lower()
-        if not any(one.meaning for one in values) and name not in ('least', 'greatest'):
+        may_compare_intervals = name in ('least', 'greatest')  # which have no meaning, but need a key there
+        if not any(value.meaning for value in values) and not may_compare_intervals:
             return Value(_with_arguments(node, values))
         if node['distinct'] and name == 'count':
-            values = [Value(self._comparisons.equality_key(one)) for one in values]
+            values = [Value(self._comparisons.equality_key(value)) for value in values]
         elif node['distinct'] and name not in _EXTREMES:
             self._comparisons.require_exact(values[0])
         if name == 'count' or (name in _COUNTING and values[0].depth):
@@ -60,31 +63,53 @@ class Calls:
             return Value(node)
         first = values[0]
         if name in _PASSING and first.depth + _PASSING[name] >= 0:
-            rest = [self._numbers.number(one) for one in values[1:]]
-            return first.of(_with_arguments(node, [first, *rest]), _PASSING[name])
-        if name in _CHOOSING or name == 'list_value':
-            places = [n for n in _CHOOSING.get(name, range(len(values))) if n < len(values)]
-            united = dict(zip(places, self._comparisons.united([values[n] for n in places])))
-            tree = _with_arguments(node, [united.get(n) or self._numbers.number(one) for n, one in enumerate(values)])
-            return united[places[0]].of(tree, name == 'list_value') if places else Value(tree)
+            rest = [self._numbers.number(value) for value in values[1:]]
+            return first.of(_with_arguments(node, [first, *rest]), depth=_PASSING[name])
+        if name in _CHOOSING:
+            positions = [position for position in _CHOOSING[name] if position < len(values)]
+            return self._choice(node, values, positions, depth=0)
+        if name == 'list_value':
+            return self._choice(node, values, range(len(values)), depth=1)
         if _BY_ORDER.fullmatch(name) and len(values) > 1:
             key = Value(self._comparisons.order_key(values[1]))
-            return first.of(_with_arguments(node, [first, key, *values[2:]]), len(values) > 2)
-        if name not in _EXTREMES or (name in ('min', 'max') and len(values) > 1):
-            return None
+            depth = 1 if len(values) > 2 else 0  # arg_max(x, y, 3) is a list
+            return first.of(_with_arguments(node, [first, key, *values[2:]]), depth)
+        returns_list = name in ('min', 'max') and len(values) > 1
+        if name in _EXTREMES and not returns_list:
+            return self._extreme(node, values)
+        return None
+
+    def _choice(self, node: Tree, values: list[Value], positions: Sequence[int], depth: int) -> Value:
+        """The arguments at `positions` can end up in the result, so they need a common meaning."""
+        united = self._comparisons.united([values[position] for position in positions])
+        by_position = dict(zip(positions, united))
+        arguments = []
+        for position, value in enumerate(values):
+            arguments.append(by_position.get(position) or self._numbers.number(value))
+        tree = _with_arguments(node, arguments)
+        return united[0].of(tree, depth) if united else Value(tree)
+
+    def _extreme(self, node: Tree, values: list[Value]) -> Value:
+        """If x needs a key to sort by, `max(x)` becomes `max({'key': key, 'value': x}).value`."""
         values = self._comparisons.united(values)
-        keyed = [self._comparisons.extreme(one) for one in values]
-        if len(values) > 1 and {self._trees.type_of(one.tree) for one in values} == {'INTERVAL'}:
-            # Unlike DuckDB's comparisons, these two functions take '1 month -1 day' for more than '30 days'.
-            keyed = [self._comparisons.keyed(self._trees.expression('epoch_us(c0)', one.tree), one) for one in values]
-        tree = _with_arguments(node, [Value(key or one.tree) for key, one in zip(keyed, values)])
-        return values[0].of(self._trees.expression("struct_extract(c0, 'value')", tree) if any(keyed) else tree)
+        structs = [self._comparisons.extreme(value) for value in values]
+        if len(values) > 1 and all(self._trees.type_of(value.tree) == 'INTERVAL' for value in values):
+            # Unlike DuckDB's comparisons, least() and greatest() take '1 month -1 day' for more than '30 days'.
+            structs = []
+            for value in values:
+                length = self._trees.expression('epoch_us(c0)', value.tree)
+                structs.append(self._comparisons.keyed(length, value))
+        arguments = [Value(struct or value.tree) for struct, value in zip(structs, values)]
+        tree = _with_arguments(node, arguments)
+        if any(structs):
+            tree = self._trees.expression("struct_extract(c0, 'value')", tree)
+        return values[0].of(tree)
 
     def _comparison(self, name: str, node: Tree, values: list[Value]) -> Value | None:
         first = values[0]
         if name == 'nullif' and len(values) == 2:
             keys = self._comparisons.compared(values, is_order=False)
-            if all(key is one.tree for key, one in zip(keys, values)):
+            if all(key is value.tree for key, value in zip(keys, values)):
                 return first.of(_with_arguments(node, values))
             return first.of(self._trees.expression('CASE WHEN c0 = c1 THEN NULL ELSE c2 END', *keys, first.tree))
         if name in _SEARCHING and len(values) == 2 and first.kind == 'enum':
@@ -97,27 +122,41 @@ class Calls:
             return Value(_with_arguments({**node, **renamed}, values))
         if first.kind == 'char' and first.meaning.size and not first.meaning.is_inexact:  # a pattern sees the padding
             padding = f"c0 || repeat(' ', {first.meaning.size} - length(c0))"
-            return Value(_with_arguments(node, [Value(self._comparisons.rewritten(padding, first.tree)), *values[1:]]))
+            padded = Value(self._comparisons.rewritten(padding, first.tree))
+            return Value(_with_arguments(node, [padded, *values[1:]]))
         if first.kind == 'char':
             self._findings.differs(first, 'matches')
         return None
 
     def _other(self, node: Tree, values: list[Value]) -> Value:
         name = str(node['function_name']).lower()
-        values = [one if name in _JOINING and not one.depth else self._numbers.number(one) for one in values]
-        has_lambda = any(one.tree['class'] == 'LAMBDA' for one in values)
-        for one in values:
-            if one.meaning is None or one.meaning.is_number or name in _NESTING:
+        operands = []
+        for value in values:
+            stays_text = name in _JOINING and not value.depth
+            operands.append(value if stays_text else self._numbers.number(value))
+        if name not in _NESTING:  # which only pass their arguments on
+            self._note_differences(name, operands)
+        product = None
+        if name == '*' and len(operands) == 2:
+            product = self._numbers.product(*operands)
+        elif name in ('%', 'mod'):
+            operands = self._numbers.aligned(operands)
+        tree = product or _with_arguments(node, operands)
+        return self.result(tree, operands, is_nested=name in _NESTING)
+
+    def _note_differences(self, name: str, operands: Sequence[Value]) -> None:
+        """A function without a rule sees only the text of its operands."""
+        has_lambda = any(operand.tree['class'] == 'LAMBDA' for operand in operands)
+        for operand in operands:
+            if operand.meaning is None or operand.meaning.is_number:
                 continue
-            if _SORTING.fullmatch(name) or (has_lambda and one.kind == 'enum'):
-                self.sorts_itself(one)
-            is_matched = one.depth or _MATCHING.fullmatch(name) or name in _PATTERNS
-            if one.kind == 'other' or (is_matched and one.kind != 'json' and _ignores_spelling(one.meaning)):
-                self._findings.differs(one, 'computes with')
-        product = self._numbers.product(*values) if name == '*' and len(values) == 2 else None
-        if name in ('%', 'mod'):
-            values = self._numbers.aligned(values)
-        return self.result(product or _with_arguments(node, values), values, name in _NESTING)
+            # The parameter of a lambda has no meaning, so it would compare an enum's labels as text.
+            if _SORTING.fullmatch(name) or (has_lambda and operand.kind == 'enum'):
+                self.sorts_itself(operand)
+            is_matched = operand.depth or _MATCHING.fullmatch(name) or name in _PATTERNS
+            may_miss_matches = is_matched and operand.kind != 'json' and _ignores_spelling(operand.meaning)
+            if operand.kind == 'other' or may_miss_matches:
+                self._findings.differs(operand, 'computes with')
 
     def sorts_itself(self, value: Value) -> None:
         """For an operation that sorts the values themselves, and not a key."""
@@ -126,27 +165,44 @@ class Calls:
 
     def result(self, tree: Tree, operands: Sequence[Value], is_nested: bool = False) -> Value:
         """What is computed from text keeps its collation. A row is compared by its fields, and so not by their keys."""
-        operands = [one for one in operands if one.meaning is not None]
-        kind = self._trees.type_of(tree) if operands else ''
-        depth = kind.count('[]')
-        for one in operands if 'VARCHAR' in kind and not is_nested else ():
-            if one.kind == 'numeric' or (one.meaning is not None and one.meaning.arithmetic):
-                self._findings.differs(one, 'formats')  # it does not keep the decimal places of each value
-        tree = defined(tree, self._trees.define(kind)) if kind else tree  # so that it is not bound again
-        if (number := computed_meaning(operands)) and (kind.startswith('DECIMAL') or not kind):
-            return Value(tree, replace(number, depth=depth), origins_of(operands))
-        for one in operands:
-            assert one.meaning is not None
-            if one.kind == 'json' and kind.startswith('JSON'):
-                return Value(tree, replace(one.meaning, depth=depth), one.origins)
-            is_kept = one.meaning.collation or one.kind == 'text' or is_nested or (depth and one.depth)
-            if is_kept and not one.meaning.is_number and (not kind or 'VARCHAR' in kind or is_nested):
-                is_inexact = one.meaning.is_inexact or (is_nested and one.kind == 'citext')
-                return Value(tree, replace(one.meaning, kind='text', depth=depth, is_inexact=is_inexact), one.origins)
-            if one.meaning.text_collation and 'VARCHAR' in kind:
-                text = Meaning('text', 'text', depth, collation=one.meaning.text_collation)
-                return Value(tree, text, one.origins)
+        operands = [operand for operand in operands if operand.meaning is not None]
+        if not operands:
+            return Value(tree)
+        kind = self._trees.type_of(tree)
+        if kind:
+            tree = defined(tree, self._trees.define(kind))  # so that it is not bound again
+        if 'VARCHAR' in kind and not is_nested:
+            for operand in operands:
+                assert operand.meaning is not None
+                if operand.kind == 'numeric' or operand.meaning.arithmetic:
+                    self._findings.differs(operand, 'formats')  # it does not keep the decimal places of each value
+
+        number = computed_meaning(operands)
+        may_be_decimal = not kind or kind.startswith('DECIMAL')
+        if number and may_be_decimal:
+            return Value(tree, replace(number, depth=kind.count('[]')), origins_of(operands))
+        for operand in operands:
+            assert operand.meaning is not None
+            if inherited := _inherited_meaning(operand.meaning, kind, is_nested):
+                return Value(tree, inherited, operand.origins)
         return Value(tree)
+
+
+def _inherited_meaning(operand: Meaning, result_type: str, is_nested: bool) -> Meaning | None:
+    """What a result keeps of the meaning of an operand. `result_type` is '' if it is unknown."""
+    depth = result_type.count('[]')
+    if operand.kind == 'json' and result_type.startswith('JSON'):
+        return replace(operand, depth=depth)
+    has_text = 'VARCHAR' in result_type
+    may_have_text = has_text or not result_type or is_nested
+    sorts_differently = operand.collation or operand.kind == 'text'
+    may_contain_operand = is_nested or (depth and operand.depth)
+    if may_have_text and not operand.is_number and (sorts_differently or may_contain_operand):
+        is_inexact = operand.is_inexact or (is_nested and operand.kind == 'citext')
+        return replace(operand, kind='text', depth=depth, is_inexact=is_inexact)
+    if has_text and operand.text_collation:
+        return Meaning('text', 'text', depth, collation=operand.text_collation)
+    return None
 
 
 def _ignores_spelling(meaning: Meaning) -> bool:
@@ -154,6 +210,8 @@ def _ignores_spelling(meaning: Meaning) -> bool:
 
 
 def _with_arguments(node: Tree, values: Sequence[Value]) -> Tree:
-    given = node.get('arguments') or ()
-    named = ({**one.tree, 'alias': old['expression'].get('alias', '')} for old, one in zip(given, values))
-    return {**node, 'arguments': [{**old, 'expression': tree} for old, tree in zip(given, named)]}
+    arguments = []
+    for argument, value in zip(node.get('arguments') or (), values):
+        alias = argument['expression'].get('alias', '')  # the name of a named argument
+        arguments.append({**argument, 'expression': {**value.tree, 'alias': alias}})
+    return {**node, 'arguments': arguments}

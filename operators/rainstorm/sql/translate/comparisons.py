@@ -19,12 +19,14 @@ from ..duckdb.text import commas, literal
 from ..meaning import Meaning
 from .numbers import Numbers
 from .trees import Trees, literal_of
-from .values import Findings, Value, origins_of
+from .values import Findings, Value, meanings_of, origins_of, trees_of
 
 
 class Comparisons:
     def __init__(self, trees: Trees, findings: Findings) -> None:
-        self.trees, self.findings, self.numbers = trees, findings, Numbers(trees, findings)
+        self.trees = trees
+        self.findings = findings
+        self.numbers = Numbers(trees, findings)
 
     def rewritten(self, sql: str, *operands: Tree) -> Tree:
         self.findings.is_rewritten = True
@@ -33,8 +35,9 @@ class Comparisons:
     def _each(self, value: Value, function: str) -> Tree:
         """Applies SQL with `{}` for its operand to a value, or to the elements of a list."""
         sql = function.replace('{}', 'item1' if value.depth else 'c0', 1)
-        for level in range(1, value.depth + 1):
-            sql = f'list_transform({"c0" if level == value.depth else f"item{level + 1}"}, lambda item{level}: {sql})'
+        for level in range(1, value.depth + 1):  # from the innermost list outwards
+            items = 'c0' if level == value.depth else f'item{level + 1}'
+            sql = f'list_transform({items}, lambda item{level}: {sql})'
         return self.rewritten(sql, value.tree)
 
     def order_key(self, value: Value) -> Tree:
@@ -64,39 +67,36 @@ class Comparisons:
 
     def compared(self, values: Sequence[Value], is_order: bool) -> list[Tree]:
         """The operands of a comparison."""
-        if any(one.meaning is not None and one.meaning.is_number for one in values):
+        if any(meaning.is_number for meaning in meanings_of(values)):
             return self.numbers.compared(values, is_order)
-        for one in values:
-            if one.kind == 'other' and not all(other.is_null or _is_alike(one, other) for other in values):
-                self.findings.differs(one, 'compares')  # the other one may be spelled in another way
-            if one.kind == 'char' and not all(other.is_untyped or other.kind == 'char' for other in values):
-                self.findings.differs(one, 'compares')  # PostgreSQL ignores the trailing spaces of a varchar too
+        for value in values:
+            if _may_compare_differently(value, values):
+                self.findings.differs(value, 'compares')
         united = self.united(values)
-        if united[0].kind == 'enum' and is_order:
-            _check_labels(united)
-        if united[0].kind == 'text' and not is_order and any(one.kind == 'citext' and one.depth for one in values):
+        if is_order:
+            if united[0].kind == 'enum':
+                _check_labels(united)  # an unknown label has no position, so the result would be null
+            return [self.order_key(value) for value in united]
+        has_citext_list = any(value.kind == 'citext' and value.depth for value in values)
+        if united[0].kind == 'text' and has_citext_list:
             self.findings.differs(united[0], 'compares')
-        return [self.order_key(one) if is_order else self.equality_key(one) for one in united]
+        return [self.equality_key(value) for value in united]
 
     def united(self, values: Sequence[Value]) -> list[Value]:
         """Values of which one is chosen, as in CASE or UNION, with their common meaning."""
-        found = [one.meaning for one in values if one.meaning is not None]
-        if not found:
+        meanings = meanings_of(values)
+        if not meanings:
             return list(values)
-        if any(one.is_number for one in found):
+        if any(meaning.is_number for meaning in meanings):
             return self.numbers.united(values)
-        first = next(one for one in values if one.meaning is not None)
-        meaning = replace(
-            found[0],
-            collation=max(one.collation for one in found),
-            is_inexact=any(one.is_inexact for one in found),
-            size=found[0].size if len({one.size for one in found}) == 1 else 0,
-        )
-        common: Meaning | None = meaning
-        if not all(one.is_untyped or _is_alike(first, one) for one in values):
-            common = _mixed(meaning, found)
-        trees = [self._unpadded(one) if common and common.kind == 'char' else one.tree for one in values]
-        return [Value(one, common, origins_of(values)) for one in trees]
+        are_alike = all(value.is_untyped or _is_alike(meanings[0], value.meaning) for value in values)
+        common = _combined(meanings) if are_alike else _mixed(meanings)
+        if common and common.kind == 'char':
+            trees = [self._unpadded(value) for value in values]
+        else:
+            trees = trees_of(values)
+        origins = origins_of(values)
+        return [Value(tree, common, origins) for tree in trees]
 
     def _unpadded(self, value: Value) -> Tree:
         text = literal_of(value.tree)[1]
@@ -113,30 +113,52 @@ class Comparisons:
 
 def _labels(meaning: Meaning) -> str:
     """`_each` must not take braces in a label for its operand."""
-    labels = (literal(one).replace('{}', "{' || '}") for one in meaning.labels)
+    labels = (literal(label).replace('{}', "{' || '}") for label in meaning.labels)
     return f'[{commas(labels)}]::VARCHAR[]'
 
 
-def _is_alike(one: Value, other: Value) -> bool:
-    ours, theirs = one.meaning, other.meaning
-    return (
-        ours is not None
-        and theirs is not None
-        and (ours.kind, ours.type, ours.labels) == (theirs.kind, theirs.type, theirs.labels)
+def _may_compare_differently(value: Value, operands: Sequence[Value]) -> bool:
+    if value.kind == 'other':
+        # An operand of another type may spell the same value in another way.
+        return not all(operand.is_null or _is_alike(value.meaning, operand.meaning) for operand in operands)
+    if value.kind == 'char':
+        # Beside a char, PostgreSQL ignores the trailing spaces of a varchar too.
+        return not all(operand.is_untyped or operand.kind == 'char' for operand in operands)
+    return False
+
+
+def _is_alike(left: Meaning | None, right: Meaning | None) -> bool:
+    if left is None or right is None:
+        return False
+    return (left.kind, left.type, left.labels) == (right.kind, right.type, right.labels)
+
+
+def _combined(meanings: Sequence[Meaning]) -> Meaning:
+    """The first meaning, with whatever may cause a difference in any of them."""
+    sizes = {meaning.size for meaning in meanings}
+    return replace(
+        meanings[0],
+        collation=max(meaning.collation for meaning in meanings),
+        is_inexact=any(meaning.is_inexact for meaning in meanings),
+        size=meanings[0].size if len(sizes) == 1 else 0,
     )
 
 
-def _mixed(meaning: Meaning, found: Sequence[Meaning]) -> Meaning | None:
+def _mixed(meanings: Sequence[Meaning]) -> Meaning | None:
     """PostgreSQL converts `citext` and `char` to text beside text. An enum keeps its order there, but not here."""
-    if opaque := next((one for one in found if one.kind in ('json', 'other')), None):
-        return opaque
-    is_plain = not meaning.collation and all(one.kind in ('citext', 'char') and not one.depth for one in found)
-    return None if is_plain else replace(meaning, kind='text', labels=())
+    for meaning in meanings:
+        if meaning.kind in ('json', 'other'):
+            return meaning
+    combined = _combined(meanings)
+    become_text = all(meaning.kind in ('citext', 'char') and not meaning.depth for meaning in meanings)
+    if become_text and not combined.collation:
+        return None
+    return replace(combined, kind='text', labels=())
 
 
 def _check_labels(values: Sequence[Value]) -> None:
-    for one in values:
-        kind, text = literal_of(one.tree)
-        if one.meaning is not None and kind == 'STRING' and text not in one.meaning.labels:
-            known = commas(one.meaning.labels)
-            raise SqlError(f'{literal(text)} is not a value of the enum {one.meaning.type}. Its values are: {known}.')
+    for value in values:
+        kind, text = literal_of(value.tree)
+        if value.meaning is not None and kind == 'STRING' and text not in value.meaning.labels:
+            known = commas(value.meaning.labels)
+            raise SqlError(f'{literal(text)} is not a value of the enum {value.meaning.type}. Its values are: {known}.')

@@ -10,8 +10,8 @@ from ..duckdb.syntax import Tree, arguments, function_name, replaced, walk
 from .calls import Calls
 from .comparisons import Comparisons
 from .scopes import Column, Scope
-from .trees import Untranslatable, defined, identity, reference
-from .values import Value
+from .trees import Untranslatable, defined, identity, reads_columns, reference
+from .values import Value, meanings_of, trees_of
 
 # A translated query, and its columns.
 Result = tuple[Tree, list[Column]]
@@ -30,8 +30,11 @@ class Expressions:
         self, comparisons: Comparisons, query: Callable[[Tree, Scope], Result], traced: dict[int, Tree] | None = None
     ) -> None:
         self._traced = traced
-        self._comparisons, self._calls, self._query = comparisons, Calls(comparisons), query
-        self._trees, self._numbers = comparisons.trees, comparisons.numbers
+        self._query = query
+        self._comparisons = comparisons
+        self._calls = Calls(comparisons)
+        self._trees = comparisons.trees
+        self._numbers = comparisons.numbers
 
     def value(self, node: Tree, scope: Scope) -> Value:
         if node['class'] in ('STAR', 'POSITIONAL_REFERENCE'):
@@ -56,7 +59,11 @@ class Expressions:
             return value.of(self._trees.expression('min(c0)', value.tree))  # one spelling stands for the group
         return value
 
+    def values(self, nodes: Sequence[Tree], scope: Scope) -> list[Value]:
+        return [self.value(node, scope) for node in nodes]
+
     def number(self, node: Tree, scope: Scope) -> Tree:
+        """Translates an expression for a place that has no rule, so a 'numeric' must not stay text."""
         return self._numbers.number(self.value(node, scope)).tree
 
     def _column(self, node: Tree, scope: Scope) -> Value:
@@ -68,6 +75,7 @@ class Expressions:
         if count == len(names):
             is_named = tree['class'] == 'COLUMN_REF' and column.table
             return column.value.of({**tree, **node} if is_named else {**tree, 'alias': node.get('alias', '')})
+        # The remaining names select a field of the column.
         meaning = column.value.meaning
         return Value(node, meaning and replace(meaning, kind='text'), column.value.origins)
 
@@ -78,33 +86,35 @@ class Expressions:
         return Value({**node, **dict(zip(names, trees))})
 
     def _operator(self, node: Tree, scope: Scope) -> Value:
-        kind, values = node['type'], [self.value(one, scope) for one in node['children']]
+        kind = node['type']
+        values = self.values(node['children'], scope)
         first = values[0] if values else Value(node)
 
         def built(operands: Sequence[Value]) -> Tree:
-            return {**node, 'children': [one.tree for one in operands]}
+            return {**node, 'children': trees_of(operands)}
 
         if kind in ('COMPARE_IN', 'COMPARE_NOT_IN'):
             return Value({**node, 'children': self._comparisons.compared(values, is_order=False)})
         if kind in ('OPERATOR_COALESCE', 'ARRAY_CONSTRUCTOR') and values:
             united = self._comparisons.united(values)
-            return united[0].of(built(united), kind == 'ARRAY_CONSTRUCTOR')
+            return united[0].of(built(united), depth=1 if kind == 'ARRAY_CONSTRUCTOR' else 0)
         if kind in ('OPERATOR_IS_NULL', 'OPERATOR_IS_NOT_NULL', 'GROUPING_FUNCTION'):
             return Value(built(values))
         if kind == 'OPERATOR_TRY' or (kind in ('ARRAY_EXTRACT', 'ARRAY_SLICE') and first.depth):
-            return first.of(built([first, *map(self._numbers.number, values[1:])]), -(kind == 'ARRAY_EXTRACT'))
-        values = [self._numbers.number(one) for one in values]
+            subscripts = map(self._numbers.number, values[1:])
+            return first.of(built([first, *subscripts]), depth=-1 if kind == 'ARRAY_EXTRACT' else 0)
+        values = [self._numbers.number(value) for value in values]
         return self._calls.result(built(values), values)
 
     def _case(self, node: Tree, scope: Scope) -> Value:
-        checks = node['case_checks']
-        results = [self.value(one, scope) for one in (*(check['then_expr'] for check in checks), node['else_expr'])]
-        *chosen, other = self._comparisons.united(results)
-        checks = [
-            {**check, 'when_expr': self.number(check['when_expr'], scope), 'then_expr': one.tree}
-            for check, one in zip(checks, chosen)
-        ]
-        return other.of({**node, 'case_checks': checks, 'else_expr': other.tree})
+        branches = [check['then_expr'] for check in node['case_checks']]
+        values = self.values([*branches, node['else_expr']], scope)
+        *results, default = self._comparisons.united(values)
+        checks = []
+        for check, result in zip(node['case_checks'], results):
+            condition = self.number(check['when_expr'], scope)
+            checks.append({**check, 'when_expr': condition, 'then_expr': result.tree})
+        return default.of({**node, 'case_checks': checks, 'else_expr': default.tree})
 
     def _cast(self, node: Tree, scope: Scope) -> Value:
         """It is the user's choice of a meaning. A 'numeric' is cast from its text, so all its digits count."""
@@ -117,18 +127,20 @@ class Expressions:
         return self._calls.result(tree, [replace(value, meaning=replace(meaning, arithmetic=''))])
 
     def _call(self, node: Tree, scope: Scope) -> Value:
-        if is_aggregate(node):
+        if is_aggregate(node):  # its arguments read the rows before they are grouped
             scope = replace(scope, grouped=frozenset(), prefers_aliases=False)
-        values = [self.value(one, scope) for one in arguments(node)]
-        parts = {
-            name: self.number(node[name], scope)
-            for name in ('filter', 'filter_expr', 'start_expr', 'end_expr', 'offset_expr', 'default_expr')
-            if node.get(name)
-        }
-        call = {**node, **parts}
+        values = self.values(arguments(node), scope)
+        call = dict(node)
+        for part in ('filter', 'filter_expr', 'start_expr', 'end_expr', 'offset_expr', 'default_expr'):
+            if node.get(part):
+                call[part] = self.number(node[part], scope)
         if node['class'] == 'WINDOW':
+            call['partitions'] = []
+            for partition in node['partitions']:
+                key = self._comparisons.equality_key(self.value(partition, scope))
+                call['partitions'].append(key)
+            # A frame such as RANGE 5 PRECEDING computes with the value by which it sorts.
             has_distance = any('EXPR' in node[end] and 'RANGE' in node[end] for end in ('start', 'end'))
-            call['partitions'] = [self._comparisons.equality_key(self.value(one, scope)) for one in node['partitions']]
             call['orders'] = self._orders(node['orders'], scope, is_by_value=has_distance)
             call['arg_orders'] = self._orders(node['arg_orders'], scope, is_by_value=False)
         else:
@@ -136,7 +148,7 @@ class Expressions:
             orders = self._orders(node['order_bys']['orders'], scope, is_by_value)
             call['order_bys'] = {**node['order_bys'], 'orders': orders}
             if node['distinct'] and orders:  # DuckDB wants them to be its arguments
-                values = [self._numbers.number(one) for one in values]
+                values = [self._numbers.number(value) for value in values]
         return self._calls.call(call, values)
 
     def _orders(self, orders: Sequence[Tree], scope: Scope, is_by_value: bool) -> list[Tree]:
@@ -155,7 +167,7 @@ class Expressions:
             value = self.value(node['lhs'], scope)
             tree = {**node, 'lhs': value.tree}
             return value.of(tree) if value.kind == 'json' else Value(tree)
-        names = [one['column_names'][-1] for one in walk(node['lhs']) if one.get('class') == 'COLUMN_REF']
+        names = [part['column_names'][-1] for part in walk(node['lhs']) if part.get('class') == 'COLUMN_REF']
         parameters = [Column('', name, Value(reference(name))) for name in names]
         return Value({**node, 'expr': self.number(node['expr'], scope.inner(parameters))})
 
@@ -167,34 +179,38 @@ class Expressions:
         tree = defined(tree, self._trees.define(first.tree if is_scalar else 'BOOLEAN'))
         if node['subquery_type'] != 'ANY':
             return first.of(tree) if is_scalar else Value(tree)
+        return self._quantified(node, tree, [column.value for column in columns], scope)
+
+    def _quantified(self, node: Tree, tree: Tree, columns: Sequence[Value], scope: Scope) -> Value:
+        """IN, ANY or ALL. `tree` is `node` with its subquery translated, which gives `columns`."""
         left = self.value(node['child'], scope)
-        if len(columns) > 1 and (left.meaning or any(one.value.meaning for one in columns)):
-            return self._row_in(tree, left, [one.value for one in columns])
+        if len(columns) > 1 and meanings_of([left, *columns]):
+            return self._row_in(tree, left, columns)
+        first = columns[0]
         right = first.of(defined(reference('item'), self._trees.define(first.tree)))
-        if left.meaning is not None and first.meaning is None and _has_only_constants(node['subquery']['node']):
-            if left.kind in ('citext', 'char'):  # as in = ANY (['a', 'b'])
+        if left.kind in ('citext', 'char') and first.meaning is None:
+            if not reads_columns(node['subquery']['node']):  # as in = ANY (['a', 'b'])
                 self._comparisons.findings.differs(left, 'compares')
-        ours, theirs = self._comparisons.compared([left, right], 'THAN' in node['comparison_type'])
-        if theirs is not right.tree:
-            query = selecting(self._trees.query('SELECT 1 FROM (SELECT 1) AS items(item)'), [theirs], query)
-        return Value({**tree, 'child': ours, 'subquery': {**node['subquery'], 'node': query}})
+        is_order = 'THAN' in node['comparison_type']
+        left_key, right_key = self._comparisons.compared([left, right], is_order)
+        query = tree['subquery']['node']
+        if right_key is not right.tree:  # the subquery must return keys too
+            template = self._trees.query('SELECT 1 FROM (SELECT 1) AS items(item)')
+            query = selecting(template, [right_key], query)
+        return Value({**tree, 'child': left_key, 'subquery': {**node['subquery'], 'node': query}})
 
     def _row_in(self, tree: Tree, row: Value, columns: Sequence[Value]) -> Value:
-        if any(one.kind == 'numeric' for one in columns):
+        if any(value.kind == 'numeric' for value in columns):
             raise Untranslatable('a comparison of rows')
-        for one in (row, *columns):
-            self._comparisons.require_exact(one)
+        for value in (row, *columns):
+            self._comparisons.require_exact(value)
         return Value({**tree, 'child': row.tree})
 
     def _other(self, node: Tree, scope: Scope) -> Value:
-        def operand(one: Tree) -> Tree | None:
-            return self.number(one, scope) if 'class' in one and one is not node else None
+        def operand(part: Tree) -> Tree | None:
+            return self.number(part, scope) if 'class' in part and part is not node else None
 
         return Value(replaced(node, operand))
-
-
-def _has_only_constants(query: Tree) -> bool:
-    return not any(one.get('class') == 'COLUMN_REF' for one in walk(query))
 
 
 def selecting(template: Tree, items: Sequence[Tree], query: Tree) -> Tree:

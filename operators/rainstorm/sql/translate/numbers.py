@@ -18,7 +18,7 @@ from ..duckdb.types import DECIMAL_DIGITS_MAX, INTEGERS, to_duck
 from ..meaning import SCALE_MAX, Meaning
 from ..read.postgres_values import as_numeric, sort_key
 from .trees import Trees, literal_of
-from .values import Findings, Value, origins_of
+from .values import Findings, Value, meanings_of, origins_of, trees_of
 
 _NUMBER = re.compile(r'[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,4})?', re.IGNORECASE)
 _AMOUNT = re.compile(r'-?\$?(\d+|\d{1,3}(,\d{3})+)(\.\d+)?')
@@ -59,7 +59,8 @@ class Numbers:
         if value.meaning is None or value.kind != 'numeric':
             return value
         self._findings.limited |= value.origins
-        tree = self._rewritten(f'c0::{to_duck(parse_type(value.meaning.arithmetic))}{"[]" * value.depth}', value.tree)
+        kind = to_duck(parse_type(value.meaning.arithmetic)) + '[]' * value.depth
+        tree = self._rewritten(f'c0::{kind}', value.tree)
         return Value(tree, replace(value.meaning, kind='decimal'), value.origins)
 
     def key(self, value: Value) -> Tree:
@@ -68,17 +69,25 @@ class Numbers:
 
     def compared(self, values: Sequence[Value], is_order: bool) -> list[Tree]:
         """The operands of a comparison, of which at least one is a number from PostgreSQL."""
-        texts = [one.meaning for one in values if one.meaning is not None and one.kind == 'numeric']
-        if not is_order and len(texts) == len(values) and len({one.size for one in texts}) == 1:
-            return [one.tree for one in values]
-        if not texts or any(one.depth for one in values):
-            return [one.tree for one in self.aligned(values)]
-        spelled = [self._spelled(one, texts[0].size) for one in values]
-        if all(spelled):
-            return [self.key(Value(one)) if is_order else one for one in spelled if one]
-        if any(self._trees.type_of(one.tree) in _FLOATS for one in values):
-            return [self._rewritten('c0::DOUBLE', one.tree) for one in values]
-        return [one.tree for one in self.aligned(values)]
+        numerics = _numeric_meanings(values)
+        sizes = {meaning.size for meaning in numerics}
+        are_spelled_alike = len(numerics) == len(values) and len(sizes) == 1
+        if are_spelled_alike and not is_order:
+            return trees_of(values)  # equal numbers already have equal text
+        has_lists = any(value.depth for value in values)
+        if not numerics or has_lists:
+            return trees_of(self.aligned(values))
+
+        # Text is preferred, because a cast could round a 'numeric' or overflow.
+        texts = []
+        for value in values:
+            if text := self._spelled(value, numerics[0].size):
+                texts.append(text)
+        if len(texts) == len(values):
+            return [self.key(Value(text)) for text in texts] if is_order else texts
+        if any(self._trees.type_of(value.tree) in _FLOATS for value in values):
+            return [self._rewritten('c0::DOUBLE', value.tree) for value in values]  # as PostgreSQL does
+        return trees_of(self.aligned(values))
 
     def _spelled(self, value: Value, size: int) -> Tree | None:
         """An exact number as a 'numeric' of this size; None for one that may have been rounded."""
@@ -88,7 +97,8 @@ class Numbers:
             return constant
         kind = self._trees.type_of(value.tree)
         shape = decimal_of(kind)
-        if (value.meaning is not None and value.meaning.arithmetic) or not (shape or kind in INTEGERS):
+        may_be_rounded = value.meaning is not None and value.meaning.arithmetic
+        if may_be_rounded or not _is_exact(kind):
             return None
         is_fraction = shape and shape[0] == shape[1]  # which DuckDB writes as .5
         text = "regexp_replace(c0::VARCHAR, '^(-?)\\.', '\\10.')" if is_fraction else 'c0::VARCHAR'
@@ -102,33 +112,56 @@ class Numbers:
             return self._rewritten(literal(_NOT_FINITE[text.lower()]))
         if not _NUMBER.fullmatch(text):
             return None
-        whole, _, fraction = format(Decimal(text) or Decimal(), 'f').partition('.')
-        return self._rewritten(literal(f'{whole}.{fraction.rstrip("0").ljust(size, "0")}'.rstrip('.')))
+        number = Decimal(text) or Decimal()  # zero has no sign
+        whole, _, fraction = format(number, 'f').partition('.')
+        fraction = fraction.rstrip('0').ljust(size, '0')
+        return self._rewritten(literal(f'{whole}.{fraction}' if fraction else whole))
 
     def united(self, values: Sequence[Value]) -> list[Value]:
         """Values of which one is chosen, as in CASE. They stay text if they all can."""
-        texts = {one.meaning for one in values if one.meaning is not None and one.kind == 'numeric'}
-        if len(texts) == 1:
-            (meaning,) = texts
-            trees = [one.tree if one.kind == 'numeric' else self._constant(one, meaning.size) for one in values]
-            if all(trees) and (meaning.depth == 0 or all(one.kind == 'numeric' or one.is_null for one in values)):
-                return [Value(one, meaning, origins_of(values)) for one in trees if one]
-        return self.aligned(values)
+        numerics = set(_numeric_meanings(values))
+        if len(numerics) != 1:
+            return self.aligned(values)
+        (meaning,) = numerics
+        texts = []
+        for value in values:
+            if value.kind == 'numeric' or value.is_null:
+                texts.append(value.tree)
+                continue
+            constant = self._constant(value, meaning.size)
+            if constant and meaning.depth == 0:
+                texts.append(constant)
+        if len(texts) < len(values):
+            return self.aligned(values)
+        origins = origins_of(values)
+        return [Value(text, meaning, origins) for text in texts]
 
     def aligned(self, values: Sequence[Value]) -> list[Value]:
         """As numbers with one scale, because DuckDB would round them to that of the one with the most whole digits."""
-        numbers = [self.number(one) for one in values]
-        meaning, origins = computed_meaning(numbers), origins_of(values)
-        is_money = meaning is not None and meaning.type == 'money'
-        trees = [self._amount(one.tree) if is_money else one.tree for one in numbers]
+        numbers = [self.number(value) for value in values]
+        meaning = computed_meaning(numbers)
+        trees = trees_of(numbers)
+        if meaning is not None and meaning.type == 'money':
+            trees = [self._amount(tree) for tree in trees]
         if meaning is not None and meaning.arithmetic:
-            kinds = [self._trees.type_of(one) for one in trees]
-            scale = max((shape[1] for shape in map(decimal_of, kinds) if shape), default=0)
-            wide = f'DECIMAL({DECIMAL_DIGITS_MAX},{scale})'
-            for n, kind in enumerate(kinds):
-                if kind != wide and (decimal_of(kind) or kind in INTEGERS) and not set(kinds) & set(_FLOATS):
-                    trees[n] = self._rewritten(f'c0::{wide}', trees[n])
-        return [Value(one, meaning, origins) for one in trees]
+            trees = self._with_largest_scale(trees)
+        origins = origins_of(values)
+        return [Value(tree, meaning, origins) for tree in trees]
+
+    def _with_largest_scale(self, trees: list[Tree]) -> list[Tree]:
+        kinds = [self._trees.type_of(tree) for tree in trees]
+        scale = 0
+        for kind in kinds:
+            if kind in _FLOATS:
+                return trees  # DuckDB converts them all to that type
+            if shape := decimal_of(kind):
+                scale = max(scale, shape[1])
+        wide = f'DECIMAL({DECIMAL_DIGITS_MAX},{scale})'
+        scaled = []
+        for tree, kind in zip(trees, kinds):
+            needs_cast = kind != wide and _is_exact(kind)
+            scaled.append(self._rewritten(f'c0::{wide}', tree) if needs_cast else tree)
+        return scaled
 
     def _amount(self, tree: Tree) -> Tree:
         """A constant beside `money` may be written as in '$1,234.50'. Other locales would be misread."""
@@ -141,20 +174,35 @@ class Numbers:
 
     def product(self, left: Value, right: Value) -> Tree | None:
         """That of two decimals, if DuckDB's own would overflow for ordinary values."""
-        ours, theirs = (decimal_of(self._trees.type_of(one.tree)) for one in (left, right))
-        if ours is None or theirs is None:
+        left_shape = decimal_of(self._trees.type_of(left.tree))
+        right_shape = decimal_of(self._trees.type_of(right.tree))
+        if left_shape is None or right_shape is None:
             return None
-        scales = ours[1], theirs[1]
-        if min(scales) > 0 and (max(scales) >= SCALE_MAX or sum(scales) > _PRODUCT_SCALE_MAX):
+        precisions, scales = zip(left_shape, right_shape)
+        has_too_many_places = max(scales) >= SCALE_MAX or sum(scales) > _PRODUCT_SCALE_MAX
+        if min(scales) > 0 and has_too_many_places:
             return self._rewritten(_product(), left.tree, right.tree)
-        if max(ours[0], theirs[0]) <= _NARROW_DIGITS < ours[0] + theirs[0]:
-            return self._rewritten(f'c0::DECIMAL({_NARROW_DIGITS + 1},{ours[1]}) * c1', left.tree, right.tree)
+        if max(precisions) <= _NARROW_DIGITS < sum(precisions):
+            # One wider factor makes DuckDB widen the product.
+            return self._rewritten(f'c0::DECIMAL({_NARROW_DIGITS + 1},{scales[0]}) * c1', left.tree, right.tree)
         return None
 
 
 def computed_meaning(operands: Sequence[Value]) -> Meaning | None:
     """That of a number which is computed from these."""
-    found = [one.meaning for one in operands if one.meaning is not None and one.meaning.is_number]
-    if not found:
+    numbers = [meaning for meaning in meanings_of(operands) if meaning.is_number]
+    if not numbers:
         return None
-    return replace(max(found, key=lambda one: bool(one.arithmetic)), kind='decimal')
+    # If any operand comes from a 'numeric', so does the result.
+    for meaning in numbers:
+        if meaning.arithmetic:
+            return replace(meaning, kind='decimal')
+    return replace(numbers[0], kind='decimal')
+
+
+def _numeric_meanings(values: Sequence[Value]) -> list[Meaning]:
+    return [meaning for meaning in meanings_of(values) if meaning.kind == 'numeric']
+
+
+def _is_exact(kind: str) -> bool:
+    return kind in INTEGERS or decimal_of(kind) is not None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ..duckdb.syntax import Tree
 from .trees import Untranslatable
@@ -42,35 +42,64 @@ class Scope:
     def inner(self, columns: Sequence[Column] = ()) -> Scope:
         return Scope(columns, self, tables=self.tables)
 
+    def with_table(self, name: str, columns: Sequence[Column]) -> Scope:
+        return replace(self, tables={**self.tables, name.lower(): columns})
+
     def find(self, names: Sequence[str]) -> tuple[Column, int] | None:
         """The column that a dotted name begins with, and the number of parts that name it."""
-        first, second = (*(one.lower() for one in names), '')[:2]
+        second = names[1].lower() if len(names) > 1 else ''
         for scope in self._chain():
-            alias = Column('', names[0], scope.aliases[first]) if first in scope.aliases else None
-            own = [one for one in scope.columns if one.table.lower() == first]
-            if found := next((one for one in own if one.name.lower() == second), None):
-                return found, 2
-            found = next((one for one in scope.columns if one.name.lower() == first and not one.is_hidden), None)
-            if found := (alias or found) if scope.prefers_aliases else (found or alias):
+            # `a.b` is the column b of the table a if there is one, and otherwise a field of the column a.
+            table_columns = scope._columns_of(names[0])
+            for column in table_columns:
+                if column.name.lower() == second:
+                    return column, 2
+            if found := scope._column_or_alias(names[0]):
                 return found, 1
-            if any(one.value.meaning for one in own):
+            # The name of a table stands for its whole row, whose fields would lose their meanings.
+            if any(column.value.meaning for column in table_columns):
                 raise Untranslatable('a row as a value')
         return None
 
     def starred(self, star: Tree) -> Iterator[Column]:
         """The columns of a star, before REPLACE and RENAME."""
-        table = star['relation_name'].lower()
-        columns = [one for one in self.columns if (one.table.lower() == table if table else not one.is_hidden)]
+        if star['relation_name']:
+            columns = self._columns_of(star['relation_name'])
+        else:
+            columns = [column for column in self.columns if not column.is_hidden]
         if star['columns'] or star['expr'] or not columns:
             raise Untranslatable('COLUMNS() or the fields of a struct')
-        excluded = [('', name.lower()) for name in star['exclude_list']]
-        excluded += [(one['table'].lower(), one['column'].lower()) for one in star['qualified_exclude_list']]
-        for one in columns:
-            if not {('', one.name.lower()), (one.table.lower(), one.name.lower())} & set(excluded):
-                yield one
+        excluded = {('', name.lower()) for name in star['exclude_list']}
+        for entry in star['qualified_exclude_list']:
+            excluded.add((entry['table'].lower(), entry['column'].lower()))
+        for column in columns:
+            name = column.name.lower()
+            is_excluded = ('', name) in excluded or (column.table.lower(), name) in excluded
+            if not is_excluded:
+                yield column
+
+    def _columns_of(self, table: str) -> list[Column]:
+        wanted = table.lower()
+        return [column for column in self.columns if column.table.lower() == wanted]
+
+    def _column_or_alias(self, name: str) -> Column | None:
+        column = visible_column(self.columns, name)
+        aliased = self.aliases.get(name.lower())
+        if aliased is not None and (self.prefers_aliases or column is None):
+            return Column('', name, aliased)
+        return column
 
     def _chain(self) -> Iterator[Scope]:
         scope: Scope | None = self
         while scope is not None:
             yield scope
             scope = scope.outer
+
+
+def visible_column(columns: Sequence[Column], name: str) -> Column | None:
+    """The first column that a name without a table can mean."""
+    wanted = name.lower()
+    for column in columns:
+        if column.name.lower() == wanted and not column.is_hidden:
+            return column
+    return None

@@ -8,12 +8,12 @@ from itertools import count
 
 from ..duckdb.syntax import Tree, arguments, function_name
 from ..duckdb.text import columns as numbered
-from ..duckdb.text import commas, distinct_names
+from ..duckdb.text import distinct_names
 from .comparisons import Comparisons
 from .expressions import Expressions, Result
-from .scopes import Column, Scope
+from .scopes import Column, Scope, visible_column
 from .trees import Untranslatable, defined, reference
-from .values import Value
+from .values import Value, meanings_of, trees_of
 
 _JSON_COLUMNS = tuple('key value type atom id parent fullkey path'.split())
 
@@ -28,8 +28,12 @@ class Tables:
         inputs: Mapping[str, Sequence[Column]],
         query: Callable[[Tree, Scope], Result],
     ) -> None:
-        self._comparisons, self._expressions, self._inputs, self._query = comparisons, expressions, inputs, query
-        self._trees, self._numbers = comparisons.trees, count()
+        self._comparisons = comparisons
+        self._expressions = expressions
+        self._inputs = inputs
+        self._query = query
+        self._trees = comparisons.trees
+        self._subquery_numbers = count()
 
     def table(self, node: Tree, scope: Scope) -> Result:
         kind = node['type']
@@ -45,7 +49,8 @@ class Tables:
             return node, self._read(node['alias'] or name, node, columns)
         if kind == 'SUBQUERY':
             query, columns = self._query(node['subquery']['node'], scope)
-            alias = node['alias'] or f'__subquery{next(self._numbers)}'
+            # It needs a name, because an expanded star names each column by its table.
+            alias = node['alias'] or f'__subquery{next(self._subquery_numbers)}'
             table = {**node, 'alias': alias, 'subquery': {**node['subquery'], 'node': query}}
             return table, self._read(alias, node, columns)
         if kind == 'TABLE_FUNCTION':
@@ -56,27 +61,32 @@ class Tables:
 
     def _constants(self, rows: Sequence[Sequence[Tree]], scope: Scope) -> list[Column]:
         """The columns of VALUES. Each has the type that is common to its rows."""
-        columns = [[self._expressions.value(one, scope) for one in column] for column in zip(*rows)]
-        if any(one.meaning for column in columns for one in column):
-            raise Untranslatable('columns in VALUES')
-        common = f'coalesce({commas(numbered(len(rows)))})'
-        trees = (self._trees.expression(common, *(one.tree for one in column)) for column in columns)
-        return [Column('', f'col{n}', Value(one)) for n, one in enumerate(trees)]
+        values_by_column = [self._expressions.values(cells, scope) for cells in zip(*rows)]
+        columns = []
+        for position, values in enumerate(values_by_column):
+            if meanings_of(values):
+                raise Untranslatable('columns in VALUES')
+            common = self._trees.of_common_type(trees_of(values))
+            columns.append(Column('', f'col{position}', Value(common)))
+        return columns
 
     def _read(self, alias: str, node: Tree, columns: Sequence[Column]) -> list[Column]:
-        given = node.get('column_name_alias') or []
-        names = distinct_names([*given, *(one.name for one in columns[len(given) :])])
-        return [
-            Column(alias, name, one.value.of(defined(reference(alias, name), self._trees.define(one.value.tree))))
-            for name, one in zip(names, columns)
-        ]
+        """The columns as the query sees them. `AS alias(a, b)` renames the first two."""
+        given_names = node.get('column_name_alias') or []
+        own_names = [column.name for column in columns[len(given_names) :]]
+        names = distinct_names([*given_names, *own_names])
+        read = []
+        for name, column in zip(names, columns):
+            tree = defined(reference(alias, name), self._trees.define(column.value.tree))
+            read.append(Column(alias, name, column.value.of(tree)))
+        return read
 
     def _function(self, node: Tree, scope: Scope) -> Result:
         name = function_name(node['function'])
         value = self._expressions.value(node['function'], scope)
         unknown = Value(defined(reference(name), self._trees.define('')))
         if name in ('json_each', 'json_tree'):
-            columns = [Column('', one, unknown) for one in _JSON_COLUMNS]
+            columns = [Column('', field, unknown) for field in _JSON_COLUMNS]
         elif name in ('range', 'generate_series'):
             columns = [Column('', name, Value(self._trees.expression('unnest(c0)', value.tree)))]
         elif name == 'unnest' and len(arguments(node['function'])) == 1:
@@ -88,43 +98,59 @@ class Tables:
         return {**node, 'function': value.tree}, self._read(node['alias'] or name, node, columns)
 
     def _join(self, node: Tree, scope: Scope) -> Result:
-        left, ours = self.table(node['left'], scope)
-        right, theirs = self.table(node['right'], scope.inner(ours))
+        left, left_columns = self.table(node['left'], scope)
+        # The right side may be lateral, and read the left one.
+        right, right_columns = self.table(node['right'], scope.inner(left_columns))
         join = {**node, 'left': left, 'right': right}
-        shared = [name.lower() for name in node['using_columns']]
         if node['ref_type'] == 'NATURAL':
-            names = {one.name.lower() for one in theirs if not one.is_hidden}
-            shared = [one.name.lower() for one in ours if not one.is_hidden and one.name.lower() in names]
+            right_names = set(_visible_names(right_columns))
+            shared = [name for name in _visible_names(left_columns) if name in right_names]
+        else:
+            shared = [name.lower() for name in node['using_columns']]
         if shared:
-            join, ours, theirs = self._using(join, shared, ours, theirs)
+            join, left_columns, right_columns = self._using(join, shared, left_columns, right_columns)
         elif node['condition']:
-            join['condition'] = self._expressions.number(node['condition'], scope.inner([*ours, *theirs]))
-        return join, ours if node['join_type'] in ('SEMI', 'ANTI') else [*ours, *theirs]
+            both_sides = scope.inner(left_columns + right_columns)
+            join['condition'] = self._expressions.number(node['condition'], both_sides)
+        if node['join_type'] in ('SEMI', 'ANTI'):
+            return join, left_columns
+        return join, left_columns + right_columns
 
     def _using(
-        self, join: Tree, shared: Sequence[str], ours: list[Column], theirs: list[Column]
+        self, join: Tree, shared: Sequence[str], left_columns: list[Column], right_columns: list[Column]
     ) -> tuple[Tree, list[Column], list[Column]]:
         """Becomes ON, so that the columns can be compared by their keys. One of each pair stands for both."""
         conditions = []
         for name in shared:
-            left, right = (_visible(side, name) for side in (ours, theirs))
-            is_order = join['ref_type'] == 'ASOF' and name == shared[-1]
+            left = visible_column(left_columns, name)
+            right = visible_column(right_columns, name)
+            if left is None or right is None:
+                raise Untranslatable('an unknown column in USING')
+            is_order = join['ref_type'] == 'ASOF' and name == shared[-1]  # its last column is the inequality
             keys = self._comparisons.compared([left.value, right.value], is_order)
             conditions.append(self._trees.expression('c0 >= c1' if is_order else 'c0 = c1', *keys))
-            value = right.value if join['join_type'] == 'RIGHT' else left.value
-            if join['join_type'] in ('FULL', 'OUTER'):
-                one, other = self._comparisons.united([left.value, right.value])
-                value = one.of(self._trees.expression('coalesce(c0, c1)', one.tree, other.tree))
-            place = ours.index(left)
-            ours = [*ours[:place], Column('', left.name, value), replace(left, is_hidden=True), *ours[place + 1 :]]
-            theirs = [replace(one, is_hidden=True) if one is right else one for one in theirs]
-        condition = self._trees.expression(' AND '.join(f'c{n}' for n in range(len(conditions))), *conditions)
+
+            merged = Column('', left.name, self._merged(join['join_type'], left.value, right.value))
+            place = left_columns.index(left)
+            left_columns = _with_hidden(left_columns, left)
+            left_columns.insert(place, merged)
+            right_columns = _with_hidden(right_columns, right)
+        condition = self._trees.expression(' AND '.join(numbered(len(conditions))), *conditions)
         kind = 'REGULAR' if join['ref_type'] == 'NATURAL' else join['ref_type']
-        return {**join, 'using_columns': [], 'condition': condition, 'ref_type': kind}, ours, theirs
+        join = {**join, 'using_columns': [], 'condition': condition, 'ref_type': kind}
+        return join, left_columns, right_columns
+
+    def _merged(self, join_type: str, left: Value, right: Value) -> Value:
+        """A column of USING has its value from the side that the join does not fill with nulls."""
+        if join_type in ('FULL', 'OUTER'):
+            left, right = self._comparisons.united([left, right])
+            return left.of(self._trees.expression('coalesce(c0, c1)', left.tree, right.tree))
+        return right if join_type == 'RIGHT' else left
 
 
-def _visible(columns: Sequence[Column], name: str) -> Column:
-    found = next((one for one in columns if one.name.lower() == name and not one.is_hidden), None)
-    if found is None:
-        raise Untranslatable('an unknown column in USING')
-    return found
+def _visible_names(columns: Sequence[Column]) -> list[str]:
+    return [column.name.lower() for column in columns if not column.is_hidden]
+
+
+def _with_hidden(columns: Sequence[Column], hidden: Column) -> list[Column]:
+    return [replace(column, is_hidden=True) if column is hidden else column for column in columns]

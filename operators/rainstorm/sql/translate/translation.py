@@ -12,7 +12,7 @@ from ..duckdb.syntax import Syntax, Tree, replaced, walk
 from ..duckdb.text import commas, distinct_names, identifier
 from ..duckdb.types import DECIMAL_DIGITS_MAX, DEFAULT_SCALE, to_duck
 from ..meaning import SCALE_MAX, Meaning
-from ..plan import Plan, Table
+from ..plan import Input, Plan, Table
 from ..read.inference import sql_type
 from .array_uses import with_array_uses
 from .comparisons import Comparisons
@@ -58,26 +58,40 @@ class Translation:
     view_inputs: Sequence[str] = ()  # those that only these views read
 
     def complete(self, plan: Plan) -> None:
-        for one in plan.inputs:
-            for name, meaning in self.tables[one.name].meanings.items():
-                if meaning.depth and name in one.columns:
-                    meaning = with_array_uses(meaning, self.original, name)
-                    if one.name in self.view_inputs:  # its SQL takes each array for a plain list
-                        meaning = replace(meaning, needs_bounds=True, is_iterated=True)
-                is_limited = (one.name, name) in self.findings.limited
-                if name in one.columns and (is_limited or meaning.is_number or meaning.is_marked):
-                    one.meanings[name] = meaning if is_limited else replace(meaning, arithmetic='', labels=())
-                if name in one.columns:
-                    plan.warnings += self._warnings(one.name, name)
+        for table in plan.inputs:
+            for name, meaning in self.tables[table.name].meanings.items():
+                if name in table.columns:
+                    self._add_input_meaning(table, name, meaning)
+                    plan.warnings += self._warnings(table.name, name)
         for view in self.views:
-            for name in self.tables[view].meanings if view in self.tables else ():
-                plan.warnings += self._warnings(view, name)
+            if view in self.tables:
+                for name in self.tables[view].meanings:
+                    plan.warnings += self._warnings(view, name)
+        self._add_result_meanings(plan)
+
+    def _add_input_meaning(self, table: Input, name: str, meaning: Meaning) -> None:
+        """An input gets only the meanings for which it must convert or check its values."""
+        if meaning.depth:
+            meaning = with_array_uses(meaning, self.original, name)
+            if table.name in self.view_inputs:  # its SQL takes each array for a plain list
+                meaning = replace(meaning, needs_bounds=True, is_iterated=True)
+        if (table.name, name) in self.findings.limited:
+            table.meanings[name] = meaning
+        elif meaning.is_number or meaning.is_marked:
+            # The query depends on neither limit, so no value is checked against them.
+            table.meanings[name] = replace(meaning, arithmetic='', labels=())
+
+    def _add_result_meanings(self, plan: Plan) -> None:
+        # If the columns could not be traced, any of them may have been computed from a 'numeric'.
         results = self.results or [Meaning('decimal', 'numeric')] * len(plan.columns)
-        for n, (name, result) in enumerate(zip(list(plan.columns), results)):
-            if written := result and self._written(result, plan.stores[-1].types[n], n):
-                plan.meanings[name] = written
-                if written.kind == 'numeric':  # a sink widens its column for a value with more digits
-                    plan.columns[name] = _in_lists(f'decimal({DECIMAL_DIGITS_MAX},{written.size})', written.depth)
+        stored_types = plan.stores[-1].types
+        for position, (name, result) in enumerate(zip(list(plan.columns), results)):
+            written = result and self._written(result, stored_types[position], position)
+            if written is None:
+                continue
+            plan.meanings[name] = written
+            if written.kind == 'numeric':  # a sink widens its column for a value with more digits
+                plan.columns[name] = _in_lists(f'decimal({DECIMAL_DIGITS_MAX},{written.size})', written.depth)
 
     def _warnings(self, table: str, name: str) -> list[str]:
         if (table, name) in self.findings.rounded:
@@ -116,18 +130,24 @@ def translate(
     Raises:
         SqlError: The query compares an enum with a value that it does not have.
     """
-    trees, findings, types = Trees(database, syntax), Findings(), [kind for _, kind in declared]
+    trees = Trees(database, syntax)
+    findings = Findings()
+    types = [kind for _, kind in declared]
     tables = dict(inputs.values())
     columns = {alias: _columns(trees, *named) for alias, named in inputs.items()}
     try:
         tree, results = Queries(Comparisons(trees, findings), columns).query(query, Scope())
         tree = unmarked(tree) if findings.is_rewritten else query
-        if declared and not len(database.describe(syntax.query(tree))) == len(results) == len(declared):
-            raise Untranslatable('a struct that is unnested')
-        return Translation(tree, query, tables, findings, [one.value.meaning for one in results], types)
+        if declared:
+            width = len(database.describe(syntax.query(tree)))
+            if width != len(results) or width != len(declared):
+                raise Untranslatable('a struct that is unnested')
+        meanings = [column.value.meaning for column in results]
+        return Translation(tree, query, tables, findings, meanings, types)
     except (Untranslatable, DuckError, UnreadablePlan):
-        findings = Findings()
-        return Translation(_converted_at_once(trees, query, inputs, findings), query, tables, findings, None, types)
+        findings = Findings()  # those of the abandoned attempt do not apply
+        tree = _converted_at_once(trees, query, inputs, findings)
+        return Translation(tree, query, tables, findings, None, types)
 
 
 def _columns(trees: Trees, name: str, table: Table) -> list[Column]:
@@ -144,8 +164,11 @@ def _columns(trees: Trees, name: str, table: Table) -> list[Column]:
 def _converted_at_once(trees: Trees, query: Tree, inputs: Inputs, findings: Findings) -> Tree:
     """A query whose columns cannot be traced reads each 'numeric' as a number, and may do anything with text."""
     sources = {}
-    named = {name.lower() for one in walk(query) for name in one.get('column_names', ())}
-    reads_all = any(one.get('class') in ('STAR', 'POSITIONAL_REFERENCE') for one in walk(query))
+    named: set[str] = set()
+    reads_all = False
+    for node in walk(query):
+        named.update(name.lower() for name in node.get('column_names', ()))
+        reads_all |= node.get('class') in ('STAR', 'POSITIONAL_REFERENCE')
     for alias, (name, table) in inputs.items():
         casts = []
         for column in _columns(trees, name, table):

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, UnreadablePlan
 from ..duckdb.syntax import Syntax, Tree, replaced, substituted, walk
+from ..duckdb.text import columns, commas
 
+# The `aggregate_handling` of a SELECT that has this clause.
+GROUP_BY_ALL = 'FORCE_AGGREGATES'
 # The member of a column reference, or of an expression of a known type, that has the number of its definition.
 _DEFINITION = 'definition'
 _PLACE = ('query_location', 'query_location_length')
@@ -36,6 +39,10 @@ class Trees:
         """`sql` with the operands in place of `c0, c1, ...`."""
         tree: Tree = substituted(self.query(f'SELECT {sql}')['select_list'][0], lambda n: {**operands[n], 'alias': ''})
         return tree
+
+    def of_common_type(self, expressions: Sequence[Tree]) -> Tree:
+        """An expression with the type that a UNION or VALUES gives a column of these. It is never computed."""
+        return self.expression(f'coalesce({commas(columns(len(expressions)))})', *expressions)
 
     def define(self, definition: Tree | str) -> int:
         """Registers a column by its expression or its type, which is '' if it is unknown."""
@@ -108,6 +115,10 @@ def reference(*names: str) -> Tree:
     return {'class': 'COLUMN_REF', 'type': 'COLUMN_REF', 'alias': '', 'column_names': list(names)}
 
 
+def reads_columns(tree: Tree) -> bool:
+    return any(node.get('class') == 'COLUMN_REF' for node in walk(tree))
+
+
 def literal_of(tree: Tree) -> tuple[str, str]:
     """The kind and text of a constant, such as ('STRING', 'a'). Both are empty for another expression."""
     found = tree.get('literal') or {}
@@ -116,7 +127,7 @@ def literal_of(tree: Tree) -> tuple[str, str]:
 
 def _without(tree: Any, members: tuple[str, ...]) -> Any:
     if isinstance(tree, list):
-        return [_without(one, members) for one in tree]
+        return [_without(child, members) for child in tree]
     if not isinstance(tree, dict):
         return tree
-    return {name: _without(one, members) for name, one in tree.items() if name not in members}
+    return {name: _without(child, members) for name, child in tree.items() if name not in members}

@@ -45,7 +45,19 @@ class Value:
 
 
 def origins_of(values: Iterable[Value]) -> frozenset[Origin]:
-    return frozenset(origin for one in values for origin in one.origins)
+    origins: set[Origin] = set()
+    for value in values:
+        origins |= value.origins
+    return frozenset(origins)
+
+
+def trees_of(values: Iterable[Value]) -> list[Tree]:
+    return [value.tree for value in values]
+
+
+def meanings_of(values: Iterable[Value]) -> list[Meaning]:
+    """Leaves out the values that have none."""
+    return [value.meaning for value in values if value.meaning is not None]
 
 
 @dataclass
