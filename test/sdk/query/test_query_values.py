@@ -20,7 +20,7 @@ import rainstorm
 from halves import long
 from rainstorm.formats import fast_json
 from rainstorm.runtime.query import rows as conversion
-from rainstorm.runtime.query import tables
+from rainstorm.runtime.query import typed_tables
 
 TENTHS = [Decimal('0.10'), Decimal('0.20')]
 RAW = b'\x00\xff\xfe'
@@ -98,7 +98,7 @@ class Bounded(unittest.TestCase):
 
     @long
     def test_quotients_are_doubles_with_a_warning(self) -> None:
-        with mock.patch.object(tables, 'warn') as warn:
+        with mock.patch.object(typed_tables, 'warn') as warn:
             self.assertEqual(queried('SELECT v * v AS v FROM t', column(Decimal(1) / 3)), column(1 / 9))
         self.assertIn('column v are rounded to DOUBLE', warn.call_args.args[1])
 

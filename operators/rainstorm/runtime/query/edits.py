@@ -32,7 +32,7 @@ from ..split_times import newest_in
 from .planning import compile_final, tables_of
 from .results import output_names, output_operators
 from .sink_keys import TABLE_PREFIX
-from .tables import refusing
+from .typed_tables import refusing
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

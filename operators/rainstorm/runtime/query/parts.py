@@ -25,7 +25,7 @@ from ..builder import Builder
 from ..chunk import FOREVER
 from ..messages import RECORDS, Message, message
 from .step import QueryOperator
-from .tables import refusing
+from .typed_tables import refusing
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

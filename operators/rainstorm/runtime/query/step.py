@@ -24,7 +24,8 @@ from ..sinks import LineSink
 from .job_clock import JobClock
 from .results import Results, keeps_arrays, output_operators
 from .table_backlogs import TableBacklogs
-from .tables import QueryTables, refusing
+from .tables import QueryTables
+from .typed_tables import refusing
 from .versions import Versions
 
 TYPE_CHECKING = False

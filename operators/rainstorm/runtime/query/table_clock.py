@@ -26,7 +26,8 @@ from ..stamps import warn_of_late
 from .marked_records import marked_records
 from .rows import rows_of
 from .step import QueryOperator
-from .tables import RowError, refusing
+from .typed_tables import refusing
+from .view_feeder import RowError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -1,4 +1,4 @@
-"""Feeds the tables of an SQL query to its view. `step.py` adds the flushes, which produce the results.
+"""Collects the records of an SQL query's tables into batches for `view_feeder.py`. `step.py` adds the flushes.
 
 1. Until the columns of all tables are known, their records wait in the store.
 2. The text of batches that are answered together is queued, and absorbed at once before anything that follows it.
@@ -6,153 +6,66 @@
 
 from __future__ import annotations
 
-from contextlib import contextmanager, nullcontext
-from dataclasses import replace
+from contextlib import contextmanager
 from functools import partial
 from typing import cast
 
 from ..._rows import Row
 from ..._warnings import warn
-from ...formats.data_types import parse_type
 from ...graph.nodes import Source
-from ...graph.query import MESSAGES, OPTIONS, ROWS, Query
+from ...graph.query import ROWS, Query
 from ...sql.api import (
-    CHANGES,
-    CSV_OBJECTS,
     GROUP_FILES,
     JSON_LINES,
-    NOT_GIVEN,
-    RELAYED_CHANGES,
     ColumnBlocks,
-    FirstValues,
     Format,
-    Guesses,
     MalformedError,
-    NarrowTypes,
     RowGroups,
     Split,
-    SqlError,
-    as_column,
-    rounds_given,
-    with_nulls,
 )
-from ...state.store import IncompatibleJobError
 from ..chunk import FOREVER, Chunk
-from ..context import Failure, UnsupportedError
-from ..operator import StatefulOperator
-from ..wrong_clocks import SplitCheck, WrongClocks
-from .binding import Binding
-from .column_history import check_columns, extended
+from ..context import Failure
 from .csv_checks import may_have_stray_quote, retried_row
-from .declarations import columns_with_empty_strings, guessed_columns
 from .empty_strings import mark_empty_strings
-from .followed_views import view_failure
 from .held_batches import joined
 from .held_sample import sample_held
 from .marked_records import marked_records
-from .planning import compile_known
-from .python_values import PLACES_MAX, spelled_lines
 from .queue import Queue, QueuedBatch
-from .result_form import ResultReaders
 from .rows import csv_format, is_plain_json, plain_csv, rows_of, values_of
-from .schema import SAMPLE_BYTES, Schema, detects_decimals
+from .schema import SAMPLE_BYTES
 from .state import ViewState
 from .type_choices import compile_sampled
-from .usable_types import AcceptedTypes
+from .typed_tables import refusing
+from .view_feeder import RowError, ViewFeeder
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator, Mapping
-    from typing import Any, TypeVar
+    from collections.abc import Callable, Iterator, Mapping
+    from typing import Any
 
     from ..._pieces import Piece
-    from ...formats.connect import Version
     from ...formats.data_types import DataType
-    from ...sql.api import Absorbed, Horizon, Input
+    from ...sql.api import Horizon
     from ..clock import SplitId
     from ..context import Context
-    from .empty_columns import EmptyColumns
     from .table_clock import QueryClock
-
-    T = TypeVar('T')
-
-# The microseconds that DuckDB's timestamps can hold.
-TIME_RANGE = (-9_223_372_022_400_000_000, (1 << 63) - 2)
-
 
 # Takes the place of the split of held records that their clock has found to be late.
 _LATE_ROWS = ('late',)
-
-
-class RowError(ValueError):
-    """A record does not fit the columns of its table, or fails an expression."""
-
-
-@contextmanager
-def refusing() -> Iterator[None]:
-    try:
-        yield
-    except SqlError as error:
-        raise UnsupportedError(str(error)) from None
 
 
 def _undecoded(index: int) -> str:
     return 'a row of a Parquet file'
 
 
-class QueryTables(StatefulOperator):
-    node: Query
-    state: ViewState
-    role: str | None = None  # its part of a partitioned query (`parts.py`)
-
+class QueryTables(ViewFeeder):
     def __init__(self, context: Context, node: Query) -> None:
         super().__init__(context, node)
-        stored = context.queries.get(self.name, {})
-        with refusing():
-            binding = Binding.decode(stored['binding']) if stored else Binding(self._open_schemas(), sinks={})
-            node.result_readers = ResultReaders(context.graph, node, binding.sinks or {}, binding.keeps_rows)
-            node.stored_edition = binding.stored_edition if stored else None
-            is_edited = not stored or stored['digest'] != node.digest
-            self._has_new_types = is_edited and binding.untyped == node.untyped_digest
-            if is_edited and not self._has_new_types:
-                self._recompile(binding, is_stored=bool(stored))
-        for table, schema in zip(node.tables, binding.schemas):
-            table.is_log = schema.is_log
-        signature = binding.signature(stored.get('digest', node.digest))
-        self._stored_binding = binding
-        first = binding if binding.origin is None else Binding.decode(binding.origin.binding)
-        self.state = ViewState(context.store, self.state.name, signature, first, stored.get('threads', 1))
-        self.state.role, context.store.steps[self.state.name] = self.role, self.state
-        self.state.functions, self.state.newest_revision = node.python_functions, binding.revision
-        self.state.writes_lines = context.logs_rows_as_lines
         self._held = self.state.table('held')  # (1)
-        self._accepted = AcceptedTypes(context, node, first)
         self._queues: dict[int, Queue] = {}  # (2)
-        self._split: Split | None = None  # see `absorbing`
-        self._horizon: Horizon | None = None  # of that split
         self._held_split: SplitId | None = None  # see `holding`
-        self._absorbed_bytes = 0  # since a flush was last considered
         context.chunk_records = None
         context.least_records = 1 << 30 if not context.graph.user_steps() else context.least_records
-
-    def _open_schemas(self) -> list[Schema]:
-        graph, followed = self.context.graph, self.context.followed
-        return [
-            Schema(one.form, not set(followed).isdisjoint(graph.upstream(one.node)), has_values=one.has_values)
-            for one in self.node.tables
-        ]
-
-    def _recompile(self, binding: Binding, is_stored: bool) -> None:
-        before = binding.plan
-        is_alike = len(binding.schemas) == len(self.node.tables)
-        # Without the engine, only the first rows show whether a declared number has decimal commas.
-        needs_sample = not is_stored and any(map(detects_decimals, self.node.tables))
-        binding.plan = compile_known(self.node, binding.schemas) if is_alike and not needs_sample else None
-        if is_stored and not (before and binding.plan and before.fingerprint == binding.plan.fingerprint):
-            raise IncompatibleJobError(self.name, 'the query has changed')
-
-    def _task(self, name: str) -> frozenset[Any]:
-        return frozenset(self.state.task.data.get(name, ()))
 
     def take_text(self, side: int, data: bytes, count: int, form: Mapping[str, Any], read: Callable[[], Piece]) -> bool:
         """Queue a batch of a source without creating its records. False if they must be read one by one."""
@@ -196,11 +109,6 @@ class QueryTables(StatefulOperator):
             mark_empty_strings(piece, data, csv['delimiter'], csv_format(csv, self.columns(side), True, kept))
         return piece
 
-    def _empty_strings(self, side: int) -> frozenset[str]:
-        table, schema = self.node.tables[side], self.state.binding.schemas[side]
-        types = self._types(side) if schema.loaded and self.state.binding.plan else {}
-        return columns_with_empty_strings(self.node, table, schema, types)
-
     @contextmanager
     def absorbing(self, split: Split, horizon: Horizon | None) -> Iterator[None]:
         """What is taken meanwhile belongs to this split, and is absorbed at the end unless it is malformed."""
@@ -231,11 +139,6 @@ class QueryTables(StatefulOperator):
         """What is taken meanwhile is late, whatever its time."""
         with self.holding(_LATE_ROWS), self.absorbing(Split.of_late_rows(), None):
             yield
-
-    def columns(self, side: int) -> tuple[str, ...]:
-        binding = self.state.binding
-        used = binding.plan.used.get(self.node.tables[side].name, ()) if binding.plan else ()
-        return (*(binding.schemas[side].columns or ()), *used)
 
     def _take_columns(self, side: int, block: bytes, count: int, read: Callable[[], Piece]) -> None:
         if stored := RowGroups.of(block):  # the engine decodes the rows for their dead letters
@@ -328,189 +231,11 @@ class QueryTables(StatefulOperator):
             failed = sorted(rows.failed, key=lambda one: one[0])
             self.report(chunk, failed, {0: self.node.rejects_as})
 
-    def _check_schemas(self, side: int, versions: list[Version]) -> None:
-        binding, name = self.state.binding, self.node.tables[side].name
-        known = self.state.task.data.get('column history', {})
-        history = extended(known.get(side, {}), versions, binding.schemas[side].is_partitioned)
-        if history != known.get(side, {}):
-            self.state.task.put('column history', {**known, side: history})
-        check_columns(history, name, binding.plan.used.get(name, ()) if binding.plan else ())
-
     def _obstacle_to_retry(self, side: int) -> str | None:
         table = self.node.tables[side]
         if self.state.binding.schemas[side].form != ROWS or table.key:
             return 'a change cannot be retried, because its row may have changed again; write the row again'
         return f'{table.name} has been read to its end; run the job again' if side in self._task('ended') else None
-
-    def keeps_late(self, side: int) -> bool:
-        return self._spec(side).keeps_late
-
-    def _changes(self, side: int) -> Format:
-        """The format of a table's changes, which depends on whether their snapshot is one transaction."""
-        graph, table = self.context.graph, self.node.tables[side]
-        if not self._spec(side).is_timed or self.state.binding.schemas[side].form == MESSAGES:
-            return CHANGES
-        announced = self._task('snapshot') | self._task('held snapshot')
-        is_transaction = any(graph.names[one] in announced for one in graph.upstream(table.node))
-        return CHANGES if is_transaction else RELAYED_CHANGES
-
-    def _is_ordered(self, side: int) -> bool:
-        """Whether the rows move the watermark. Changes may do so in a snapshot too, because no flush interrupts it."""
-        if self.keeps_late(side):
-            return self.state.binding.schemas[side].followed
-        return self.context.graph.names[self.node.tables[side].origin] not in self._task('snapshot')
-
-    def _absorb_lines(self, side: int, data: bytes, given: DataType) -> list[tuple[int, Exception]]:
-        schema = self.state.binding.schemas[side]
-        rows = replace(CSV_OBJECTS, empty_strings=self._empty_strings(side)) if schema.is_csv else JSON_LINES
-        layout = self._changes(side) if schema.form != ROWS else rows
-        blocks = [as_column(data) if schema.has_values else data]
-        rejected = self._absorb(side, blocks, layout, self._is_ordered(side), given=given)
-        if given != NOT_GIVEN:
-            self._warn_of_doubles(side, given)
-        return rejected
-
-    def _spec(self, side: int) -> Input:
-        plan = self.state.binding.plan
-        assert plan is not None
-        return next(one for one in plan.inputs if one.name == self.node.tables[side].name)
-
-    def _types(self, side: int) -> dict[str, str]:
-        """Those of the columns that the query reads."""
-        return self._spec(side).columns
-
-    def _warn_of_doubles(self, side: int, given: DataType) -> None:
-        table, types = self.node.tables[side], self._types(side)
-        for name in guessed_columns(self.node, table, self.state.binding.schemas[side]).intersection(types, given[1]):
-            if rounds_given(parse_type(types[name]), given[1][name]):
-                warn(
-                    f'{self.name} {side} {name} rounded',
-                    f'{table.name}: the Decimal values of the column {name} are rounded to DOUBLE, because it has had '
-                    f'floats or more than {PLACES_MAX} decimal places, a later step needs floats, or the job began '
-                    f'with that type; for exact results, round the values and declare a DECIMAL with '
-                    f'{OPTIONS["types"]}',
-                )
-
-    def spelled(self, side: int, data: bytes, guesses: Guesses) -> bytes:
-        """Lines from `rows_of`, with their Python values as the present types of the table spell them."""
-        if guesses.given == NOT_GIVEN:
-            return data
-        types = ((name, kind) for name, kind in self._types(side).items() if name in guesses.given[1])
-        row = 'struct', {name: with_nulls(parse_type(kind), name, guesses.empty) for name, kind in types}
-        return spelled_lines(data, guesses.given, row, self.state.binding.schemas[side].form != ROWS)
-
-    def _absorb(
-        self,
-        side: int,
-        blocks: list[bytes],
-        layout: Format,
-        is_ordered: bool,
-        repairs: bool = True,
-        given: DataType = NOT_GIVEN,
-    ) -> list[tuple[int, Exception]]:
-        table = self.node.tables[side]
-        if self._is_satisfied(side):
-            return []
-        self._absorbed_bytes += sum(map(len, blocks))
-        may_reorder = not self.context.graph.user_steps()  # a function's own state is recovered by a replay
-        options = self._split, is_ordered, repairs, may_reorder
-        horizon = self._horizon
-        if self._spec(side).late is not None:  # the view keeps this watermark
-            horizon = SplitCheck(WrongClocks(self.context, self.state, self.node.label, table.ahead), table.name)
-
-        def absorb(guesses: Guesses) -> Absorbed:
-            spelled = [self.spelled(side, one, guesses) for one in blocks]
-            return self.state.view.absorb(table.name, spelled, layout, *options, guesses, horizon)
-
-        absorbed = self.widening(side, absorb, given)
-        if absorbed.rejected and table.is_of_view:
-            raise self._view_failure(f'{absorbed.rejected[0][1]} (in {table.name})')
-        self.state.note_respelled(table.name, absorbed.respelled)
-        if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
-            raise UnsupportedError(
-                f'{table.name} has a truncate event, which has no order among the changes in its other partitions; '
-                'add start=TIME to the URL, with the time of the truncation, and run the job with --restart'
-            )
-        if self._split is not None:
-            self._split.dropped += absorbed.late
-        elif absorbed.late:
-            self.context.late[self.node] += absorbed.late
-        return [(index, RowError(message)) for index, message in absorbed.rejected]
-
-    def _view_failure(self, cause: str) -> UnsupportedError:
-        return view_failure(self.node, cause, 'has flushed' in self.state.task.data)
-
-    def widening(self, side: int, read: Callable[[Guesses], T], given: DataType = NOT_GIVEN) -> T:
-        """What `read` returns for a batch of a table, once the guessed types are wide enough for it."""
-        # A function that hangs must still meet the deadline, so that its row becomes a dead letter.
-        reading = nullcontext() if self.node.python_functions else self.context.unhurried
-        with refusing():
-            if self._has_new_types:
-                with self.context.unhurried:
-                    self._widening().apply_declared()
-                self._has_new_types = False
-            while True:
-                guesses = self._guesses(side, given)
-                try:
-                    with reading:
-                        return read(guesses)
-                except FirstValues as found:
-                    with self.context.unhurried:
-                        self._widening().give_types(side, found)
-                except NarrowTypes as found:
-                    with self.context.unhurried:
-                        self._widening().widen(side, found)
-
-    def _guesses(self, side: int, given: DataType) -> Guesses:
-        binding = self.state.binding
-        table, schema = self.node.tables[side], binding.schemas[side]
-        guessed = guessed_columns(self.node, table, schema).difference(self._fixed_columns(side))
-        may_grow = bool(schema.guessed) and schema.schema_id is None
-        is_followed = any(other.followed for other in binding.schemas)
-        if self._accepted.binding is not binding:
-            self._accepted = AcceptedTypes(self.context, self.node, binding)
-        return Guesses(
-            columns=guessed,
-            is_open=may_grow and self.context.can_rebuild and not is_followed,
-            is_csv=schema.is_csv,
-            empty=self.state.empty_paths(side, guessed),
-            tried=schema.tried,
-            are_commas_usual=schema.are_commas_usual,
-            named=schema.named,
-            is_sampled=schema.is_inferred,
-            as_written=self.state.as_written(side, table.name),
-            given=given,
-            accepts=partial(self._accepted.accepts, side),
-            rejects_unusable=is_followed and schema.is_inferred,
-        )
-
-    def _widening(self) -> EmptyColumns:
-        """What gives the query wider types, as far as the readers of its results allow."""
-        raise NotImplementedError
-
-    def _fixed_columns(self, side: int) -> Collection[str]:
-        """Those that must keep their types for now, although these were guessed."""
-        raise NotImplementedError
-
-    def _is_satisfied(self, side: int) -> bool:
-        """Whether the rest of a bounded table can be skipped."""
-        if self.role is not None or not self.state.has_view or self.state.binding.schemas[side].followed:
-            return False
-        return self.state.view.is_satisfied(self.node.tables[side].name)
-
-    def satisfied_sources(self) -> list[Source]:
-        """The sources that only this query reads, and of which it needs no more."""
-        nodes = [table.node for side, table in enumerate(self.node.tables) if self._is_satisfied(side)]
-        return [one for one in nodes if isinstance(one, Source) and self.context.graph.sole_consumer(one) is self.node]
-
-    def _advance_view(self, side: int, watermark: int) -> None:
-        if side >= len(self.node.tables):
-            return
-        spec, is_followed = self._spec(side), self.state.binding.schemas[side].followed
-        if watermark == FOREVER:
-            self.state.view.end(spec.name)
-        elif spec.is_timed and spec.late is None and (is_followed or not spec.keeps_late):
-            self.state.view.advance(spec.name, min(max(watermark, TIME_RANGE[0]), TIME_RANGE[1]))
 
     # Tables whose columns were unknown at submission (1).
 

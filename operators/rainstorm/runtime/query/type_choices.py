@@ -4,7 +4,7 @@ An object with many optional fields is a struct or a map, and a partition is tex
 
 1. The column has the type in `Schema.columns`, unless the query is valid only with that of its `Choice`.
 2. If it is valid with both, and its results would show the difference, a warning names the other type.
-3. A step's Decimal was once a double. It still is if a later step would fail on a Decimal; `tables.py` then warns.
+3. A step's Decimal was once a double. It still is if a later step would fail on a Decimal; the job then warns.
 """
 
 from __future__ import annotations

@@ -1,0 +1,198 @@
+"""Gives an SQL query its stored plan and state, and widens the types of its tables when a batch needs that."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager, nullcontext
+from functools import partial
+
+from ..._warnings import warn
+from ...formats.data_types import parse_type
+from ...graph.query import OPTIONS, ROWS, Query
+from ...sql.api import (
+    NOT_GIVEN,
+    FirstValues,
+    Guesses,
+    NarrowTypes,
+    SqlError,
+    rounds_given,
+    with_nulls,
+)
+from ...state.store import IncompatibleJobError
+from ..context import UnsupportedError
+from ..operator import StatefulOperator
+from .binding import Binding
+from .column_history import check_columns, extended
+from .declarations import columns_with_empty_strings, guessed_columns
+from .planning import compile_known
+from .python_values import PLACES_MAX, spelled_lines
+from .result_form import ResultReaders
+from .schema import Schema, detects_decimals
+from .state import ViewState
+from .usable_types import AcceptedTypes
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterator
+    from typing import Any, TypeVar
+
+    from ...formats.connect import Version
+    from ...formats.data_types import DataType
+    from ...sql.api import Input
+    from ..context import Context
+    from .empty_columns import EmptyColumns
+
+    T = TypeVar('T')
+
+
+@contextmanager
+def refusing() -> Iterator[None]:
+    try:
+        yield
+    except SqlError as error:
+        raise UnsupportedError(str(error)) from None
+
+
+class TypedTables(StatefulOperator):
+    node: Query
+    state: ViewState
+    role: str | None = None  # its part of a partitioned query (`parts.py`)
+
+    def __init__(self, context: Context, node: Query) -> None:
+        super().__init__(context, node)
+        stored = context.queries.get(self.name, {})
+        with refusing():
+            binding = Binding.decode(stored['binding']) if stored else Binding(self._open_schemas(), sinks={})
+            node.result_readers = ResultReaders(context.graph, node, binding.sinks or {}, binding.keeps_rows)
+            node.stored_edition = binding.stored_edition if stored else None
+            is_edited = not stored or stored['digest'] != node.digest
+            self._has_new_types = is_edited and binding.untyped == node.untyped_digest
+            if is_edited and not self._has_new_types:
+                self._recompile(binding, is_stored=bool(stored))
+        for table, schema in zip(node.tables, binding.schemas):
+            table.is_log = schema.is_log
+        signature = binding.signature(stored.get('digest', node.digest))
+        self._stored_binding = binding
+        first = binding if binding.origin is None else Binding.decode(binding.origin.binding)
+        self.state = ViewState(context.store, self.state.name, signature, first, stored.get('threads', 1))
+        self.state.role, context.store.steps[self.state.name] = self.role, self.state
+        self.state.functions, self.state.newest_revision = node.python_functions, binding.revision
+        self.state.writes_lines = context.logs_rows_as_lines
+        self._accepted = AcceptedTypes(context, node, first)
+
+    def _open_schemas(self) -> list[Schema]:
+        graph, followed = self.context.graph, self.context.followed
+        return [
+            Schema(one.form, not set(followed).isdisjoint(graph.upstream(one.node)), has_values=one.has_values)
+            for one in self.node.tables
+        ]
+
+    def _recompile(self, binding: Binding, is_stored: bool) -> None:
+        before = binding.plan
+        is_alike = len(binding.schemas) == len(self.node.tables)
+        # Without the engine, only the first rows show whether a declared number has decimal commas.
+        needs_sample = not is_stored and any(map(detects_decimals, self.node.tables))
+        binding.plan = compile_known(self.node, binding.schemas) if is_alike and not needs_sample else None
+        if is_stored and not (before and binding.plan and before.fingerprint == binding.plan.fingerprint):
+            raise IncompatibleJobError(self.name, 'the query has changed')
+
+    def _task(self, name: str) -> frozenset[Any]:
+        return frozenset(self.state.task.data.get(name, ()))
+
+    def _spec(self, side: int) -> Input:
+        plan = self.state.binding.plan
+        assert plan is not None
+        return next(one for one in plan.inputs if one.name == self.node.tables[side].name)
+
+    def _types(self, side: int) -> dict[str, str]:
+        """Those of the columns that the query reads."""
+        return self._spec(side).columns
+
+    def columns(self, side: int) -> tuple[str, ...]:
+        binding = self.state.binding
+        used = binding.plan.used.get(self.node.tables[side].name, ()) if binding.plan else ()
+        return (*(binding.schemas[side].columns or ()), *used)
+
+    def _empty_strings(self, side: int) -> frozenset[str]:
+        table, schema = self.node.tables[side], self.state.binding.schemas[side]
+        types = self._types(side) if schema.loaded and self.state.binding.plan else {}
+        return columns_with_empty_strings(self.node, table, schema, types)
+
+    def _check_schemas(self, side: int, versions: list[Version]) -> None:
+        binding, name = self.state.binding, self.node.tables[side].name
+        known = self.state.task.data.get('column history', {})
+        history = extended(known.get(side, {}), versions, binding.schemas[side].is_partitioned)
+        if history != known.get(side, {}):
+            self.state.task.put('column history', {**known, side: history})
+        check_columns(history, name, binding.plan.used.get(name, ()) if binding.plan else ())
+
+    def _warn_of_doubles(self, side: int, given: DataType) -> None:
+        table, types = self.node.tables[side], self._types(side)
+        for name in guessed_columns(self.node, table, self.state.binding.schemas[side]).intersection(types, given[1]):
+            if rounds_given(parse_type(types[name]), given[1][name]):
+                warn(
+                    f'{self.name} {side} {name} rounded',
+                    f'{table.name}: the Decimal values of the column {name} are rounded to DOUBLE, because it has had '
+                    f'floats or more than {PLACES_MAX} decimal places, a later step needs floats, or the job began '
+                    f'with that type; for exact results, round the values and declare a DECIMAL with '
+                    f'{OPTIONS["types"]}',
+                )
+
+    def spelled(self, side: int, data: bytes, guesses: Guesses) -> bytes:
+        """Lines from `rows_of`, with their Python values as the present types of the table spell them."""
+        if guesses.given == NOT_GIVEN:
+            return data
+        types = ((name, kind) for name, kind in self._types(side).items() if name in guesses.given[1])
+        row = 'struct', {name: with_nulls(parse_type(kind), name, guesses.empty) for name, kind in types}
+        return spelled_lines(data, guesses.given, row, self.state.binding.schemas[side].form != ROWS)
+
+    def widening(self, side: int, read: Callable[[Guesses], T], given: DataType = NOT_GIVEN) -> T:
+        """What `read` returns for a batch of a table, once the guessed types are wide enough for it."""
+        # A function that hangs must still meet the deadline, so that its row becomes a dead letter.
+        reading = nullcontext() if self.node.python_functions else self.context.unhurried
+        with refusing():
+            if self._has_new_types:
+                with self.context.unhurried:
+                    self._widening().apply_declared()
+                self._has_new_types = False
+            while True:
+                guesses = self._guesses(side, given)
+                try:
+                    with reading:
+                        return read(guesses)
+                except FirstValues as found:
+                    with self.context.unhurried:
+                        self._widening().give_types(side, found)
+                except NarrowTypes as found:
+                    with self.context.unhurried:
+                        self._widening().widen(side, found)
+
+    def _guesses(self, side: int, given: DataType) -> Guesses:
+        binding = self.state.binding
+        table, schema = self.node.tables[side], binding.schemas[side]
+        guessed = guessed_columns(self.node, table, schema).difference(self._fixed_columns(side))
+        may_grow = bool(schema.guessed) and schema.schema_id is None
+        is_followed = any(other.followed for other in binding.schemas)
+        if self._accepted.binding is not binding:
+            self._accepted = AcceptedTypes(self.context, self.node, binding)
+        return Guesses(
+            columns=guessed,
+            is_open=may_grow and self.context.can_rebuild and not is_followed,
+            is_csv=schema.is_csv,
+            empty=self.state.empty_paths(side, guessed),
+            tried=schema.tried,
+            are_commas_usual=schema.are_commas_usual,
+            named=schema.named,
+            is_sampled=schema.is_inferred,
+            as_written=self.state.as_written(side, table.name),
+            given=given,
+            accepts=partial(self._accepted.accepts, side),
+            rejects_unusable=is_followed and schema.is_inferred,
+        )
+
+    def _widening(self) -> EmptyColumns:
+        """What gives the query wider types, as far as the readers of its results allow."""
+        raise NotImplementedError
+
+    def _fixed_columns(self, side: int) -> Collection[str]:
+        """Those that must keep their types for now, although these were guessed."""
+        raise NotImplementedError

@@ -1,0 +1,135 @@
+"""Passes batches and watermarks to the view of a compiled query, and returns the rows that it rejects."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...graph.nodes import Source
+from ...graph.query import MESSAGES, ROWS, Query
+from ...sql.api import (
+    CHANGES,
+    CSV_OBJECTS,
+    JSON_LINES,
+    NOT_GIVEN,
+    RELAYED_CHANGES,
+    Format,
+    Guesses,
+    Split,
+    as_column,
+)
+from ..chunk import FOREVER
+from ..context import UnsupportedError
+from ..wrong_clocks import SplitCheck, WrongClocks
+from .followed_views import view_failure
+from .typed_tables import TypedTables
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+
+    from ...formats.data_types import DataType
+    from ...sql.api import Absorbed, Horizon
+    from ..context import Context
+
+# The microseconds that DuckDB's timestamps can hold.
+TIME_RANGE = (-9_223_372_022_400_000_000, (1 << 63) - 2)
+
+
+class RowError(ValueError):
+    """A record does not fit the columns of its table, or fails an expression."""
+
+
+class ViewFeeder(TypedTables):
+    def __init__(self, context: Context, node: Query) -> None:
+        super().__init__(context, node)
+        self._split: Split | None = None  # see `QueryTables.absorbing`
+        self._horizon: Horizon | None = None  # of that split
+        self._absorbed_bytes = 0  # since a flush was last considered
+
+    def keeps_late(self, side: int) -> bool:
+        return self._spec(side).keeps_late
+
+    def _changes(self, side: int) -> Format:
+        """The format of a table's changes, which depends on whether their snapshot is one transaction."""
+        graph, table = self.context.graph, self.node.tables[side]
+        if not self._spec(side).is_timed or self.state.binding.schemas[side].form == MESSAGES:
+            return CHANGES
+        announced = self._task('snapshot') | self._task('held snapshot')
+        is_transaction = any(graph.names[one] in announced for one in graph.upstream(table.node))
+        return CHANGES if is_transaction else RELAYED_CHANGES
+
+    def _is_ordered(self, side: int) -> bool:
+        """Whether the rows move the watermark. Changes may do so in a snapshot too, because no flush interrupts it."""
+        if self.keeps_late(side):
+            return self.state.binding.schemas[side].followed
+        return self.context.graph.names[self.node.tables[side].origin] not in self._task('snapshot')
+
+    def _absorb_lines(self, side: int, data: bytes, given: DataType) -> list[tuple[int, Exception]]:
+        schema = self.state.binding.schemas[side]
+        rows = replace(CSV_OBJECTS, empty_strings=self._empty_strings(side)) if schema.is_csv else JSON_LINES
+        layout = self._changes(side) if schema.form != ROWS else rows
+        blocks = [as_column(data) if schema.has_values else data]
+        rejected = self._absorb(side, blocks, layout, self._is_ordered(side), given=given)
+        if given != NOT_GIVEN:
+            self._warn_of_doubles(side, given)
+        return rejected
+
+    def _absorb(
+        self,
+        side: int,
+        blocks: list[bytes],
+        layout: Format,
+        is_ordered: bool,
+        repairs: bool = True,
+        given: DataType = NOT_GIVEN,
+    ) -> list[tuple[int, Exception]]:
+        table = self.node.tables[side]
+        if self._is_satisfied(side):
+            return []
+        self._absorbed_bytes += sum(map(len, blocks))
+        may_reorder = not self.context.graph.user_steps()  # a function's own state is recovered by a replay
+        options = self._split, is_ordered, repairs, may_reorder
+        horizon = self._horizon
+        if self._spec(side).late is not None:  # the view keeps this watermark
+            horizon = SplitCheck(WrongClocks(self.context, self.state, self.node.label, table.ahead), table.name)
+
+        def absorb(guesses: Guesses) -> Absorbed:
+            spelled = [self.spelled(side, one, guesses) for one in blocks]
+            return self.state.view.absorb(table.name, spelled, layout, *options, guesses, horizon)
+
+        absorbed = self.widening(side, absorb, given)
+        if absorbed.rejected and table.is_of_view:
+            raise self._view_failure(f'{absorbed.rejected[0][1]} (in {table.name})')
+        self.state.note_respelled(table.name, absorbed.respelled)
+        if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
+            raise UnsupportedError(
+                f'{table.name} has a truncate event, which has no order among the changes in its other partitions; '
+                'add start=TIME to the URL, with the time of the truncation, and run the job with --restart'
+            )
+        if self._split is not None:
+            self._split.dropped += absorbed.late
+        elif absorbed.late:
+            self.context.late[self.node] += absorbed.late
+        return [(index, RowError(message)) for index, message in absorbed.rejected]
+
+    def _view_failure(self, cause: str) -> UnsupportedError:
+        return view_failure(self.node, cause, 'has flushed' in self.state.task.data)
+
+    def _is_satisfied(self, side: int) -> bool:
+        """Whether the rest of a bounded table can be skipped."""
+        if self.role is not None or not self.state.has_view or self.state.binding.schemas[side].followed:
+            return False
+        return self.state.view.is_satisfied(self.node.tables[side].name)
+
+    def satisfied_sources(self) -> list[Source]:
+        """The sources that only this query reads, and of which it needs no more."""
+        nodes = [table.node for side, table in enumerate(self.node.tables) if self._is_satisfied(side)]
+        return [one for one in nodes if isinstance(one, Source) and self.context.graph.sole_consumer(one) is self.node]
+
+    def _advance_view(self, side: int, watermark: int) -> None:
+        if side >= len(self.node.tables):
+            return
+        spec, is_followed = self._spec(side), self.state.binding.schemas[side].followed
+        if watermark == FOREVER:
+            self.state.view.end(spec.name)
+        elif spec.is_timed and spec.late is None and (is_followed or not spec.keeps_late):
+            self.state.view.advance(spec.name, min(max(watermark, TIME_RANGE[0]), TIME_RANGE[1]))
