@@ -210,8 +210,8 @@ test('a SQLite table is reloaded, and a job over bounded input still ends', asyn
 
 /** Each item has a row in both halves of the table. The step stalls between them while `stall` exists. */
 const HALVES = `import os, time, rainstorm
-from rainstorm.hosts import worker
-worker.WAITING_RECORDS = 0  # a few waiting sales pause an input, as thousands would
+from rainstorm.hosts import answering
+answering.WAITING_RECORDS = 0  # a few waiting sales pause an input, as thousands would
 sales = rainstorm.jsonl()
 prices = rainstorm.csv('prices.csv')
 @prices.filter

@@ -8,7 +8,7 @@ from rainstorm.api import running
 from rainstorm.graph.description import describe
 from rainstorm.graph.graph import Graph
 from rainstorm.graph.nodes import Sink
-from rainstorm.hosts import part_output, worker
+from rainstorm.hosts import answering, part_output, worker
 from rainstorm.old_formats import escaped_lines
 from rainstorm.runtime import aggregation, chunk, clock, context, exchange, results, session_timers, sessions
 from rainstorm.state import disk, memory, spill, store
@@ -30,7 +30,8 @@ def small_limits(random):
 
     size = random.choice((2, 10, 1000))
     patches = [
-        (worker, {'monotonic': monotonic, 'WAITING_RECORDS': random.choice((0, 2, 20))}),
+        (worker, {'monotonic': monotonic}),
+        (answering, {'WAITING_RECORDS': random.choice((0, 2, 20))}),
         (part_output, {'LAST_PART_BYTES': 200}),
         (escaped_lines, {'GROWTH': random.choice((1, 1, 32))}),
         (exchange, {'MESSAGE_BYTES': random.choice((100, 1 << 16))}),

@@ -1,5 +1,7 @@
 """Runs one part of a graph under the engine. native-proto/batch.md has the protocol.
 
+This file opens the part and takes its batches. Its base classes plan, move state and write the answers.
+
 1. Answers have the order of the frames.
 2. A batch is processed in slices that each take a moment, judging by the previous ones. A function that takes a second
    is therefore answered record by record, and a fast one pays nothing.
@@ -16,16 +18,16 @@ from time import monotonic
 
 from .._batch import Batch, WholeBatch
 from .._bytecode import kept_bytecode
-from .._report import counters, silent_steps
-from .._warnings import take_warnings
+from .._report import silent_steps
 from ..graph.aggregate import Aggregate
 from ..graph.description import describe
-from ..runtime.context import Failure, Rollback
+from ..runtime.context import Failure
 from ..runtime.deadline import DeadlinePause
 from ..runtime.runner import Runner
 from ..runtime.sinks import LineSink
 from ..state.codec import Codec
-from ..variables.watch import CHEAP_CHECK_REFERENCES, Watch
+from ..variables.watch import Watch
+from .answering import Answering
 from .combining import Combination
 from .end_progress import EndProgress
 from .flushing import settle
@@ -34,26 +36,22 @@ from .letters import Letters
 from .migration import Migration
 from .opening import open_part
 from .part_output import PartOutput
-from .planning import Planning
 from .recycling import Recycler
 from .source_readers import SourceReaders, origins_in
 from .state_guard import StateGuard
 from .table_clocks import keep_stored_clocks
-from .watermarks import lowest_watermark, take_newest
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator
-    from typing import Any
+    from collections.abc import Callable
 
     from ..graph.graph import Graph
     from ..graph.nodes import Sink
     from ..runtime.context import Context
     from ..runtime.gate import Gate
     from ..runtime.operator import Operator
-    from ..state.store import Changes, Store
+    from ..state.store import Store
     from .protocols import Connection, Head, Progress
-    from .samples import Sampler
     from .stored import StoredState
 
 
@@ -63,14 +61,12 @@ SLICE_SECONDS = 0.05
 GROWTH = 8
 # The steps of a slice take at least so many times as long as its queries (4).
 QUERY_FACTOR = 10
-# Records that may wait for another input before the inputs that run ahead are paused.
-WAITING_RECORDS = 10_000
 # The engine's position stands still at the end of a producer. Each end gets a position of its own in between.
 ENDS_PER_POSITION = 1 << 16
 LAST_POSITION = 1 << 68
 
 
-class Worker(Planning):
+class Worker(Answering):
     line_sink = LineSink
     returns_results = False  # as in `Context`
 
@@ -80,27 +76,12 @@ class Worker(Planning):
         self.may_continue = False  # the outputs are complete, and this process is to run that code
         self.store: Store | None = None
         self.done: Callable[[], int] | None = None  # how many records of the batch are through
-        self.has_replicas = False  # other processes run this task too
-        self.on_logged: Callable[[bytes], None] | None = None  # gets each entry of the changelog
         self.pause = DeadlinePause()
         self._has_user_code = True
         self._await_turn: Callable[[], None] | None = None  # set while a batch runs ahead (`replicas.py`)
-        self._is_ending = False
-        self._is_restoring = False
         self._stored: StoredState | None = None
         self._slice_records = 1
-        self._answered = 0  # records of the batch that earlier answers covered; negative: those of earlier batches
-        self._marks = 0
-        self._is_opaque = False
-        self._blanks: Collection[int] = ()  # the indexes of the batch's blank rows
-        self._blanks_at_end = 0  # of the previous batch
-        self._overhead = 0.0  # the seconds that have been reported
-        self._watermark: Head | None = None
-        self._keys: int | None = None  # as last reported
         self._recycler = Recycler()
-        self._sampler: Sampler | None = None
-        self._snapshot: Iterator[tuple[bytes, Head]] | None = None
-        self._leaving: Iterator[tuple[int, Changes]] | None = None
 
     def serve(self) -> Head | None:
         """Handle frames until the socket closes or `continue` arrives, or return the `open` frame of a replica."""
@@ -152,7 +133,7 @@ class Worker(Planning):
         self.store = store = self.context.store
         if is_current and store.is_logged and 'spill' in head:
             store.memory, store.folder = head['spill']['memory'], head['spill']['folder']
-        formats = [(one or {}).get('records', {'format': 'lines'}) for one in head.get('inputs', [head])]
+        formats = [(given or {}).get('records', {'format': 'lines'}) for given in head.get('inputs', [head])]
         self._readers = SourceReaders(formats, self.context.inputs, self.graph)
         self._delimiters = {index: form['delimiter'] for index, form in enumerate(formats) if 'delimiter' in form}
         self.watch = self.context.watch = Watch(fn for node in builder.part.nodes for fn in node.functions())
@@ -161,9 +142,8 @@ class Worker(Planning):
         self._letters = Letters(keeping, is_current)
         self.runner = Runner(builder)
         self._combination = Combination(
-            bool(builder.queries) and not graph.user_steps(),
-            bool(builder.queries)
-            and all(any(one.kind == 'sql' for one in graph.upstream(node)) for node in graph.nodes if node.steps()),
+            is_allowed=bool(builder.queries) and not graph.user_steps(),
+            may_absorb=bool(builder.queries) and _has_steps_only_after_queries(graph),
         )
         self.context.commits_parts = store.is_logged and bool(builder.queries)
         self._migration = Migration(self.runner)
@@ -193,15 +173,6 @@ class Worker(Planning):
 
         deliver(self.graph, self.connection, head, data)
 
-    def on_restore(self, _: Head, data: bytes) -> None:
-        self._is_restoring = True
-        self._migration.apply(self.codec.decode(data, self._migration.can_skip))
-        self.context.store.relieve()
-
-    def finish_restore(self) -> None:
-        self._is_restoring = False
-        self._migration.finish()
-
     def on_check(self, head: Head, data: bytes) -> None:
         if 'open' in head:
             self.on_open(head['open'], b'')
@@ -229,34 +200,6 @@ class Worker(Planning):
         worker = Worker(self.graph, self.connection)
         worker.on_open(head, b'')
         return worker
-
-    def on_confirm(self, head: Head, _: bytes) -> None:
-        if head.get('last'):
-            self.finish_restore()
-            self.runner.refresh()
-        self.connection.write('confirmed')
-
-    def on_snapshot(self, head: Head, _: bytes) -> None:
-        if self._snapshot is None and self.codec.is_compact(self.context.store):
-            self.connection.write('snapshot', postponed=True)
-            return
-        self._snapshot = self._snapshot or self.codec.snapshot(self.context.store, head.get('extend', False))
-        data, members = next(self._snapshot, (b'', {}))
-        if not data:
-            self._snapshot = None
-        self.connection.write('snapshot', data, **members)
-
-    def on_release(self, head: Head, _: bytes) -> None:
-        store = self.context.store
-        self._leaving = self._leaving or self.built.release(head['shares'], self._slot_of)
-        share, states = next(self._leaving, (0, {}))
-        if not states:
-            self._leaving = None
-        changes = self.codec.encode_logged(store.changes())
-        self.connection.write('released', self.codec.encode_moved(states) + changes, share=share, state=len(changes))
-
-    def _slot_of(self, key: Any) -> int:
-        return self.codec.slot_of(self.built.routed(key))
 
     def on_batch(self, head: Head, data: bytes) -> None:
         combination, is_combinable = self._combination, self._combination.accepts(head)
@@ -419,88 +362,13 @@ class Worker(Planning):
         """A clock that stands still during overhead (4)."""
         return monotonic() - self.watch.seconds - self._query_seconds()
 
-    def _query_seconds(self) -> float:
-        return sum(query.state.seconds() for query in self.built.queries)
-
     def _stretch(self, query_seconds: float) -> float:
         """How much longer slices and parts must be to outweigh the overhead of the last slice (4)."""
         return max(1, (self.watch.check_seconds + QUERY_FACTOR * query_seconds) / SLICE_SECONDS)
 
-    def _failed(self, failure: Failure) -> None:
-        blanks = 0 if failure.line is None else self._blanks_before(failure.line)
-        self._letters.add(failure, self._answered, blanks, self._is_opaque, self._delimiters)
 
-    def _blanks_before(self, index: int) -> int:
-        """How many blank rows directly precede an index in the batch."""
-        first = index
-        while first - 1 in self._blanks:
-            first -= 1
-        return index - first + (0 if first else self._blanks_at_end)
-
-    def _output(self) -> tuple[list[bytes], Head]:
-        return self._unsent.take(self.built)
-
-    def _send_results(self) -> None:
-        data, members = self._output()
-        self.connection.write('results', b''.join(data), records=0, **members)
-
-    def _answer(self, records: int) -> None:
-        context, names = self.context, self.graph.names
-        self.runner.refresh()
-        for outlet in self.built.outlets:
-            outlet.flush()
-        data, members = self._output()
-        members.update(records=records, counts=[context.counts[node] for node in self.graph.steps])
-        context.counts = {node: [0, 0] for node in self.graph.nodes}
-        if self.built.queries and self.runner.has_parts:
-            members['postponed'] = True
-        if any(query.has_unflushed for query in self.built.queries):
-            members['unflushed'] = True
-        if own_state := self._guard.state():
-            if self.has_replicas:
-                raise Rollback(context.undo, True)
-            members['ownState'] = own_state
-            context.store.memory = None  # the variables may share objects with the state of keys
-        if context.store.is_logged and not self._is_ending:
-            self.runner.release_records()
-            if self.has_replicas and context.store.has_shared_changes():
-                raise Rollback(context.undo, True)
-            if own_state:  # the engine recovers by replaying the input
-                context.store.changes()
-            else:
-                data.append(self.codec.encode_logged(context.store.changes()))
-                members['state'] = len(data[-1])
-                if self.on_logged is not None:
-                    self.on_logged(data[-1])
-                if (keys := context.store.size()) != self._keys:
-                    members['keys'] = self._keys = keys
-        optional = {
-            'marks': self._marks + sum(self._answered <= index < self._answered + records for index in self._blanks),
-            'failed': self._letters.take(),
-            'late': {names[node]: number for node, number in context.late.items()},
-            'counters': dict(counters),
-            'texts': context.texts,
-            'warnings': take_warnings(),
-            'satisfied': self.runner.satisfied(),
-            'queries': {query.name: query.state.view.figures() for query in self.built.queries if query.state.has_view},
-            'samples': self._sampler and self._sampler.take(),
-            **(self._event_time() if self.built.has_hints and not self._is_ending else {}),
-        }
-        members.update((name, value) for name, value in optional.items() if value)
-        if self.watch.size > CHEAP_CHECK_REFERENCES or self.built.queries:
-            reported, self._overhead = self._overhead, self.watch.seconds + self._query_seconds()
-            members['overheadMs'] = round(1000 * (self._overhead - reported))
-        self.connection.write('results', b''.join(data), **members)
-        self._combination.answered(sum(map(len, data)))
-        self._answered += records
-        self._marks = context.texts = 0
-        context.late.clear()
-        counters.clear()
-        if not self._is_ending:
-            context.store.relieve()
-
-    def _event_time(self) -> Head:
-        members: Head = {'paused': sorted(self.runner.paused(WAITING_RECORDS)), 'newest': take_newest(self.built)}
-        if (watermark := lowest_watermark(self.built)) not in (None, self._watermark):
-            members['watermark'] = self._watermark = watermark
-        return members
+def _has_steps_only_after_queries(graph: Graph) -> bool:
+    for node in graph.nodes:
+        if node.steps() and not any(earlier.kind == 'sql' for earlier in graph.upstream(node)):
+            return False
+    return True

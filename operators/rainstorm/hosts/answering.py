@@ -1,0 +1,144 @@
+"""Writes a part's answers: its results, dead letters, changelog and figures since the last one."""
+
+from __future__ import annotations
+
+from .._report import counters
+from .._warnings import take_warnings
+from ..runtime.context import Rollback
+from ..variables.watch import CHEAP_CHECK_REFERENCES
+from .state_frames import StateFrames
+from .watermarks import lowest_watermark, take_newest
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection
+
+    from ..graph.graph import Graph
+    from ..runtime.context import Failure
+    from ..variables.watch import Watch
+    from .combining import Combination
+    from .letters import Letters
+    from .part_output import PartOutput
+    from .protocols import Connection, Head
+    from .samples import Sampler
+    from .state_guard import StateGuard
+
+# Records that may wait for another input before the inputs that run ahead are paused.
+WAITING_RECORDS = 10_000
+
+
+class Answering(StateFrames):
+    # `Worker.on_open` sets these.
+    watch: Watch
+    _combination: Combination
+    _delimiters: dict[int, str]
+    _guard: StateGuard
+    _letters: Letters
+    _unsent: PartOutput
+
+    def __init__(self, graph: Graph, connection: Connection) -> None:
+        super().__init__(graph, connection)
+        self.has_replicas = False  # other processes run this task too
+        self.on_logged: Callable[[bytes], None] | None = None  # gets each entry of the changelog
+        self._is_ending = False
+        self._answered = 0  # records of the batch that earlier answers covered; negative: those of earlier batches
+        self._marks = 0
+        self._is_opaque = False
+        self._blanks: Collection[int] = ()  # the indexes of the batch's blank rows
+        self._blanks_at_end = 0  # of the previous batch
+        self._overhead = 0.0  # the seconds that have been reported
+        self._watermark: Head | None = None
+        self._keys: int | None = None  # as last reported
+        self._sampler: Sampler | None = None
+
+    def _query_seconds(self) -> float:
+        return sum(query.state.seconds() for query in self.built.queries)
+
+    def _failed(self, failure: Failure) -> None:
+        blanks = 0 if failure.line is None else self._blanks_before(failure.line)
+        self._letters.add(failure, self._answered, blanks, self._is_opaque, self._delimiters)
+
+    def _blanks_before(self, index: int) -> int:
+        """How many blank rows directly precede an index in the batch."""
+        first = index
+        while first - 1 in self._blanks:
+            first -= 1
+        return index - first + (0 if first else self._blanks_at_end)
+
+    def _output(self) -> tuple[list[bytes], Head]:
+        return self._unsent.take(self.built)
+
+    def _send_results(self) -> None:
+        data, members = self._output()
+        self.connection.write('results', b''.join(data), records=0, **members)
+
+    def _answer(self, records: int) -> None:
+        context = self.context
+        self.runner.refresh()
+        for outlet in self.built.outlets:
+            outlet.flush()
+        data, members = self._output()
+        members.update(records=records, counts=[context.counts[node] for node in self.graph.steps])
+        context.counts = {node: [0, 0] for node in self.graph.nodes}
+        if self.built.queries and self.runner.has_parts:
+            members['postponed'] = True
+        if any(query.has_unflushed for query in self.built.queries):
+            members['unflushed'] = True
+        if own_state := self._guard.state():
+            if self.has_replicas:
+                raise Rollback(context.undo, True)
+            members['ownState'] = own_state
+            context.store.memory = None  # the variables may share objects with the state of keys
+        if context.store.is_logged and not self._is_ending:
+            self._add_changelog(data, members, bool(own_state))
+        members.update(self._reports(records))
+        if self.watch.size > CHEAP_CHECK_REFERENCES or self.built.queries:
+            reported, self._overhead = self._overhead, self.watch.seconds + self._query_seconds()
+            members['overheadMs'] = round(1000 * (self._overhead - reported))
+        self.connection.write('results', b''.join(data), **members)
+        self._combination.answered(sum(map(len, data)))
+        self._answered += records
+        self._marks = context.texts = 0
+        context.late.clear()
+        counters.clear()
+        if not self._is_ending:
+            context.store.relieve()
+
+    def _add_changelog(self, data: list[bytes], members: Head, has_own_state: bool) -> None:
+        store = self.context.store
+        self.runner.release_records()
+        if self.has_replicas and store.has_shared_changes():
+            raise Rollback(self.context.undo, True)
+        changes = store.changes()
+        if has_own_state:  # the engine recovers by replaying the input
+            return
+        entry = self.codec.encode_logged(changes)
+        data.append(entry)
+        members['state'] = len(entry)
+        if self.on_logged is not None:
+            self.on_logged(entry)
+        if (keys := store.size()) != self._keys:
+            members['keys'] = self._keys = keys
+
+    def _reports(self, records: int) -> Head:
+        """The members that an answer for so many records has only if they are not empty."""
+        context, names = self.context, self.graph.names
+        optional = {
+            'marks': self._marks + sum(self._answered <= index < self._answered + records for index in self._blanks),
+            'failed': self._letters.take(),
+            'late': {names[node]: number for node, number in context.late.items()},
+            'counters': dict(counters),
+            'texts': context.texts,
+            'warnings': take_warnings(),
+            'satisfied': self.runner.satisfied(),
+            'queries': {query.name: query.state.view.figures() for query in self.built.queries if query.state.has_view},
+            'samples': self._sampler and self._sampler.take(),
+            **(self._event_time() if self.built.has_hints and not self._is_ending else {}),
+        }
+        return {name: value for name, value in optional.items() if value}
+
+    def _event_time(self) -> Head:
+        members: Head = {'paused': sorted(self.runner.paused(WAITING_RECORDS)), 'newest': take_newest(self.built)}
+        if (watermark := lowest_watermark(self.built)) not in (None, self._watermark):
+            members['watermark'] = self._watermark = watermark
+        return members
