@@ -29,15 +29,22 @@ def loaded_columns(sql: str, tables: Mapping[str, Sequence[str]], outputs: Colle
     with closing(Database()) as database:
         query = Query(Syntax(database), sql)
     count = len(query.script.destinations)
-    nodes = [cte['value']['query_node'] for cte in ctes_of(query.node)[-count:]] if count > 1 else [query.node]
+    if count > 1:  # several outputs are the last CTEs
+        nodes = [cte['value']['query_node'] for cte in ctes_of(query.node)[-count:]]
+    else:
+        nodes = [query.node]
     loads = [node for position, node in enumerate(nodes) if position in outputs and query.is_row_by_row(node)]
     scans = [node['table_name'] for node in walk(query.node) if node.get('type') == 'BASE_TABLE']
     loaded = {}
     for number, name in enumerate(query.references):
         readers = [node for node in loads if node['from_table']['table_name'] == input_name(number)]
-        if name in tables and len(readers) == scans.count(input_name(number)):
-            copies = [_copies(node, tables[name]) for node in readers]
-            loaded[name] = [column for column in tables[name] if all(column in copied for copied in copies)]
+        has_other_readers = len(readers) != scans.count(input_name(number))
+        if name not in tables or has_other_readers:
+            continue
+        loaded[name] = list(tables[name])
+        for reader in readers:
+            copied = _copies(reader, tables[name])
+            loaded[name] = [column for column in loaded[name] if column in copied]
     return loaded
 
 
@@ -67,8 +74,9 @@ def _copies(node: Tree, columns: Collection[str]) -> dict[str, str]:
             return {}
         used.update(names)
     sources = [column for column, _ in pairs]
-    return {
-        column: result
-        for column, result in pairs
-        if sources.count(column) == 1 and used.isdisjoint((column.lower(), result.lower()))
-    }
+    copies = {}
+    for column, result in pairs:
+        is_used = column.lower() in used or result.lower() in used  # an expression can also name its alias
+        if sources.count(column) == 1 and not is_used:
+            copies[column] = result
+    return copies

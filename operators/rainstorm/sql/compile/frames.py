@@ -29,12 +29,12 @@ def looks_only_back(syntax: Syntax, call: Tree) -> bool:
     """Whether no row that sorts later can change the result of a call."""
     name, edges = call['function_name'], (call['start'], call['end'])
     if name in (*RANKS, 'lag'):
-        return not call.get('arg_orders') and all(_is_distance(syntax, one) for one in arguments(call)[1:2])
+        return not call.get('arg_orders') and all(_is_distance(syntax, offset) for offset in arguments(call)[1:2])
     if name not in _FRAMED or any('FOLLOWING' in edge for edge in edges):
         return False
     if 'ROWS' in call['start'] + call['end'] and call['exclude_clause'] in ('GROUP', 'TIES'):
         return False  # tiebreakers would change its peers, so its rows have no fixed order
-    return all(_is_distance(syntax, one) for one in (call['start_expr'], call['end_expr']) if one)
+    return all(_is_distance(syntax, offset) for offset in (call['start_expr'], call['end_expr']) if offset)
 
 
 def _is_distance(syntax: Syntax, expression: Tree) -> bool:
@@ -78,9 +78,14 @@ def needed_rows(syntax: Syntax, call: Tree) -> str | None:
 
 def _deciding_rows(syntax: Syntax, call: Tree, present: list[str]) -> str | None:
     """For a frame from the start of the partition."""
-    name, given, own = call['function_name'], arguments(call), call.get('arg_orders') or []
-    texts, orders = [syntax.text(one) for one in given], own + call['orders']
-    tests = [*present, *([syntax.text(call['filter_expr'])] if call['filter_expr'] else [])]
+    name = call['function_name']
+    given = arguments(call)
+    texts = [syntax.text(argument) for argument in given]
+    own_orders = call.get('arg_orders') or []  # as in first_value(x ORDER BY y), which overrides the window's
+    orders = own_orders + call['orders']
+    tests = list(present)
+    if call['filter_expr']:
+        tests.append(syntax.text(call['filter_expr']))
     earliest = _order(syntax, orders)
     if call['distinct']:
         return _among_first(syntax, call, earliest, 1, tests, texts)
@@ -91,8 +96,12 @@ def _deciding_rows(syntax: Syntax, call: Tree, present: list[str]) -> str | None
     if name == 'any_value':
         return _among_first(syntax, call, earliest, 1, [*tests, f'{texts[0]} IS NOT NULL'])
     if name in EXTREMES and len(given) == 2:
-        tests += [f'{one} IS NOT NULL' for one in texts[name.endswith('_null') :]]
-        return _among_first(syntax, call, [f'{texts[1]} {"DESC" if "max" in name else "ASC"}', *earliest], 1, tests)
+        value, key = texts
+        if not name.endswith('_null'):  # arg_max_null() may return a null
+            tests.append(f'{value} IS NOT NULL')
+        tests.append(f'{key} IS NOT NULL')
+        direction = 'DESC' if 'max' in name else 'ASC'
+        return _among_first(syntax, call, [f'{key} {direction}', *earliest], 1, tests)
     return ALL_ROWS
 
 
@@ -106,9 +115,10 @@ def _among_first(
     rank: str = 'row_number',
 ) -> str | None:
     """The first `count` of the rows that pass the `tests`, in each partition and for each of the `values`."""
-    passed = [f'(({one}) IS TRUE)' for one in tests]
+    passed = [f'(({test}) IS TRUE)' for test in tests]
     by = commas(map(syntax.text, call['partitions']), passed, values)
-    place = f'{rank}() OVER ({f"PARTITION BY {by} " if by else ""}ORDER BY {commas(order)})'
+    partition = f'PARTITION BY {by} ' if by else ''
+    place = f'{rank}() OVER ({partition}ORDER BY {commas(order)})'
     return ' AND '.join([*passed, f'{place} <= {count}']) if count else None
 
 
@@ -117,7 +127,7 @@ def _count(syntax: Syntax, constant: Tree) -> int:
 
 
 def _order(syntax: Syntax, orders: Sequence[Tree], is_reversed: bool = False) -> list[str]:
-    return [f'{syntax.text(one["expression"])} {direction_of(one, is_reversed)}' for one in orders]
+    return [f'{syntax.text(order["expression"])} {direction_of(order, is_reversed)}' for order in orders]
 
 
 def direction_of(order: Tree, is_reversed: bool = False) -> str:

@@ -6,7 +6,7 @@ Each function here keeps one store. It gets a query for the due rows, and return
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from ..duckdb.syntax import Tree, column, column_index, columns_in, substituted
 from ..duckdb.text import as_columns, columns, commas, hashed, with_keys_of
@@ -15,6 +15,21 @@ from .event_time import BEFORE, NOW, Floor
 from .frames import ALL_ROWS, needed_rows, reach_in_time
 from .relation import Relation, Term
 from .running import Running
+
+
+@dataclass(frozen=True)
+class _Total:
+    """One of the totals of a call, such as the count of an `avg`."""
+
+    name: str
+    # The names of its columns for the earlier rows and for the due rows.
+    old: str
+    own: str
+    # These compute `own`: for all due rows of a partition, and for those up to each row.
+    aggregate: str
+    window: str
+    # An expression of `old` and `own`.
+    combined: str
 
 
 class History:
@@ -29,10 +44,15 @@ class History:
 
     def __init__(self, builder: Builder, due: Relation, key: Sequence[int], shared: Sequence[int]) -> None:
         """`due` has the rows of this flush, and the floors of later ones. `shared` is the operator's part of `key`."""
-        self._builder, self._due, self._key, self._shared = builder, due, list(key), shared
+        self._builder = builder
+        self._due = due
+        self._key = list(key)
+        self._shared = shared
         (self._term,) = due.terms
         self.slots: dict[str, list[str]] = {}
-        self.is_bounded, self.keeps_all, self.keeps_values = True, False, False
+        self.is_bounded = True
+        self.keeps_all = False
+        self.keeps_values = False
 
     def with_earlier_rows(self, rows: str, calls: Mapping[int, Tree], place: int) -> str:
         """Adds the column N for each of `calls`. H has the rows that `frames.py` names. Only due rows have a `place`.
@@ -49,9 +69,15 @@ class History:
         For RANGE frames, H takes all rows, and one is dead once passed(ts + the longest range, before).
         """
         syntax = self._builder.syntax
-        used = [*self._key, *(n for n in columns_in(list(calls.values())) if n not in self._key and n != place)]
-        # The place tells due rows apart, and earlier rows that only it would tell apart are equal.
-        stored = substituted(list(calls.values()), lambda n: column(used.index(n) if n in used else len(used) - 1))
+        trees = list(calls.values())
+        operands = [n for n in columns_in(trees) if n not in self._key and n != place]
+        used = [*self._key, *operands]
+
+        def stored_column(index: int) -> Tree:
+            # The place is not stored. Earlier rows that only it would tell apart are equal, so any column will do.
+            return column(used.index(index) if index in used else len(used) - 1)
+
+        stored = substituted(trees, stored_column)
         store: Store | None
         if reach_in_time(stored[0]):
             store, is_needed = self._recent_rows(stored, used)
@@ -64,7 +90,12 @@ class History:
         return f'SELECT {commas("*", selected)} FROM ({rows}) QUALIFY c{place} IS NOT NULL'
 
     def _last_rows(self, calls: Sequence[Tree], used: list[int]) -> Store | None:
-        conditions = dict.fromkeys(filter(None, (needed_rows(self._builder.syntax, one) for one in calls)))
+        """A store of the rows that any of the calls needs. None if they need no earlier row."""
+        conditions = []
+        for call in calls:
+            condition = needed_rows(self._builder.syntax, call)
+            if condition and condition not in conditions:
+                conditions.append(condition)
         if not conditions:
             return None
         if ALL_ROWS in conditions:
@@ -72,26 +103,30 @@ class History:
             return self._store(self._due.pick(used), 'earlier rows', is_small=False)
 
         def needed(rows: str) -> str:
-            return f'SELECT * FROM ({rows}) QUALIFY {" OR ".join(f"({one})" for one in conditions)}'
+            is_needed = ' OR '.join(f'({condition})' for condition in conditions)
+            return f'SELECT * FROM ({rows}) QUALIFY {is_needed}'
 
         kept = self._due.pick(used)
         kept = replace(kept, terms=(Term(needed(kept.terms[0].query), self._term.causes),))
-        is_distinct = any(one['distinct'] for one in calls)
+        is_distinct = any(call['distinct'] for call in calls)
         self.keeps_values |= is_distinct
         return self._store(kept, 'earlier rows', needed, is_small=not is_distinct)
 
     def _recent_rows(self, calls: Sequence[Tree], used: list[int]) -> tuple[Store, str]:
         """The store, and a condition for its rows that are still needed."""
-        kept, limits = self._due.pick(used), list[tuple[str, Floor]]()
+        kept = self._due.pick(used)
+        limits: list[tuple[str, Floor]] = []
         for call in calls:
             time = column_index(call['orders'][0]['expression'])
             if time is None or time not in kept.floors:
                 self.keeps_all = True
                 return self._store(kept, 'recent rows', is_small=False), 'true'
-            limits.append((f'c{time}', kept.floors[time].mapped(self._frame_start(call['start_expr']))))
+            earliest_start = kept.floors[time].mapped(self._frame_start(call['start_expr']))
+            limits.append((f'c{time}', earliest_start))
 
         def passed(when: str) -> str:
-            return f'({" AND ".join(floor.exceeds(time, when) for time, floor in dict.fromkeys(limits))})'
+            conditions = [floor.exceeds(time, when) for time, floor in dict.fromkeys(limits)]
+            return f'({" AND ".join(conditions)})'
 
         kept = kept.pick(range(kept.width), f'NOT {passed(NOW)}')
         return self._store(kept, 'recent rows', dead=passed(BEFORE)), f'NOT {passed(BEFORE)}'
@@ -119,36 +154,53 @@ class History:
                       FROM (SELECT *, sum(v) OVER (PARTITION BY k ORDER BY ts) AS own FROM due)
                       LEFT JOIN latest(old(C)[due]) USING (k)
         """
-        key, names = [f'c{n}' for n in self._key], columns(len(self._key))
-        totals = [(n, name) for n, (call, _) in calls.items() for name in call.aggregates]
-        labels = [*(self._due.labels[n] for n in self._key), self._due.labels[time], *(name for _, name in totals)]
+        totals = []
+        results = []
+        for index, (call, kind) in calls.items():
+            old = {name: f'old{index}_{name}' for name in call.aggregates}
+            own = {name: f'own{index}_{name}' for name in call.aggregates}
+            combined = call.combined(old, own)
+            results.append(f'({call.result(combined)})::{kind} AS c{index}')
+            for name, aggregate in call.aggregates.items():
+                totals.append(_Total(name, old[name], own[name], aggregate, call.windows[name], combined[name]))
+        joined = self._store_totals(totals, time)
+        windows = [f'{total.window} AS {total.own}' for total in totals]
+        due = f'SELECT {commas("*", windows)} FROM ({rows})'
+        kept = f'due.* EXCLUDE ({commas(total.own for total in totals)})'
+        return f'SELECT {commas(kept, results)} FROM ({due}) AS due{joined}'
 
-        def grouped(selected: Sequence[str], joined: str = '') -> Term:
-            own = [f'{calls[n][0].aggregates[name]} AS own{n}_{name}' for n, name in totals]
-            groups = f'SELECT {commas(key, f"max(c{time}) AS until", own)} FROM ({self._term.query})'
-            groups += f' GROUP BY {commas(key) or "()"} HAVING count(*) > 0'
-            shown = commas(as_columns([*key, 'until', *selected]), '1::BIGINT AS w')
-            return Term(f'SELECT {shown} FROM ({groups}){joined}', self._term.causes)
+    def _store_totals(self, totals: Sequence[_Total], time: int) -> str:
+        """Adds the store C, with the key, the highest time and the totals. Returns the join with its old rows."""
+        key = [f'c{n}' for n in self._key]
+        stored_key = columns(len(key))
+        aggregates = [f'{total.aggregate} AS {total.own}' for total in totals]
+        groups = (
+            f'SELECT {commas(key, f"max(c{time}) AS until", aggregates)} FROM ({self._term.query}) '
+            f'GROUP BY {commas(key) or "()"} HAVING count(*) > 0'  # without a key, even no rows are a group
+        )
+
+        def new_rows(values: Sequence[str], joined: str = '') -> Term:
+            selected = commas(as_columns([*key, 'until', *values]), '1::BIGINT AS w')
+            return Term(f'SELECT {selected} FROM ({groups}){joined}', self._term.causes)
 
         def latest(stored: str) -> str:
-            by = f'PARTITION BY {commas(names)} ' if names else ''
-            return f'SELECT * FROM ({stored}) QUALIFY row_number() OVER ({by}ORDER BY c{len(names)} DESC) = 1'
+            by = f'PARTITION BY {commas(stored_key)} ' if key else ''
+            return f'SELECT * FROM ({stored}) QUALIFY row_number() OVER ({by}ORDER BY c{len(key)} DESC) = 1'
 
-        def combined(n: int) -> Mapping[str, str]:
-            call = calls[n][0]
-            return call.combined(*({name: f'{side}{n}_{name}' for name in call.aggregates} for side in ('old', 'own')))
+        # The statement that fills the store also reads it. So a simpler one gives it its types, and is then replaced.
+        labels = [self._due.labels[n] for n in (*self._key, time)]
+        labels += [total.name for total in totals]
+        own_totals = new_rows([total.own for total in totals])
+        relation = Relation((own_totals,), tuple(labels), append_only=True)
+        store = self._store(relation, 'totals', latest)
+        self._builder.statements.pop()
 
-        first = Relation((grouped([f'own{n}_{name}' for n, name in totals]),), tuple(labels), True)
-        store = self._store(first, 'totals', latest)
-        self._builder.statements.pop()  # Its statement reads the store, which did not exist yet.
-        joined = self._joined('LEFT', latest(self._near(store.old)), ['old_until', *(f'old{n}_{x}' for n, x in totals)])
+        old_names = [total.old for total in totals]
+        joined = self._joined('LEFT', latest(self._near(store.old)), ['old_until', *old_names])
         types = self._builder.stores[-1].types[len(key) + 1 :]
-        sums = [f'({combined(n)[name]})::{kind}' for (n, name), kind in zip(totals, types)]
-        self._builder.insert(store, grouped(sums, joined), first.columns, names)
-        own = [f'{calls[n][0].windows[name]} AS own{n}_{name}' for n, name in totals]
-        results = [f'({call.result(combined(n))})::{kind} AS c{n}' for n, (call, kind) in calls.items()]
-        kept = f'due.* EXCLUDE ({commas(f"own{n}_{name}" for n, name in totals)})'
-        return f'SELECT {commas(kept, results)} FROM (SELECT {commas("*", own)} FROM ({rows})) AS due{joined}'
+        sums = [f'({total.combined})::{kind}' for total, kind in zip(totals, types)]
+        self._builder.insert(store, new_rows(sums, joined), relation.columns, stored_key)
+        return joined
 
     def with_only_first_rows(self, rows: str, index: int, call: Tree) -> str:
         """Leaves the rows whose `row_number()` is 1, and adds it as the column `index`. K has the keys so far.
@@ -176,8 +228,12 @@ class History:
     ) -> Store:
         """The first columns of `rows` are the key. `is_small` says that `merge` limits the rows of each key."""
         floors = self._due.floors
-        ends = [floors[one].exceeds(f'c{n}', BEFORE) for n, one in enumerate(self._key) if one in floors]
-        ends += filter(None, [dead])
+        ends = []
+        for position, source in enumerate(self._key):
+            if source in floors:  # a partition whose key is below its floor gets no further rows
+                ends.append(floors[source].exceeds(f'c{position}', BEFORE))
+        if dead:
+            ends.append(dead)
         store = self._builder.store(
             rows, columns(len(self._key)), merge=merge, dead=f'({" OR ".join(ends)})' if ends else None
         )

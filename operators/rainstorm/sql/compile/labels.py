@@ -24,10 +24,10 @@ def _label(syntax: Syntax, relation: Relation, expression: Tree) -> str:
     if (index := column_index(expression)) is not None:
         return relation.labels[index] if index < relation.width else ''
     if name.isidentifier():
-        operands = commas(label_of(syntax, relation, one) for one in given if columns_in(one))
+        operands = commas(label_of(syntax, relation, operand) for operand in given if columns_in(operand))
         return operands if name in ('normalized_interval', 'invoke') else f'{name}({operands})'
     if name and len(given) == 2:
-        return f' {name} '.join(_operand(syntax, relation, one) for one in given)
+        return f' {name} '.join(_operand(syntax, relation, operand) for operand in given)
     return f'expression({commas(relation.labels[n] for n in columns_in(expression) if n < relation.width)})'
 
 

@@ -1,4 +1,12 @@
-"""What the compiler learns about the origin of operators and stores. It is for display, and no part of a plan."""
+"""What the compiler learns about the origin of operators and stores. It is for display, and no part of a plan.
+
+DuckDB's plan has lost the names of the query. In
+
+    CREATE VIEW totals AS SELECT city, sum(price) AS total FROM sales GROUP BY city
+
+the aggregate only knows the *labels* `city` and `sum(price)`. The notes record that it was built within `totals`, and
+which labels that view's columns have. `views.py` can then show its store under `totals`, with the column `total`.
+"""
 
 from __future__ import annotations
 
@@ -42,12 +50,15 @@ class Notes:
 
     @contextmanager
     def within(self, cte: str) -> Iterator[None]:
-        outer, self._ctes = self._ctes, (*self._ctes, cte)
+        """The operators that are added meanwhile belong to this CTE."""
+        outer = self._ctes
+        self._ctes = (*outer, cte)
         yield
         self._ctes = outer
 
     def naming(self, columns: Mapping[str, Sequence[str]]) -> Callable[[str], str]:
         """Replaces the label of a computed column with its name in the first CTE or output of `columns` that has it."""
+        # Labels are told apart by identity, because two views may give `sum(price)` different names.
         names: dict[int, str] = {}
         for key, labels in self.results.items():
             for label, name in zip(labels, columns.get(key, ())):
@@ -59,16 +70,34 @@ class Notes:
         self.owners.append(self._ctes)
 
     def add_store(self, name: str, relation: Relation, key: Sequence[str]) -> None:
-        values = list(zip(*(_values(term, relation.width) for term in relation.terms)))
-        first = {one: n for n, one in reversed(list(enumerate(values)))}
-        repeated = frozenset(range(len(values))).difference(first.values())
-        self.stores[name] = StoreNote(len(self.owners) - 1, relation.labels, key, repeated)
+        last_operator = len(self.owners) - 1
+        self.stores[name] = StoreNote(last_operator, relation.labels, key, _repeated_columns(relation))
 
 
-def _values(term: Term, width: int) -> Sequence[object]:
-    """For each column, something that is equal for two columns only if the steps give them the same value."""
-    values: list[object] = []
-    for depth, step in enumerate(term.steps):
-        known: dict[int | None, object] = dict(enumerate(values))
-        values = [known.get(plain_column(one), (depth, one)) for one in step.expressions]
-    return values if len(values) == width else range(width)
+def _repeated_columns(relation: Relation) -> frozenset[int]:
+    """The columns that equal the same earlier column in every term."""
+    identities_by_term = [_column_identities(term, relation.width) for term in relation.terms]
+    seen = set()
+    repeated = set()
+    for position, identities in enumerate(zip(*identities_by_term)):
+        if identities in seen:
+            repeated.add(position)
+        seen.add(identities)
+    return frozenset(repeated)
+
+
+def _column_identities(term: Term, width: int) -> Sequence[object]:
+    """Identifies each column by the step and the expression that computed it. A copy has the identity of its source."""
+    identities: list[object] = []
+    for step_number, step in enumerate(term.steps):
+        inputs = identities
+        identities = []
+        for expression in step.expressions:
+            source = plain_column(expression)
+            if source is not None and source < len(inputs):
+                identities.append(inputs[source])
+            else:
+                identities.append((step_number, expression))
+    if len(identities) != width:
+        return range(width)  # the steps do not describe these columns, so all count as different
+    return identities

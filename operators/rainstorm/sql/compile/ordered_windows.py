@@ -24,15 +24,15 @@ from .frames import looks_only_back, reach_in_time
 from .histories import History
 from .partitioning import KeyedOperator
 from .relation import Relation, Term, plain_column, smallest_keys
-from .rules import winning_rows
 from .running import Running, running
 from .ties import shows_ties, with_tiebreakers
+from .window_functions import shared_partitions, winning_rows
 
 
 def ordered_window(
     builder: Builder, relation: Relation, calls: list[Tree], ties: list[int], condition: Tree | None
 ) -> Relation | None:
-    """As `rules.window`, for calls without their tiebreakers `ties`. Returns None if a result could change.
+    """As `window_functions.window`, for calls without their tiebreakers `ties`. Returns None if a result could change.
 
         new(out) = the due rows of window(what is kept of earlier rows + due)
 
@@ -47,12 +47,15 @@ def ordered_window(
     syntax = builder.syntax
     if not (builder.allows_final_rows and relation.append_only) or relation.is_static:
         return None
-    is_first = calls[0]['function_name'] == 'row_number' and winning_rows(builder, calls, condition, relation.width)[1]
-    is_first = is_first and bool(calls[0]['partitions'])
+    is_first = _keeps_only_first_rows(builder, calls, condition, relation.width)
     time = _event_time(syntax, relation, calls)
-    is_by_arrival = is_first and bool(ties) and not _sort_keys(syntax, calls[0])
-    if time is None and not (is_by_arrival and all(_is_prompt(builder, term.causes) for term in relation.terms)):
-        return None
+    if time is None:
+        is_by_arrival = is_first and bool(ties) and not _sort_keys(syntax, calls[0])
+        if not is_by_arrival:
+            return None
+        # A row that was held back could have arrived before one that has been emitted.
+        if not all(_is_prompt(builder, term.causes) for term in relation.terms):
+            return None
     builder.has_final_rows = True
     return _Window(builder, relation, calls, ties, time, is_first).output()
 
@@ -61,25 +64,40 @@ def first_of_each_key(
     builder: Builder, relation: Relation, key: Sequence[int], order: Sequence[str], ties: list[int]
 ) -> Relation | None:
     """DISTINCT ON as `row_number() = 1`. Returns None if a later row could come first in `order`."""
-    window = f'PARTITION BY {commas(f"c{n}" for n in key)}{" ORDER BY " * bool(order)}{commas(order)}'
+    window = 'PARTITION BY ' + commas(f'c{n}' for n in key)
+    if order:
+        window += f' ORDER BY {commas(order)}'
     node = builder.syntax.parse(f'SELECT row_number() OVER ({window}) WHERE c{relation.width} = 1')
     ties = list(dict.fromkeys([*ties, *range(relation.width)]))
     output = ordered_window(builder, relation, node['select_list'], ties, node['where_clause'])
     return output and output.pick(range(relation.width))
 
 
+def _keeps_only_first_rows(builder: Builder, calls: list[Tree], condition: Tree | None, width: int) -> bool:
+    """Whether this is deduplication: `row_number() OVER (PARTITION BY ...) = 1`."""
+    if calls[0]['function_name'] != 'row_number':
+        return False
+    _, is_first = winning_rows(builder, calls, condition, width)
+    return is_first and bool(calls[0]['partitions'])
+
+
 def _is_prompt(builder: Builder, causes: Collection[str]) -> bool:
     """Whether rows with these causes come in the flush after the arrival of their input, as after a lookup."""
-    transient = {one.name for one in builder.stores if one.dead == 'true'}
-    earlier = {cause for one in builder.statements if one.store in causes for cause in one.causes}
-    return transient.issuperset(causes) and (not earlier or _is_prompt(builder, earlier))
+    emptied_by_each_flush = {store.name for store in builder.stores if store.dead == 'true'}
+    if not emptied_by_each_flush.issuperset(causes):
+        return False
+    upstream_causes: set[str] = set()
+    for statement in builder.statements:
+        if statement.store in causes:
+            upstream_causes.update(statement.causes)
+    return not upstream_causes or _is_prompt(builder, upstream_causes)
 
 
 def _sort_keys(syntax: Syntax, call: Tree) -> list[Tree]:
     """Its ORDER BY, without what is equal in all rows of a partition."""
     fixed = set(map(syntax.text, call['partitions']))
-    orders = (one for one in call['orders'] if columns_in(one['expression']))
-    return [one for one in orders if syntax.text(one['expression']) not in fixed]
+    orders = (order for order in call['orders'] if columns_in(order['expression']))
+    return [order for order in orders if syntax.text(order['expression']) not in fixed]
 
 
 def _event_time(syntax: Syntax, relation: Relation, calls: list[Tree]) -> Tree | None:
@@ -91,7 +109,8 @@ def _event_time(syntax: Syntax, relation: Relation, calls: list[Tree]) -> Tree |
             return None
         leading[syntax.text(keys[0]['expression'])] = keys[0]['expression']
     times = list(leading.values())
-    computed = [one for one in times if column_index(one) is None]
+    # The calls may sort by a column and by one rising function of it, which then decides when a row is due.
+    computed = [expression for expression in times if column_index(expression) is None]
     if len(columns_in(times)) != 1 or len(computed) > 1:
         return None
     time: Tree = (computed or times)[0]
@@ -110,56 +129,83 @@ class _Window:
         time: Tree | None,
         is_first: bool,
     ) -> None:
-        self._builder, self._relation, self._is_first = builder, relation, is_first
-        text = builder.syntax.text
-        needed = [*(one for call in calls for one in call['partitions']), *filter(None, [time])]
-        expressions = {text(one): one for one in [*map(column, range(relation.width)), *needed]}
+        self._builder = builder
+        self._relation = relation
+        self._is_first = is_first
+
+        needed = [column(n) for n in range(relation.width)]
+        for call in calls:
+            needed += call['partitions']
+        if time is not None:
+            needed.append(time)
+        expressions = {builder.syntax.text(expression): expression for expression in needed}
         self._stored = builder.project(relation, list(expressions.values()))
-        indexes = {one: n for n, one in enumerate(expressions)}
+        self._indexes = {text: index for index, text in enumerate(expressions)}
 
-        def as_column(expression: Tree) -> Tree:
-            return column(indexes[text(expression)]) if text(expression) in indexes else expression
-
-        self._time = None if time is None else indexes[text(time)]
+        self._time = None if time is None else self._index_of(time)
         self._place = self._stored.width + len(calls)
-        self._labels = [builder.label(relation, one) for one in calls]
+        self._labels = [builder.label(relation, call) for call in calls]
         self._ties = [*ties, self._place] if any(map(shows_ties, calls)) else []
-        self._calls: dict[int, Tree] = {}
-        for n, call in enumerate(calls, self._stored.width):
-            orders = [{**one, 'expression': as_column(one['expression'])} for one in call['orders']]
-            call = {**call, 'partitions': [*map(as_column, call['partitions'])], 'orders': orders}
-            self._calls[n] = with_tiebreakers(call, self._ties)
-        partitions = [[indexes[text(one)] for one in call['partitions']] for call in calls]
-        self._key = [n for n in dict.fromkeys(partitions[0]) if all(n in one for one in partitions)]
+        self._calls: dict[int, Tree] = {}  # by the column that has its result
+        for index, call in enumerate(calls, self._stored.width):
+            self._calls[index] = with_tiebreakers(self._over_stored_columns(call), self._ties)
+        shared = shared_partitions(builder.syntax, calls)
+        self._key = list(dict.fromkeys(map(self._index_of, shared)))
+
         # A row is due once one of these columns is below its floor.
         limiting = [] if self._time is None else [self._time, *self._key]
         self._limits = {n: self._stored.floors[n] for n in limiting if n in self._stored.floors}
         self._floors = self._stored.floors if time is None else {**self._floors_with(time), **self._limits}
 
+    def _index_of(self, expression: Tree) -> int:
+        return self._indexes[self._builder.syntax.text(expression)]
+
+    def _over_stored_columns(self, call: Tree) -> Tree:
+        """The call, reading its keys and its time from their columns instead of computing them."""
+
+        def as_column(expression: Tree) -> Tree:
+            index = self._indexes.get(self._builder.syntax.text(expression))
+            return expression if index is None else column(index)
+
+        partitions = [as_column(partition) for partition in call['partitions']]
+        orders = [{**order, 'expression': as_column(order['expression'])} for order in call['orders']]
+        return {**call, 'partitions': partitions, 'orders': orders}
+
     def _floors_with(self, time: Tree) -> dict[int, Floor]:
         """The floors that hold for the waiting rows because their time is not below its own."""
         assert self._time is not None
         stored = self._stored
-        floors = {n: one for n, one in stored.floors.items() if _is_function_of(stored, n, self._time)}
+        floors = {n: floor for n, floor in stored.floors.items() if _is_function_of(stored, n, self._time)}
         if bound := column_floor(self._builder.syntax, time, stored.floors[self._time]):
-            floors.setdefault(bound[0], bound[1].lowered_to(stored.floors[bound[0]]))
+            source, source_floor = bound  # the column from which the time is computed
+            floors.setdefault(source, source_floor.lowered_to(stored.floors[source]))
         return floors
 
     def output(self) -> Relation:
-        builder, stored, key = self._builder, self._stored, [f'c{n}' for n in self._key]
-        name, shown = 'deduplication' if self._is_first else 'window', [stored.labels[n] for n in self._key]
+        builder = self._builder
+        stored = self._stored
+        key = [f'c{n}' for n in self._key]
+        name = 'deduplication' if self._is_first else 'window'
+        shown = [stored.labels[n] for n in self._key]
+
+        # An operator is described before its stores, but its rule and state are known only after them.
         builder.describe(name, '', shown, '')
         builder.needs_order |= self._time is None or any(map(_follows_input_order, self._calls.values()))
         waiting, due = self._due(key)
         rows, histories = self._with_calls(due)
-        state = 'bounded' if all(one.is_bounded for one in histories) else 'unbounded'
+        state = 'bounded' if all(history.is_bounded for history in histories) else 'unbounded'
         rule = builder.with_growth(self._rule(histories), _growth(histories))
         builder.operators[-1] = replace(builder.operators[-1], rule=rule, state=state)
-        order = commas(f'c{n}' for n in [*([] if self._time is None else [self._time]), *self._ties])
+
+        sorted_by = self._ties if self._time is None else [self._time, *self._ties]
+        order = commas(f'c{n}' for n in sorted_by)
         query = f'SELECT {commas(columns(self._place), "1::BIGINT AS w")} FROM ({rows}) ORDER BY {order}'
         term = Term(query, due.terms[0].causes, is_costly=True)
         output = Relation((term,), (*stored.labels, *self._labels), True, floors=self._floors)
-        slots = {waiting: key, **{store: own for one in histories for store, own in one.slots.items()}}
+
+        slots = {waiting: key}
+        for history in histories:
+            slots.update(history.slots)
         operator = KeyedOperator(name, shown, [(stored, key)], slots)
         output = builder.partitioner.add(operator, output, [frozenset({n}) for n in self._key])
         output = replace(output, keys=self._keys(), not_null=stored.not_null)
@@ -170,15 +216,20 @@ class _Window:
             return 'emits the first row of each key, and keeps the keys'
         if self._is_first:
             return 'emits the first row of each key when the watermark has passed it, and keeps the keys'
-        needed = 'each distinct value' if any(one.keeps_values for one in histories) else 'what later rows need'
-        kept = 'all rows' if any(one.keeps_all for one in histories) else needed
+        if any(history.keeps_all for history in histories):
+            kept = 'all rows'
+        elif any(history.keeps_values for history in histories):
+            kept = 'each distinct value'
+        else:
+            kept = 'what later rows need'
         return f'emits each row once, when the watermark has passed it, and keeps {kept}'
 
     def _due(self, key: list[str]) -> tuple[str, Relation]:
         """The name of the store W, and the due rows."""
 
         def passed(when: str) -> str:
-            return f'({" OR ".join(floor.exceeds(f"c{n}", when) for n, floor in self._limits.items())})'
+            conditions = [floor.exceeds(f'c{n}', when) for n, floor in self._limits.items()]
+            return f'({" OR ".join(conditions)})'
 
         store = self._builder.store(self._stored, key, dead=passed(BEFORE) if self._limits else 'true', is_hashed=False)
         self._builder.notes.stores[store.name].title = 'waiting rows'
@@ -188,23 +239,39 @@ class _Window:
         return store.name, Relation((term,), self._stored.labels, True, floors=self._floors)
 
     def _with_calls(self, due: Relation) -> tuple[str, list[History]]:
+        """A query for the due rows with the results of all calls, and a history for each PARTITION BY."""
+        calls_by_key: dict[tuple[int, ...], dict[int, Tree]] = {}
+        for index, call in self._calls.items():
+            key = tuple(columns_in(call['partitions']))
+            calls_by_key.setdefault(key, {})[index] = call
         rows = f'SELECT {commas(due.columns)}, row_number() OVER () AS c{self._place} FROM ({due.terms[0].query})'
-        groups: dict[tuple[int, ...], dict[int, Tree]] = {}
-        for n, call in self._calls.items():
-            groups.setdefault(tuple(columns_in(call['partitions'])), {})[n] = call
-        histories = [History(self._builder, due, key, self._key) for key in groups]
-        for history, calls in zip(histories, groups.values()):
-            if self._is_first:
-                rows = history.with_only_first_rows(rows, *next(iter(calls.items())))
-                continue
-            totals = self._totals(calls, rows)
-            ranges = {n: call for n, call in calls.items() if reach_in_time(call)}
-            others = {n: call for n, call in calls.items() if n not in totals and n not in ranges}
-            for some in filter(None, (ranges, others)):
-                rows = history.with_earlier_rows(rows, some, self._place)
-            if totals and self._time is not None:
-                rows = history.with_totals(rows, totals, self._time)
+        histories = []
+        for key, calls in calls_by_key.items():
+            history = History(self._builder, due, key, self._key)
+            rows = self._with_history(rows, history, calls)
+            histories.append(history)
         return rows, histories
+
+    def _with_history(self, rows: str, history: History, calls: Mapping[int, Tree]) -> str:
+        if self._is_first:
+            index, call = next(iter(calls.items()))
+            return history.with_only_first_rows(rows, index, call)
+        totals = self._totals(calls, rows)
+        # These need separate stores, because the watermark frees the rows of a RANGE, and later rows free the others.
+        ranges = {}
+        others = {}
+        for index, call in calls.items():
+            if reach_in_time(call):
+                ranges[index] = call
+            elif index not in totals:
+                others[index] = call
+        if ranges:
+            rows = history.with_earlier_rows(rows, ranges, self._place)
+        if others:
+            rows = history.with_earlier_rows(rows, others, self._place)
+        if totals and self._time is not None:
+            rows = history.with_totals(rows, totals, self._time)
+        return rows
 
     def _totals(self, calls: Mapping[int, Tree], rows: str) -> dict[int, tuple[Running, str]]:
         """The calls that have totals, with their types."""
@@ -220,7 +287,10 @@ class _Window:
         keys = list(self._stored.keys)
         for n, call in self._calls.items():
             if call['function_name'] == 'row_number':
-                keys.append(frozenset([*columns_in(call['partitions']), *([] if self._is_first else [n])]))
+                key = columns_in(call['partitions'])
+                if not self._is_first:  # otherwise the number is always 1
+                    key.append(n)
+                keys.append(frozenset(key))
         return smallest_keys(keys)
 
 
@@ -231,12 +301,18 @@ def _follows_input_order(call: Tree) -> bool:
 
 def _is_function_of(relation: Relation, index: int, time: int) -> bool:
     """Whether the last steps of all terms have computed a column from nothing but what they have copied to `time`."""
-    needed, source = {index}, time
-    for steps in zip(*(reversed(term.steps) for term in relation.terms)):
-        copied = plain_column(steps[0].expressions[source])
-        if needed == {source} or len(set(steps)) > 1 or steps[0].joined or copied is None:
+    # Both columns are traced back through the steps, for as long as `time` is a mere copy.
+    needed = {index}
+    source = time
+    backwards = [reversed(term.steps) for term in relation.terms]
+    for steps in zip(*backwards):
+        step = steps[0]
+        copied = plain_column(step.expressions[source])
+        terms_differ = len(set(steps)) > 1
+        if needed == {source} or terms_differ or step.joined or copied is None:
             break
-        needed = {int(n) for one in needed for n in re.findall(r'\bc(\d+)\b', steps[0].expressions[one])}
+        expressions = commas(step.expressions[position] for position in needed)
+        needed = {int(number) for number in re.findall(r'\bc(\d+)\b', expressions)}
         source = copied
     return needed == {source}
 

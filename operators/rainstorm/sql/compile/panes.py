@@ -38,30 +38,50 @@ class Panes:
 
 def panes_of(syntax: Syntax, term: Term, groups: int) -> Panes | None:
     """For a term whose first columns are groups. None unless it repeats its rows, and only groups tell them apart."""
+    # The join with constants must be the last step that joins or filters.
     start = max((n for n, step in enumerate(term.steps) if step.joined or step.condition), default=None)
-    if start is None or (first_constant := term.steps[start].first_constant) is None:
+    if start is None:
         return None
-    steps, wrapped = term.steps[start:], _INPUT
-    for step in steps:
-        wrapped = step.applied_to(wrapped)
-    before, after = wrapped.split(_INPUT)
-    if not (term.query.startswith(before) and term.query.endswith(after)):
+    steps = term.steps[start:]
+    join = steps[0]
+    first_constant = join.first_constant
+    if first_constant is None:
         return None
-    if syntax.evaluate(f'SELECT count(*) FROM (FROM (SELECT 1){steps[0].joined} LIMIT 2)') != '2':
+    unjoined = _without_steps(term.query, steps)
+    if unjoined is None:
+        return None
+    repeats_rows = syntax.evaluate(f'SELECT count(*) FROM (FROM (SELECT 1){join.joined} LIMIT 2)') == '2'
+    if not repeats_rows:
         return None
     outputs = _composed(syntax, steps)
-    if outputs is None or any(n >= first_constant for n in columns_in(outputs[groups:])):
+    if outputs is None:
         return None
-    panes, finished = [], []
-    for n, group in enumerate(outputs[:groups]):
+    operands = outputs[groups:]
+    if any(n >= first_constant for n in columns_in(operands)):
+        return None  # the partial results of a pane would differ between its windows
+
+    panes = []
+    finished = []
+    for number, group in enumerate(outputs[:groups]):
         parts = _row_parts(group, first_constant)
         if parts is None or len(parts) > 1:
             return None
-        panes.append(parts[0] if parts else None)
-        finished.append(syntax.text(_with_pane(group, panes[-1], n)))
-    selected = ('0' if one is None else syntax.text(one) for one in [*panes, *outputs[groups:]])
-    rows = Step(tuple(selected)).applied_to(term.query[len(before) : -len(after)])
-    return Panes(rows, steps[0].joined, finished)
+        pane = parts[0] if parts else None  # a group may consist of constants alone
+        panes.append('0' if pane is None else syntax.text(pane))
+        finished.append(syntax.text(_with_pane(group, pane, number)))
+    selection = Step((*panes, *map(syntax.text, operands)))
+    return Panes(selection.applied_to(unjoined), join.joined, finished)
+
+
+def _without_steps(query: str, steps: tuple[Step, ...]) -> str | None:
+    """The query to which these steps were applied. None if anything else has been wrapped around them."""
+    wrapped = _INPUT
+    for step in steps:
+        wrapped = step.applied_to(wrapped)
+    before, after = wrapped.split(_INPUT)
+    if query.startswith(before) and query.endswith(after):
+        return query[len(before) : -len(after)]
+    return None
 
 
 def _composed(syntax: Syntax, steps: tuple[Step, ...]) -> list[Tree] | None:
@@ -69,7 +89,7 @@ def _composed(syntax: Syntax, steps: tuple[Step, ...]) -> list[Tree] | None:
     outputs = [column(n) for n in range(len(steps[0].expressions))]
     for step in steps[1:]:
         trees = syntax.parse(f'SELECT {commas(step.expressions)}')['select_list'] if step.expressions else []
-        if any(is_unnest(one) or one.get('class') == 'LAMBDA' for one in walk(trees)):
+        if any(is_unnest(node) or node.get('class') == 'LAMBDA' for node in walk(trees)):
             return None
         outputs = substituted(trees, outputs.__getitem__)
     return outputs
@@ -86,11 +106,16 @@ def _row_parts(expression: Tree, first_constant: int) -> list[Tree] | None:
         return _row_parts(expression['child'], first_constant)
     if function_name(expression) not in ('+', '-', '*', 'time_bucket'):  # others may skip an operand that would fail
         return None
-    found = [_row_parts(one, first_constant) for one in arguments(expression)]
-    return None if None in found else [part for parts in found for part in parts or ()]
+    parts = []
+    for operand in arguments(expression):
+        operand_parts = _row_parts(operand, first_constant)
+        if operand_parts is None:
+            return None
+        parts += operand_parts
+    return parts
 
 
 def _with_pane(group: Tree, part: Tree | None, number: int) -> Tree:
     pane = {**column(0), 'column_names': [f'pane{number}']}
-    found: Tree = replaced(group, lambda one: pane if one is part else None)
+    found: Tree = replaced(group, lambda node: pane if node is part else None)
     return found

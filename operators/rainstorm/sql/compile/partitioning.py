@@ -18,12 +18,12 @@ A store that no keyed operator claims makes the query run in one task.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ..duckdb.text import commas
 from ..plan import RESULT, START, Partitioning, StoreLayout
-from .relation import EVENT_TIME, Origin, Relation, plain_column
+from .relation import EVENT_TIME, Origin, Relation, Term, plain_column
 
 SLOTS = 1024
 
@@ -35,8 +35,13 @@ def slot_of(key: Sequence[str]) -> str:
 
 def with_event_time(result: Relation) -> tuple[Relation, int | None]:
     """The results, and a column that rises with event time. If the query selects none, a hidden one is added."""
-    if result.floors or not result.append_only or len(result.terms) > 1 or not (term := result.terms[0]).timed:
-        return result, min(result.floors, default=None)
+    if result.floors:
+        return result, min(result.floors)
+    if not result.append_only or len(result.terms) > 1:
+        return result, None
+    term = result.terms[0]
+    if not term.timed:
+        return result, None
     query = f'SELECT {commas(result.columns, f"{EVENT_TIME} AS c{result.width}", "w")} FROM ({term.timed})'
     return replace(result, terms=(replace(term, query=query),), labels=(*result.labels, '')), result.width
 
@@ -49,6 +54,12 @@ class KeyedOperator:
     labels: Sequence[str]
     inputs: Sequence[tuple[Relation, Sequence[str]]]
     stores: Mapping[str, Sequence[str]]
+
+    def input_terms(self) -> Iterator[tuple[Term, Sequence[str]]]:
+        """The terms of all inputs, each with the expressions of its key."""
+        for relation, key in self.inputs:
+            for term in relation.terms:
+                yield term, key
 
 
 @dataclass(frozen=True)
@@ -70,31 +81,42 @@ class Partitioner:
             return output
         origins = (Origin(len(self._operators), tuple(key)),)
         self._operators.append(operator)
-        timed = f'SELECT *, c{min(output.floors)} AS {EVENT_TIME} FROM ({{}})' if output.floors else ''
-        terms = tuple(replace(term, origins=origins, timed=timed.format(term.query)) for term in output.terms)
-        return replace(output, terms=terms)
+        terms = []
+        for term in output.terms:
+            timed = f'SELECT *, c{min(output.floors)} AS {EVENT_TIME} FROM ({term.query})' if output.floors else ''
+            terms.append(replace(term, origins=origins, timed=timed))
+        return replace(output, terms=tuple(terms))
 
     def decide(self, result: Relation, stores: Sequence[StoreLayout], local: Sequence[str]) -> Partitioning | str:
         """The partitioning, or why there is none. `local` names the stores that hold no rows between two flushes."""
         if obstacle := self._obstacle(result):
             return obstacle
-        edges, shared = self._edges(), dict[int, list[int]]()
-        for first, operator in enumerate(self._operators):
-            if first not in shared:
-                choices = [_spread({first: position}, edges) for position in range(len(operator.labels))]
-                if not any(choices):
-                    return 'its operators have no key in common'
-                for number, position in (item for choice in choices for item in choice.items()):
-                    shared.setdefault(number, []).append(position)
-        slots = {
-            store: slot_of([key[position] for position in shared[number]])
-            for number, operator in enumerate(self._operators)
-            for store, key in operator.stores.items()
-        }
-        if any(one.name not in (*slots, *local, RESULT) for one in stores):
+        common = self._common_parts()
+        if common is None:
+            return 'its operators have no key in common'
+        slots = {}
+        for number, operator in enumerate(self._operators):
+            for name, key in operator.stores.items():
+                slots[name] = slot_of([key[position] for position in common[number]])
+        names = [store.name for store in stores]
+        if not set(names) <= {*slots, *local, RESULT}:
             return 'a part of its state has no key'
-        key = [self._operators[0].labels[position] for position in shared[0]]
-        return Partitioning(key, slots, [one.name for one in stores])
+        labels = [self._operators[0].labels[position] for position in common[0]]
+        return Partitioning(labels, slots, names)
+
+    def _common_parts(self) -> dict[int, list[int]] | None:
+        """For each operator, the positions in its key that it shares with all operators that are connected to it."""
+        edges = self._edges()
+        common: dict[int, list[int]] = {}
+        for first, operator in enumerate(self._operators):
+            if first in common:  # it is connected to an earlier one
+                continue
+            for candidate in range(len(operator.labels)):
+                for number, position in _spread({first: candidate}, edges).items():
+                    common.setdefault(number, []).append(position)
+            if first not in common:
+                return None
+        return common
 
     def _obstacle(self, result: Relation) -> str | None:
         if not self._operators:
@@ -102,7 +124,9 @@ class Partitioner:
         for operator in self._operators:
             if not operator.labels:
                 return f'its {operator.name} has no key'
-            for term in (term for relation, _ in operator.inputs for term in relation.terms if not term.origins):
+            for term, _ in operator.input_terms():
+                if term.origins:  # its rows are already in the task of their key
+                    continue
                 if term.table is None:
                     return f'its {operator.name} reads rows that come from no table'
                 if START in term.causes:
@@ -110,28 +134,35 @@ class Partitioner:
         return None if all(term.origins for term in result.terms) else 'some of its results have no key'
 
     def _edges(self) -> list[_Edge]:
-        return [
-            _Edge(origin.operator, number, _equal_parts(origin, key))
-            for number, operator in enumerate(self._operators)
-            for relation, key in operator.inputs
-            for term in relation.terms
-            for origin in term.origins
-        ]
+        edges = []
+        for consumer, operator in enumerate(self._operators):
+            for term, key in operator.input_terms():
+                for origin in term.origins:
+                    edges.append(_Edge(origin.operator, consumer, _equal_parts(origin, key)))
+        return edges
 
 
 def _equal_parts(origin: Origin, key: Sequence[str]) -> frozenset[tuple[int, int]]:
-    columns = [plain_column(one) for one in key]
-    return frozenset((i, j) for i, equal in enumerate(origin.key) for j, one in enumerate(columns) if one in equal)
+    pairs = set()
+    for consumed, expression in enumerate(key):
+        column = plain_column(expression)
+        for produced, equal_columns in enumerate(origin.key):
+            if column in equal_columns:
+                pairs.add((produced, consumed))
+    return frozenset(pairs)
 
 
 def _spread(chosen: dict[int, int], edges: Sequence[_Edge]) -> dict[int, int]:
     """A position in the key of each connected operator, such that all have the same value. Empty if there is none."""
     for edge in edges:
-        ours, theirs = chosen.get(edge.producer), chosen.get(edge.consumer)
-        if (ours, theirs) == (None, None) or (ours, theirs) in edge.pairs:
+        of_producer = chosen.get(edge.producer)
+        of_consumer = chosen.get(edge.consumer)
+        is_reached = of_producer is not None or of_consumer is not None
+        if not is_reached or (of_producer, of_consumer) in edge.pairs:
             continue
-        fitting = sorted((i, j) for i, j in edge.pairs if ours in (None, i) and theirs in (None, j))
-        if not fitting:
-            return {}
-        return _spread({**chosen, edge.producer: fitting[0][0], edge.consumer: fitting[0][1]}, edges)
+        for produced, consumed in sorted(edge.pairs):
+            if of_producer in (None, produced) and of_consumer in (None, consumed):
+                # Start again, because this choice may reach an edge that has been skipped.
+                return _spread({**chosen, edge.producer: produced, edge.consumer: consumed}, edges)
+        return {}
     return chosen

@@ -60,11 +60,19 @@ def pick_of(syntax: Syntax, call: Tree) -> Pick | None:
     if name not in BY_POSITION or call['distinct'] or call['export_state'] or not call['order_bys']['orders']:
         return None
     value = syntax.text(arguments(call)[0])
-    tests = [syntax.text(one) for one in filter(None, [call['filter']])]
-    tests += [f'{value} IS NOT NULL'] * (name == 'any_value')
-    keys = [key for one in call['order_bys']['orders'] for key in _sort_keys(syntax, one, name == 'last')]
+    tests = []
+    if call['filter']:
+        tests.append(syntax.text(call['filter']))
+    if name == 'any_value':  # unlike first(), it skips nulls
+        tests.append(f'{value} IS NOT NULL')
     test = f'CASE WHEN {" AND ".join(tests)} THEN 1 END' if tests else '1'
-    return Pick((test, value, *(key for key, _ in keys)), tuple(direction for _, direction in keys))
+    keys = []
+    directions = []
+    for order in call['order_bys']['orders']:
+        for key, direction in _sort_keys(syntax, order, is_reversed=name == 'last'):
+            keys.append(key)
+            directions.append(direction)
+    return Pick((test, value, *keys), tuple(directions))
 
 
 def _sort_keys(syntax: Syntax, order: Tree, is_reversed: bool) -> list[tuple[str, str]]:
@@ -72,8 +80,11 @@ def _sort_keys(syntax: Syntax, order: Tree, is_reversed: bool) -> list[tuple[str
     expression, direction = order['expression'], direction_of(order, is_reversed)
     if function_name(expression) != 'create_sort_key':
         return [(syntax.text(expression), direction)]
-    texts, keys = [syntax.text(one) for one in arguments(expression)], []
+    texts = [syntax.text(argument) for argument in arguments(expression)]
+    keys = []
     for key, constant in zip(texts[::2], texts[1::2]):
         words = str(syntax.evaluate(constant)).upper().split()
-        keys.append((key, ' '.join(words if direction.startswith('ASC') else (_OPPOSITES.get(x, x) for x in words))))
+        if direction.startswith('DESC'):  # reversing the whole key reverses each of its parts
+            words = [_OPPOSITES.get(word, word) for word in words]
+        keys.append((key, ' '.join(words)))
     return keys

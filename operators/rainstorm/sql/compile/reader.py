@@ -21,7 +21,7 @@ from ..duckdb.syntax import (
 from ..duckdb.text import as_columns, columns, commas, identifier
 from ..plan import LEVEL_COST, Input
 from ..script.lookups import is_lookup
-from . import rules
+from . import rules, window_functions
 from .aggregates import aggregate
 from .builder import Builder
 from .clock import filtered, with_outcomes
@@ -325,11 +325,11 @@ class PlanReader:
         lifted = replaced(without_marker_casts(outputs), lambda one: lift_call(one) if _is_window(one) else None)
         if any(map(gap_of, calls)):
             return sessions(self._builder, relation, calls, is_aggregated), lifted
-        condition = rules.window_condition(self._builder, relation, wanted, lifted, calls)
+        condition = window_functions.window_condition(self._builder, relation, wanted, lifted, calls)
         if final := ordered_window(self._builder, relation, calls, ties, condition):
             return final, lifted
         calls = [with_tiebreakers(one, ties) for one in calls]
-        return rules.window(self._builder, relation, calls, condition), lifted
+        return window_functions.window(self._builder, relation, calls, condition), lifted
 
     def _lifting(self, calls: list[Tree], start: int) -> Callable[[Tree], Tree]:
         """A function that adds a call to `calls`, unless it is there, and returns its column."""

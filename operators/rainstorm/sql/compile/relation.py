@@ -31,8 +31,30 @@ class Step:
 
     @property
     def can_fail(self) -> bool:
-        computed = [one for one in self.expressions if plain_column(one) is None and one != '1']  # 1 is for count(*)
-        return bool(self.condition or self.joined or computed)
+        if self.condition or self.joined:
+            return True
+        # The constant 1 is the operand of count(*).
+        return any(plain_column(expression) is None and expression != '1' for expression in self.expressions)
+
+    def copies(self) -> dict[int, int]:
+        """For each output column that is an unchanged input column, the position of that input."""
+        copies = {}
+        for new, expression in enumerate(self.expressions):
+            old = plain_column(expression)
+            if old is not None:
+                copies[new] = old
+        return copies
+
+    def moved(self, column_sets: Iterable[frozenset[int]]) -> list[frozenset[int]]:
+        """Where these sets of input columns are in the output. A set that loses a column is left out."""
+        first_copy: dict[int, int] = {}
+        for new, old in self.copies().items():
+            first_copy.setdefault(old, new)
+        moved = []
+        for column_set in column_sets:
+            if column_set.issubset(first_copy):
+                moved.append(frozenset(first_copy[old] for old in column_set))
+        return moved
 
 
 @dataclass(frozen=True)
@@ -43,8 +65,11 @@ class Origin:
     key: tuple[frozenset[int], ...]
 
     def then(self, step: Step) -> Origin:
-        sources = list(enumerate(map(plain_column, step.expressions)))
-        return replace(self, key=tuple(frozenset(new for new, old in sources if old in equal) for equal in self.key))
+        copies = step.copies()
+        key = []
+        for equal_columns in self.key:
+            key.append(frozenset(new for new, old in copies.items() if old in equal_columns))
+        return replace(self, key=tuple(key))
 
 
 @dataclass(frozen=True)
@@ -73,12 +98,14 @@ class Term:
     sessions: Sessions | None = None
 
     def then(self, step: Step) -> Term:
-        origins = tuple(one.then(step) for one in self.origins)
-        timed = self.timed and step.applied_to(self.timed, f'{EVENT_TIME}, w')
-        moved = {plain_column(one): new for new, one in reversed(list(enumerate(step.expressions)))}
-        complete = tuple(frozenset(moved[n] for n in one) for one in self.complete if one.issubset(moved))
-        query, steps = step.applied_to(self.query), (*self.steps, step)
-        return replace(self, query=query, steps=steps, origins=origins, timed=timed, complete=complete)
+        return replace(
+            self,
+            query=step.applied_to(self.query),
+            steps=(*self.steps, step),
+            origins=tuple(origin.then(step) for origin in self.origins),
+            timed=self.timed and step.applied_to(self.timed, f'{EVENT_TIME}, w'),
+            complete=tuple(step.moved(self.complete)),
+        )
 
 
 @dataclass(frozen=True)
@@ -103,21 +130,33 @@ class JoinedKey:
         return frozenset(part[0] for part in self.parts) if is_computed else None
 
     def then(self, step: Step) -> JoinedKey | None:
-        texts = step.expressions
-        if self.are_integers:
-            texts = tuple(re.sub(r'CAST\((c\d+) AS "?(?:BIG|HUGE)INT"?\)', r'\1', one) for one in texts)
-        for part, kind in zip(self.parts, self.compared_as):
-            for n in part if kind else ():
-                texts = tuple(one.replace(f'CAST(c{n} AS {kind})', f'c{n}') for one in texts)
-        places = {text: n for n, text in reversed(list(enumerate(texts)))}
-        parts = []
+        """None if the step keeps neither both columns of a pair nor their `coalesce`."""
+        places: dict[str, int] = {}
+        for position, expression in enumerate(step.expressions):
+            places.setdefault(self._without_casts(expression), position)
+        parts: list[tuple[int, ...]] = []
         for part in self.parts:
             names = [f'c{n}' for n in part]
-            merged = [places[one] for order in (names, names[::-1]) if (one := f'COALESCE({commas(order)})') in places]
-            if not merged and not all(name in places for name in names):
+            merged = places.get(f'COALESCE({commas(names)})')
+            if merged is None:  # matched columns are equal, so their order does not matter
+                merged = places.get(f'COALESCE({commas(reversed(names))})')
+            if merged is not None:
+                parts.append((merged,))
+            elif all(name in places for name in names):
+                parts.append(tuple(places[name] for name in names))
+            else:
                 return None
-            parts.append(tuple(merged[:1] or [places[name] for name in names]))
         return replace(self, parts=tuple(parts))
+
+    def _without_casts(self, expression: str) -> str:
+        """Removes the casts under which the key stays a key."""
+        if self.are_integers:
+            expression = re.sub(r'CAST\((c\d+) AS "?(?:BIG|HUGE)INT"?\)', r'\1', expression)
+        for part, kind in zip(self.parts, self.compared_as):
+            if kind:
+                for n in part:
+                    expression = expression.replace(f'CAST(c{n} AS {kind})', f'c{n}')
+        return expression
 
 
 @dataclass(frozen=True)
@@ -158,12 +197,13 @@ class Relation:
 
     def then(self, step: Step, labels: Sequence[str] | None = None) -> Relation:
         """Applies a step that gives at most one row for each row. What is known about plain columns is kept."""
-        sources = [plain_column(one) for one in step.expressions]
-        moved = {old: new for new, old in reversed(list(enumerate(sources))) if old is not None}
-        kept = [(new, old) for new, old in enumerate(sources) if old is not None]
-        own_labels = ['' if old is None or old >= self.width else self.labels[old] for old in sources]
+        kept = step.copies().items()
+        own_labels = [''] * len(step.expressions)
+        for new, old in kept:
+            if old < self.width:  # the further columns come from `step.joined`
+                own_labels[new] = self.labels[old]
         is_identity = step == Step(tuple(self.columns))
-        keys = [frozenset(moved[n] for n in key) for key in self.keys if key <= moved.keys()]
+        keys = step.moved(self.keys)
         joined_key = self.joined_key.then(step) if self.joined_key and not step.joined else None
         if joined_key and joined_key.columns is not None and not joined_key.may_repeat_nulls:
             keys.append(joined_key.columns)
@@ -209,7 +249,7 @@ def plain_column(expression: str) -> int | None:
 def smallest_keys(keys: Iterable[frozenset[int]]) -> tuple[frozenset[int], ...]:
     """The keys that contain no other, shortest first."""
     found: list[frozenset[int]] = []
-    for key in sorted(keys, key=lambda one: (len(one), sorted(one))):
+    for key in sorted(keys, key=lambda candidate: (len(candidate), sorted(candidate))):
         if len(found) < KEYS_MAX and not any(other <= key for other in found):
             found.append(key)
     return tuple(found)

@@ -55,10 +55,14 @@ def _as_first(call: Tree) -> Tree:
 
     arg_max(x, y)  becomes  first(x ORDER BY y DESC) FILTER (x IS NOT NULL AND y IS NOT NULL)
     """
-    name, (value, by) = function_name(call), arguments(call)
+    name = function_name(call)
+    value, by = arguments(call)
     needed = [by] if name.endswith('_null') else [value, by]
-    tests = [{'class': 'OPERATOR', 'type': 'OPERATOR_IS_NOT_NULL', 'alias': '', 'children': [one]} for one in needed]
-    tests += filter(None, [call['filter']])
+    tests = []
+    for operand in needed:
+        tests.append({'class': 'OPERATOR', 'type': 'OPERATOR_IS_NOT_NULL', 'alias': '', 'children': [operand]})
+    if call['filter']:
+        tests.append(call['filter'])
     both = {'class': 'CONJUNCTION', 'type': 'CONJUNCTION_AND', 'alias': '', 'children': tests}
     order = {'type': 'DESCENDING' if 'max' in name else 'ASCENDING', 'null_order': 'ORDER_DEFAULT', 'expression': by}
     return {
@@ -86,4 +90,4 @@ def _window(call: Tree, ties: list[Tree]) -> Tree:
 
 
 def _ascending(expressions: Iterable[Tree]) -> list[Tree]:
-    return [{'type': 'ASCENDING', 'null_order': 'ORDER_DEFAULT', 'expression': one} for one in expressions]
+    return [{'type': 'ASCENDING', 'null_order': 'ORDER_DEFAULT', 'expression': key} for key in expressions]

@@ -95,16 +95,11 @@ def describe_views(
     inlined: list[str] = []
     if plan.is_whole:
         reasons = dict.fromkeys(layout.reads, f'it is computed as part of {first.name}')
-    elif inlined := [one for one in layout.reads if one not in noted.notes.results]:
+    elif inlined := [key for key in layout.reads if key not in noted.notes.results]:
         apart = compile_with_notes(sql, tables, functions, plan, keeps_views=True)
-        hosts = {one: layout.host(one, inlined) for one in layout.reads}
-        found = [(layout.owner(ctes), one) for ctes, one in zip(apart.notes.owners, apart.plan.operators)]
-        owners = [
-            _inlined_owner(operator, [one for one in found if hosts[one[0]] == owner]) or owner
-            for owner, operator in zip(owners, plan.operators)
-        ]
-        stateful = inlined if apart.plan.is_whole else {key for key, one in found if not _is_table(one)}
-        reasons = {one: f'it is inlined into {layout.views[hosts[one]].name}' for one in inlined if one in stateful}
+        inlining = _Inlining(layout, inlined, apart)
+        owners = [inlining.owner(operator, host) for host, operator in zip(owners, plan.operators)]
+        reasons = inlining.reasons()
     views = []  # of each operator
     for position, (owner, operator, stores) in enumerate(zip(owners, plan.operators, _stores_by_operator(noted))):
         table = operator.name.removeprefix('table ')
@@ -113,8 +108,9 @@ def describe_views(
         if operator.name != 'select':
             view.operators.append(ShownOperator(operator.name, operator.rule, operator.key, stores, position))
     _assign_statements(noted, layout, views, inlined)
-    for number in range(len(outputs) if plan.order else 0):
-        layout.views[output_name(number)].operators.append(_sorting(plan, number))
+    if plan.order:
+        for number in range(len(outputs)):
+            layout.views[output_name(number)].operators.append(_sorting(plan, number))
     return layout.explained(reasons)
 
 
@@ -135,38 +131,51 @@ class _Layout:
         self.views = {key: ShownView(key, 'view', text, id=key) for key, text in texts.items() if key not in names}
         for position, (key, name) in enumerate(names.items()):
             self.views[key] = ShownView(name, 'output', texts[key], id=key, position=position)
-        ctes = query.node['cte_map']['map']
-        trees: dict[str, Tree] = {one['key']: one for one in ctes if one['key'] in self.views}
-        timed = {one['key']: one['value']['query_node']['from_table'] for one in ctes if TIMED_CTE in one['key']}
-        timed = {key: table['table_name'] for key, table in timed.items() if table['table_name'] in trees}
-        own = [one for one in ctes if one['key'] not in self.views and one['key'] not in timed]
-        trees.setdefault(output_name(0), {**query.node, 'cte_map': {'map': own}})
         self._tables = {input_name(n): name for n, name in enumerate(query.references)}
-        known = {one.lower(): one for one in (*trees, *self._tables)} | timed
+        trees, timed = self._definitions(query)
+        keys_by_name = {key.lower(): key for key in (*trees, *self._tables)} | timed
         self.reads: dict[str, list[str]] = {}
         for key, tree in trees.items():
-            named = (one['table_name'].lower() for one in walk(tree) if one.get('type') == 'BASE_TABLE')
-            self.reads[key] = list(dict.fromkeys(known[one] for one in named if one in known))
-            self.views[key].reads = [self._tables.get(one, one) for one in self.reads[key]]
+            self.reads[key] = _keys_read(tree, keys_by_name)
+            self.views[key].reads = [self._tables.get(read, read) for read in self.reads[key]]
             self.views[key].read_ids = [read for read in self.reads[key] if read != key]
         if has_tables:
             for position, (key, name) in enumerate(self._tables.items()):
                 self.views[key] = ShownView(name, 'table', '', id=key, position=position)
 
+    def _definitions(self, query: Query) -> tuple[dict[str, Tree], dict[str, str]]:
+        """The tree of each view and output, and for each CTE that `timed()` has added, the view that it stands for."""
+        ctes = query.node['cte_map']['map']
+        trees = {cte['key']: cte for cte in ctes if cte['key'] in self.views}
+        timed = {}
+        for cte in ctes:
+            if TIMED_CTE in cte['key']:
+                source = cte['value']['query_node']['from_table']['table_name']
+                if source in trees:
+                    timed[cte['key']] = source
+        # A single output is no CTE, but the query itself, with the CTEs of its own WITH clause.
+        own_ctes = [cte for cte in ctes if cte['key'] not in self.views and cte['key'] not in timed]
+        trees.setdefault(output_name(0), {**query.node, 'cte_map': {'map': own_ctes}})
+        return trees, timed
+
     def owner(self, ctes: Sequence[str]) -> str:
+        """The view or output of an operator within these CTEs. Only the outermost can be one."""
         return ctes[0] if ctes and ctes[0] in self.reads else output_name(0)
 
     def host(self, key: str, inlined: Sequence[str]) -> str:
         """The view or output that computes the rows of one."""
-        readers = [one for one, read in self.reads.items() if key in read and one != key]
+        readers = [reader for reader, read in self.reads.items() if key in read and reader != key]
         return self.host(readers[-1], inlined) if key in inlined and readers else key
 
     def keeper_of(self, table: str) -> ShownView:
         """The table itself if it is listed, and otherwise its first reader."""
-        (name,) = (key for key, one in self._tables.items() if one == table)
-        if name in self.views:
-            return self.views[name]
-        return self.views[next((key for key, read in self.reads.items() if name in read), output_name(0))]
+        (table_key,) = (key for key, name in self._tables.items() if name == table)
+        if table_key in self.views:
+            return self.views[table_key]
+        for reader, read in self.reads.items():
+            if table_key in read:
+                return self.views[reader]
+        return self.views[output_name(0)]
 
     def explained(self, reasons: Mapping[str, str]) -> list[ShownView]:
         for key, view in self.views.items():
@@ -174,21 +183,65 @@ class _Layout:
                 view.note = '' if view.operators else 'its rows go straight to its readers'
             elif key not in self.reads:
                 view.note = 'no output reads it'
-            elif not any(one.stores for one in view.operators):
-                passed = f'it only filters or converts the rows of {commas(view.reads)}' if view.reads else ''
-                view.note = reasons.get(key) or (not view.operators and passed) or 'it needs no earlier rows'
+            elif any(operator.stores for operator in view.operators):
+                continue
+            elif key in reasons:
+                view.note = reasons[key]
+            elif view.reads and not view.operators:
+                view.note = f'it only filters or converts the rows of {commas(view.reads)}'
+            else:
+                view.note = 'it needs no earlier rows'
         return list(self.views.values())
+
+
+def _keys_read(tree: Tree, keys_by_name: Mapping[str, str]) -> list[str]:
+    """The views and tables that a definition names, each once."""
+    keys = []
+    for node in walk(tree):
+        if node.get('type') == 'BASE_TABLE':
+            key = keys_by_name.get(node['table_name'].lower())
+            if key is not None and key not in keys:
+                keys.append(key)
+    return keys
 
 
 def _is_table(operator: Operator) -> bool:
     return operator.name.startswith('table ')
 
 
-def _inlined_owner(operator: Operator, candidates: Sequence[tuple[str, Operator]]) -> str | None:
-    """The sides of a join may have been swapped, which changes the label of its key."""
-    alike = [(owner, one.key) for owner, one in candidates if one.name == operator.name]
-    owners = {owner for owner, key in alike if key == operator.key} or {owner for owner, _ in alike}
-    return owners.pop() if len(owners) == 1 else None
+class _Inlining:
+    """Finds the work of the `inlined` views by a comparison with the plan `apart`, in which no view is inlined."""
+
+    def __init__(self, layout: _Layout, inlined: Sequence[str], apart: NotedPlan) -> None:
+        self._views = layout.views
+        self._inlined = inlined
+        self._is_whole = apart.plan.is_whole
+        self._hosts = {key: layout.host(key, inlined) for key in layout.reads}
+        owners = map(layout.owner, apart.notes.owners)
+        self._operators = list(zip(owners, apart.plan.operators))
+
+    def owner(self, operator: Operator, host: str) -> str:
+        """The view that defines an operator which runs in `host`. It stays there if several views could."""
+        with_same_name = set()
+        with_same_key = set()
+        for owner, candidate in self._operators:
+            if self._hosts[owner] == host and candidate.name == operator.name:
+                with_same_name.add(owner)
+                if candidate.key == operator.key:
+                    with_same_key.add(owner)
+        # The sides of a join may have been swapped, which changes the label of its key.
+        owners = with_same_key or with_same_name
+        return owners.pop() if len(owners) == 1 else host
+
+    def reasons(self) -> dict[str, str]:
+        """For each inlined view that may keep state, why it might show none."""
+        stateful = {owner for owner, operator in self._operators if not _is_table(operator)}
+        reasons = {}
+        for key in self._inlined:
+            if self._is_whole or key in stateful:
+                host = self._views[self._hosts[key]]
+                reasons[key] = f'it is inlined into {host.name}'
+        return reasons
 
 
 def _assign_statements(noted: NotedPlan, layout: _Layout, views: Sequence[ShownView], inlined: Sequence[str]) -> None:
@@ -221,41 +274,62 @@ def _output_number(plan: Plan, query: str) -> int:
 
 def _pending_stores(plan: Plan) -> set[str]:
     """Those that keep the changes of a table until the next flush."""
-    return {store for table in plan.inputs if table.changing for store, _ in table.inserts}
+    stores: set[str] = set()
+    for table in plan.inputs:
+        if table.changing:
+            stores.update(store for store, _ in table.inserts)
+    return stores
 
 
 def _operator_numbers(noted: NotedPlan) -> dict[str, int]:
     """By store. A table stores its changes before it is described."""
     pending = _pending_stores(noted.plan)
-    return {name: note.operator + (name in pending) for name, note in noted.notes.stores.items() if name != RESULT}
+    numbers = {}
+    for name, note in noted.notes.stores.items():
+        if name != RESULT:
+            numbers[name] = note.operator + 1 if name in pending else note.operator
+    return numbers
 
 
 def _stores_by_operator(noted: NotedPlan) -> list[list[ShownStore]]:
-    plan, name_of = noted.plan, noted.notes.naming(noted.columns)
-    pending = _pending_stores(plan)
-    names: list[list[str]] = [[] for _ in plan.operators]
+    notes = noted.notes.stores
+    name_of = noted.notes.naming(noted.columns)
+    pending = _pending_stores(noted.plan)
+    names_by_operator: list[list[str]] = [[] for _ in noted.plan.operators]
     for name, number in _operator_numbers(noted).items():
         if name not in noted.scratch:
-            names[number].append(name)
+            names_by_operator[number].append(name)
 
-    def shown(name: str, operator: Operator, siblings: list[str]) -> ShownStore:
-        note = noted.notes.stores[name]
-        inputs = [one for one in siblings if not noted.notes.stores[one].is_output]
-        if _is_table(operator):
-            title = 'pending changes' if name in pending else 'current rows'
-        elif note.is_output or note.finals:
-            title = 'results' if note.is_output else 'groups'
-        else:
-            title = f'{("left", "right")[inputs.index(name)]} rows' if len(inputs) == 2 else 'rows'
-        columns = _columns(note, name_of, name in pending)
-        return ShownStore(name, note.title or title, columns, note.key, note.finals, note.condition)
+    stores_by_operator = []
+    for operator, names in zip(noted.plan.operators, names_by_operator):
+        inputs = [name for name in names if not notes[name].is_output]
+        stores = []
+        for name in names:
+            note = notes[name]
+            if _is_table(operator):
+                title = 'pending changes' if name in pending else 'current rows'
+            else:
+                title = _store_title(name, note, inputs)
+            columns = _columns(note, name_of, has_position=name in pending)
+            stores.append(ShownStore(name, note.title or title, columns, note.key, note.finals, note.condition))
+        stores_by_operator.append(stores)
+    return stores_by_operator
 
-    return [[shown(name, operator, own) for name in own] for operator, own in zip(plan.operators, names)]
+
+def _store_title(name: str, note: StoreNote, inputs: Sequence[str]) -> str:
+    """`inputs` has the stores of its operator's inputs."""
+    if note.is_output:
+        return 'results'
+    if note.finals:
+        return 'groups'
+    if len(inputs) == 2:
+        return 'left rows' if name == inputs[0] else 'right rows'
+    return 'rows'
 
 
 def _columns(note: StoreNote, name_of: Callable[[str], str], has_position: bool) -> dict[int, str]:
     labels = note.labels[:-1] if has_position else note.labels
-    names = {n: name_of(one) or '(hidden)' for n, one in enumerate(labels) if n not in note.repeated}
+    names = {n: name_of(label) or '(hidden)' for n, label in enumerate(labels) if n not in note.repeated}
     return dict(zip(names, distinct_names(names.values())))
 
 
@@ -269,6 +343,10 @@ def _sorting(plan: Plan, number: int) -> ShownOperator:
 
 
 def _unnamed(plan: Plan) -> list[ShownOperator]:
-    stores = [ShownStore(one.name, one.name, {n: f'c{n}' for n in range(len(one.types))}) for one in plan.stores[:-1]]
-    described = [ShownOperator(one.name, one.rule, one.key, ()) for one in plan.operators]
+    """Without notes, neither the names of the columns nor the operator of a store are known."""
+    stores = []
+    for store in plan.stores[:-1]:  # the last one has the results
+        columns = {n: f'c{n}' for n in range(len(store.types))}
+        stores.append(ShownStore(store.name, store.name, columns))
+    described = [ShownOperator(operator.name, operator.rule, operator.key, ()) for operator in plan.operators]
     return [*described, ShownOperator('all operators', 'planned by an earlier release', (), stores)]

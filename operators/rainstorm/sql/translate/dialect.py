@@ -42,7 +42,10 @@ def dialect_warnings(
         return []
     traced = _TracedQuery(trees, query, inputs)
     # Whole hours, for example, are the same in both dialects.
-    floored = {id(one) for node in written if function_name(node) in ('floor', 'trunc') for one in arguments(node)}
+    floored: set[int] = set()
+    for node in written:
+        if function_name(node) in ('floor', 'trunc'):
+            floored.update(map(id, arguments(node)))
     differences: dict[str, None] = {}
     for node in suspects:
         if id(node) not in floored and (difference := traced.difference(node)):

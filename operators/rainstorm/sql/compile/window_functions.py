@@ -1,0 +1,188 @@
+"""The rules for window functions whose results may change, and for top-N. `ordered_windows.py` has the others."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, columns_in, comparisons, substituted
+from ..duckdb.text import as_columns, commas
+from ..plan import LEVEL_COST
+from .builder import Builder, Recomputation
+from .frames import RANKS, direction_of
+from .leaders import with_leaders, with_tied_leaders
+from .relation import Relation, smallest_keys
+from .tiers import Ranking
+
+_ORDERLESS = ('rank', 'dense_rank', 'rank_dense', 'min', 'max', 'sum', 'avg', 'count', 'count_star')
+_DEFAULT_FRAME = ('UNBOUNDED_PRECEDING', 'CURRENT_ROW_RANGE', 'NO_OTHER')
+
+
+def window(builder: Builder, relation: Relation, calls: list[Tree], condition: Tree | None) -> Relation:
+    """Appends a column for each call. Rows that fail `condition`, which may read these columns, are left out.
+
+    This is the general rule. Its key is the PARTITION BY expressions that all calls share.
+
+        new(out) = net(window(all(R)[new(R)]) - old(out)[new(R)])
+
+    `SELECT k, v, sum(v) OVER (PARTITION BY k) FROM t` generates:
+
+        O += net(SELECT k, v, sum(v) OVER (PARTITION BY k), 1 AS w FROM all(T)[new(T)]
+                 UNION ALL
+                 SELECT k, v, sum, -w FROM all(O)[new(T)])
+    """
+    text = builder.syntax.text
+    width = relation.width
+    shared = shared_partitions(builder.syntax, calls)
+    # A key consists of columns, so its other expressions are stored after those of the input.
+    computed = [partition for partition in shared if column_index(partition) is None]
+    stored = builder.project(relation, [*map(column, range(width)), *computed])
+    key = []
+    for partition in shared:
+        index = column_index(partition)
+        key.append(width + computed.index(partition) if index is None else index)
+
+    # Filtering before the output is stored keeps a change of rank among the losers out of the changelog.
+    qualify = condition and text(substituted(condition, lambda n: column(n) if n < width else calls[n - width]))
+    winners, is_first = winning_rows(builder, calls, condition, width)
+
+    def body(rows: str) -> str:
+        selected = commas(as_columns([*stored.columns, *map(text, calls)]))
+        query = f'SELECT {selected} FROM ({rows})'
+        return f'{query} QUALIFY {qualify}' if qualify else query
+
+    labels = [*stored.labels, *(builder.label(relation, call) for call in calls)]
+    operator = Recomputation('window', body, labels, key, is_orderless=all(map(_treats_ties_alike, calls)))
+    if winners and relation.append_only:
+        operator = without_losers(operator, winners)
+    elif winners:
+        last_rank = _last_rank(builder, calls[0], condition, width)
+        operator = _changing_top(builder, operator, stored, calls[0], last_rank)
+
+    keys = list(stored.keys)
+    for n, call in enumerate(calls):
+        if call['function_name'] == 'row_number' and len(call['partitions']) == len(key):
+            keys.append(frozenset(key if is_first else [*key, stored.width + n]))
+    output = replace(builder.recompute(operator, stored), keys=smallest_keys(keys), not_null=stored.not_null)
+    return output.pick([*range(width), *range(stored.width, output.width)])
+
+
+def shared_partitions(syntax: Syntax, calls: Sequence[Tree]) -> list[Tree]:
+    """The expressions that are in the PARTITION BY of every call."""
+    shared: list[Tree] = calls[0]['partitions']
+    for call in calls[1:]:
+        texts = set(map(syntax.text, call['partitions']))
+        shared = [partition for partition in shared if syntax.text(partition) in texts]
+    return shared
+
+
+def window_condition(
+    builder: Builder, relation: Relation, wanted: Tree | None, outputs: list[Tree], calls: list[Tree]
+) -> Tree | None:
+    """`wanted`, a condition on `outputs`, in terms of the columns of `relation` and the calls that follow them."""
+
+    def without_own_cast(output: Tree) -> Tree:
+        """DuckDB's plan casts `min` and `max` to their own type."""
+        index = column_index(output['child']) if output['class'] == 'CAST' else None
+        if index is None or index < relation.width:
+            return output
+        call = calls[index - relation.width]
+        if call['function_name'] not in ('min', 'max'):
+            return output
+        texts = [builder.syntax.text(call), builder.syntax.text({**output, 'child': call, 'alias': ''})]
+        own_type, cast_type = builder.expression_types(relation, texts)
+        return output['child'] if own_type == cast_type else output
+
+    if wanted and builder.edition >= LEVEL_COST:
+        outputs = [without_own_cast(output) for output in outputs]
+    if any(column_index(output) is None for output in outputs):
+        return None
+    condition: Tree | None = substituted(wanted, lambda n: outputs[n])
+    return condition
+
+
+def _treats_ties_alike(call: Tree) -> bool:
+    is_by_rows = any('ROWS' in call[edge] for edge in ('start', 'end')) or call['exclude_clause'] != 'NO_OTHER'
+    return call['function_name'] in _ORDERLESS and not is_by_rows
+
+
+def winning_rows(builder: Builder, calls: list[Tree], condition: Tree | None, width: int) -> tuple[str | None, bool]:
+    """A condition that more rows can make false, but never true again, and whether only the first rank passes."""
+    if len(calls) != 1:  # another call could need the losers
+        return None, False
+    (call,) = calls
+    text = builder.syntax.text
+    is_rank = call['function_name'] in RANKS and not call.get('arg_orders')
+    for left, operator, right in comparisons(condition):
+        if column_index(left) != width:  # which is the column of the call
+            continue
+        if is_rank and _is_upper_bound(operator, right):
+            first_bound = 2 if operator == '<' else 1
+            is_first = builder.syntax.evaluate(f'{text(right)} <= {first_bound}') == 'true'
+            return f'{text(call)} <= {text(right)}', is_first
+        if operator == '=' and _is_extreme_of_partition(call):
+            operands = [text(argument) for argument in arguments(call)]
+            if operands == [text(right)]:  # as in max(v) OVER (PARTITION BY k) = v
+                return f'{text(call)} = {text(right)}', False
+    return None, False
+
+
+def _is_upper_bound(operator: str, bound: Tree) -> bool:
+    return operator in ('<', '<=', '=') and not columns_in(bound)
+
+
+def _is_extreme_of_partition(call: Tree) -> bool:
+    frame = call['start'], call['end'], call['exclude_clause']
+    sees_all_rows = frame == _DEFAULT_FRAME and not call['orders'] and not call.get('filter_expr')
+    return call['function_name'] in ('min', 'max') and sees_all_rows
+
+
+def without_losers(operator: Recomputation, winners: str) -> Recomputation:
+    """Without deletes, a row that has lost its place can never regain it, so compaction drops the losers.
+
+        top(old(R) + new(R)) = top(top(old(R)) + new(R))
+
+    `SELECT k, v FROM t QUALIFY rank() OVER (PARTITION BY k ORDER BY v) <= 3` compacts T with:
+
+        SELECT *
+        FROM $rows
+        QUALIFY rank() OVER (PARTITION BY k ORDER BY v) <= 3
+    """
+    return replace(
+        operator,
+        name='top-N',
+        rule='keeps only the leading rows',
+        merge=lambda rows: f'SELECT * FROM ({rows}) QUALIFY {winners}',
+        is_small=True,
+        grows='',
+    )
+
+
+def _changing_top(builder: Builder, operator: Recomputation, rows: Relation, call: Tree, count: int) -> Recomputation:
+    """The window operator of a call whose winners have at most the rank `count`."""
+    text, name = builder.syntax.text, call['function_name']
+    orders = [(text(order['expression']), direction_of(order)) for order in call['orders']]
+    if name in ('min', 'max'):
+        # The rows with the extreme value are those with the first rank by that value.
+        direction = 'ASC' if name == 'min' else 'DESC'
+        orders = [(text(arguments(call)[0]), f'{direction} NULLS LAST')]
+        name = 'rank'
+    if name == 'row_number':
+        ranking = Ranking(operator.key, [' '.join(order) for order in orders], count)
+        top = with_leaders(builder, operator, rows, ranking)
+    else:
+        top = with_tied_leaders(builder, operator, rows, orders, name, count) if orders else operator
+    return replace(top, name='top-N') if top.read else operator
+
+
+def _last_rank(builder: Builder, call: Tree, condition: Tree | None, width: int) -> int:
+    """A rank beyond which no row meets a condition that has `winning_rows`. 0 if it names none."""
+    if call['function_name'] not in RANKS:
+        return 1
+    bounds = []
+    for left, operator, right in comparisons(condition):
+        if column_index(left) == width and _is_upper_bound(operator, right):
+            bound = builder.syntax.evaluate(f'TRY_CAST({builder.syntax.text(right)} AS BIGINT)')  # it rounds
+            if bound:
+                bounds.append(int(bound))
+    return min(bounds, default=0)
