@@ -15,6 +15,7 @@ import { type ListedFile, readInputList, type SetPlace } from './sets/input-list
 import { jsonLines } from './sets/json-lines.ts';
 import { listFiles, tableFiles } from './sets/list-files.ts';
 import { type LogSetPosition, storedLogs } from './sets/log-list.ts';
+import { storedCompactions } from './sets/stored-compactions.ts';
 import type { SourceOptions, SourcePosition } from './source.ts';
 import type { SourceIdentity, SourceInput } from './source-input.ts';
 import { countsRows } from './text/file-spec.ts';
@@ -132,9 +133,12 @@ async function relocateList({ plan, index, fs }: RelocateOptions): Promise<Liste
     files.push({ ...file, identity: identity ?? file.identity });
   }
   const name = inputsFileName(plan.id, index);
+  const compactions = storedCompactions({ plan, index, fs });
+  const skipped = await compactions.read();
   await fs.remove(name);
   const writer = await fs.openWriter(name, 'list', 1, { create: true });
   await writer.append({ seq: 1, parts: [jsonLines(files)] });
+  if (skipped.length > 0) await compactions.add(skipped);
   return files;
 }
 

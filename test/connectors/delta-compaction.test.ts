@@ -72,3 +72,56 @@ test('a Delta table is followed through OPTIMIZE, VACUUM and restarts', async (t
   write(place, { 't/f': '1\n2\n3\n4\n', 't/g': '5\n', ...deltaLog(...commits) });
   t.deepEqual(await follower.read(), ['1', '2', '3', '4', '5']);
 });
+
+test('a compaction that RESTORE has undone no longer counts', async (t) => {
+  const start = [[added('a'), added('b')], optimize(['a', 'b'], ['c'])];
+  const restored = [...start, [removed('c'), added('a'), added('b')]];
+  t.is(await nextFiles(deltaLog(...restored), 'a', 'bc'), 'b');
+  t.is(await nextFiles(deltaLog(...restored, optimize(['a', 'b'], ['d'])), 'a', 'bcd'), 'b');
+  const withoutB = deltaLog(...start, [removed('c'), added('a')]);
+  t.is(await nextFiles(withoutB, 'a', 'bc'), '');
+  for (const listed of ['ab', 'c'])
+    await t.throwsAsync(nextFiles(withoutB, listed, ''), { code: 'SOURCE_TABLE_REWRITTEN' });
+});
+
+test('new statistics do not change the order of files', async (t) => {
+  t.is(await nextFiles(deltaLog([added('b')], [added('a')], [added('b', false)]), '', 'ab'), 'ba');
+});
+
+test('a source chooses a side of a compaction in each partition', async (t) => {
+  const next = (inputs: string[], outputs: string[], unlisted: string[]) => {
+    const appended = inputs.map((path) => added(path));
+    const log = deltaLog(appended, optimize(inputs, outputs));
+    return committed(log, unlisted, { isFollowed: true, known: [`t/${inputs[0]}`] });
+  };
+  const inputs = ['k=1/a', 'k=2/b'];
+  const outputs = ['k=1/c', 'k=2/d'];
+  t.deepEqual(await next(inputs, outputs, ['t/k=1/c']), [], 'a pattern for one partition');
+  t.deepEqual(await next(inputs, outputs, ['t/k=1/c', 't/k=2/d']), ['t/k=2/d']);
+  const twoSpellings = ['k=&/b', 'k=%2526/a'];
+  t.deepEqual(await next(twoSpellings, ['k=&/c'], ['t/k=%26/a', 't/k=&/c']), ['t/k=%26/a']);
+});
+
+test('a source remembers the compactions that Delta has cleaned out of its log', async (t) => {
+  const place = new Place(t);
+  const cleanUp = (version: number, current: string): void => {
+    rmSync(place.path('t/_delta_log'), { recursive: true });
+    const checkpoint = [...current].map((name) => JSON.stringify(added(name))).join('\n');
+    place.write(`t/_delta_log/${version}.checkpoint.json`, checkpoint);
+  };
+  const commits: object[][] = [[added('a'), added('b')]];
+  write(place, { 't/a': '1\n', 't/b': '2\n', ...deltaLog(...commits) });
+  const follower = await Follower.of(t, place, 'file: t');
+  commits.push(optimize(['a', 'b'], ['c']), optimize(['c'], ['d']));
+  write(place, { 't/d': '1\n2\n', ...deltaLog(...commits) });
+  t.deepEqual(await follower.read(), ['1', '2']);
+  place.write('t/e', '3\n');
+  cleanUp(3, 'de');
+  t.deepEqual(await follower.read(), ['1', '2', '3']);
+  await follower.restart();
+  place.write('t/f', '4\n');
+  cleanUp(4, 'def');
+  t.deepEqual(await follower.read(), ['1', '2', '3', '4']);
+  cleanUp(5, 'ef');
+  await t.throwsAsync(follower.read(), { code: 'SOURCE_TABLE_REWRITTEN' });
+});

@@ -24,8 +24,8 @@ export interface Snapshot {
   readonly isPlainFolder: boolean;
   /** The table's current files, if the log lists them. */
   files?(): Iterable<string>;
-  /** For a log that records compactions: what a followed source reads, given the files that it has listed. */
-  after?(listed: ReadonlySet<string>): FollowedFiles;
+  /** For a log that records compactions: those that it still has, oldest first. */
+  readonly compactions?: readonly Compaction[];
   /** A file of the log that is missing, so that an `absent` file may have been committed. */
   readonly gap?: string | undefined;
   /** What the reader had to assume, as a sentence for the user. */
@@ -36,14 +36,11 @@ export interface Snapshot {
   readonly folderObstacle?: string;
 }
 
-/** The files of a table as a followed source sees them (`compactions.ts`). */
-export interface FollowedFiles {
-  /** The source keeps to the original files of the rows that it has begun to read, so their copies are `absent`. */
-  stateOf(path: string): FileState;
-  /** Copies whose rows have been deleted or updated since. */
-  readonly changedCopies: readonly string[];
-  /** Files that have left the table, but that the source has yet to read. */
-  readonly unreadOriginals: readonly string[];
+/** Rows that were moved from some files to others (`compactions.ts`). */
+export interface Compaction {
+  /** At least one, each with the state that it had before. */
+  readonly inputs: readonly { readonly path: string; readonly state: FileState }[];
+  readonly outputs: readonly string[];
 }
 
 /** A table none of whose files may be read. */

@@ -8,6 +8,7 @@ import { ParquetRows } from '../parquet/read-parquet.ts';
 import { partitionValues } from '../paths/partitions.ts';
 import {
   type CommitLog,
+  type Compaction,
   type FileState,
   type Folder,
   inVersionOrder,
@@ -18,8 +19,9 @@ import {
   type Snapshot,
   versionOf,
 } from './commit-log.ts';
-import { type Compaction, followCompactions } from './compactions.ts';
+import { byPartition } from './compactions.ts';
 import { featureObstacle, type MetaData, mapsColumns, type Protocol } from './delta-features.ts';
+import { LastCommit } from './last-commit.ts';
 
 export const DELTA_LOG = '_delta_log/';
 const CHECKPOINT = /^\d+\.checkpoint(?:\.\d+\.(\d+)|\.[\da-f-]{36})?\.(?:parquet|json)$/;
@@ -74,6 +76,7 @@ export class DeltaLog implements CommitLog {
   #compactions: Compaction[] = [];
   /** The last one that was applied. */
   #version = -1;
+  readonly #lastCommit = new LastCommit();
   /** Why `#files` cannot be trusted. */
   #doubt: string | undefined;
   /** The first version, if the log has neither the earlier ones nor a checkpoint. */
@@ -89,6 +92,8 @@ export class DeltaLog implements CommitLog {
       ...[commits.at(-1), checkpoints.at(-1)?.[0]].map((name) => versionOf(name ?? '-1')),
     );
     if (newest < this.#version) return refused('has been replaced by another table');
+    if (await this.#lastCommit.hasChanged(log, paths)) this.#reset();
+    const readBefore = this.#version;
     const restore = async (version: number): Promise<void> => {
       const parts = checkpoints.find(([name]) => versionOf(name) >= version);
       if (parts !== undefined) await this.#restore(open, log, parts);
@@ -98,9 +103,13 @@ export class DeltaLog implements CommitLog {
     for (const name of commits) {
       const version = versionOf(name);
       if (version > this.#version + 1) await restore(version - 1);
+      // A checkpoint may stand for the newest commit, which is still needed to recognize the log.
+      if (version <= (version === newest ? readBefore : this.#version)) continue;
+      const content = await log.read(name);
+      this.#lastCommit.note(name, content);
       if (version <= this.#version) continue;
       this.#version = version;
-      const actions = jsonLinesIn<Action>(String(await log.read(name)));
+      const actions = jsonLinesIn<Action>(String(content));
       this.#noteCompaction(actions);
       this.#apply(actions);
     }
@@ -131,19 +140,24 @@ export class DeltaLog implements CommitLog {
     return {
       ...(!isWhole && { assumption }),
       stateOf,
-      after: (listed) => followCompactions(this.#compactions, stateOf, listed),
+      compactions: this.#compactions,
       isPlainFolder: files.every(({ isPlain }) => isPlain),
       folderObstacle: 'has files whose folders do not show their partition values',
       files: () => this.#files.keys(),
     };
   }
 
-  /** Starts again from a checkpoint. One of version 2 may keep its files in sidecars. */
-  async #restore(open: OpenFolder, log: Folder, parts: readonly string[]): Promise<void> {
+  #reset(): void {
     this.#files.clear();
     this.#compactions = [];
     this.#doubt = undefined;
     this.#start = undefined;
+    this.#version = -1;
+  }
+
+  /** Starts again from a checkpoint. One of version 2 may keep its files in sidecars. */
+  async #restore(open: OpenFolder, log: Folder, parts: readonly string[]): Promise<void> {
+    this.#reset();
     this.#version = versionOf(parts[0]);
     const sidecars: string[] = [];
     const load = async (folder: Folder, name: string): Promise<void> => {
@@ -164,18 +178,19 @@ export class DeltaLog implements CommitLog {
     const added = actions.flatMap(({ add }) => add ?? []);
     const removed = actions.flatMap(({ remove }) => remove ?? []);
     const onlyMovesRows = [...added, ...removed].every(({ dataChange }) => dataChange === false);
-    if (!onlyMovesRows || removed.length === 0) return;
+    if (!onlyMovesRows) return;
     const addedPaths = new Set(added.map(({ path }) => percentDecode(path)));
-    const inputs = new Map<string, FileState>();
+    const inputs: { path: string; state: FileState }[] = [];
     for (const action of removed) {
       const path = percentDecode(action.path);
       // A file that is added again has only got new statistics or tags.
       if (addedPaths.has(path)) continue;
       const file = this.#files.get(path);
-      inputs.set(path, file?.isPlain === true ? file.state : 'unsafe');
+      inputs.push({ path, state: file?.isPlain === true ? file.state : 'unsafe' });
     }
+    if (inputs.length === 0) return;
     const outputs = [...addedPaths].filter((path) => !this.#files.has(path));
-    this.#compactions.push({ inputs, outputs });
+    for (const compaction of byPartition({ inputs, outputs })) this.#compactions.push(compaction);
   }
 
   /** A file that gets a deletion vector is removed and added by the same commit, in any order. */
@@ -190,8 +205,11 @@ export class DeltaLog implements CommitLog {
       this.#protocol = protocol ?? this.#protocol;
       if (!add) continue;
       const path = percentDecode(add.path);
+      // A file that only gets new statistics keeps its place in the order of commits.
+      const earlier = this.#files.get(path)?.state;
+      const version = typeof earlier === 'number' ? earlier : this.#version;
       this.#files.set(path, {
-        state: add.deletionVector ? 'unsafe' : this.#version,
+        state: add.deletionVector ? 'unsafe' : version,
         isPlain: isInPlainFolder(path) && showsPartition(path, add),
         isAbsolute: ABSOLUTE.test(add.path),
       });

@@ -15,6 +15,7 @@ import {
   type Snapshot,
   versionOf,
 } from './commit-log.ts';
+import { LastCommit } from './last-commit.ts';
 
 export const SPARK_LOG = '_spark_metadata/';
 
@@ -29,17 +30,22 @@ export class SparkLog implements CommitLog {
   readonly #files = new Map<string, { readonly number: number; readonly path: string }>();
   /** Spark renames a finished batch into place, but a tool that copies the folder may be seen halfway. */
   #sizesRead = new Map<string, number>();
+  readonly #lastCommit = new LastCommit();
 
   async read(open: OpenFolder, paths: readonly string[]): Promise<Snapshot> {
     const log = await open(SPARK_LOG);
     const batches = inVersionOrder(log.names, /^\d+(?:\.compact)?$/);
     const compacted = batches.findLastIndex((name) => name.endsWith('.compact'));
     const current = batches.slice(Math.max(0, compacted));
+    if (await this.#lastCommit.hasChanged(log, paths)) this.#sizesRead.clear();
     const sizes = new Map<string, number>();
     for (const name of current) {
       const size = await log.sizeOf(name);
-      if (size !== this.#sizesRead.get(name)) this.#add(String(await log.read(name)));
       sizes.set(name, size);
+      if (size === this.#sizesRead.get(name)) continue;
+      const content = await log.read(name);
+      this.#lastCommit.note(name, content);
+      this.#add(String(content));
     }
     this.#sizesRead = sizes;
     const first = compacted < 0 ? 0 : versionOf(current[0]);

@@ -20,6 +20,7 @@ import type { CommitLog, OpenFolder, Snapshot } from './commit-log.ts';
 import { DELTA_LOG, DeltaLog } from './delta-log.ts';
 import { HUDI_LOG, HudiLog, isHudiFile } from './hudi-log.ts';
 import { ICEBERG_LOG, IcebergLog } from './iceberg-log.ts';
+import { type CompactionStore, SkippedCompactions } from './skipped-compactions.ts';
 import { SPARK_LOG, SparkLog } from './spark-log.ts';
 
 interface TableFormat {
@@ -74,6 +75,11 @@ export class TableLogs {
   readonly #readers = new Map<string, CommitLog>();
   /** Those of the earlier listings, which may delete rows without adding a file. Null before the first listing. */
   #tables: Map<string, TableFormat> | null = null;
+  readonly #compactions: SkippedCompactions;
+
+  constructor(store?: CompactionStore) {
+    this.#compactions = new SkippedCompactions(store);
+  }
 
   /**
    * The files of `search` that may be read. A source that selects only the log itself is allowed.
@@ -96,7 +102,9 @@ export class TableLogs {
       const missesFiles = paths.length === 0 && (mustBeWhole || format.log === ICEBERG_LOG);
       if (!isPattern && (!isPlainFolder || (missesFiles && search.root === table)))
         throw fault('SOURCE_TABLE_FORMAT', about);
-      const followed = isFollowed ? snapshot.after?.(new Set(earlier)) : undefined;
+      const followed = isFollowed
+        ? await this.#compactions.follow(table.slice(search.root.length), snapshot, earlier)
+        : undefined;
       const { stateOf } = followed ?? snapshot;
       const replaced =
         earlier.find((path) => typeof stateOf(path) !== 'number') ??

@@ -3,6 +3,7 @@ import { isFault } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
 import type { Folder } from '../commit-logs/commit-log.ts';
 import { type LoggedColumn, loggedColumns } from '../commit-logs/logged-columns.ts';
+import type { CompactionStore } from '../commit-logs/skipped-compactions.ts';
 import {
   isInLogFolder,
   parentOf,
@@ -98,10 +99,11 @@ interface Selected extends Pick<TableSearch, 'note'> {
  */
 export class ObjectTables {
   readonly #bucket: Bucket;
-  readonly #logs = new TableLogs();
+  readonly #logs: TableLogs;
   readonly #listed = new Map<string, Set<string>>();
 
-  constructor(bucket: Bucket) {
+  constructor(bucket: Bucket, compactions?: CompactionStore) {
+    this.#logs = new TableLogs(compactions);
     this.#bucket = bucket;
   }
 

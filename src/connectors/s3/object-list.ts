@@ -14,6 +14,7 @@ import type { LoggedColumn } from '../commit-logs/logged-columns.ts';
 import type { CheckedContext } from '../connector.ts';
 import { addToInputList, readInputList } from '../sets/input-list.ts';
 import { inNaturalOrder } from '../sets/list-files.ts';
+import { storedCompactions } from '../sets/stored-compactions.ts';
 import type { SourceOptions } from '../source.ts';
 import type { SetFile } from '../text/text-source.ts';
 import type { Server } from './aws-settings.ts';
@@ -56,7 +57,7 @@ export class ObjectList {
     this.#context = context;
     this.#task = task;
     this.#bucket = new Bucket(context, context.checked.server);
-    this.#tables = new ObjectTables(this.#bucket);
+    this.#tables = new ObjectTables(this.#bucket, storedCompactions(task));
     this.#pollMs = present(parseDuration(context.options.poll), 'a checked duration');
   }
 

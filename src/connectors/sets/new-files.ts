@@ -8,6 +8,7 @@ import type { SetFile } from '../text/text-source.ts';
 import { addToInputList, lookAt } from './input-list.ts';
 import { tableFiles } from './list-files.ts';
 import { namesNow } from './log-names.ts';
+import { storedCompactions } from './stored-compactions.ts';
 
 /** How often new files are looked for. */
 export const LOOK_MS = 1000;
@@ -17,12 +18,13 @@ export class NewFiles {
   completeAt: number | null = null;
   #lookedAt: number | null = null;
   readonly #options: SourceOptions;
-  readonly #logs = new TableLogs();
+  readonly #logs: TableLogs;
   /** New files as they were at the last look. */
   #fresh = new Map<string, string>();
 
   constructor(options: SourceOptions) {
     this.#options = options;
+    this.#logs = new TableLogs(storedCompactions(options));
   }
 
   /** The stored list, which was `files`, after adding the new ones. */
