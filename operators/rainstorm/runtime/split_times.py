@@ -43,7 +43,7 @@ class SplitOutliers:
 
     def find(self, split_id: SplitId, times: Sequence[int], newest: int | None = None) -> tuple[list[int], int | None]:
         """As `WrongClocks.check`, for the next times of a split. `newest` is for times that the clock has not seen."""
-        newest = self._compared_time(split_id) if newest is None else newest
+        newest = self._compared_time(split_id, times) if newest is None else newest
         outliers, confirmed = self._wrong_clocks.check(split_id, times, newest)
         if confirmed is None and len(self._wrong_clocks.unconfirmed) > 1 and newest_of_all(self._clock) == NEVER:
             # Two splits have begun in the future, and none in the present, so they confirm each other.
@@ -63,11 +63,13 @@ class SplitOutliers:
     def forget(self, split_id: SplitId) -> None:
         self._wrong_clocks.set_unconfirmed(split_id, None)
 
-    def _compared_time(self, split_id: SplitId) -> int | None:
+    def _compared_time(self, split_id: SplitId, times: Sequence[int]) -> int | None:
         """The split's newest time. A new one has that of the others, once they have shown where the job's time is."""
         own = newest_in(self._clock.splits.data[split_id])
         if own > NEVER:
             return own
+        if times and times[0] <= self._wrong_clocks.limit:
+            return None  # it begins in the present, even if another split lies in the future
         newest = newest_of_all(self._clock)
         is_known = newest > NEVER and (self._clock.watermark > NEVER or newest > self._wrong_clocks.limit)
         return newest if is_known else None

@@ -2,7 +2,8 @@
 
 1. A time is an *outlier* if it is more than `ahead` beyond both the wall clock and the newest time of its split.
 2. The wall clock is the time at which the task received the batch. The engine logs that, so a replay decides alike.
-3. A split whose newest time is itself that far beyond the wall clock lies in the future, and has no outliers.
+3. A split whose newest time is itself that far beyond the wall clock lies in the future, and has no outliers. With a
+   short `ahead`, two fast clocks could take it there, so this distance is at least the default.
 4. The first time of a split has nothing to be compared with. If it is that far ahead, the second time decides: either
    it confirms the first, which then counts, or it shows that the first was wrong.
 """
@@ -12,6 +13,7 @@ from __future__ import annotations
 from time import time_ns
 
 from .._warnings import warn
+from ..graph.time import AHEAD_MICROSECONDS
 from .stamps import shown_time
 
 TYPE_CHECKING = False
@@ -39,6 +41,11 @@ class WrongClocks:
         return (self._context.received_at or time_ns() // 1000) + self._ahead
 
     @property
+    def _future(self) -> int:
+        """A split whose newest time is beyond this one has no outliers (3)."""
+        return self.limit + max(0, AHEAD_MICROSECONDS - self._ahead)
+
+    @property
     def unconfirmed(self) -> Mapping[Hashable, int]:
         """By split, the first times that wait for a second one (4)."""
         times: Mapping[Hashable, int] = self._state.task.data.get(_UNCONFIRMED, {})
@@ -46,13 +53,13 @@ class WrongClocks:
 
     def needs_check(self, split: Hashable, highest: int, newest: int | None) -> bool:
         """Whether `check` has anything to decide in a batch with this `highest` time."""
-        limit = self.limit
-        is_in_future = newest is not None and newest > limit  # (3)
-        return (highest > limit and not is_in_future) or split in self.unconfirmed
+        is_in_future = newest is not None and newest > self._future
+        return (highest > self.limit and not is_in_future) or split in self.unconfirmed
 
     def check(self, split: Hashable, times: Sequence[int], newest: int | None) -> tuple[list[int], int | None]:
         """The indexes of the times that must not move the watermark, and the split's first time if it is confirmed."""
         limit = self.limit
+        future = self._future
         first = self.unconfirmed.get(split)
         confirmed = None
         outliers: list[int] = []
@@ -66,7 +73,7 @@ class WrongClocks:
             if time > limit and newest is None:
                 first = time
                 outliers.append(index)
-            elif newest is not None and newest <= limit and time > max(limit, newest + self._ahead):
+            elif newest is not None and newest <= future and time > max(limit, newest + self._ahead):
                 self._report(time)
                 outliers.append(index)
             elif newest is None or time > newest:

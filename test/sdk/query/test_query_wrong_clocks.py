@@ -125,6 +125,25 @@ class Ahead(Kinds):
 
         self.check(scenario, self.few, ahead='1h')
 
+    def test_two_fast_clocks_do_not_end_the_checks(self):
+        def scenario(start):
+            job = start()
+            job.send('a', 0, 240, 480, YEAR)
+            job.send('a', YEAR)
+            job.send('a', 490, 600)
+            self.assertEqual((counts(job), sum(job.late.values())), ({0: 1, 240: 1, 480: 2}, 0))
+
+        self.check(scenario, self.few, ahead='5min')
+
+    def test_a_partition_in_the_future_does_not_end_the_checks_of_another(self):
+        def scenario(start):
+            job = start()
+            job.send('a', YEAR, YEAR + 1, opened=['a', 'b'])
+            job.send('b', 0, 2 * YEAR, 10, 70)
+            self.assertEqual((counts(job), sum(job.late.values())), ({0: 2}, 0))
+
+        self.check(scenario, scaled(('timed',), KINDS[:-1]))
+
 
 class SkipIdle(Kinds):
     kinds = scaled(('timed', 'text'), KINDS[:-1])
