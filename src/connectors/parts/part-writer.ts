@@ -75,7 +75,7 @@ export class PartWriter implements Destination {
     const name = this.#nameOf(batch.from);
     const divided =
       partitionBy &&
-      (await partition(given, partitionBy, (path) => this.#store.pathProblem(path + name)));
+      (await partition(given, this.#context.spec, (path) => this.#store.pathProblem(path + name)));
     if (divided && divided.rejections.length > 0)
       return divided.rejections.slice(0, REJECTIONS_MAX);
     const results = divided?.results ?? given;

@@ -10,6 +10,7 @@ import type { Rejection } from '../destination.ts';
 import type { Results } from '../parquet/row-groups.ts';
 import { partitionFolder } from '../paths/partitions.ts';
 import type { TypeRun } from '../result-block.ts';
+import { RowReader } from '../types/row.ts';
 
 const [TAB, LF, COMMA, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('\t\n,{}');
 /** Results that are divided without yielding to the event loop. */
@@ -44,16 +45,18 @@ export function withoutPartitionColumns(sink: SinkSpec): SinkSpec {
 /** @param pathProblem why a partition cannot have this path; null if it can */
 export async function partition(
   given: Results,
-  columns: readonly string[],
+  sink: SinkSpec,
   pathProblem: (path: string) => string | null,
 ): Promise<Partitioned> {
-  const splitter = new RecordSplitter(columns, given.lines().length);
+  const splitter = new RecordSplitter(sink, given.lines().length);
   const partitions = new Map<string, number[]>();
   const rejections: Rejection[] = [];
   const starts = new Int32Array(given.count + 1);
+  let run = 0;
   for (let index = 0; index < given.count; index++) {
     if (index % RESULTS_AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve));
-    const found = splitter.split(given.at(index));
+    while (given.typeRuns[run].to <= index) run += 1;
+    const found = splitter.split(given.at(index), given.typeRuns[run].types);
     starts[index + 1] = splitter.length;
     if (typeof found !== 'string') {
       rejections.push({ index, reason: found.problem });
@@ -95,6 +98,11 @@ export function selection(all: Results, indexes: readonly number[]): Results {
   };
 }
 
+/** Spark recognizes only this form of a timestamp, and DuckDB compares the name with a literal as text. */
+function inSqlForm(timestamp: string): string {
+  return timestamp.replace('T', ' ').replace(/(?:Z|\+00:00)$/, '+00');
+}
+
 interface Refused {
   readonly problem: string;
 }
@@ -105,21 +113,27 @@ class RecordSplitter {
   length = 0;
   readonly missing = new Set<string>();
   readonly #columns: readonly string[];
+  readonly #rows: RowReader;
+  /** Those that were reported for the previous record. */
+  #types = '';
   readonly #cursor = new FieldCursor();
   /** The members of the previous record, which the next one usually repeats. `column` is -1 for a stored one. */
   readonly #members: { readonly spelling: Buffer; readonly column: number }[] = [];
-  /** For each column, the folder of each JSON value so far. */
+  /** For each column, the folder of each JSON value since the types changed. */
   readonly #folders: Map<string, string>[];
 
   /** @param bytes of all records, with their line feeds */
-  constructor(columns: readonly string[], bytes: number) {
-    this.#columns = columns;
-    this.#folders = columns.map(() => new Map());
+  constructor(sink: SinkSpec, bytes: number) {
+    this.#columns = sink.partitionBy ?? [];
+    this.#rows = new RowReader(sink);
+    this.#folders = this.#columns.map(() => new Map());
     this.text = Buffer.alloc(bytes);
   }
 
   /** Returns the path of its partition. */
-  split(record: Buffer): string | Refused {
+  split(record: Buffer, types: string): string | Refused {
+    if (types !== this.#types) for (const folders of this.#folders) folders.clear();
+    this.#types = types;
     const values = this.#copy(record);
     if (values === null) return { problem: 'a partitioned sink needs a JSON object with fields' };
     let path = '';
@@ -174,7 +188,10 @@ class RecordSplitter {
     const value: string | null = json === 'null' || json.startsWith('"') ? JSON.parse(json) : json;
     if (value?.isWellFormed() === false)
       return { problem: `the partition column '${name}' is not valid Unicode` };
-    const folder = partitionFolder(name, value);
+    const bytes = Buffer.from(json);
+    const { type } = this.#rows.readField(bytes, 0, bytes.length, name, this.#types);
+    const isTimestamp = value !== null && type?.kind.startsWith('timestamp') === true;
+    const folder = partitionFolder(name, isTimestamp ? inSqlForm(value) : value);
     this.#folders[column].set(json, folder);
     return folder;
   }

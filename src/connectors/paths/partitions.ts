@@ -4,6 +4,7 @@
  * rules (`operators/rainstorm/hosts/tables.py`).
  */
 import { type PartitionColumn, type SourceSpec, storedName } from '../../job/index.ts';
+import { isBookkeeping } from './bookkeeping.ts';
 
 const NULL_VALUE = '__HIVE_DEFAULT_PARTITION__';
 /** Without leading zeros, which mark a code. */
@@ -23,10 +24,14 @@ export function isPartitionFolder(name: string): boolean {
 /** The name of the folder for a value. As in Hive and Spark, empty text shares that of null. */
 export function partitionFolder(column: string, value: string | null): string {
   if (value === null || value === '') return `${column}=${NULL_VALUE}`;
-  const escaped = value.replace(LIKE_NULL.test(value) ? /^./ : ESCAPED, (char) => {
-    return `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`;
-  });
-  return `${column}=${escaped}`;
+  const escaped = value.replace(LIKE_NULL.test(value) ? /^./ : ESCAPED, percentEncoded);
+  const name = `${column}=${escaped}`;
+  // Readers skip a name with an ending such as `._COPYING_`.
+  return isBookkeeping(name) ? name.replace(/.$/, percentEncoded) : name;
+}
+
+function percentEncoded(char: string): string {
+  return `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`;
 }
 
 /** Whether all readers find this column in the name of a folder. Some skip names that start with a dot or an underscore. */

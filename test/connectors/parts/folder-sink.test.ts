@@ -26,10 +26,25 @@ test('partition values are escaped as Hive escapes them', (t) => {
     partitionFolder('k', '\0\n"#%\'*/:=?\\\x7f{[]^'),
     'k=%00%0A%22%23%25%27%2A%2F%3A%3D%3F%5C%7F%7B%5B%5D%5E',
   );
+  t.is(partitionFolder('k', 'a._COPYING_'), 'k=a._COPYING%5F', 'readers would skip it');
+  t.is(partitionFolder('k', 'a_$folder$'), 'k=a_$folder%24');
   for (const nothing of [null, ''])
     t.is(partitionFolder('k', nothing), 'k=__HIVE_DEFAULT_PARTITION__');
   for (const value of [...ODD, '__HIVE_DEFAULT_PARTITION__', '😀'])
     t.is(partitionValues('t', `t/${partitionFolder('k', value)}/part`).get('k'), value);
+});
+
+test('a timestamp names its partition as in SQL, and text stays as it is @long', async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', 'n\n1\n');
+  const query = `SELECT n, '2026-03-01T10:00:00Z' AS s, s::TIMESTAMP AS t, s::TIMESTAMPTZ AS z FROM 'in.csv'`;
+  place.write('a.sql', `COPY (${query}) TO 'archive/' (format 'parquet', partition_by (s, t, z))`);
+  await place.done(t, ['run', 'a.sql']);
+  t.deepEqual(filesIn(place.path('archive')).map(dirname), [
+    's=2026-03-01T10%3A00%3A00Z/t=2026-03-01 10%3A00%3A00/z=2026-03-01 10%3A00%3A00+00',
+  ]);
+  const { stdout } = await place.run(['sql', "SELECT hour(t) AS t, hour(z) AS z FROM 'archive/'"]);
+  t.is(stdout, '{"t":10,"z":10}\n');
 });
 
 test('a result without a possible partition is a dead letter @long', async (t) => {
