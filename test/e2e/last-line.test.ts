@@ -49,3 +49,19 @@ test('a job says that a last row has grown, and still verifies @long', async (t)
   const { stdout } = await place.run(['verify', 'job']);
   t.regex(stdout, /\nPROVED: /);
 });
+
+test('a query reports a quote that is still open, or waits for it with --follow @long', async (t) => {
+  const place = new Place(t);
+  const path = place.write('in.csv', 'n,s\n1,a\n2,"b');
+  const refused = await place.run(['sql', "FROM 'in.csv'"]);
+  t.not(refused.code, 0);
+  t.regex(refused.stderr, /a quote in .* is never closed/);
+  const words = ['sql', "FROM 'in.csv'", '--follow', '--name', 'rows', '--to', 'out.txt'];
+  const running = place.start(words);
+  await place.untilLines(1);
+  appendFileSync(path, '\nc"\n');
+  await place.untilLines(2);
+  await place.done(t, ['stop', 'rows']);
+  await running.ended;
+  t.deepEqual(place.lines(), ['{"n":1,"s":"a"}', '{"n":2,"s":"b\\nc"}']);
+});

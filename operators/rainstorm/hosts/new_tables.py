@@ -160,16 +160,24 @@ def _key_of(table: TableInput, facts: Head) -> list[str]:
     return key
 
 
+def _csv_records(layout: Head, text: str, is_all: bool) -> list[Any]:
+    reader = TableReader(Dialect(), 'the source')
+    reader.delimiter, reader.decimals = layout['delimiter'], layout['decimals']
+    reader.name_columns(tuple(layout['names']))
+    reader.header = layout.get('repeated', [])
+    try:
+        piece = reader.take(text, is_all)
+    except Unreadable:
+        # A writer may yet close the last quote. Otherwise the job reports the fault when it reads the source.
+        return _csv_records(layout, text, False) if is_all else []
+    return list(piece.records) if piece else []
+
+
 def _records(facts: Head, sample: bytes, has_values: bool = False) -> list[Any]:
     """Those of the beginning of a source, which may end inside a record."""
     sample = sample if facts['isAll'] else sample[: sample.rfind(b'\n') + 1] or sample
     if layout := facts.get('csv'):
-        reader = TableReader(Dialect(), 'the source')
-        reader.delimiter, reader.decimals = layout['delimiter'], layout['decimals']
-        reader.name_columns(tuple(layout['names']))
-        reader.header = layout.get('repeated', [])
-        piece = reader.take(sample.decode('utf-8', 'replace'), facts['isAll'])
-        return list(piece.records) if piece else []
+        return _csv_records(layout, sample.decode('utf-8', 'replace'), facts['isAll'])
     text = sample.decode('utf-8', 'surrogateescape')
     if has_values and not facts.get('hasItems'):
         return text.split('\n')
