@@ -43,6 +43,7 @@ _OPTIONAL_OF_INPUTS = (
     'is_stamped',
     'rises',
     'late_of',
+    'floors',
 )
 _OPTIONAL_OF_PLANS = (
     'functions',
@@ -54,6 +55,7 @@ _OPTIONAL_OF_PLANS = (
     'has_clock',
     'time_zone',
     'edition',
+    'floors',
 )
 
 
@@ -102,6 +104,7 @@ class Table:
         is_sequential: Whether its changes come in their order, and with their commits if they have transactions.
         is_postgres: Whether it is a table of PostgreSQL, whose users may expect that dialect.
         not_null: The columns that it declares NOT NULL. That may change, so no statement may rely on it.
+        floors: If it is the result of an earlier query, the bounds of each column that rises with its event time.
     """
 
     columns: Mapping[str, str]
@@ -125,6 +128,7 @@ class Table:
     is_sequential: bool = False
     is_postgres: bool = False
     not_null: tuple[str, ...] = ()
+    floors: Mapping[str, list[str]] = field(default_factory=dict)
 
     def as_inserts(self, other_changes: str) -> Table:
         """It has no key, because a deleted row may be inserted again."""
@@ -203,10 +207,13 @@ class Input:
     rises: str = ''
     # The table whose late rows it gets, with the same columns (`compile/late_rows.py`). No source feeds it then.
     late_of: str = ''
+    # As in `Table`, for the columns that the query reads (`compile/passed_time.py`).
+    floors: dict[str, list[str]] = field(default_factory=dict)
 
     def take_traits(self, table: Table) -> None:
         self.has_null_keys, self.is_versioned = table.has_null_keys, table.is_versioned
         self.other_changes = table.other_changes
+        self.floors = {name: bounds for name, bounds in table.floors.items() if name in self.columns}
         self.keeps_late = table.changing and table.is_timed
         self.is_stamped = self.keeps_late and table.is_sequential and table.followed and bool(table.key)
         self.has_commits = self.is_stamped and table.has_commits
@@ -357,6 +364,8 @@ class Plan:
     # None for UTC.
     time_zone: str | None = None
     edition: int = FIRST_EDITION
+    # The `Floor.bounds` of each result column that rises with event time, for a later query.
+    floors: dict[str, list[tuple[int, str]]] = field(default_factory=dict, compare=False)
     # These two are not stored, because an edit needs them only of the plan that it has just compiled: the key columns
     # of the stores of windows and sessions, and the stores whose input is never retracted.
     closings: dict[str, list[Closing]] = field(default_factory=dict, compare=False)
@@ -399,6 +408,13 @@ class Plan:
     def used(self) -> dict[str, list[str]]:
         """The columns that the query reads, by table."""
         return {one.name: list(one.columns) for one in self.inputs}
+
+    @property
+    def reads_passed_time(self) -> bool:
+        """Whether it emits or frees rows by the watermark of an earlier query."""
+        texts = [statement.query for statement in self.statements] + [store.dead or '' for store in self.stores]
+        watermarks = [f'.watermark{n}\0' for n, spec in enumerate(self.inputs) if spec.floors]
+        return any(watermark in text for watermark in watermarks for text in texts)
 
     @property
     def is_sorted_by_parts(self) -> bool:

@@ -19,9 +19,11 @@ from ...sql.api import (
     default_alias,
     is_number,
     json_meanings,
+    outline_of,
 )
 from .declarations import declared_column, declared_types, spelled_column, table_columns
 from .followed_views import view_tables
+from .passed_time import lost_time_warnings, passed_floors
 from .result_form import check_form, compile_in_form
 from .schema import DIGITS, NUMBER_TYPES, Schema
 
@@ -43,6 +45,8 @@ def compile_known(node: Query, schemas: Sequence[Schema]) -> Plan | None:
         return compile_final(node, schemas)
     if not all(table.types or node.types for table in unknown):
         return None
+    if any(table.name in outline_of(node.text).takes_time and not table.time for table in unknown):
+        return None  # only the plan of the earlier query has that time
     try:
         probe = _compile(node, schemas, {UNDECLARED: 'string'})
     except SqlError:
@@ -86,6 +90,7 @@ def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like
 
     plan = compile_in_form(node, compile_plan, like is not None)
     if any(schema.followed for schema in schemas):
+        plan.warnings += lost_time_warnings(node, tables, plan)
         check_form(node, plan)
     clocked = {table.name for table in node.tables if table.has_own_clock}
     for one in plan.inputs:
@@ -132,6 +137,7 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         is_sequential=schema.is_sequential,
         is_postgres=str(getattr(table.origin, 'path', '')).startswith(('postgres://', 'postgresql://')),
         not_null=table.not_null,
+        floors=passed_floors(node, table, schema, columns),
     )
     return found.as_inserts(SKIP) if table.takes_inserts and changing else found
 

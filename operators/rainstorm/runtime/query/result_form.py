@@ -63,7 +63,8 @@ def check_form(node: Query, plan: Plan) -> None:
     forms = {ROWS if output.append_only else CHANGES for output in plan.each_output()}
     if node.emit and node.emit not in forms:
         problem = 'can change, so they cannot be plain rows' if node.emit == ROWS else 'are always plain rows'
-        raise SqlError(f'the results of this query {problem}; remove {_option(node.emit)}')
+        notes = ''.join(f'\nNote: {warning}' for warning in plan.warnings)
+        raise SqlError(f'the results of this query {problem}; remove {_option(node.emit)}{notes}')
 
 
 def _option(form: str) -> str:
@@ -152,6 +153,7 @@ def _has_later_syntax(query: Query) -> bool:
     outline = outline_of(query.text)
     has_later_table = any(table.idle or table.view or table.lines is not None for table in outline.references)
     has_later_table = has_later_table or any(table.skip_idle or table.ahead for table in outline.references)
+    has_later_table = has_later_table or bool(outline.takes_time)
     has_later_call = outline.looked_up or outline.reads_clock or _WINDOW_CALL.search(query.text)
     has_later_option = query.python_functions or query.time_zone != 'UTC'
     return bool(query.is_script or has_later_table or has_later_call or has_later_option)

@@ -103,6 +103,7 @@ class Schema:
     # Until the query has been compiled: the sample, or what `usable_types.py` has found in it.
     sampled_lines: str = ''
     narrowings: list[Narrowing] = field(default_factory=list)
+    floors: dict[str, list[str]] | None = None  # as in `Table`
 
     def take_layout(self, table: TableInput, layout: Mapping[str, Any]) -> None:
         """`layout` has the `delimiter`, `names` and `decimals` that were detected in a CSV file."""
@@ -233,6 +234,7 @@ class Schema:
         """The table is the result of another query."""
         self.columns = dict(plan.columns)
         self.meanings = {column: asdict(meaning) for column, meaning in plan.meanings.items()}
+        self.floors = {name: [bound for _, bound in bounds] for name, bounds in plan.floors.items()} or None
         if not plan.append_only:
             key = [] if plan.may_repeat_nulls else list(plan.key or ())
             # Earlier releases stored a key without this, and their plans reject nulls in it.

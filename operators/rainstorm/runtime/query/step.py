@@ -22,6 +22,7 @@ from ...sql.api import DataError, read_marks
 from ..chunk import FOREVER
 from ..sinks import LineSink
 from .job_clock import JobClock
+from .passed_time import relies_on_passed_time, take_watermarks
 from .results import Results, keeps_arrays, output_operators
 from .table_backlogs import TableBacklogs
 from .tables import QueryTables
@@ -74,6 +75,11 @@ class QueryOperator(QueryTables):
 
     def _fixed_columns(self, side: int) -> Collection[str]:
         return self.edits.fixed_columns(side) if self.edits else ()
+
+    def _obstacle_to_retry(self, side: int) -> str | None:
+        if self.state.binding.plan and self._spec(side).floors and relies_on_passed_time(self.context, self.node):
+            return 'a result of a timed query cannot be retried, because the watermark may have passed it'
+        return super()._obstacle_to_retry(side)
 
     def forget_results(self) -> None:
         """Call this when the columns of the results change, or their types."""
@@ -177,6 +183,7 @@ class QueryOperator(QueryTables):
             return
         if self.state.binding.plan is None and self._held.data and not self._task('open'):
             self._bind(is_due=has_batch is None or not has_batch(0))
+        take_watermarks(self.context, self.node, self.state)
         self.clock.tick()
         if self.state.binding.plan is None or not self.state.view.needs_flush:
             return

@@ -28,7 +28,7 @@ from .nanoseconds import with_microseconds
 from .outputs import output_columns
 from .references import Query, Reference, input_name
 from .suspects import is_about_text, with_owners, with_type
-from .timed_tables import check_time_type, spell_view_times, with_time
+from .timed_tables import check_passed_time, check_time_type, spell_view_times, with_time
 
 _UNKNOWN_FUNCTION = re.compile(r'\w+ Function with name \S+ (does not exist|is not in the catalog)')
 
@@ -180,6 +180,7 @@ class BoundQuery:
                 )
         if table.time is not None and table.doubts.get(table.time) == '':
             table = with_type(table, table.time, 'timestamptz')
+        check_passed_time(self.query, name, table)
         check_time_type(self.query, reference, table)
         return table
 

@@ -42,6 +42,7 @@ from .notes import Notes
 from .number_casts import cast_texts
 from .outputs import combined, cte_columns, tagged_query, untagged
 from .partitioning import with_event_time
+from .passed_time import compile_passing_time, result_floors, timed_like
 from .reader import PlanReader, Sorted, used_columns
 from .references import Query, input_name
 from .refused_views import check_each_view
@@ -73,8 +74,12 @@ def compile_query(
         SqlError: The query is invalid or refused.
     """
     options = functions, time_zone, like, prefers_changes, like.edition if like else edition
+
+    def compile_plan(timed: Mapping[str, Table]) -> Plan:
+        return trying_money_as_text(lambda typed: _compile_query(sql, typed, *options), timed)
+
     try:
-        return trying_money_as_text(lambda typed: _compile_query(sql, typed, *options), tables)
+        return compile_passing_time(sql, tables, like, compile_plan)
     except SqlError:
         check_each_view(sql, lambda script: _compile_query(script, tables, (), time_zone, None, False, edition))
         raise
@@ -134,7 +139,7 @@ def compile_with_notes(
     """Compiles as `compile_query` does, for `views.py`. With `keeps_views`, no view is inlined."""
     with closing(Database(time_zone=like.time_zone or UTC)) as database:
         PythonCalls(database, functions)
-        compiler = trying_money_as_text(lambda typed: _Compiler(database, sql, typed), tables)
+        compiler = trying_money_as_text(lambda typed: _Compiler(database, sql, typed), timed_like(sql, tables, like))
         query, syntax = compiler.query, compiler.syntax
         compiler.like, compiler.edition = like, like.edition
         views = [one['key'] for one in query.node['cte_map']['map'] if one['key'] in query.script.texts]
@@ -415,6 +420,7 @@ class _Compiler(BoundQuery):
             has_clock=self.has_clock,
             time_zone=None if self.database.time_zone == UTC else self.database.time_zone,
             edition=self.edition,
+            floors=result_floors(result, whole.names) if self.is_followed and self.edition >= LEVEL_COST else {},
         )
 
 

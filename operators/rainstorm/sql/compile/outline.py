@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
@@ -21,6 +22,7 @@ from .references import Query, Reference
 
 # A process asks about each query of its job several times, and a long one takes a second to parse.
 _OUTLINES_MAX = 64
+_WINDOW_CALL = re.compile(r'\b(tumble|hop|session|time_bucket|date_trunc)\s*\(', re.IGNORECASE)
 _PLAIN_AGGREGATES = frozenset({'count_star', 'count', 'sum', 'avg', 'min', 'max'})
 
 
@@ -57,6 +59,10 @@ class Outline:
     calls: Mapping[str, int] = field(default_factory=dict)
     # The tables whose late rows it reads.
     late_tables: Sequence[str] = ()
+    # The tables in a timed() without a column (`passed_time.py`).
+    takes_time: Sequence[str] = ()
+    # Whether it calls a function that assigns times to windows.
+    has_windows: bool = False
 
     @property
     def is_script(self) -> bool:
@@ -75,7 +81,7 @@ def outline_of(sql: str) -> Outline:
     script = query.script
     needs_whole = any(one.get('type') in ('COLLATE', 'RECURSIVE_CTE_NODE') for one in walk(query.node))
     is_view = script.is_plain and not (needs_whole or query.volatile(()) or any(one.time for one in references))
-    statement = statements_of(sql)[0] if is_view and not query.looked_up else None
+    statement = statements_of(sql)[0] if is_view and not (query.looked_up or query.takes_time) else None
     view_text = None if statement is None else sql[: statement.start].replace(';', ' ') + statement.text
     can_reject = _can_reject_rows(query.node)
     computes = any(_computes(one.get('select_list', [])) for one in walk(query.node))
@@ -86,7 +92,8 @@ def outline_of(sql: str) -> Outline:
     names = column_names(query.node)
     written = references, places, script.destinations, script.is_plain, view_text
     calls = _calls(query.node)
-    return Outline(*written, *traits, strings, *reads, names, script.copied_views, script.loads, calls, late_tables)
+    times = late_tables, list(query.takes_time), bool(_WINDOW_CALL.search(sql))
+    return Outline(*written, *traits, strings, *reads, names, script.copied_views, script.loads, calls, *times)
 
 
 def _calls(query: Tree) -> dict[str, int]:

@@ -67,6 +67,7 @@ class Query:
         self.time_zone = syntax.time_zone
         self.references: dict[str, Reference] = {}
         self.places: dict[str, Tree] = {}
+        self.takes_time: dict[str, Tree] = {}  # the calls of timed() without a column, by their tables
         check_size(sql)
         self.script = read_script(syntax, sql)
         check_tree(self.script.node)
@@ -193,6 +194,12 @@ class Query:
 
     def _timed(self, table: Tree, ctes: frozenset[str]) -> Tree:
         given = self._timed_arguments(table)
+        stream = '.'.join(given['source'].get('column_names', ())) if list(given) == ['source'] else ''
+        if stream and stream.lower() not in ctes:
+            self.takes_time.setdefault(stream, table)
+            return self._input(table, Reference(stream, is_quoted=False))
+        if 'source' not in given or 'column' not in given:
+            raise self.error(f'timed() needs a source and a column; {_TIMED_USAGE}', table)
         timing: dict[str, Any] = dict.fromkeys(_DURATIONS)
         for name in _DURATIONS:
             if name in given:
@@ -222,8 +229,6 @@ class Query:
             if name not in _TIMED_ARGUMENTS or name in given:
                 raise self.error(f'timed() has an unknown or repeated argument; {_TIMED_USAGE}', table)
             given[name] = argument['expression']
-        if 'source' not in given or 'column' not in given:
-            raise self.error(f'timed() needs a source and a column; {_TIMED_USAGE}', table)
         return given
 
     def _timed_view(self, table: Tree, view: str, timing: Mapping[str, Any]) -> Tree:

@@ -56,6 +56,8 @@ def source(builder: Builder, table: int, is_static: bool) -> Relation:
     floors = {}
     if spec.time is not None and not is_static:
         floors[spec.time] = _watermark(table, list(spec.columns.values())[spec.time])
+    for name, bounds in spec.floors.items():
+        floors[list(spec.columns).index(name)] = Floor(tuple((table, bound) for bound in bounds))
     keys = (frozenset(spec.key),) if spec.key else ()
     return replace(relation, keys=keys, not_null=frozenset(() if spec.has_null_keys else spec.key), floors=floors)
 

@@ -30,7 +30,19 @@ def with_time(query: Query, reference: Reference, table: Table) -> Table:
         raise query.error(f'timed() needs a key for {reference.name}, because its rows change.', place)
     spelled = [name for name in table.columns if name.lower() == reference.time.lower()]
     time = reference.time if reference.time in table.columns or not spelled else spelled[0]
-    return replace(table, time=None if reference.view else time, late=duration(reference.late or '0s') / 1e6)
+    late = duration(reference.late or '0s') / 1e6
+    return replace(table, time=None if reference.view else time, late=late, floors={})
+
+
+def check_passed_time(query: Query, name: str, table: Table) -> None:
+    """Refuses `timed(name)`, without a column, if that stream has no event time. A bounded one needs none."""
+    if name in query.takes_time and table.followed and not (table.floors or table.is_timed):
+        raise query.error(
+            f'{name} has no event time. An earlier query passes its time on if it gives plain rows with a column of '
+            'that time, has the same time zone, and only filters come after it; a job of an earlier release also needs '
+            f"--restart. Otherwise name the column, as in timed({name}, 'ts', late := '10s').",
+            query.takes_time[name],
+        )
 
 
 def check_time_type(query: Query, reference: Reference, table: Table) -> None:

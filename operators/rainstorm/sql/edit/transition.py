@@ -17,7 +17,7 @@ from ...formats.data_types import parse_type
 from ..compile.limits import deep_recursion
 from ..duckdb.database import UTC, Database
 from ..duckdb.syntax import Syntax
-from ..plan import Plan
+from ..plan import TIME, Plan
 from ..read.wider_types import common_type, is_number
 from .handover import Handover
 from .kept_stores import KeptStores
@@ -238,7 +238,10 @@ class _Decision:
         name = edit.outputs[number]
         earlier_obstacles = len(self._obstacles)
         old, new = self._described[number]
-        if old.append_only != new.append_only:
+        if _awaits_passed_time(edit.running.plan) or _awaits_passed_time(edit.plan):
+            problem = f'{name} has windows over the event time of an earlier query'
+            self._refuse(problem, 'run `rainstorm update` without --from-now to build a new version')
+        elif old.append_only != new.append_only:
             self._refuse(f'{name} would switch between plain rows and results that change')
         elif old.key != new.key and (new.is_maintained or not new.append_only):
             self._refuse(f'the rows of {name} would be identified by other columns')
@@ -305,6 +308,11 @@ class _Decision:
                 if not _widens(column.type, new_type):
                     problem = f'{output}.{column.name} is {column.type} until {iso(version.until)}'
                     self._refuse(f'{problem}, and would be {new_type}', 'cast it, or give it another name')
+
+
+def _awaits_passed_time(plan: Plan) -> bool:
+    """Such a query does not know the newest time of its rows, and so not which windows have begun."""
+    return plan.reads_passed_time and any(TIME in statement.causes for statement in plan.statements)
 
 
 def _widens(old: str, new: str) -> bool:

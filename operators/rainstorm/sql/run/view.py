@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 
@@ -149,6 +149,19 @@ class View(ViewInput):
             if not is_last:
                 state.compact(follows_flush=True)
                 state.indexes.end_flush()
+
+    def follow_results(self, table: str, earlier: View, columns: Iterable[str]) -> None:
+        """Gives a table the watermark up to which `earlier` has handed out results, for the floors of `columns`."""
+        if earlier.has_parts or earlier._has_results:
+            return
+        numbers = {number for name in columns for number, _ in earlier._plan.floors[name]}
+        sources = [earlier._state.progress.tables[number] for number in numbers]
+        running = [source for source in sources if not source.had_ended]
+        watermarks = [source.flushed_watermark for source in running if source.flushed_watermark is not None]
+        if not running:
+            self.end(table)
+        elif len(watermarks) == len(running):
+            self.advance(table, min(watermarks))
 
     def take_late_changes(self) -> int:
         """How many changes the flushes since the last call have ignored, because their windows had been emitted."""

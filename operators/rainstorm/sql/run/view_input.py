@@ -221,7 +221,8 @@ class ViewInput:
     def watermarks(self) -> dict[str, int | None]:
         """Those of the timed tables that have not ended."""
         tables = zip(self._plan.inputs, self._state.progress.tables)
-        return {spec.name: one.watermark for spec, one in tables if spec.is_timed and not one.has_ended}
+        timed = [(spec.name, progress) for spec, progress in tables if spec.is_timed or spec.floors]
+        return {name: progress.watermark for name, progress in timed if not progress.has_ended}
 
     def tick(self, time: int) -> None:
         """Moves `now()` forward, in microseconds since 1970. A plan that `has_clock` needs that before it can flush."""
