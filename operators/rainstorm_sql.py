@@ -17,6 +17,7 @@ from rainstorm.sql.api import LibraryError, SqlError
 
 with kept_bytecode():
     from rainstorm.api.script import declare_script
+    from rainstorm.graph.query_files import QueryFile
 
 # The engine shows the message of these exit codes as it is (src/operator/command/query.ts).
 INVALID = 65
@@ -41,8 +42,10 @@ def _stream(words: list[str]) -> Stream | None:
         raise SqlError('the argument of a query must be a JSON object, such as {"follow": true}') from None
     names = os.environ.get(DECLARED_VARIABLES, '').split()
     variables = {name: os.environ[name] for name in names if name in os.environ}
-    folder = os.path.dirname(os.path.abspath(words[1])) if words[0] == '--file' else None
-    return declare_script(query, variables, options, folder)
+    if words[0] != '--file':
+        return declare_script(query, variables, options)
+    folder = os.path.dirname(os.path.abspath(words[1]))
+    return declare_script(query, variables, options, folder, QueryFile(words[1]))
 
 
 if __name__ == '__main__':

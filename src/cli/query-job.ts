@@ -1,7 +1,13 @@
 /** The job that `rainstorm sql QUERY` or `rainstorm run NAME.sql` stands for. */
 import { createHash } from 'node:crypto';
 import { fault } from '../core/index.ts';
-import { INLINE_QUERY, isPipe, type JobSpec, refusePassword } from '../job/index.ts';
+import {
+  ARG_LENGTH_MAX,
+  INLINE_QUERY,
+  isPipe,
+  type JobSpec,
+  refusePassword,
+} from '../job/index.ts';
 import type { Flags } from './options.ts';
 import { streamJob } from './stream-job.ts';
 import { parseTypeList } from './type-list.ts';
@@ -42,6 +48,12 @@ export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec 
   if ('file' in query) return streamJob({ ...common, script: query.file, args: [options] });
   const { text } = query;
   if (text.trim() === '') throw usage('the query is empty; pass one, as in "SELECT 1"');
+  if (text.length > ARG_LENGTH_MAX) {
+    const [length, limit] = [text.length, ARG_LENGTH_MAX].map((n) => n.toLocaleString('en-US'));
+    throw usage(
+      `the query has ${length} characters, and the command takes ${limit}; save it as query.sql, and use \`rainstorm run query.sql\``,
+    );
+  }
   for (const [url] of text.matchAll(/\b\w+:\/\/[^\s'"]+/g)) refusePassword(url);
   // The same command resumes its job, and any other one can run beside it.
   const identity = JSON.stringify([text, options, data, to, format, columns, spreadsheet, cwd]);

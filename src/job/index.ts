@@ -147,6 +147,7 @@ export {
 } from './job-plan.ts';
 export { describe, formatKeyPath } from './job-problems.ts';
 export {
+  ARG_LENGTH_MAX,
   JOB_SOURCES_MAX,
   jobSpecJsonSchema,
   NAME_FORM,

@@ -42,7 +42,7 @@ export const DEADLINE_MS_MAX = 24 * 3_600_000;
 /** Ten years. */
 export const RETENTION_MS_MAX = 3650 * 86_400_000;
 const ARGS_MAX = 256;
-const ARG_LENGTH_MAX = 65_536;
+export const ARG_LENGTH_MAX = 65_536;
 const ENV_MAX = 64;
 const OPERATOR_DIRS_MAX = 16;
 const FILES_MAX = 64;

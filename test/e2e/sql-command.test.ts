@@ -33,9 +33,18 @@ test('an error shows its place and the columns, and no generated code @long', as
     place.run(['plan', 'broken.sql']),
   ]);
   t.regex(unknown.stderr, /LINE 1: SELECT town .*\n {15}\^\n.*visits\.csv: city, minutes/);
-  t.regex(syntax.stderr, /cannot run broken\.sql.*\n\nLINE 2: {3}FROM FROM\n {15}\^/);
+  t.regex(
+    syntax.stderr,
+    /cannot run broken\.sql.*\n\nLINE 2: {3}FROM FROM\n {15}\^ broken\.sql:2:8/,
+  );
   t.deepEqual([unknown.code, syntax.code], [2, 2]);
   t.notRegex(unknown.stderr + syntax.stderr, /\.py|Traceback/);
+});
+
+test('a query that is too long for the command belongs in a file @long', async (t) => {
+  const { code, stderr } = await new Place(t).run(['sql', 'SELECT 1'.padEnd(65_537)]);
+  t.regex(stderr, /has 65,537 characters.*save it as query\.sql/);
+  t.is(code, 2);
 });
 
 test('plan samples stdin, and messages name the options of the command @long', async (t) => {

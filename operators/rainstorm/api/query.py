@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 
 from .._bytecode import IS_STARTED
 from .._files import Format
@@ -10,8 +11,10 @@ from .._table import Dialect
 from .._warnings import warn
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput
+from ..graph.query_files import QueryFile
+from ..graph.refusals import declaring, locating_in
 from ..graph.time import microseconds
-from ..sql.api import Spelling, SqlError, default_alias, outline_of, parse_sql_type, time_zone_named
+from ..sql.api import Spelling, SqlError, at_place, default_alias, outline_of, parse_sql_type, time_zone_named
 from .functions import source
 from .running import declare, is_on_spark
 from .stream import Stream, node_of
@@ -21,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
     from typing import Any
 
-    from ..sql.api import Reference
+    from ..sql.api import Outline, Reference
 
 POSTGRES = ('postgres', 'postgresql')
 HTTP = ('http', 'https')
@@ -79,16 +82,17 @@ def sql(
         tables, time_zone = {**tables, 'time_zone': time_zone}, 'UTC'
     if isinstance(emit, Stream):
         tables, emit = {**tables, 'emit': emit}, None
+    caller = sys._getframe(1)
+    file = QueryFile(caller.f_code.co_filename, caller.f_lineno)
     try:
-        outline = outline_of(query)
+        with locating_in(query, file):
+            outline = outline_of(query)
+            _refuse_script_statements(query, outline)
     except SqlError as error:
         raise GraphError(str(error)) from None
-    if any(one.url is not None for one in outline.destinations):
-        raise GraphError('sql() takes no COPY; call to() on its stream, or run the statements as a .sql file')
-    if outline.loads:
-        raise GraphError('sql() takes no LOAD; import the functions, and pass them as functions=[...]')
-    paths = {one.name: one.name for one in outline.references if one.is_quoted}
-    made = query_node(query, outline.references, paths, follow, types, keys, changes, name, tables, time_zone, emit)
+    paths = {table.name: table.name for table in outline.references if table.is_quoted}
+    options = follow, types, keys, changes, name, tables, time_zone, emit
+    made = query_node(query, outline.references, paths, *options, file=file)
     made.view_text, made.is_script = outline.view_text, outline.is_script
     made.can_reject_rows, made.computes_columns = outline.can_reject_rows, outline.computes_columns
     if functions:
@@ -96,6 +100,16 @@ def sql(
 
         made.python_functions = declared_functions(functions, _names(unpinned))
     return Stream(made)
+
+
+def _refuse_script_statements(query: str, outline: Outline) -> None:
+    for destination in outline.destinations:
+        if destination.url is not None:
+            problem = 'sql() takes no COPY; call to() on its stream, or run the statements as a .sql file'
+            raise at_place(problem, query, destination.place)
+    if outline.loads:
+        problem = 'sql() takes no LOAD; import the functions, and pass them as functions=[...]'
+        raise at_place(problem, query, outline.loads[0].place)
 
 
 def query_node(
@@ -110,13 +124,13 @@ def query_node(
     tables: Mapping[str, Stream] | None = None,
     time_zone: str = 'UTC',
     emit: str | None = None,
+    file: QueryFile | None = None,
 ) -> Query:
     """`paths` has the path or URL of each quoted table. The other arguments are those of `sql`."""
     if emit not in (None, ROWS, CHANGES):
         raise GraphError(f"{OPTIONS['emit']} must be 'rows' or 'changes', not {emit!r}")
     tables, written = tables or {}, {one.name: one.source or {} for one in references}
     try:
-        written_types = {table: _parsed(options.get('types', {})) for table, options in written.items()}
         own_types = {table: _parsed(given) for table, given in (types or {}).items() if not isinstance(given, str)}
         shared_types = _parsed({column: given for column, given in (types or {}).items() if isinstance(given, str)})
         zone = time_zone_named(time_zone)
@@ -132,8 +146,9 @@ def query_node(
     for option, given in (('types', own_types), ('keys', keys), ('changes', changes)):
         _check_names(OPTIONS[option], list(given), [one.name for one in references])
     _check_names('an argument of sql()', [table.lower() for table in tables], [one.name.lower() for one in references])
-    inputs, outline = [], outline_of(query)
-    for reference in references:
+    outline = outline_of(query)
+
+    def table_input(reference: Reference) -> TableInput:
         table, options = reference.name, written[reference.name]
         key = _names(keys.get(table, options.get('key', ())))
         is_changes = table in changes or options.get('changes', False)
@@ -148,19 +163,27 @@ def query_node(
             node: Node = named
         else:
             node = _stream_node(table, tables)
-        declared = {**_not_overridden(table, written_types[table], shared_types), **own_types.get(table, {})}
-        inputs.append(TableInput(table, node, declared, key, CHANGES if is_changes else ROWS))
-        inputs[-1].spelling = _spelling(reference.csv or {})
-        inputs[-1].declares_quote = 'quote' in (reference.csv or {})
-        inputs[-1].is_looked_up, inputs[-1].takes_inserts = table in outline.looked_up, options.get('inserts', False)
-        inputs[-1].migration = options.get('migration')
+        written_types = _parsed(options.get('types', {}))
+        declared = {**_not_overridden(table, written_types, shared_types), **own_types.get(table, {})}
+        made = TableInput(table, node, declared, key, CHANGES if is_changes else ROWS)
+        made.spelling = _spelling(reference.csv or {})
+        made.declares_quote = 'quote' in (reference.csv or {})
+        made.is_looked_up, made.takes_inserts = table in outline.looked_up, options.get('inserts', False)
+        made.migration = options.get('migration')
         if 'migration' in options and table not in outline.looked_up:
             raise GraphError('migration of source() applies only to a table in lookup(); move it there')
-        _settle_form(inputs[-1])
-        inputs[-1].has_late_reader = table in outline.late_tables
-        _add_clock(inputs[-1], reference)
+        _settle_form(made)
+        made.has_late_reader = table in outline.late_tables
+        _add_clock(made, reference)
+        return made
+
+    inputs = []
+    for reference in references:
+        with declaring(query, outline.places[reference.name], file):
+            inputs.append(table_input(reference))
     nodes = [one.node for one in inputs] or [node_of(source(_no_table, bounded=True), 'sql()')]
     made = Query(query, inputs, nodes, shared_types, name)
+    made.query_file = file
     timed_tables = {reference.name for reference in references if reference.time is not None}
     made.handles_late = bool(timed_tables) and timed_tables <= set(outline.late_tables)
     made.time_zone, made.reads_clock, made.emit = zone, outline.reads_clock, emit

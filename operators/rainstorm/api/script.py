@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 
 from ..graph.query import QueryOutput
+from ..graph.query_files import QueryFile
+from ..graph.refusals import declaring, locating_in
 from ..sql.api import at_place, outline_of
 from .query import query_node, scheme_of
 from .stream import Stream
@@ -19,7 +21,11 @@ _DATABASES = ('postgres', 'postgresql', 'sqlite')
 
 
 def declare_script(
-    text: str, variables: Mapping[str, str], options: Mapping[str, Any], folder: str | None = None
+    text: str,
+    variables: Mapping[str, str],
+    options: Mapping[str, Any],
+    folder: str | None = None,
+    file: QueryFile | None = None,
 ) -> Stream | None:
     """Returns the results of the final SELECT, if there is one. Raises SqlError or GraphError.
 
@@ -28,7 +34,15 @@ def declare_script(
         variables: The values for `${NAME}` in URLs.
         options: Keyword arguments of `rainstorm.sql`.
         folder: The folder of the `.sql` file, in which LOAD finds its files.
+        file: That file, for the position of an error.
     """
+    with locating_in(text, file):
+        return _declare(text, variables, options, folder, file)
+
+
+def _declare(
+    text: str, variables: Mapping[str, str], options: Mapping[str, Any], folder: str | None, file: QueryFile | None
+) -> Stream | None:
     outline = outline_of(text)
 
     def located(url: str, place: int, is_strict: bool = True) -> str:
@@ -46,7 +60,7 @@ def declare_script(
         for one in outline.references
         if one.is_quoted
     }
-    query = query_node(text, outline.references, paths, **options)
+    query = query_node(text, outline.references, paths, **options, file=file)
     if outline.loads:
         from .loaded_functions import loaded_functions
 
@@ -68,7 +82,8 @@ def declare_script(
         if url in written:
             raise at_place('two outputs have this destination. Combine them with UNION ALL.', text, destination.place)
         written.add(url)
-        sink = stream.to(url, **destination.options)._node.readers[-1]
+        with declaring(text, destination.place, file):
+            sink = stream.to(url, **destination.options)._node.readers[-1]
         if scheme_of(url) in _DATABASES:  # the table, and not its schema
             sink.label = re.sub(r'.*[/.]|[^\w-]', '', url.partition('?')[0], flags=re.ASCII) or sink.label
     return final

@@ -12,13 +12,13 @@ the user's types, keys and event time for it must not change what a view returns
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 
 from .._files import Format
-from ..sql.api import SqlError, outline_of
+from ..sql.api import Place, SqlError, outline_of
 from .nodes import Source
 from .query import CHANGES, Query, TableInput
+from .refusals import locating_in, place_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -32,8 +32,6 @@ if TYPE_CHECKING:
     # The engine's `StoredView` (`src/job/queries.ts`).
     Definition = Mapping[str, Any]
 
-_PLACE = re.compile(r'\n\nLINE (\d+): (.*)\n( *)\^')
-
 
 @dataclass(frozen=True)
 class Expansion:
@@ -44,18 +42,31 @@ class Expansion:
     tables: Sequence[TableInput]
     inputs: Sequence[Node]
 
-    def as_written(self, error: str) -> str:
-        """An error of the compiler, with its place in the user's text, or else with the view that it is about."""
-        place = _PLACE.search(error)
-        if place is None:
-            return error
-        line = int(place[1])
+    def as_written(self, place: Place) -> Place:
+        """A place in the definition of a view becomes the one at which the user names that view."""
+        if view := self._view_at(place):
+            return self._place_of(view)
+        return Place(self.text, place.at - (len(place.sql) - len(self.text)))
+
+    def blame(self, error: SqlError, place: Place) -> Place:
+        """As `as_written`. The user cannot read a definition, so an error in one names its view."""
+        if error.table is not None and error.table in self.views:
+            return self._place_of(error.table)
+        if error.place and (view := self._view_at(place)):
+            error.problem = f'cannot follow the view {self.views[view]["name"]}: {error.problem}'
+            error.notes = ''
+        return self.as_written(place)
+
+    def _view_at(self, place: Place) -> str | None:
+        end = 0
         for name, view in self.views.items():
-            line -= _statement(name, view).count('\n')
-            if line <= 0:
-                return f'cannot follow the view {view["name"]}: {error[: place.start()]}'
-        indent = place[3][len(place[1]) - len(str(line)) :]
-        return f'{error[: place.start()]}\n\nLINE {line}: {place[2]}\n{indent}^{error[place.end() :]}'
+            end += len(_statement(name, view))
+            if place.at < end:
+                return name
+        return None
+
+    def _place_of(self, view: str) -> Place:
+        return Place.of_byte(self.text, outline_of(self.text).places[view]) or Place(self.text, 0)
 
 
 def use_views(graph: Graph, definitions: Sequence[Definition]) -> None:
@@ -69,7 +80,8 @@ def use_views(graph: Graph, definitions: Sequence[Definition]) -> None:
             continue
         _restore(query)
         if views:
-            _expand(query, views)
+            with locating_in(query.text, query.query_file):
+                _expand(query, views)
         graph.reconnect()
 
 
@@ -102,7 +114,8 @@ def _expand(query: Query, views: Mapping[str, Definition]) -> None:
     try:
         outline = outline_of(text)
     except SqlError as error:
-        raise SqlError(expansion.as_written(str(error))) from None
+        error.place = expansion.blame(error, place_of(error, text))
+        raise
 
     tables = {name: table for name, table in written.items() if name not in views}
     for name, view in views.items():
@@ -122,7 +135,8 @@ def _refuse_options(table: TableInput, view: Definition) -> None:
     options = {'types': table.types, 'a key': table.key, 'inserts': table.takes_inserts, 'an idle time': table.clock}
     for option, value in options.items():
         if value:
-            raise SqlError(f'{view["name"]} is a view, so {option} cannot be declared for it. Remove the option.')
+            problem = f'{view["name"]} is a view, so {option} cannot be declared for it'
+            raise SqlError(f'{problem}. Remove the option.', table=table.name)
 
 
 def _base_table(base: Mapping[str, str], view: TableInput, outline: Outline) -> TableInput:

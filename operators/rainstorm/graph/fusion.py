@@ -16,9 +16,7 @@ In a new job, a query that has a `name=` stays apart too, because the user may l
 
 from __future__ import annotations
 
-import re
-
-from ..sql.api import is_row_by_row
+from ..sql.api import Place, is_row_by_row
 from .graph import reachable
 from .nodes import Node, Sink
 from .query import ROWS, Query, QueryOutput
@@ -30,8 +28,7 @@ if TYPE_CHECKING:
 
     from .graph import Graph
     from .query import TableInput
-
-_PLACE = re.compile(r'\n\nLINE (\d+): (.*)\n( *)\^')
+    from .query_files import QueryFile
 
 
 class FusedQuery(Query):
@@ -41,13 +38,13 @@ class FusedQuery(Query):
 
     def __init__(self, members: Sequence[Query], exposed: Sequence[Query]) -> None:
         self.members = members
-        self._first_lines: list[int] = []  # of each member's own text
+        self._starts: list[int] = []  # of each member's own text
         text = ''
         for member in members:
             read = (one for one in member.tables if isinstance(one.node, Query))
             ctes = ', '.join(f'{_quoted(one.name)} AS (FROM {self._view(one.node)})' for one in read)
             text += f'CREATE VIEW {self._view(member)} AS {"WITH " * bool(ctes)}{ctes} FROM (\n'
-            self._first_lines.append(text.count('\n') + 1)
+            self._starts.append(len(text))
             text += f'{member.view_text}\n);\n'
         text += ''.join(f"COPY {self._view(one)} TO '{n}';\n" for n, one in enumerate(exposed))
         tables = list({table.name: table for table in _outer_tables(members)}.values())
@@ -64,12 +61,12 @@ class FusedQuery(Query):
     def _view(self, member: Node) -> str:
         return f'__query{self.members.index(member)}'
 
-    def as_written(self, error: str) -> str:
-        def renumbered(found: re.Match[str]) -> str:
-            line = int(found[1]) + 1 - max((one for one in self._first_lines if one <= int(found[1])), default=1)
-            return f'\n\nLINE {line}: {found[2]}\n{found[3][len(found[1]) - len(str(line)) :]}^'
-
-        return _PLACE.sub(renumbered, error)
+    def as_written(self, place: Place) -> tuple[Place, QueryFile | None]:
+        """A place in the generated text around a member becomes the beginning of that member."""
+        for member, start in zip(self.members, self._starts):
+            if place.at <= start + len(member.view_text or ''):
+                return Place(member.text, max(0, place.at - start)), member.query_file
+        return Place(self.members[-1].text, 0), self.members[-1].query_file
 
 
 class Fusions:

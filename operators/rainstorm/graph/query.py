@@ -10,8 +10,9 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from ..runtime.query.result_form import ResultReaders
-    from ..sql.api import PythonFunction, Reference, Spelling
+    from ..sql.api import Place, PythonFunction, Reference, Spelling
     from .followed_views import Expansion
+    from .query_files import QueryFile
 
 # What the records of a table are.
 ROWS = 'rows'  # rows that are added; with a key, each replaces the row with its key
@@ -156,6 +157,7 @@ class Query(Node):
     is_script = False  # it has several statements, or names its sources as only a script does
     view_text: str | None = None  # `text` without a semicolon, if it may become a view of another query (`fusion.py`)
     can_reject_rows = computes_columns = True  # as in `Outline`
+    query_file: QueryFile | None = None  # None for the text of `rainstorm sql`
     reads_clock = False
     time_zone = 'UTC'
     emit: str | None = None  # ROWS or CHANGES, if the user has chosen the form of its results
@@ -173,9 +175,9 @@ class Query(Node):
         self.is_timed = False
         self.rejects_as = self.label  # its name in dead letters, which fusion does not change
 
-    def as_written(self, error: str) -> str:
-        """An error of the compiler, with the place that it has in the user's text."""
-        return self.expansion.as_written(error) if self.expansion else error
+    def as_written(self, place: Place) -> tuple[Place, QueryFile | None]:
+        """For a place in `text`, the one in the query as the user wrote it, and the file of that query."""
+        return self.expansion.as_written(place) if self.expansion else place, self.query_file
 
     def use_clock(self, side: int, is_used: bool) -> None:
         table = self.tables[side]

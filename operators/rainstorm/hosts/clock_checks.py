@@ -31,7 +31,8 @@ def check_watermarks(node: Query, schemas: list[Schema]) -> None:
         if table.time is not None and table.name in names:
             raise SqlError(
                 f'the job began without a watermark for each partition of {table.name}, so the changes of a slower '
-                'partition would be late. Start over with --restart.'
+                'partition would be late. Start over with --restart.',
+                table=table.name,
             )
 
 
@@ -57,5 +58,6 @@ def check_idle(node: Query, binding: Binding) -> None:
         if table.name in awaited and schema.followed and table.needs_rows_to_advance:
             raise SqlError(
                 f'a result depends on now() and on rows that wait for the watermark of {default_alias(table.name)}, '
-                "so now() would stop while that source is silent. Give its timed() an idle time, such as idle := '1m'."
+                "so now() would stop while that source is silent. Give its timed() an idle time, such as idle := '1m'.",
+                table=table.name,
             )

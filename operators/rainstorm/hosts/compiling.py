@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from ..graph.nodes import Map
 from ..graph.query import Query
+from ..graph.refusals import locating
 from ..runtime.query.binding import Binding
 from ..runtime.query.declarations import types_of_unguessed
 from ..runtime.query.planning import compile_known
@@ -46,9 +47,10 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
         if not isinstance(node, Query):
             continue
         try:
-            bindings[node], digests[node] = _bind(graph, node, head, samples, bindings)
+            with locating(node):
+                bindings[node], digests[node] = _bind(graph, node, head, samples, bindings)
         except SqlError as error:
-            refusal = {'queries': [], 'error': node.as_written(str(error))}
+            refusal = {'queries': [], 'error': str(error)}
             if name := unknown_name(error):
                 refusal['unknown'] = name
             return refusal

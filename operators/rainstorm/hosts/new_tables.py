@@ -14,6 +14,7 @@ from .._json_values import is_spread, values_in
 from .._table import Dialect, TableReader
 from ..graph.nodes import Source
 from ..graph.query import CHANGES, OPTIONS, ROWS, Query
+from ..graph.refusals import about_table
 from ..runtime.query.rows import as_columns, sample_of, values_of
 from ..runtime.query.schema import SAMPLE_BYTES, Schema
 from ..sql.api import (
@@ -45,7 +46,8 @@ class NewTable:
     ) -> None:
         self.table, self.facts = table, sources.get(graph.names[table.origin], {})
         self.fields: dict[str, set[str]] = {}  # by sampled file, where the engine does not warn of missing ones
-        self.schema = _schema(graph, node, table, sources, samples, self.fields)
+        with about_table(table.name):
+            self.schema = _schema(graph, node, table, sources, samples, self.fields)
         if not table.has_lines:
             add_logged_columns(self.schema, self.facts)
         if isinstance(table.origin, Source):

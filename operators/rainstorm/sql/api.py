@@ -21,11 +21,12 @@ from .compile.filenames import FILENAME
 from .compile.limits import deep_recursion
 from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
+from .compile.places import find_place
 from .compile.references import Reference
 from .compile.time_zones import time_zone_named
 from .compile.views import ShownOperator, ShownStore, ShownView, describe_views, uncompiled_views
 from .duckdb.database import GROUP_FILES
-from .duckdb.errors import DataError, LibraryError, MalformedError, SqlError, at_place
+from .duckdb.errors import DataError, LibraryError, MalformedError, Place, SqlError, at_place
 from .duckdb.libc import contains
 from .duckdb.library import LIBRARY_VERSION
 from .duckdb.locate import LIBRARY_VARIABLE
@@ -130,6 +131,7 @@ __all__ = [
     'Operator',
     'Outline',
     'PartView',
+    'Place',
     'Plan',
     'PythonFunction',
     'Reference',
@@ -160,6 +162,7 @@ __all__ = [
     'deep_recursion',
     'default_alias',
     'describe_views',
+    'find_place',
     'find_tables',
     'infer_columns',
     'FIELDS_MAX',

@@ -14,6 +14,7 @@ from dataclasses import asdict, replace
 from ...graph.fusion import FusedQuery
 from ...graph.graph import reachable
 from ...graph.query import Query
+from ...graph.refusals import locating
 from ...sql.api import (
     AT_POSITION,
     DROPPED,
@@ -137,7 +138,8 @@ class Edits:
         """The plan has the rules of the job's, for which the engine has prepared the sinks."""
         revised = self._revised()
         like = self._edited.plan or revised.plan
-        return replace(revised, plan=compile_final(self._query.node, revised.schemas, like))
+        with locating(self._query.node):
+            return replace(revised, plan=compile_final(self._query.node, revised.schemas, like))
 
     @property
     def _dropped(self) -> list[str]:

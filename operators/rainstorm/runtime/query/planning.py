@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ...formats.data_types import parse_type
 from ...graph.query import CHANGES, OPTIONS, ROWS
+from ...graph.refusals import about_table, located_warning
 from ...sql.api import (
     COMMAS,
     COMMAS_IN_TEXT,
@@ -70,13 +71,16 @@ def compile_final(node: Query, schemas: Sequence[Schema], like: Plan | None = No
         for name in declared_types(node, table, schema):
             if schema.columns is not None and name not in (*schema.columns, *plan.used[table.name]):
                 problem = f'{table.name} has no such column, and the query does not read it'
-                raise SqlError(f'a type is declared for {name}, but {problem}. Check the spelling.')
+                raise SqlError(f'a type is declared for {name}, but {problem}. Check the spelling.', table=table.name)
     return plan
 
 
 def tables_of(node: Query, schemas: Sequence[Schema], extra: dict[str, str] | None = None) -> dict[str, Table]:
     """The tables as the compiler gets them. Those without a sample also have the columns `extra`."""
-    tables = {table.name: _table(node, table, schema, extra or {}) for table, schema in zip(node.tables, schemas)}
+    tables = {}
+    for table, schema in zip(node.tables, schemas):
+        with about_table(table.name):
+            tables[table.name] = _table(node, table, schema, extra or {})
     return {**tables, **view_tables(node)}
 
 
@@ -89,6 +93,7 @@ def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like
         return compile_query(*arguments, prefers_changes, edition)
 
     plan = compile_in_form(node, compile_plan, like is not None)
+    plan.warnings = [located_warning(node, warning) for warning in plan.warnings]
     if any(schema.followed for schema in schemas):
         plan.warnings += lost_time_warnings(node, tables, plan)
         check_form(node, plan)

@@ -14,6 +14,7 @@ from ..._rows import Row
 from ..._warnings import warn
 from ...graph.nodes import Source
 from ...graph.query import ROWS, Query
+from ...graph.refusals import locating
 from ...sql.api import (
     GROUP_FILES,
     JSON_LINES,
@@ -257,7 +258,7 @@ class QueryTables(ViewFeeder):
                 is_enough = sum(len(one[1]) for one in held) >= SAMPLE_BYTES or (is_due and schema.followed and held)
                 if not (is_enough or side in ended):
                     return
-        with refusing(), self.context.unhurried:
+        with refusing(), self.context.unhurried, locating(self.node):
             for side, held in samples.items():
                 if not sample_held(self.node, side, binding.schemas[side], held, side in ended):
                     return

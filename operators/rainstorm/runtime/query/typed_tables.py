@@ -8,6 +8,7 @@ from functools import partial
 from ..._warnings import warn
 from ...formats.data_types import parse_type
 from ...graph.query import OPTIONS, ROWS, Query
+from ...graph.refusals import locating
 from ...sql.api import (
     NOT_GIVEN,
     FirstValues,
@@ -60,7 +61,7 @@ class TypedTables(StatefulOperator):
     def __init__(self, context: Context, node: Query) -> None:
         super().__init__(context, node)
         stored = context.queries.get(self.name, {})
-        with refusing():
+        with refusing(), locating(node):
             binding = Binding.decode(stored['binding']) if stored else Binding(self._open_schemas(), sinks={})
             node.result_readers = ResultReaders(context.graph, node, binding.sinks or {}, binding.keeps_rows)
             node.stored_edition = binding.stored_edition if stored else None

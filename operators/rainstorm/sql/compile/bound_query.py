@@ -205,7 +205,7 @@ class BoundQuery:
         if 'extension' in message and 'INSTALL' in message:
             message = f"{message.partition(chr(10))[0]} RainStorm does not load DuckDB's extensions."
         position = place_of_duplicate(self.query.node, message) or position
-        text = str(at_place(f'invalid query: {message}', self.query.sql, position))
+        text = ''
         for name, column in doubts:
             text += f'\n{explain_doubt(name, column, self.tables[name].doubts[column])}. '
             text += remedy_for(self.tables[name], column)
@@ -218,4 +218,6 @@ class BoundQuery:
             text += '\nFew functions accept nanoseconds with a time zone. Cast the value, as in ts::TIMESTAMPTZ.'
         if 'column' in message.lower():
             text += ''.join(f'\nColumns of {name}: {commas(table.columns)}' for name, table in self.tables.items())
-        return SqlError(text)
+        error = at_place(f'invalid query: {message}', self.query.sql, position)
+        error.notes = text
+        return error

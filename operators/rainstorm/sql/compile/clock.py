@@ -19,7 +19,7 @@ from ..duckdb.syntax import Tree, arguments, column, conjuncts, replaced, walk
 from ..duckdb.text import as_columns, commas
 from ..plan import CLOCK
 from .builder import Builder, Store
-from .clock_calls import MARKER, ClockTest, at_clock, has_marker, is_marker
+from .clock_calls import CLOCK_WORDS, MARKER, ClockTest, at_clock, has_marker, is_marker
 from .event_time import BEFORE, NOW
 from .relation import Relation, Step, Term
 
@@ -155,7 +155,8 @@ def check_no_marker(builder: Builder) -> None:
         raise SqlError(
             'a comparison with the current time cannot be part of this join condition or correlated subquery. '
             "Filter the table first, as in LEFT JOIN (FROM payments WHERE ts > now() - INTERVAL '1 hour') p, "
-            'or select the comparison as a column before the join.'
+            'or select the comparison as a column before the join.',
+            near=CLOCK_WORDS,
         )
 
 

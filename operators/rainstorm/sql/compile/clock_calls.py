@@ -84,6 +84,8 @@ _FALLS = (
     'this expression of the current time may go backwards, so rows could return for ever. '
     "Use one that only rises, such as now() - INTERVAL '1 hour' or date_trunc('day', now())."
 )
+# Finds the clock in the user's text, for `SqlError.near`.
+CLOCK_WORDS = r'\b(now\s*\(|current_(timestamp|date)\b)'
 
 
 @dataclass(frozen=True)

@@ -16,9 +16,9 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
-from ..duckdb.errors import SqlError
 from ..duckdb.text import commas, hashed, parameter, union_all, with_keys_of
 from ..plan import COMMIT, Table
+from ..script.lookups import lookup_error
 from .builder import Builder, Store
 from .history import History
 from .relation import Relation, Step, Term
@@ -58,7 +58,7 @@ class Commits:
         if not (shared := ours & {self._tables[n].database for n in self._inputs_of(table)} - {None}):
             return False
         if shared != {self.database_of(stream)}:  # (3)
-            raise SqlError(
+            raise lookup_error(
                 'lookup() cannot show these rows the table as of their commit. Name both tables in the same query, '
                 'and put the lookup before other joins, window functions, DISTINCT and a UNION with another source.'
             )
@@ -117,7 +117,7 @@ class Commits:
         is_keyed = not others and term.table is not None and inputs[term.table].changing and inputs[term.table].key
         current = Store(min(term.causes, default=''), lambda one: one)
         if term.table is None or not is_keyed or _applied(term.steps, current.new, 'w') != term.query:
-            raise SqlError(
+            raise lookup_error(
                 'lookup() can show a row its own database as of its commit only through a view that filters and '
                 'projects one table with a primary key. Use one lookup() for each table.'
             )

@@ -27,7 +27,7 @@ from ..translate.trees import Trees
 from .bound_query import BoundQuery
 from .builder import Builder, Recomputation
 from .clock import check_no_marker
-from .clock_calls import MARKER, at_clock, clock_calls, with_clock_time, with_markers
+from .clock_calls import CLOCK_WORDS, MARKER, at_clock, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
 from .doubts import cast_warnings, text_order_warnings
 from .event_time import NOW
@@ -43,6 +43,7 @@ from .number_casts import cast_texts
 from .outputs import combined, cte_columns, tagged_query, untagged
 from .partitioning import with_event_time
 from .passed_time import compile_passing_time, result_floors, timed_like
+from .places import repeatable
 from .reader import PlanReader, Sorted, used_columns
 from .references import Query, input_name
 from .refused_views import check_each_view
@@ -79,7 +80,8 @@ def compile_query(
         return trying_money_as_text(lambda typed: _compile_query(sql, typed, *options), timed)
 
     try:
-        return compile_passing_time(sql, tables, like, compile_plan)
+        with repeatable(lambda script: compile_query(script, tables, *options)):
+            return compile_passing_time(sql, tables, like, compile_plan)
     except SqlError:
         check_each_view(sql, lambda script: _compile_query(script, tables, (), time_zone, None, False, edition))
         raise
@@ -205,7 +207,7 @@ class _Compiler(BoundQuery):
         refuse_recomputing(self.query, self.is_followed, reason)
         if self.has_clock and self.is_followed:
             problem = f'the whole query would be recomputed at each tick of now(), because no rule covers {reason}'
-            raise SqlError(f'{problem}. Remove one of the two.')
+            raise SqlError(f'{problem}. Remove one of the two.', near=CLOCK_WORDS)
         try:
             return self._as_a_whole(reason)
         except DuckError as error:
@@ -226,7 +228,7 @@ class _Compiler(BoundQuery):
         if has_postgres:
             trees = Trees(self.database, self.syntax)
             followed = self.query.script.followed_views
-            plan.warnings += dialect_warnings(trees, self.written, inputs, followed, nullability)
+            plan.warnings += dialect_warnings(trees, self.query.sql, self.written, inputs, followed, nullability)
 
     def _by_rules(self) -> Plan:
         if any(one.get('class') == 'COLLATE' for one in walk(self.query.node)):

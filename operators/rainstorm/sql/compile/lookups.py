@@ -11,11 +11,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ..duckdb.errors import SqlError
 from ..duckdb.syntax import Tree
 from ..duckdb.text import commas, default_alias, expanded, with_keys_of
 from ..plan import FAIL, Plan, Table
-from ..script.lookups import count_lookups
+from ..script.lookups import count_lookups, lookup_error
 from .builder import Builder
 from .commits import Commits, visible_versions
 from .join_keys import joined_keys
@@ -35,7 +34,7 @@ class ChangingStream(Exception):
 def refuse_recomputing(query: Query, is_followed: bool, reason: str | None) -> None:
     """(4)"""
     if is_followed and query.looked_up:
-        raise SqlError(f'lookup() cannot be used in a query that is recomputed whole: no rule covers {reason}')
+        raise lookup_error(f'lookup() cannot be used in a query that is recomputed whole: no rule covers {reason}')
 
 
 class Lookups:
@@ -51,7 +50,7 @@ class Lookups:
         if not self._is_used:
             return join(self._builder, spec)
         if spec.kind not in ('INNER', 'LEFT', 'SEMI', 'ANTI'):
-            raise SqlError('lookup() cannot be used at this place in the query. Join it in a view of its own.')
+            raise lookup_error('lookup() cannot be used at this place in the query. Join it in a view of its own.')
         self._require_append_only(spec.left)
         self._applied += 1
         return _LookupRule(self._builder, spec).enrich(self._commits)
@@ -64,13 +63,13 @@ class Lookups:
         direct = [names[term.table] for term in stream.terms if term.table is not None]
         changing = [name for name in direct if self._tables[name].changing]
         if not changing:
-            raise SqlError(
+            raise lookup_error(
                 'lookup() enriches each row once, but the rows before it can be retracted. '
                 'Put the lookup before the other joins and aggregates, or use an ordinary JOIN.'
             )
         for name in changing:
             if not self._tables[name].has_commits or name in self._query.looked_up:
-                raise SqlError(
+                raise lookup_error(
                     f'lookup() enriches each row once, but the rows of {name} can be replaced. Remove its key, take '
                     'only the inserts among its changes with source(..., inserts := true), or use an ordinary JOIN.'
                 )
@@ -82,7 +81,7 @@ class Lookups:
         if not self._is_used:
             return plan
         if self._applied != count_lookups(optimized):  # (4)
-            raise SqlError('lookup() cannot be used at this place in the query. Join it in a view of its own.')
+            raise lookup_error('lookup() cannot be used at this place in the query. Join it in a view of its own.')
         bounded = [name for name in self._query.looked_up if not self._tables[name].followed]
         warnings = [
             f'lookup() takes the inserts of {default_alias(one.name)}, so an update or delete there will fail the job; '

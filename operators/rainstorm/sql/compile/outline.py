@@ -17,6 +17,7 @@ from ..script.statements import statements_of
 from .clock_calls import clock_calls
 from .column_uses import column_names
 from .limits import deep_recursion
+from .places import repeatable
 from .reader import depends_on_order
 from .references import Query, Reference
 
@@ -73,7 +74,7 @@ class Outline:
 @deep_recursion()
 def outline_of(sql: str) -> Outline:
     """Raises SqlError if the text is invalid, or reads files by itself."""
-    with closing(Database()) as database:
+    with closing(Database()) as database, repeatable(outline_of):
         query = Query(Syntax(database), sql)
     places = {name: node['query_location'] for name, node in query.places.items()}
     references = [table for table in query.references.values() if table.late_of is None]

@@ -21,4 +21,4 @@ def check_each_view(sql: str, compile_script: Callable[[str], object]) -> None:
             raise
         except SqlError as error:
             reason = str(error).partition('\n')[0]
-            raise SqlError(f'cannot follow the view {name.name}: {reason}') from error
+            raise SqlError(f'cannot follow the view {name.name}: {reason}', table=name.name) from error

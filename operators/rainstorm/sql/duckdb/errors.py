@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
+from typing import NamedTuple
 
 # As in `src/job/location.ts`. The engine cannot recognize a URL of which an error shows only the end.
 _URL = re.compile(r"'\w+://(?:[^'\n]|'')*|\w://\S*")
@@ -14,11 +16,62 @@ def _without_passwords(text: str) -> str:
     return _URL.sub(lambda url: _SECRET_PARAMETER.sub(r'\1***', _USER_AND_PASSWORD.sub(r'\1***@', url[0])), text)
 
 
-class SqlError(Exception):
-    """A query cannot run. The message is complete and meant for the user."""
+class Place(NamedTuple):
+    """The character `sql[at]`. Lines and columns count from 1."""
+
+    sql: str
+    at: int
+
+    @staticmethod
+    def of_byte(sql: str, offset: int | None) -> Place | None:
+        """DuckDB counts bytes, and gives a node without a place an offset beyond the text."""
+        data = sql.encode()
+        if offset is None or offset > len(data):
+            return None
+        return Place(sql, len(data[:offset].decode(errors='ignore')))
+
+    @property
+    def line(self) -> int:
+        return self.sql.count('\n', 0, self.at) + 1
+
+    @property
+    def column(self) -> int:
+        return self.at - self.sql.rfind('\n', 0, self.at)
 
     def __str__(self) -> str:
-        return _without_passwords(super().__str__())
+        return f'line {self.line}, column {self.column}'
+
+    def excerpt(self) -> str:
+        """Its line, and a caret below it."""
+        written = self.sql.split('\n')[self.line - 1]
+        line = _without_passwords(written).replace('\t', ' ').replace('\0', ' ')
+        column = len(_without_passwords(written[: self.column - 1]))
+        start = max(0, column - 60)
+        label = f'LINE {self.line}: {"..." if start else ""}'
+        shown = line[start : start + 100] + ('...' if len(line) > start + 100 else '')
+        return f'{label}{shown}\n{" " * (len(label) + column - start)}^'
+
+
+class SqlError(Exception):
+    """A query cannot run. The message is complete and meant for the user.
+
+    A refusal without a `place` gets one before it is shown (`graph/refusals.py`). To make that precise, pass the
+    `table` that it is about, or as `near` a pattern for the words at fault.
+    """
+
+    def __init__(self, problem: str, place: Place | None = None, *, table: str | None = None, near: str = '') -> None:
+        super().__init__(problem)
+        self.problem = problem
+        self.place = place
+        self.table = table
+        self.near = near
+        self.position = ''  # of the place in its file
+        self.notes = ''  # further lines, which follow the place
+        self.attempt: Callable[[str], object] | None = None  # repeats what has failed, for another script
+
+    def __str__(self) -> str:
+        excerpt = f'\n\n{self.place.excerpt()} {self.position}'.rstrip() if self.place else ''
+        return _without_passwords(self.problem + excerpt + self.notes)
 
 
 class DataError(SqlError):
@@ -65,16 +118,7 @@ _DATA_ERRORS = (
 
 def at_place(message: str, sql: str, offset: int | None) -> SqlError:
     """An error that shows the line of `sql` with a caret at `offset`, which counts bytes."""
-    data = sql.encode()
-    if offset is None or offset > len(data):
-        return SqlError(message)
-    before = data[:offset].decode(errors='ignore').split('\n')
-    line = _without_passwords(sql.split('\n')[len(before) - 1]).replace('\t', ' ')
-    column = len(_without_passwords(before[-1]))
-    start = max(0, column - 60)
-    label = f'LINE {len(before)}: {"..." if start else ""}'
-    shown = line[start : start + 100] + ('...' if len(line) > start + 100 else '')
-    return SqlError(f'{message}\n\n{label}{shown}\n{" " * (len(label) + column - start)}^')
+    return SqlError(message, Place.of_byte(sql, offset))
 
 
 class MalformedError(Exception):

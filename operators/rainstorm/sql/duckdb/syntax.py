@@ -186,7 +186,7 @@ class Syntax:
     def parse(self, sql: str) -> Tree:
         """The node of a single query."""
         if '\0' in sql:
-            raise at_place('the query contains a NUL character', sql.replace('\0', ' '), sql.encode().index(0))
+            raise at_place('the query contains a NUL character', sql, sql.encode().index(0))
         return self._parse(sql, sql, 0)
 
     def parse_part(self, sql: str, start: int, end: int, before: str = '', after: str = '') -> Tree:

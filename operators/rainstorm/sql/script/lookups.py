@@ -11,13 +11,18 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ..duckdb.errors import at_place
+from ..duckdb.errors import SqlError, at_place
 from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, ctes_of, function_name, is_constant, walk
 from ..duckdb.text import default_alias
 
 _PREFIX = '__lookup'
 _USAGE = "write FROM orders o JOIN lookup('products.csv') p ON p.id = o.product"
 _JOIN_TYPES = ('INNER', 'LEFT', 'SEMI', 'ANTI')
+
+
+def lookup_error(problem: str) -> SqlError:
+    """For a lookup in DuckDB's plan, which has lost its place."""
+    return SqlError(problem, near=r'\blookup\s*\(')
 
 
 def mark_lookups(syntax: Syntax, sql: str, query: Tree) -> Tree:

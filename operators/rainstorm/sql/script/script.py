@@ -30,6 +30,7 @@ from .window_calls import refuse_table_arguments
 from .windows import with_windows
 
 _CREATE = r'CREATE\s+(?:OR\s+REPLACE\s+)?(?:TEMP(?:ORARY)?\s+)?(?:{})\b(?:\s+IF\s+NOT\s+EXISTS\b)?'
+CREATE_VIEW = _CREATE.format('VIEW')
 _TO_TABLE = "COPY (SELECT ...) TO 'postgres://app@db/shop/totals'"
 _SOURCE = "CREATE VIEW orders AS FROM source('kafka://broker/orders', key := 'id')"
 _OTHER_SPELLINGS = {
@@ -100,7 +101,7 @@ class _Reader:
             self.loads.append(read_load(statement))
             return
         readers: dict[str, Callable[[Span], None]] = {
-            _CREATE.format('VIEW'): self._view,
+            CREATE_VIEW: self._view,
             r'CREATE FOLLOWED VIEW\b': self._followed_view,
             _CREATE.format('MACRO|FUNCTION'): self._macros.define,
             r'COPY\b': lambda rest: self._output(*read_copy(self._syntax, rest)),

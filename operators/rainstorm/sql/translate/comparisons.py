@@ -10,6 +10,7 @@ Whatever else depends on a type or a collation is noted as a difference.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -161,4 +162,5 @@ def _check_labels(values: Sequence[Value]) -> None:
         kind, text = literal_of(value.tree)
         if value.meaning is not None and kind == 'STRING' and text not in value.meaning.labels:
             known = commas(value.meaning.labels)
-            raise SqlError(f'{literal(text)} is not a value of the enum {value.meaning.type}. Its values are: {known}.')
+            problem = f'{literal(text)} is not a value of the enum {value.meaning.type}. Its values are: {known}.'
+            raise SqlError(problem, near=re.escape(literal(text)))

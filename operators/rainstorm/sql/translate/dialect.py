@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 
 from ...formats.data_types import parse_type
-from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
+from ..duckdb.errors import DuckError, Place, SqlError, UnreadablePlan
 from ..duckdb.syntax import Tree, arguments, function_name, walk
 from ..duckdb.text import distinct_names
 from ..duckdb.types import DEFAULT_SCALE, INTEGERS, to_duck
@@ -23,12 +23,18 @@ from .trees import Trees, Untranslatable, defined, literal_of, reference
 from .values import Findings, Value
 
 _AVERAGES = frozenset('avg stddev stddev_pop stddev_samp variance var_pop var_samp'.split())
+_PLACES_MAX = 3
 _LIKES = ('~~', '!~~', '~~*', '!~~*')
 _SUSPECTS = frozenset(('/', 'round', 'date_part', *_AVERAGES, *_LIKES))
 
 
 def dialect_warnings(
-    trees: Trees, query: Tree, inputs: Mapping[str, Table], followed: Collection[str], nullability: Nullability
+    trees: Trees,
+    sql: str,
+    query: Tree,
+    inputs: Mapping[str, Table],
+    followed: Collection[str],
+    nullability: Nullability,
 ) -> list[str]:
     """`inputs` has each table by the name that the query has for it. At least one is PostgreSQL's.
 
@@ -46,16 +52,26 @@ def dialect_warnings(
     for node in written:
         if function_name(node) in ('floor', 'trunc'):
             floored.update(map(id, arguments(node)))
-    differences: dict[str, None] = {}
+    differences: dict[str, set[Place]] = {}
     for node in suspects:
         if id(node) not in floored and (difference := traced.difference(node)):
-            differences[difference] = None
+            places = differences.setdefault(difference, set())
+            if place := Place.of_byte(sql, node.get('expression', node).get('query_location')):
+                places.add(place)
     if not differences:
         return []
+    listed = [_with_places(difference, places) for difference, places in differences.items()]
     return [
-        f"PostgreSQL could give other values for {'; '.join(differences)}. The query has DuckDB's meaning. For "
+        f"PostgreSQL could give other values for {'; '.join(listed)}. The query has DuckDB's meaning. For "
         "PostgreSQL's, create it as a view in the database, and read that view."
     ]
+
+
+def _with_places(difference: str, places: Collection[Place]) -> str:
+    named = [f' at {place}' for place in sorted(places)[:_PLACES_MAX]]
+    if len(places) > _PLACES_MAX:
+        named.append(' elsewhere')
+    return f'{difference},{" and".join(named)}' if named else difference
 
 
 def _is_suspect(node: Tree, nullability: Nullability) -> bool:

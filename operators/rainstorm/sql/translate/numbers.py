@@ -169,7 +169,8 @@ class Numbers:
         if kind != 'STRING':
             return tree
         if not _AMOUNT.fullmatch(text):
-            raise SqlError(f'{literal(text)} is not an amount of money. Write it as a number.')
+            problem = f'{literal(text)} is not an amount of money. Write it as a number.'
+            raise SqlError(problem, near=re.escape(literal(text)))
         return self._rewritten(re.sub(r'[$,]', '', text))
 
     def product(self, left: Value, right: Value) -> Tree | None:

@@ -1,0 +1,92 @@
+"""Gives every refusal of a query its place in the user's text, and its position in the user's file.
+
+A query is declared within `locating_in`, and compiled within `locating`, so a SqlError need not know its place. It gets
+the first of these: its own, that of its `table`, and that of the statement at fault (`sql/compile/places.py`).
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import contextmanager
+
+from ..sql.api import LibraryError, Place, SqlError, at_place, find_place, outline_of
+from .nodes import GraphError
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from .query import Query
+    from .query_files import QueryFile
+
+
+@contextmanager
+def locating_in(text: str, file: QueryFile | None) -> Iterator[None]:
+    try:
+        yield
+    except LibraryError:
+        raise
+    except SqlError as error:
+        _set_place(error, place_of(error, text), file)
+        raise
+
+
+@contextmanager
+def locating(node: Query) -> Iterator[None]:
+    """The text of a node may have other queries and followed views before the user's."""
+    try:
+        yield
+    except LibraryError:
+        raise
+    except SqlError as error:
+        place = place_of(error, node.text)
+        if node.expansion:
+            _set_place(error, node.expansion.blame(error, place), node.query_file)
+        else:
+            _set_place(error, *node.as_written(place))
+        raise
+
+
+@contextmanager
+def declaring(text: str, offset: int, file: QueryFile | None) -> Iterator[None]:
+    """For the source or sink that the query names at this byte, which checks its options without knowing that."""
+    try:
+        yield
+    except (ValueError, SqlError) as error:
+        refusal = at_place(str(error), text, offset)
+        _set_place(refusal, place_of(refusal, text), file)
+        raise GraphError(str(refusal)) from None
+
+
+@contextmanager
+def about_table(name: str) -> Iterator[None]:
+    try:
+        yield
+    except SqlError as error:
+        error.table = error.table or name
+        raise
+
+
+def place_of(error: SqlError, text: str) -> Place:
+    if error.place is not None and error.place.sql == text:  # otherwise it is in generated SQL
+        return error.place
+    if error.table is not None and error.table in (places := outline_of(text).places):
+        return Place.of_byte(text, places[error.table]) or find_place(error, text)
+    return find_place(error, text)
+
+
+def located_warning(node: Query, warning: str) -> str:
+    """The compiler names places in the text of the node, as `str(Place)` does."""
+
+    def as_written(found: re.Match[str]) -> str:
+        earlier_lines = node.text.split('\n')[: int(found[1]) - 1]
+        index = sum(len(line) + 1 for line in earlier_lines) + int(found[2]) - 1
+        place, file = node.as_written(Place(node.text, index))
+        return file.position_of(place) if file else str(place)
+
+    return re.sub(r'(?<= at )line (\d+), column (\d+)', as_written, warning)
+
+
+def _set_place(error: SqlError, place: Place, file: QueryFile | None) -> None:
+    error.place = place
+    error.position = file.position_of(place) if file else ''
