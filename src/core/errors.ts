@@ -75,10 +75,10 @@ export function lacksOpenFiles(error: unknown): boolean {
 }
 
 /**
- * Any sentence may end with two releases that did not understand each other, and with further faults. A node of an earlier
- * release may lack a parameter.
+ * Any sentence may end with a position in a file, two releases that did not understand each other, and further faults.
+ * A node of an earlier release may lack a parameter.
  */
 function sentence(code: FaultCode, parameters: Readonly<Record<string, string | number>>): string {
-  const says = `${faultTable[code].says}{releases}{also}`;
+  const says = `${faultTable[code].says}{position}{releases}{also}`;
   return says.replace(/\{(\w+)\}/g, (_, name: string) => String(parameters[name] ?? ''));
 }

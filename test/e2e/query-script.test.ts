@@ -92,6 +92,22 @@ test.serial('a URL does not take the value of a secret', async (t) => {
   t.notRegex(stderr, /hidden/);
 });
 
+test.serial('the refusal of a source or sink has its position in the file @long', async (t) => {
+  const place = new Place(t);
+  place.write('a.jsonl', '{"k":1}\n');
+  for (const [statement, expected] of [
+    ["COPY (FROM 'none.csv') TO 'x.csv'", /does not exist.*\(app\.sql:2:12\)/],
+    ["COPY a TO 'foo://x/y'", /not supported.*\(app\.sql:2:11\)/],
+    [
+      "COPY (SELECT count(*) FROM a GROUP BY k) TO 'sqlite:x.db/t'",
+      /needs a key.*\(app\.sql:2:45\)/,
+    ],
+  ] as const) {
+    place.write('app.sql', `CREATE VIEW a AS FROM 'a.jsonl';\n${statement};\nFROM a`);
+    t.regex((await place.run(['plan', 'app.sql', '--follow'])).stderr, expected);
+  }
+});
+
 test.serial('an error about an option shows no password @long', async (t) => {
   const place = new Place(t);
   place.write('j.sql', "FROM 'postgres://app:hidden@127.0.0.1/shop/t'");

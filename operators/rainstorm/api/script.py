@@ -7,7 +7,7 @@ import re
 from ..graph.query import QueryOutput
 from ..graph.query_files import QueryFile
 from ..graph.refusals import declaring, locating_in
-from ..sql.api import at_place, outline_of
+from ..sql.api import Place, at_place, outline_of
 from .query import query_node, scheme_of
 from .stream import Stream
 
@@ -54,6 +54,10 @@ def _declare(
             raise at_place('this name is empty', text, place)
         return path
 
+    def position_of(offset: int) -> str | None:
+        place = Place.of_byte(text, offset)
+        return file.position_of(place) if file and place else None
+
     # A lone SELECT has always been able to read a file that has ${NAME} in its name.
     paths = {
         one.name: located(one.name, outline.places[one.name], not outline.is_plain or one.source is not None)
@@ -61,6 +65,8 @@ def _declare(
         if one.is_quoted
     }
     query = query_node(text, outline.references, paths, **options, file=file)
+    for table in query.tables:
+        table.origin.file_position = position_of(outline.places[table.name])
     if outline.loads:
         from .loaded_functions import loaded_functions
 
@@ -84,6 +90,7 @@ def _declare(
         written.add(url)
         with declaring(text, destination.place, file):
             sink = stream.to(url, **destination.options)._node.readers[-1]
+        sink.file_position = position_of(destination.place)
         if scheme_of(url) in _DATABASES:  # the table, and not its schema
             sink.label = re.sub(r'.*[/.]|[^\w-]', '', url.partition('?')[0], flags=re.ASCII) or sink.label
     return final

@@ -59,6 +59,7 @@ def _source(graph: Graph, source: Source) -> dict[str, Any]:
         'name': graph.names[source],
         'path': source.path,
         'follow': source.follow,
+        **_position(source),
         **({'isFollowOptional': True} if source.is_follow_optional else {}),
         **({'mayBeView': True} if source.may_be_view else {}),
         **({'queriedAs': source.queried_as} if source.queried_as else {}),
@@ -113,7 +114,11 @@ def _sink(graph: Graph, sink: Sink) -> dict[str, Any]:
     source = graph.names[node] if isinstance(node, Source) else None
     described = {'name': graph.names[sink], 'path': sink.path, 'options': sink.options, 'steps': steps}
     output = {} if (number := output_before(sink)) is None else {'output': number}
-    return {**described, 'source': source, **output}
+    return {**described, 'source': source, **output, **_position(sink)}
+
+
+def _position(node: Node) -> dict[str, str]:
+    return {'position': node.file_position} if node.file_position else {}
 
 
 def visible(node: Node) -> Node:

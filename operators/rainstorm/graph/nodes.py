@@ -49,6 +49,7 @@ class Node:
     handles_late = False  # a query has late() for all records that it counts as late
     is_hidden = False  # the user did not write it, so it has no counts
     keys: Sequence[Key] = ()  # for each input of a keyed step
+    file_position: str | None = None  # where a .sql file names this source or sink
     was: str | None = None
     version = 1
     upgrade: Callable[[Any, int], Any] | None = None

@@ -17,6 +17,7 @@ import { type ResolvedJob, runPasses } from '../resolve/passes.ts';
 import { resolveJob } from '../resolve/resolve-job.ts';
 import { measureInput } from '../resolve/resolve-order.ts';
 import { type DescribedJob, describeJob } from '../streams/describe-job.ts';
+import { withFilePositions } from '../streams/file-positions.ts';
 import { isQueried } from '../streams/limit-tasks.ts';
 import type { InputFacts } from '../streams/plan-streams.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
@@ -66,7 +67,7 @@ export async function previewJob(
       return await closingAfter(
         () => fs.close(),
         async () => {
-          await checkSources(sampled, fs);
+          await withFilePositions(job, () => checkSources(sampled, fs));
           const opened = { ...job, spec: sampled, ahead: [], isPreview: true };
           const preview = await withCompleteFiles(opened, fs);
           const { spec: listed } = await resolveInputLists(fs, ID, preview.spec, null);

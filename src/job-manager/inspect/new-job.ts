@@ -19,6 +19,7 @@ import { withFirstFiles } from '../runs/consumed-input.ts';
 import { inheritInput, withoutPredecessors } from '../runs/rebuild.ts';
 import { storeScripts } from '../runs/script-versions.ts';
 import { Restore } from '../savepoints/restore.ts';
+import { withFilePositions } from '../streams/file-positions.ts';
 import { refusePartialTables } from '../streams/lookup-tables.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
@@ -58,7 +59,7 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
       append: 'rainstorm fs append NAME',
     });
   }
-  if (hasOwnSources) await checkSources(spec, fs);
+  if (hasOwnSources) await withFilePositions(opened, () => checkSources(spec, fs));
   const found = { job: { ...opened, spec }, rivals: known.rivals(spec) };
   if (isRestore(command, role)) return { ...found, destinations: [], refusals: [], delivered: [] };
   const permissions = { spec: definition, overwrite, restart: role.discardsWork };

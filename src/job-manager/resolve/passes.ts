@@ -28,6 +28,7 @@ import {
 } from '../../job/index.ts';
 import { noteOnParts, noteOnRecords } from '../../operator/index.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
+import { withFilePositions } from '../streams/file-positions.ts';
 import { isQueried } from '../streams/limit-tasks.ts';
 import { type InputFacts, type PlannedJob, planStreams } from '../streams/plan-streams.ts';
 import { withTableClocks } from '../streams/query-sources.ts';
@@ -115,7 +116,7 @@ const QUERY_PASSES: readonly Pass[] = [
 export async function runPasses(given: Resolving): Promise<ResolvedJob> {
   const resolving = { ...given, job: await withTableClocks(given.job, given.facts, given.clock) };
   const first = { ...resolving, spec: resolving.job.spec, readers: [], notes: [] };
-  const { spec, notes } = await runInTurn(PASSES, first);
+  const { spec, notes } = await withFilePositions(given.job, () => runInTurn(PASSES, first));
   return { spec, notes };
 }
 

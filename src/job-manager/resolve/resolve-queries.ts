@@ -236,7 +236,7 @@ export function sinkOfQuery(spec: JobSpec, given: SinkSpec, plan: QueryResults):
   const unknown = sink.keyBy.find((name) => !plan.columns.includes(String(name)));
   if (unknown !== undefined && unknown !== NO_FIELD) {
     const problem = `the key of ${sink.file} is '${unknown}', but the query has only ${plan.columns.join(', ')}`;
-    throw unsupported(spec, problem);
+    throw unsuitableSink(spec, sink, problem);
   }
   const isSingle = plan.key?.length === 0 && sink.keyBy.every((name) => name === NO_FIELD);
   const isMaintained = (namesTable(sink.file) || isTopic) && (isByKey || isSingle);
@@ -253,8 +253,9 @@ export function sinkOfQuery(spec: JobSpec, given: SinkSpec, plan: QueryResults):
   if (plan.key !== null) {
     return { ...kept, keyBy: plan.key.length > 0 ? plan.key : [NO_FIELD] };
   }
-  throw unsupported(
+  throw unsuitableSink(
     spec,
+    sink,
     `${sink.file} needs a key, but no columns of the query identify its rows; select the keys of its tables or the columns of GROUP BY, name unique columns with (key (a, b)) after COPY ... TO or with key= in Python, or write the changes to a file`,
   );
 }
@@ -271,7 +272,11 @@ export function sinkAfterQuery(spec: JobSpec, sink: SinkSpec, plan: QueryResults
   const cause = plan
     ? 'no columns of the query identify its rows'
     : "the columns of the query's input are unknown until rows arrive";
-  throw unsupported(spec, `${sink.file} needs a key, but ${cause}; name its fields with key=`);
+  throw unsuitableSink(
+    spec,
+    sink,
+    `${sink.file} needs a key, but ${cause}; name its fields with key=`,
+  );
 }
 
 /** Only a plan says whether a table or a topic gets rows or upserts, and by which key. @throws GRAPH_UNSUPPORTED */
@@ -280,8 +285,9 @@ export function checkSinkWithoutPlan(spec: JobSpec, sink: SinkSpec): void {
   if (isUpsert(sink) || !(isByKey || refusesChanges(sink))) return;
   const need = isByKey ? "the key of the query's results" : 'results that never change';
   const option = isQueryJob(spec) ? '--types' : 'types=';
-  throw unsupported(
+  throw unsuitableSink(
     spec,
+    sink,
     `${sink.file} needs ${need}, but the columns of ${isByKey ? 'its' : "the query's"} input are unknown until rows arrive; name the columns that the query reads and declare them with ${option}, or, if a source is empty, start the job once it has rows`,
   );
 }
@@ -289,4 +295,9 @@ export function checkSinkWithoutPlan(spec: JobSpec, sink: SinkSpec): void {
 /** The fields of the records that a query writes to `sink`. */
 export function fieldsOfQuery(sink: SinkSpec, plan: QueryResults): readonly string[] {
   return plan.appendOnly || isUpsert(sink) ? plan.columns : ['op', 'before', 'after'];
+}
+
+function unsuitableSink({ name }: JobSpec, { file }: SinkSpec, problem: string): Error {
+  const parameters = { name, problem, sink: file };
+  return fault('GRAPH_UNSUPPORTED', parameters);
 }

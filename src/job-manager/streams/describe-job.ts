@@ -4,6 +4,7 @@ import { type JobSpec, readsNewFiles, type StageSpec, writtenStage } from '../..
 import { describeStream, type OperatorCommand } from '../../operator/index.ts';
 import { unsupported } from './connect-streams.ts';
 import { expandStreams, singlePartPlan } from './expand-streams.ts';
+import { withFilePositions } from './file-positions.ts';
 import { type ViewOrigin, withFollowedViews } from './followed-views.ts';
 import { withLookupTables } from './lookup-tables.ts';
 import { isParallel } from './part-settings.ts';
@@ -35,9 +36,9 @@ export async function describeJob(
       return withFollowedViews(stream, { written, command, clock, origin });
     }),
   );
-  const expanded = expandStreams(
-    written,
-    streams.map((stream) => stream && singlePartPlan(stream)),
+  const plans = streams.map((stream) => stream && singlePartPlan(stream));
+  const expanded = await withFilePositions({ written, streams }, () =>
+    expandStreams(written, plans),
   );
   const spec = withLookupTables(expanded, streams);
   const followed = spec.sources.find(({ follow }) => follow);

@@ -44,6 +44,8 @@ const source = z.object({
   name: text,
   /** null: the command line's files, stdin, or the stage's inputs in a job file */
   path: text.nullable(),
+  /** Where a `.sql` file names it, as FILE:LINE:COLUMN. */
+  position: text.optional(),
   follow: z.boolean().default(false),
   /** A query follows it only if it can grow. */
   isFollowOptional: z.boolean().optional(),
@@ -91,6 +93,8 @@ const sink = z.object({
       types: z.record(text, text.refine(isColumnType, COLUMN_TYPES_RULE)).nullish(),
     })
     .default({}),
+  /** Where a `.sql` file names it, as FILE:LINE:COLUMN. */
+  position: text.optional(),
   /** The indexes of the linear run of steps that ends in the sink. */
   steps: z.array(count).default([]),
   /** The source at which that run starts, if it does. */
