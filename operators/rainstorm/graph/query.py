@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from .nodes import Map, Node, Source, keeps_records
-from .time import AHEAD_MICROSECONDS, Timed
+from .time import Timed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ class TableInput:
         self.key = tuple(key)
         self.form = form
         self.clock: TableClock | None = None
-        self.ahead = AHEAD_MICROSECONDS  # as in timed(), for the watermark that the query keeps itself
+        self.ahead = 0  # as in timed(), for the watermark that the query keeps itself
         self.has_late_reader = False  # the query reads late() of it
         self.spelling: Spelling = {}
         self.declares_quote = False

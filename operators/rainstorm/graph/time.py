@@ -83,7 +83,9 @@ class Timed(Node):
         self.late = microseconds(self.step, 'late', late)
         self.idle = microseconds(self.step, 'idle', idle, is_positive=True)
         self.skip_idle = microseconds(self.step, 'skip_idle', skip_idle, is_positive=True)
-        self.ahead = microseconds(self.step, 'ahead', ahead, is_positive=True) or AHEAD_MICROSECONDS
+        self.ahead = microseconds(self.step, 'ahead', ahead, is_positive=True)
+        if self.skip_idle and not self.ahead:  # a split in the future would take over whenever the others are silent
+            self.ahead = AHEAD_MICROSECONDS
         if self.skip_idle and self.follows_wall_clock:
             other = 'idle=' if self.idle else 'rainstorm.ARRIVAL'
             raise ValueError(f'{self.step}: skip_idle= never moves time by the clock, and {other} does; remove one')

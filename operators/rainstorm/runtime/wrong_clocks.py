@@ -2,10 +2,11 @@
 
 1. A time is an *outlier* if it is more than `ahead` beyond both the wall clock and the newest time of its split.
 2. The wall clock is the time at which the task received the batch. The engine logs that, so a replay decides alike.
-3. A split whose newest time is itself that far beyond the wall clock lies in the future, and has no outliers. With a
-   short `ahead`, two fast clocks could take it there, so this distance is at least the default.
+3. A split whose newest time is itself that far beyond the wall clock lies in the future, and has no outliers.
 4. The first time of a split has nothing to be compared with. If it is that far ahead, the second time decides: either
    it confirms the first, which then counts, or it shows that the first was wrong.
+5. A simulation looks like a device whose first times are all wrong. A job that sets `ahead` declares that it runs in
+   the present, so (3) and (4) do not apply, and a first time is compared with the wall clock alone.
 """
 
 from __future__ import annotations
@@ -27,23 +28,19 @@ _UNCONFIRMED = 'unconfirmed times'
 
 
 class WrongClocks:
-    """`step` names the reader in warnings, and `ahead` is in microseconds. `state` keeps the first times (4)."""
+    """`step` names the reader in warnings, and `ahead` is in microseconds, or 0 if unset. `state` is for (4)."""
 
     def __init__(self, context: Context, state: StepState, step: str, ahead: int) -> None:
         self._context = context
         self._state = state
         self._step = step
-        self._ahead = ahead
+        self._ahead = ahead or AHEAD_MICROSECONDS
+        self._allows_future = not ahead  # (5)
 
     @property
     def limit(self) -> int:
         """No time up to this one is an outlier (2)."""
         return (self._context.received_at or time_ns() // 1000) + self._ahead
-
-    @property
-    def _future(self) -> int:
-        """A split whose newest time is beyond this one has no outliers (3)."""
-        return self.limit + max(0, AHEAD_MICROSECONDS - self._ahead)
 
     @property
     def unconfirmed(self) -> Mapping[Hashable, int]:
@@ -53,13 +50,17 @@ class WrongClocks:
 
     def needs_check(self, split: Hashable, highest: int, newest: int | None) -> bool:
         """Whether `check` has anything to decide in a batch with this `highest` time."""
-        is_in_future = newest is not None and newest > self._future
-        return (highest > self.limit and not is_in_future) or split in self.unconfirmed
+        return self._is_too_far(highest, newest, self.limit) or split in self.unconfirmed
+
+    def _is_too_far(self, time: int, newest: int | None, limit: int) -> bool:
+        if newest is None:
+            return time > limit
+        is_in_future = self._allows_future and newest > limit  # (3)
+        return not is_in_future and time > max(limit, newest + self._ahead)
 
     def check(self, split: Hashable, times: Sequence[int], newest: int | None) -> tuple[list[int], int | None]:
         """The indexes of the times that must not move the watermark, and the split's first time if it is confirmed."""
         limit = self.limit
-        future = self._future
         first = self.unconfirmed.get(split)
         confirmed = None
         outliers: list[int] = []
@@ -70,10 +71,10 @@ class WrongClocks:
             elif first is not None:
                 self._report(first)
             first = None
-            if time > limit and newest is None:
+            if self._allows_future and time > limit and newest is None:
                 first = time
                 outliers.append(index)
-            elif newest is not None and newest <= future and time > max(limit, newest + self._ahead):
+            elif self._is_too_far(time, newest, limit):
                 self._report(time)
                 outliers.append(index)
             elif newest is None or time > newest:

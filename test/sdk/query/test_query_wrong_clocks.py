@@ -125,6 +125,15 @@ class Ahead(Kinds):
 
         self.check(scenario, self.few, ahead='1h')
 
+    def test_with_ahead_any_number_of_first_rows_may_be_wrong(self):
+        def scenario(start):
+            job = start()
+            job.send('a', *range(YEAR, YEAR + 10))
+            job.send('a', YEAR + 10, 0, 10, 70)
+            self.assertEqual((counts(job), sum(job.late.values())), ({0: 2}, 0))
+
+        self.check(scenario, self.few, ahead='1d')
+
     def test_two_fast_clocks_do_not_end_the_checks(self):
         def scenario(start):
             job = start()
@@ -189,6 +198,18 @@ class SkipIdle(Kinds):
             job.send('b', YEAR)
             job.notify(drained=['b'])
             self.assertEqual(counts(job), {0: 2})
+
+        self.check(scenario, self.kinds, skip_idle='30s')
+
+    def test_a_partition_in_the_future_does_not_take_over_while_the_others_are_silent(self):
+        def scenario(start):
+            job = start()
+            job.send('b', YEAR, YEAR + 1, opened=['a', 'b'])
+            job.send('a', 0)
+            job.wall += 40
+            job.notify(drained=['a', 'b'])
+            job.send('a', 10, 75)
+            self.assertEqual((counts(job), sum(job.late.values())), ({0: 2}, 0))
 
         self.check(scenario, self.kinds, skip_idle='30s')
 
