@@ -71,7 +71,8 @@ class BoundQuery:
         return reference is not None and reference.late_of == name
 
     def _create_table(self, name: str, types: Mapping[str, DataType]) -> None:
-        fields = (f'{identifier(one)} {to_duck(kind)}' for one, kind in zip(distinct_names(types), types.values()))
+        columns = zip(distinct_names(types), types.values())
+        fields = [f'{identifier(column)} {to_duck(kind)}' for column, kind in columns]
         self.database.run(f'CREATE OR REPLACE TABLE {name} ({commas(fields)})')
 
     def _translate(self, views: Mapping[str, Table]) -> Translation:
@@ -101,7 +102,7 @@ class BoundQuery:
                 return self.database.describe(self.text)
             except DuckError as error:
                 message, position = self._binding_failure() or (error.summary, None)
-            failed = [one for one in walk(self.query.node) if position and one.get('query_location') == position]
+            failed = [node for node in walk(self.query.node) if position and node.get('query_location') == position]
             doubts = doubts_in(failed, self.tables)
             # An error in a macro, or about a field of a text, has no place that names its column.
             named = doubts_in(with_owners(self.query.node), self.tables) if is_about_text(message) else []
@@ -114,7 +115,7 @@ class BoundQuery:
         """Finds a column in `Table.lists` that causes a binding failure. The failed expression may have an alias."""
         named = set(map(member_name, walk(failed)))
         suspects = [(name, column) for name, table in self.tables.items() for column in numbers_of(table)]
-        for name, column in sorted(suspects, key=lambda one: one[1].lower() not in named):
+        for name, column in sorted(suspects, key=lambda suspect: suspect[1].lower() not in named):
             table = self.tables[name]
             self._declare(name, as_text(table, column))
             if self._binding_failure() != (message, position):
@@ -164,7 +165,8 @@ class BoundQuery:
             if obstacle := obstacle_to_late_rows(reference.late_of, timed):
                 raise self.query.error(f'{obstacle}.', place)
             return late_table(timed)
-        table = tables.get(name) or next((one for known, one in tables.items() if known.lower() == name.lower()), None)
+        in_any_case = (table for spelled, table in tables.items() if spelled.lower() == name.lower())
+        table = tables.get(name) or next(in_any_case, None)
         if table is None:
             known = f'The tables are: {commas(tables)}.' if tables else "Name a source in quotes: FROM 'orders.csv'."
             raise self.query.error(f'there is no table {name}. {known}', place)

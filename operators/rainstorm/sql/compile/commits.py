@@ -75,8 +75,8 @@ class Commits:
                 note = builder.notes.stores[name]
                 is_grouped = name not in builder.scratch and builder.operators[note.operator].name in _GROUPING
                 if not (is_stream and is_grouped):
-                    queries += [one.query for one in builder.statements if one.store == name]
-                    queries += [text for one in builder.inputs for store, text in one.inserts if store == name]
+                    queries += [statement.query for statement in builder.statements if statement.store == name]
+                    queries += [text for spec in builder.inputs for store, text in spec.inserts if store == name]
         return found
 
     def appended(self, stream: Relation) -> Relation:
@@ -115,7 +115,7 @@ class Commits:
         """
         (term, *others), inputs = table.terms, self._builder.inputs
         is_keyed = not others and term.table is not None and inputs[term.table].changing and inputs[term.table].key
-        current = Store(min(term.causes, default=''), lambda one: one)
+        current = Store(min(term.causes, default=''), lambda rows: rows)
         if term.table is None or not is_keyed or _applied(term.steps, current.new, 'w') != term.query:
             raise lookup_error(
                 'lookup() can show a row its own database as of its commit only through a view that filters and '

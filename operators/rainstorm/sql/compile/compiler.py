@@ -17,7 +17,7 @@ from ..duckdb.syntax import Tree, ctes_of, walk
 from ..duckdb.text import columns, commas, distinct_names, identifier, parameter, without_nul
 from ..duckdb.types import from_duck, parse_duck
 from ..meaning import json_meanings
-from ..plan import ARRIVAL, LATEST_EDITION, LEVEL_COST, RESULT, Input, Output, Plan, Table
+from ..plan import ARRIVAL, LATEST_EDITION, LEVEL_COST, RESULT, Output, Plan, Table
 from ..read.new_fields import known_fields
 from ..script.copies import check_key
 from ..script.script import output_name, with_materialized_views
@@ -31,6 +31,7 @@ from .clock_calls import CLOCK_WORDS, MARKER, at_clock, clock_calls, with_clock_
 from .clock_pins import with_pinned_markers
 from .doubts import cast_warnings, text_order_warnings
 from .event_time import NOW
+from .inputs import inputs_of
 from .join_order import is_lateral
 from .lateral_unnests import cheaper_plan
 from .limits import deep_recursion
@@ -51,7 +52,6 @@ from .relation import Relation
 from .rules import with_types
 from .sessions import with_session_markers
 from .sources import source
-from .timed_tables import ViewTime
 from .unread_columns import readable_columns, with_unread_columns
 
 
@@ -96,28 +96,31 @@ def _compile_query(
     prefers_changes: bool,
     edition: int,
 ) -> Plan:
-    digests = {one.name: one.digest() for one in functions if one.name.lower() in sql.lower()}
+    digests = {function.name: function.digest() for function in functions if function.name.lower() in sql.lower()}
     with closing(Database(time_zone=time_zone)) as database:
         check_names(database, functions)
         PythonCalls(database, functions)
         compiler = _Compiler(database, sql, tables)
-        compiler.like, compiler.prefers_changes, compiler.edition = like, prefers_changes, edition
+        compiler.like = like
+        compiler.prefers_changes = prefers_changes
+        compiler.edition = edition
         for destination, names in zip(compiler.query.script.destinations, compiler.names):
             check_key(sql, destination, names)
         watched = compiler.tables_with_visible_fields()
         compiler.use_clock()
         plan = compiler.compile()
         compiler.add_advice(plan)
-    plan.functions, plan.meanings = digests, json_meanings(plan.columns)
+    plan.functions = digests
+    plan.meanings = json_meanings(plan.columns)
     plan.warnings += list_warnings(compiler.tables, plan)
     plan.warnings += text_order_warnings(compiler.query.node, compiler.tables, plan)
     plan.warnings += cast_warnings(compiler.query.node, compiler.tables)
-    for one in plan.inputs:
-        table = compiler.tables[one.name]
-        one.known_fields = known_fields(table) if one.name in watched else {}
-        one.spelling = table.spelling.copy()
-        if 'cast' in one.spelling:
-            one.spelling['cast'] = [name for name in cast_texts(compiler.query.node, table) if name in one.columns]
+    for spec in plan.inputs:
+        table = compiler.tables[spec.name]
+        spec.known_fields = known_fields(table) if spec.name in watched else {}
+        spec.spelling = table.spelling.copy()
+        if 'cast' in spec.spelling:
+            spec.spelling['cast'] = [name for name in cast_texts(compiler.query.node, table) if name in spec.columns]
     if compiler.translation is not None:
         compiler.translation.complete(plan)
     return plan
@@ -144,9 +147,9 @@ def compile_with_notes(
         compiler = trying_money_as_text(lambda typed: _Compiler(database, sql, typed), timed_like(sql, tables, like))
         query, syntax = compiler.query, compiler.syntax
         compiler.like, compiler.edition = like, like.edition
-        views = [one['key'] for one in query.node['cte_map']['map'] if one['key'] in query.script.texts]
+        views = [cte['key'] for cte in query.node['cte_map']['map'] if cte['key'] in query.script.texts]
         names = {view: cte_columns(database, syntax, query.node, view) for view in views}
-        names.update((output_name(n), one) for n, one in enumerate(compiler.names))
+        names.update((output_name(n), own) for n, own in enumerate(compiler.names))
         compiler.use_clock()
         if keeps_views:
             compiler.text = syntax.query(with_materialized_views(query.node, views))
@@ -154,7 +157,7 @@ def compile_with_notes(
     if compiler.translation is not None:
         compiler.translation.complete(plan)
     notes = compiler.builder.notes
-    whole = {key: one for key, one in names.items() if len(one) == len(notes.results.get(key, ()))}
+    whole = {key: own for key, own in names.items() if len(own) == len(notes.results.get(key, ()))}
     return NotedPlan(plan, notes, query, compiler.builder.scratch, whole)
 
 
@@ -174,7 +177,8 @@ class _Compiler(BoundQuery):
         """Rewrites the query to read the job's clock. A bounded one can no longer be bound, but only run."""
         query = self.query
         if calls := clock_calls(query.node, self._column_names):
-            query.node, self.has_clock = with_clock_time(self.syntax, query.node, calls), True
+            query.node = with_clock_time(self.syntax, query.node, calls)
+            self.has_clock = True
             if self.is_followed:
                 register_condition(self.database, MARKER)
                 query.node = with_pinned_markers(self.syntax, with_markers(self.syntax, query.node, query.error))
@@ -231,7 +235,7 @@ class _Compiler(BoundQuery):
             plan.warnings += dialect_warnings(trees, self.query.sql, self.written, inputs, followed, nullability)
 
     def _by_rules(self) -> Plan:
-        if any(one.get('class') == 'COLLATE' for one in walk(self.query.node)):
+        if any(node.get('class') == 'COLLATE' for node in walk(self.query.node)):
             raise UnreadablePlan('a collation')
         optimized = self._optimized(FOR_PLANNING)
         if self.is_followed:
@@ -269,34 +273,7 @@ class _Compiler(BoundQuery):
         )
 
     def _sources(self, used: list[set[int]], static: list[bool]) -> tuple[Builder, list[tuple[Relation, list[int]]]]:
-        inputs, positions = [], []
-        numbers = {name: number for number, name in enumerate(self.tables)}
-        # By the number of an input of late rows, that of its timed table. Both have the columns that either needs.
-        references = self.query.references.values()
-        timed = {numbers[table.name]: numbers[table.late_of] for table in references if table.late_of}
-        used = list(used)
-        for late_rows, origin in timed.items():
-            used[origin] = used[origin] | used[late_rows]
-        for index, ((name, table), read) in enumerate(zip(self.tables.items(), used)):
-            view = ViewTime(self.database, self.syntax, self.query, index) if self.query.references[name].view else None
-            names, read = list(table.columns), read | (view.columns if view else set())
-            needed = {*(table.key if table.changing else ()), table.time}
-            kept = [one for n, one in enumerate(names) if n in read or one in needed]
-            kept = kept or names[: table.changing or bool(table.other_changes)]  # DuckDB has no empty structs
-            key = [kept.index(one) for one in table.key] if set(table.key) <= set(kept) else []
-            time = None if table.time is None else kept.index(table.time)
-            late = None if table.late is None else round(table.late * 1e6)
-            inferred = [one for one in kept if one in table.inferred]
-            inputs.append(
-                Input(name, {one: table.columns[one] for one in kept}, inferred, key, table.changing, time, late)
-            )
-            inputs[-1].take_traits(table)
-            positions.append([names.index(one) for one in kept])
-            inputs[-1].computed_time = view.computed(inputs[-1], positions[-1]) if view else None
-        for late_rows, origin in timed.items():
-            spec = inputs[origin]
-            inputs[late_rows] = Input(inputs[late_rows].name, dict(spec.columns), [], [], False, None, None)
-            inputs[late_rows].late_of, positions[late_rows] = spec.name, positions[origin]
+        inputs, positions = inputs_of(self, used)
         builder = Builder(self.database, self.syntax, inputs, self.edition)
         sources = [(source(builder, n, is_static), positions[n]) for n, is_static in enumerate(static)]
         self._table_stores = len(builder.stores)
@@ -307,14 +284,15 @@ class _Compiler(BoundQuery):
         builder, sources = self._sources([used_columns(optimized, input_name(n)) for n in range(len(static))], static)
         builder.allows_optional_keys, builder.allows_final_rows = rules
         lookups = Lookups(builder, self.query, self.tables)
-        reader = PlanReader(builder, {input_name(n): one for n, one in enumerate(sources)}, lookups)
+        reader = PlanReader(builder, {input_name(n): table for n, table in enumerate(sources)}, lookups)
         widths = [len(names) for names in self.names]
         if len(widths) == 1:
-            outputs, written = [reader.query(optimized, shows_order=all(static))], [self.query.node]
+            outputs = [reader.query(optimized, shows_order=all(static))]
+            written = [self.query.node]
         else:
             outputs = reader.outputs(optimized, [output_name(n) for n in range(len(widths))], all(static))
-            written = [one['value']['query_node'] for one in self.query.script.node['cte_map']['map'][-len(widths) :]]
-            if [one.width for one in outputs] != widths:
+            written = [cte['value']['query_node'] for cte in self.query.script.node['cte_map']['map'][-len(widths) :]]
+            if [output.width for output in outputs] != widths:
                 raise UnreadablePlan('these outputs')
         warnings = []
         for n, rows in enumerate(outputs):
@@ -324,7 +302,7 @@ class _Compiler(BoundQuery):
                 builder.waits = True  # the first flush has all its rows, and sorts them
                 continue
             outputs[n] = Sorted(rows.unsorted())
-            if {one['type'] for one in written[n]['modifiers']} == {'ORDER_MODIFIER'}:
+            if {modifier['type'] for modifier in written[n]['modifiers']} == {'ORDER_MODIFIER'}:
                 warnings = ['ORDER BY without LIMIT has no effect on followed input']
         return lookups.completed(self._plan(builder, outputs, static, warnings, is_whole=False), optimized)
 
@@ -332,13 +310,20 @@ class _Compiler(BoundQuery):
         """The whole query as one operator without a key. `reason` is what no rule covers."""
         tables = list(self.tables.values())
         static = [not table.followed for table in tables]
-        builder, sources = self._sources([readable_columns(self.query.node, one) for one in tables], static)
-        text, types, widths = self.text, [kind for _, kind in self.described], [len(one) for one in self.names]
+        builder, sources = self._sources([readable_columns(self.query.node, table) for table in tables], static)
+        text = self.text
+        types = [kind for _, kind in self.described]
+        widths = [len(names) for names in self.names]
         if len(widths) > 1:
-            text, types = tagged_query(self.syntax, self.query.node, widths, types), [*types, 'INTEGER']
-        text, names = at_clock(text, NOW) if self.has_clock else text, columns(len(types))
-        # Without its collation, a value that changes only in case is still a change.
-        selected = [f'{one} COLLATE "binary" AS {one}' if kind == 'VARCHAR' else one for one, kind in zip(names, types)]
+            text = tagged_query(self.syntax, self.query.node, widths, types)
+            types = [*types, 'INTEGER']
+        if self.has_clock:
+            text = at_clock(text, NOW)
+        names = columns(len(types))
+        selected = []
+        for name, kind in zip(names, types):
+            # Without its collation, a value that changes only in case is still a change.
+            selected.append(f'{name} COLLATE "binary" AS {name}' if kind == 'VARCHAR' else name)
 
         def body(*inputs: str) -> str:
             ctes = commas(
@@ -348,8 +333,8 @@ class _Compiler(BoundQuery):
             )
             return f'{"WITH " if ctes else ""}{ctes} SELECT {commas(selected)} FROM ({text}) AS q({commas(names)})'
 
-        labels = [*(name for one in self.names for name in one), '(output)'][: len(names)]
-        relation = builder.recompute(Recomputation('whole query', body, labels), *(one for one, _ in sources))
+        labels = [*(name for own in self.names for name in own), '(output)'][: len(names)]
+        relation = builder.recompute(Recomputation('whole query', body, labels), *(rows for rows, _ in sources))
         when = 'after each change' if self.is_followed else 'from all its stored input at the end'
         warning = f'the whole query is recomputed {when}, which is slow on large input: no rule covers {reason}'
         outputs = untagged(builder.shared(relation), widths) if len(widths) > 1 else [relation]
@@ -358,7 +343,9 @@ class _Compiler(BoundQuery):
 
     def _results(self, builder: Builder, outputs: list[Sorted]) -> tuple[Relation, list[Output]]:
         """The rows of the result's store, and the outputs in them."""
-        relations, described, types = [], [], [kind for _, kind in self.described]
+        relations = []
+        described = []
+        types = [kind for _, kind in self.described]
         for rows, names in zip(outputs, self.names):
             own, types = types[: len(names)], types[len(names) :]
             result, time = with_event_time(with_types(builder, rows.relation, own))
@@ -373,13 +360,14 @@ class _Compiler(BoundQuery):
         if len(outputs) == 1:
             return relations[0], described
         result, positions = combined(builder, relations, [len(names) for names in self.names])
-        return result, [replace(one, positions=own) for one, own in zip(described, positions)]
+        return result, [replace(output, positions=own) for output, own in zip(described, positions)]
 
     def _plan(
         self, builder: Builder, rows: list[Sorted], static: list[bool], warnings: list[str], is_whole: bool
     ) -> Plan:
         self.builder = builder
-        builder.notes.results.update((output_name(n), one.relation.labels[: one.width]) for n, one in enumerate(rows))
+        for number, output_rows in enumerate(rows):
+            builder.notes.results[output_name(number)] = output_rows.relation.labels[: output_rows.width]
         result, outputs = self._results(builder, rows)
         builder.store(result, dead=f'step <= {parameter("released")}', name=RESULT)
         builder.stores[-1].merge = None  # Merging would mix released rows with others.
@@ -389,20 +377,22 @@ class _Compiler(BoundQuery):
             whole, outputs = outputs[0], []
             decision = builder.partitioner.decide(result, builder.stores[self._table_stores :], builder.scratch)
         else:
-            names = [f'{n}.{name}' for n, one in enumerate(outputs) for name in one.names]
-            order = '' if self.is_followed else max(one.order for one in outputs)  # any, so that all wait for the end
-            whole, decision = Output(names, [], None, result.append_only, order, None), 'it has several outputs'
+            names = [f'{n}.{name}' for n, output in enumerate(outputs) for name in output.names]
+            # Any order makes all outputs of a bounded query wait for the end.
+            order = '' if self.is_followed else max(output.order for output in outputs)
+            whole = Output(names, [], None, result.append_only, order, None)
+            decision = 'it has several outputs'
         if self.has_clock:
             check_no_marker(builder)
             decision = 'it reads the current time'
         types = (format_type(from_duck(parse_duck(kind))) for _, kind in self.described)
-        name_of = builder.notes.naming({output_name(n): one for n, one in enumerate(self.names)})
+        name_of = builder.notes.naming({output_name(n): own for n, own in enumerate(self.names)})
         return Plan(
             version=LIBRARY_VERSION,
             columns=dict(zip(whole.names, types)),
             key=whole.key,
             append_only=result.append_only,
-            operators=[replace(one, key=tuple(map(name_of, one.key))) for one in builder.operators],
+            operators=[replace(operator, key=tuple(map(name_of, operator.key))) for operator in builder.operators],
             warnings=warnings,
             inputs=builder.inputs,
             stores=builder.stores,

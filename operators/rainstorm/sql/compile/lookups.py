@@ -84,10 +84,10 @@ class Lookups:
             raise lookup_error('lookup() cannot be used at this place in the query. Join it in a view of its own.')
         bounded = [name for name in self._query.looked_up if not self._tables[name].followed]
         warnings = [
-            f'lookup() takes the inserts of {default_alias(one.name)}, so an update or delete there will fail the job; '
-            'to ignore those, read the table with source(..., inserts := true)'
-            for one in plan.inputs
-            if one.other_changes == FAIL
+            f'lookup() takes the inserts of {default_alias(spec.name)}, so an update or delete there will fail the '
+            'job; to ignore those, read the table with source(..., inserts := true)'
+            for spec in plan.inputs
+            if spec.other_changes == FAIL
         ]
         return replace(
             plan,
@@ -116,7 +116,7 @@ class _LookupRule(JoinRule):
         database = commits.database_of(spec.left)
         is_by_commit = commits.are_shared(spec.left, spec.right)
         when = 'at its commit' if is_by_commit else 'then'
-        key = [builder.label(spec.left, one.left) for one in self.equalities]
+        key = [builder.label(spec.left, equality.left) for equality in self.equalities]
         rule = f'joins each new row once, with the table as it is {when}'
         builder.describe('lookup join', rule, key, 'bounded', '' if self.is_right_unique else self._growth())
         stream = spec.left if database is None else commits.appended(spec.left)

@@ -67,7 +67,7 @@ class Outline:
 
     @property
     def is_script(self) -> bool:
-        return not self.is_plain or any(one.source is not None for one in self.references)
+        return not self.is_plain or any(table.source is not None for table in self.references)
 
 
 @lru_cache(_OUTLINES_MAX)
@@ -76,25 +76,42 @@ def outline_of(sql: str) -> Outline:
     """Raises SqlError if the text is invalid, or reads files by itself."""
     with closing(Database()) as database, repeatable(outline_of):
         query = Query(Syntax(database), sql)
-    places = {name: node['query_location'] for name, node in query.places.items()}
-    references = [table for table in query.references.values() if table.late_of is None]
-    late_tables = [table.late_of for table in query.references.values() if table.late_of is not None]
     script = query.script
-    needs_whole = any(one.get('type') in ('COLLATE', 'RECURSIVE_CTE_NODE') for one in walk(query.node))
-    is_view = script.is_plain and not (needs_whole or query.volatile(()) or any(one.time for one in references))
-    statement = statements_of(sql)[0] if is_view and not (query.looked_up or query.takes_time) else None
-    view_text = None if statement is None else sql[: statement.start].replace(';', ' ') + statement.text
-    can_reject = _can_reject_rows(query.node)
-    computes = any(_computes(one.get('select_list', [])) for one in walk(query.node))
-    traits = can_reject, computes, query.is_row_by_row(), any(map(_depends_on_order, walk(query.node)))
-    constants = (one for one in walk(query.node) if one.get('literal', {}).get('kind') == 'STRING')
-    strings = [(one['literal']['text'], one['query_location']) for one in constants]
-    reads = query.looked_up, query.read_directly, bool(clock_calls(query.node))
-    names = column_names(query.node)
-    written = references, places, script.destinations, script.is_plain, view_text
-    calls = _calls(query.node)
-    times = late_tables, list(query.takes_time), bool(_WINDOW_CALL.search(sql))
-    return Outline(*written, *traits, strings, *reads, names, script.copied_views, script.loads, calls, *times)
+    tables = query.references.values()
+    nodes = list(walk(query.node))
+    strings = [node for node in nodes if node.get('literal', {}).get('kind') == 'STRING']
+    return Outline(
+        references=[table for table in tables if table.late_of is None],
+        places={name: node['query_location'] for name, node in query.places.items()},
+        destinations=script.destinations,
+        is_plain=script.is_plain,
+        view_text=_view_text(query),
+        can_reject_rows=_can_reject_rows(query.node),
+        computes_columns=any(_computes(node.get('select_list', [])) for node in nodes),
+        is_row_by_row=query.is_row_by_row(),
+        depends_on_order=any(map(_depends_on_order, nodes)),
+        strings=[(node['literal']['text'], node['query_location']) for node in strings],
+        looked_up=query.looked_up,
+        read_directly=query.read_directly,
+        reads_clock=bool(clock_calls(query.node)),
+        column_names=column_names(query.node),
+        copied_views=script.copied_views,
+        loads=script.loads,
+        calls=_calls(query.node),
+        late_tables=[table.late_of for table in tables if table.late_of is not None],
+        takes_time=list(query.takes_time),
+        has_windows=bool(_WINDOW_CALL.search(sql)),
+    )
+
+
+def _view_text(query: Query) -> str | None:
+    """It keeps the comments before the statement, so that its places stay the same."""
+    needs_whole = any(node.get('type') in ('COLLATE', 'RECURSIVE_CTE_NODE') for node in walk(query.node))
+    is_timed = query.takes_time or any(table.time for table in query.references.values())
+    if not query.script.is_plain or needs_whole or is_timed or query.volatile(()) or query.looked_up:
+        return None
+    statement = statements_of(query.sql)[0]
+    return query.sql[: statement.start].replace(';', ' ') + statement.text
 
 
 def _calls(query: Tree) -> dict[str, int]:
@@ -107,8 +124,9 @@ def _calls(query: Tree) -> dict[str, int]:
 
 
 def _depends_on_order(node: Tree) -> bool:
-    kinds = {one['type'] for one in node.get('modifiers', ())}
-    picks_rows = 'LIMIT_MODIFIER' in kinds or any(one.get('distinct_on_targets') for one in node.get('modifiers', ()))
+    modifiers = node.get('modifiers', ())
+    kinds = {modifier['type'] for modifier in modifiers}
+    picks_rows = 'LIMIT_MODIFIER' in kinds or any(modifier.get('distinct_on_targets') for modifier in modifiers)
     if picks_rows and 'ORDER_MODIFIER' not in kinds:
         return True
     if node.get('class') == 'WINDOW' and node.get('arg_orders'):
@@ -126,13 +144,12 @@ def _can_reject_rows(query: Tree) -> bool:
 
 def _computes(tree: Tree | list[Tree]) -> bool:
     """Whether it has an expression other than columns, constants and their plain aggregates."""
-    return not all(
-        one['function_name'] in _PLAIN_AGGREGATES
-        if one['class'] == 'FUNCTION'
-        else one['class'] in ('COLUMN_REF', 'CONSTANT', 'STAR')
-        for one in walk(tree)
-        if 'class' in one
-    )
+    for node in walk(tree):
+        kind = node.get('class')
+        is_plain_aggregate = kind == 'FUNCTION' and node['function_name'] in _PLAIN_AGGREGATES
+        if kind not in (None, 'COLUMN_REF', 'CONSTANT', 'STAR') and not is_plain_aggregate:
+            return True
+    return False
 
 
 def find_tables(sql: str) -> list[Reference]:

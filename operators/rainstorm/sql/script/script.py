@@ -85,7 +85,9 @@ def read_script(syntax: Syntax, sql: str) -> Script:
 
 class _Reader:
     def __init__(self, syntax: Syntax, sql: str) -> None:
-        self._syntax, self._sql, self._macros = syntax, sql, Macros(syntax, sql)
+        self._syntax = syntax
+        self._sql = sql
+        self._macros = Macros(syntax, sql)
         self._views: dict[str, Tree] = {}  # as CTEs, by their names in lower case
         self.outputs: list[Tree] = []
         self.destinations: list[Destination] = []
@@ -123,7 +125,7 @@ class _Reader:
         name, rest = definition.take(NAME)
         listed, rest = rest.take_group()
         keyword, query = rest.take(r'AS\b')
-        columns = [one.take(NAME) for one in listed.items()] if listed else []
+        columns = [item.take(NAME) for item in listed.items()] if listed else []
         if not (name and keyword) or any(other or not column for column, other in columns):
             raise definition.error('invalid view; write CREATE VIEW name AS SELECT ...')
         if name.name.lower() in self._views:
@@ -131,9 +133,11 @@ class _Reader:
         tree = self._checked(query.query(self._syntax))
         if columns:  # those of a CTE may be more than it has, but not those of a subquery
             names = commas(identifier(column.name) for column, _ in columns)
-            inner, tree = tree, self._syntax.parse(f'FROM (SELECT 1) AS {identifier(name.name)}({names})')
+            inner = tree
+            tree = self._syntax.parse(f'FROM (SELECT 1) AS {identifier(name.name)}({names})')
             tree['from_table']['subquery']['node'] = inner
-        self._views[name.name.lower()], self.texts[name.name] = self._cte(name.name, tree), self._text
+        self._views[name.name.lower()] = self._cte(name.name, tree)
+        self.texts[name.name] = self._text
 
     def _followed_view(self, definition: Span) -> None:
         self._view(definition)
@@ -146,11 +150,14 @@ class _Reader:
         self.copied_views.append(copied_view(self.outputs[-1], self.followed_views, self._views.values()))
 
     def _checked(self, query: Tree) -> Tree:
-        for call in (one for one in walk(query) if function_name(one) == 'source'):
-            for argument in (one['expression'] for one in call['arguments'][:1]):
-                if (name := '.'.join(argument.get('column_names', ()))).lower() in self._views:
-                    problem = f'source() takes a path or a URL, and {name} is a view. Move the call into it.'
-                    raise at_place(problem, self._sql, argument['query_location'])
+        for call in walk(query):
+            if function_name(call) != 'source' or not call['arguments']:
+                continue
+            source = call['arguments'][0]['expression']
+            name = _name_of(source)
+            if name.lower() in self._views:
+                problem = f'source() takes a path or a URL, and {name} is a view. Move the call into it.'
+                raise at_place(problem, self._sql, source['query_location'])
         expanded = mark_lookups(self._syntax, self._sql, self._macros.expanded(query))
         expanded = with_followed_views(expanded, self.followed_views)
         return with_windows(self._syntax, self._sql, expanded, self._views)
@@ -161,17 +168,22 @@ class _Reader:
         return cte
 
     def combined(self) -> Tree:
-        views, (first, *others) = self._used_views(), self.outputs
+        views = self._used_views()
+        first, *others = self.outputs
         own = first['cte_map']['map']
-        if not others and not any(one['key'].lower() in self._views for one in own):
+        hides_view = any(cte['key'].lower() in self._views for cte in own)
+        if not (others or hides_view):
             return {**first, 'cte_map': {'map': [*views, *own]}}
-        outputs = [self._cte(output_name(n), one) for n, one in enumerate(self.outputs)]
-        product = self._syntax.parse(f'FROM {commas(one["key"] for one in outputs)}')
-        return {**product, 'cte_map': {'map': [*views, *(map(_materialized, outputs) if others else outputs)]}}
+        outputs = [self._cte(output_name(n), query) for n, query in enumerate(self.outputs)]
+        if others:
+            outputs = [_materialized(cte) for cte in outputs]
+        product = self._syntax.parse(f'FROM {commas(cte["key"] for cte in outputs)}')
+        return {**product, 'cte_map': {'map': [*views, *outputs]}}
 
     def _used_views(self) -> list[Tree]:
         """An unused view would open its sources. DuckDB might compute a shared one for each of its readers."""
-        readers, used = _tables_in(self.outputs), []
+        readers = _tables_in(self.outputs)
+        used = []
         copied = _late_views(self.outputs)  # late() needs a view's definition, but does not read its rows
         for name, cte in reversed(self._views.items()):
             if readers[name] or name in copied:
@@ -182,7 +194,7 @@ class _Reader:
 
 
 def with_materialized_views(query: Tree, views: Collection[str]) -> Tree:
-    ctes = [_materialized(one) if one['key'] in views else one for one in query['cte_map']['map']]
+    ctes = [_materialized(cte) if cte['key'] in views else cte for cte in query['cte_map']['map']]
     return {**query, 'cte_map': {'map': ctes}}
 
 
@@ -191,17 +203,26 @@ def _materialized(cte: Tree) -> Tree:
 
 
 def _late_views(tree: Any) -> set[str]:
-    names = set()
+    names: set[str] = set()
     for call in walk(tree):
-        for argument in call['arguments'] if function_name(call) == 'late' else ():
-            names.add('.'.join(argument['expression'].get('column_names', ())).lower())
+        if function_name(call) == 'late':
+            names.update(_name_of(argument['expression']).lower() for argument in call['arguments'])
     return names
 
 
 def _tables_in(tree: Any) -> Counter[str]:
-    tables = (one for one in walk(tree) if one.get('type') == 'BASE_TABLE')
-    names = [one['qualified_name']['path'] for one in tables]
-    for call in (one for one in walk(tree) if function_name(one) == 'timed'):
-        sources = call['arguments'][:1] + [one for one in call['arguments'][1:] if one['name'].lower() == 'source']
-        names += [one['expression'].get('column_names', ()) for one in sources]
-    return Counter('.'.join(name).lower() for name in names)
+    """How often it reads each name, in lower case, as a table or through timed()."""
+    names = []
+    for node in walk(tree):
+        if node.get('type') == 'BASE_TABLE':
+            names.append('.'.join(node['qualified_name']['path']))
+        elif function_name(node) == 'timed':
+            for position, argument in enumerate(node['arguments']):
+                if position == 0 or argument['name'].lower() == 'source':
+                    names.append(_name_of(argument['expression']))
+    return Counter(name.lower() for name in names)
+
+
+def _name_of(argument: Tree) -> str:
+    """DuckDB parses the name of a view in a call as a column. Any other argument has no name."""
+    return '.'.join(argument.get('column_names', ()))

@@ -65,9 +65,9 @@ def sliding_query(slide: Length, size: Length, offset: Length, has_zone: bool) -
     for part in parts:
         bounds = [part.start, part.end]
         if is_local:
-            bounds = [_rising(one, _first_instant(RISING)) for one in bounds]
+            bounds = [_rising(bound, _first_instant(RISING)) for bound in bounds]
         elif slide.months:
-            bounds = [_as_time(one) for one in bounds]
+            bounds = [_as_time(bound) for bound in bounds]
         selected = commas(map('{} AS {}'.format, bounds, (START, END)))
         rows = f'* EXCLUDE (__back) FROM {ROWS}, ({part.backs}) AS __hops' if part.backs else f'* FROM {ROWS}'
         queries.append(f'SELECT {selected}, {rows} WHERE {part.condition}')
