@@ -1,8 +1,11 @@
 import { open } from 'node:fs/promises';
 import type { Service } from '../api/index.ts';
-import { destinationFileName, locateSink, resultBlocks } from '../connectors/index.ts';
+import { destinationFileName, jsonRuns, locateSink, resultBlocks } from '../connectors/index.ts';
 import { isFault } from '../core/index.ts';
 import { isUpsert, type JobSink, logFormat } from '../job/index.ts';
+
+/** Enough for a line of row groups. */
+const LOG_BYTES_MAX = 48 * 1024 * 1024;
 
 /** The beginning of a job's results at its destination; empty if they were printed. */
 export async function resultExcerpt(
@@ -18,19 +21,31 @@ export async function resultExcerpt(
   if (location.kind === 'local' && differsFromLog && isText)
     return beginningOf(location.path, most);
   const name = location.kind === 'hydfs' && isText ? location.name : destinationFileName(output);
-  const pieces: Uint8Array[] = [];
-  const read = readDestination(service, name, { most });
-  if (isText) {
-    for await (const piece of read) pieces.push(piece);
-    return Buffer.concat(pieces);
+  if (!isText) {
+    // A query marks some JSON values with tabs (`sql/read/marked_values.py`).
+    return Buffer.from((await firstPuts(service, output, most)).replaceAll('\t', ''));
   }
-  for await (const block of resultBlocks(read, logFormat(output))) {
-    for (let i = 0; i < block.count; i++) {
-      if (block.operationAt(i) === 'put') pieces.push(block.lines(i, i + 1));
+  const pieces: Uint8Array[] = [];
+  for await (const piece of readDestination(service, name, { most })) pieces.push(piece);
+  return Buffer.concat(pieces);
+}
+
+/** The puts among the first `most` bytes of results in the log of a Parquet sink, as JSON Lines. */
+async function firstPuts(service: Service, output: JobSink, most: number): Promise<string> {
+  const log = readDestination(service, destinationFileName(output), { most: LOG_BYTES_MAX });
+  let [lines, left] = ['', most];
+  for await (const block of resultBlocks(log, logFormat(output))) {
+    let index = 0;
+    for await (const { rows, next } of jsonRuns([block])) {
+      for (let row = 0; row < rows; row++) {
+        const json = next();
+        left -= json.length + 1;
+        if (left < 0) return lines;
+        if (block.hasOnlyPuts || block.operationAt(index++) === 'put') lines += `${json}\n`;
+      }
     }
   }
-  // A query marks some JSON values with tabs (`sql/read/marked_values.py`).
-  return Buffer.from(Buffer.concat(pieces).toString().replaceAll('\t', ''));
+  return lines;
 }
 
 /** The first bytes of a local file; none if it does not exist yet. */

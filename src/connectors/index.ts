@@ -87,6 +87,7 @@ export { unitsDiffer } from './parquet/folder-types.ts';
 export type { DraftChunks } from './parquet/parquet-encoder.ts';
 export { isParquetInput } from './parquet/parquet-text.ts';
 export { ParquetRows, parquetFile } from './parquet/read-parquet.ts';
+export { jsonRuns } from './parquet/row-groups.ts';
 export { fixedFolder, isPattern, matcherOf } from './paths/file-pattern.ts';
 export { partitionValues } from './paths/partitions.ts';
 export type { CountedRow, PinnedCommit, PinnedTable } from './pinned-rows.ts';
@@ -108,6 +109,7 @@ export {
   storeEarlier,
 } from './results/earlier-results.ts';
 export {
+  asJsonLog,
   encodeResults,
   loggedResults,
   outputLog,

@@ -6,6 +6,7 @@
  *   copy        : a put is one row in the text format of PostgreSQL's COPY
  *   parquet     : a put is `rows SP base64`, a whole Parquet file, and counts as that many results
  */
+import { assert } from '../core/index.ts';
 import type { ResultEncoding } from '../job/index.ts';
 
 const ENCODINGS: readonly ResultEncoding[] = ['copy', 'parquet'];
@@ -25,4 +26,15 @@ export function encodingIn(declaration: string | Buffer): ResultEncoding | undef
 export function resultsIn(bytes: Buffer, at: number, encoding: ResultEncoding | undefined): number {
   if (encoding !== 'parquet') return 1;
   return Number(bytes.toString('latin1', at, bytes.indexOf(SPACE, at)));
+}
+
+/** Splice kernel: a put in the encoding `parquet` -> its file. */
+export function loggedFile({ put }: { readonly put: Uint8Array }): {
+  readonly bytes: Uint8Array<ArrayBuffer>;
+} {
+  const line = Buffer.from(put.buffer, put.byteOffset, put.length);
+  const text = line.toString('latin1', line.indexOf(SPACE) + 1);
+  const bytes = Buffer.allocUnsafeSlow(Buffer.byteLength(text, 'base64'));
+  assert(bytes.write(text, 'base64') === bytes.length, 'a logged file is valid base64');
+  return { bytes };
 }

@@ -3,6 +3,7 @@ export { parquetHeader } from 'hyparquet/src/column.js';
 export { DEFAULT_PARSERS, parseFloat16 } from 'hyparquet/src/convert.js';
 export { decompressPage, readDataPage } from 'hyparquet/src/datapage.js';
 export { readPlain } from 'hyparquet/src/plain.js';
+export { deserializeTCompactProtocol } from 'hyparquet/src/thrift.js';
 
 import { compressors } from 'hyparquet-compressors';
 

@@ -1,6 +1,7 @@
 /**
  * Cuts results into row groups, whose columns the Parquet kernel converts. Only the values that it leaves, and those
  * that the caller asks for, become fields. The cuts depend on the rows alone, not on the blocks in which they come.
+ * The row groups that a query has logged stay as they are, and their columns count as converted.
  */
 import { type DataType, DECIMAL_DIGITS_MAX } from '../../job/index.ts';
 import {
@@ -10,10 +11,12 @@ import {
   encodeRowGroup,
   type KernelPool,
   type LeafChunk,
+  loggedFile,
   type RowGroup,
 } from '../../kernels/index.ts';
 import type { ResultBlock, TypeRun } from '../result-block.ts';
 import type { Field, Row, RowReader } from '../types/row.ts';
+import { jsonReader, type LoggedGroup, type LoggedLeaf, loggedGroups } from './logged-groups.ts';
 import { type OutputColumn, storedType } from './output-schema.ts';
 import { DEPTH_MAX, STRUCT_FIELDS_MAX } from './type-inference.ts';
 
@@ -31,12 +34,12 @@ export type Blocks = AsyncIterable<Results> | Iterable<Results>;
 export type Kernels = Pick<KernelPool, 'run'>;
 
 /** For each column, its leaves; null if the kernel has not converted it. */
-export type Converted = RowGroup['columns'];
+export type Converted = readonly (readonly (LeafChunk | LoggedLeaf)[] | null)[];
 
 export interface Group {
   readonly rows: number;
   readonly converted: Converted;
-  /** The pages of the converted columns. */
+  /** The pages that the kernel has made. */
   readonly bytes: Uint8Array;
 }
 
@@ -56,10 +59,31 @@ export interface GroupOptions {
 export async function* rowGroups(blocks: Blocks, options: GroupOptions): AsyncGenerator<Group> {
   const cutter = new GroupCutter(options);
   for await (const block of blocks) {
-    cutter.add(block);
+    for (const run of block.typeRuns) {
+      if (run.encoding === undefined) {
+        cutter.add(block, run);
+        continue;
+      }
+      yield* cutter.cut({ isLast: true });
+      for await (const group of groupsIn(block, run, options.kernels)) {
+        yield await cutter.splice(group, run.types);
+      }
+    }
     yield* cutter.cut({ isLast: false });
   }
   yield* cutter.cut({ isLast: true });
+}
+
+async function* groupsIn(
+  block: Results,
+  run: TypeRun,
+  kernels?: Kernels,
+): AsyncGenerator<LoggedGroup> {
+  for (let index = run.from; index < run.to; index++) {
+    const args = { put: block.at(index) };
+    const { bytes } = await (kernels?.run('splice', args) ?? loggedFile(args));
+    yield* loggedGroups(bytes, run.types);
+  }
 }
 
 class GroupCutter {
@@ -83,13 +107,33 @@ class GroupCutter {
     this.#rowsMax = Math.ceil(GROUP_VALUES / Math.max(1, options.columns.length));
   }
 
-  add(block: Results): void {
-    const [lines, first] = [block.lines(), this.#to];
+  add(block: Results, { from, to, types }: TypeRun): void {
+    const [lines, first] = [block.lines(from, to), this.#to];
     this.#lines.append(bytesOf(lines), 0, lines.length);
-    for (const { from, to, types } of block.typeRuns) {
-      this.#runs.push({ from: first + from, to: first + to, types });
+    this.#to += to - from;
+    this.#runs.push({ from: first, to: this.#to, types });
+  }
+
+  /** Takes a logged group. All rows before it must have been cut. */
+  async splice({ rows, columns: logged }: LoggedGroup, types: string): Promise<Group> {
+    const { columns, reader, skips, take } = this.#options;
+    const wanted = new Map(logged.map((column) => [column.name, column]));
+    const converted = columns.map(({ name, type }, i) => {
+      const column = wanted.get(name);
+      if (column?.type !== type) return null;
+      if (skips(i, column.leaves, [types]) && !reader.selectsInside(name)) wanted.delete(name);
+      return column.leaves;
+    });
+    this.#to += rows;
+    this.#runs.push({ from: this.#from, to: this.#to, types });
+    if (wanted.size > 0 || converted.includes(null)) {
+      const next = jsonReader([...wanted.values()]);
+      await this.#forEachRow(rows, (n) =>
+        take(reader.read(next(), types), converted, this.#from + n),
+      );
     }
-    this.#to += block.count;
+    this.#drop(rows, 0);
+    return { rows, converted, bytes: new Uint8Array(0) };
   }
 
   async *cut({ isLast }: { readonly isLast: boolean }): AsyncGenerator<Group> {
@@ -173,12 +217,34 @@ class GroupCutter {
 
 /** The rows of all results, in batches between which other work can run. The sink kernel has checked their JSON. */
 export async function* rowBatches(blocks: Blocks, reader: RowReader): AsyncGenerator<Row[]> {
+  for await (const { rows, types, next } of jsonRuns(blocks)) {
+    for (let first = 0; first < rows; first += BATCH_ROWS) {
+      const length = Math.min(BATCH_ROWS, rows - first);
+      yield Array.from({ length }, () => reader.read(next(), types));
+      await nextTurn();
+    }
+  }
+}
+
+interface JsonRun {
+  readonly rows: number;
+  readonly types: string;
+  /** The JSON of its next row, which is valid until the next call. */
+  next(): Buffer;
+}
+
+/** All results as JSON, in whichever form they were logged. */
+export async function* jsonRuns(blocks: Blocks): AsyncGenerator<JsonRun> {
   for await (const block of blocks) {
-    for (const { from, to, types } of block.typeRuns) {
-      for (let first = from; first < to; first += BATCH_ROWS) {
-        const length = Math.min(BATCH_ROWS, to - first);
-        yield Array.from({ length }, (_, i) => reader.read(block.at(first + i), types));
-        await nextTurn();
+    for (const run of block.typeRuns) {
+      const { from, to, types } = run;
+      if (run.encoding === undefined) {
+        let index = from;
+        yield { rows: to - from, types, next: () => block.at(index++) };
+        continue;
+      }
+      for await (const { rows, columns } of groupsIn(block, run)) {
+        yield { rows, types, next: jsonReader(columns) };
       }
     }
   }

@@ -1,8 +1,9 @@
-/** Writes the pages that the kernel has made of a leaf as a column chunk, just as the library writes its own. */
+/** Writes the pages that the kernel or a query has made of a leaf as a column chunk, as the library writes its own. */
 import type { ParquetWriter } from 'hyparquet-writer';
-import { present } from '../../core/index.ts';
+import { assert, present } from '../../core/index.ts';
 import type { LeafChunk } from '../../kernels/index.ts';
 import { hyparquet } from './hyparquet.ts';
+import type { LoggedLeaf } from './logged-groups.ts';
 import type { SchemaElement } from './scalar-types.ts';
 
 export type IndexedChunk = ParquetWriter['pendingIndexes'][number];
@@ -60,6 +61,32 @@ export function writeChunk(
   return { chunk, ...(pages.length > 1 && { offsetIndex: { page_locations } }) };
 }
 
+/** Pages hold no offsets, so only the chunk's metadata changes. */
+export function spliceChunk(
+  writer: Writer,
+  leaf: LoggedLeaf,
+  { path, element, hasStatistics }: LeafPlace & { readonly hasStatistics: boolean },
+): IndexedChunk {
+  const { about, bytes, count, bounds } = leaf;
+  assert(about.type === element.type, 'a query logs the physical type of its column');
+  const start = BigInt(writer.offset);
+  writer.appendBytes(bytes);
+  const hasBounds = hasStatistics && (count === 0 || bounds.length > 0);
+  const meta_data = {
+    type: about.type,
+    encodings: about.encodings,
+    path_in_schema: path,
+    codec: about.codec,
+    num_values: about.num_values,
+    total_compressed_size: about.total_compressed_size,
+    total_uncompressed_size: about.total_uncompressed_size,
+    data_page_offset: start + about.data_page_offset - BigInt(leaf.start),
+    ...(about.dictionary_page_offset !== undefined && { dictionary_page_offset: start }),
+    ...(hasBounds && { statistics: statisticsOf(leaf, element, Number(about.num_values)) }),
+  };
+  return { chunk: { meta_data, file_offset: start } };
+}
+
 function writePages(writer: Writer, leaf: LeafChunk, takeBytes: (length: number) => Uint8Array) {
   const { writePageHeader } = hyparquet();
   const { encoding, dictionary, pages } = present(leaf.encoded, 'the kernel has made pages');
@@ -98,11 +125,14 @@ function writePages(writer: Writer, leaf: LeafChunk, takeBytes: (length: number)
   return { data_page_offset, page_locations };
 }
 
-/** Parquet wants a least zero to be negative. */
+/** Parquet wants a least zero to be negative, and a greatest one positive. */
 function statisticsOf(leaf: LeafChunk, element: SchemaElement, values: number): Statistics {
   const [least, greatest] = leaf.bounds.map((bound) => boundOf(Buffer.from(bound), element));
   return {
-    ...(leaf.count > 0 && { min_value: least === 0 ? -0 : least, max_value: greatest }),
+    ...(leaf.count > 0 && {
+      min_value: least === 0 ? -0 : least,
+      max_value: greatest === 0 ? 0 : greatest,
+    }),
     null_count: BigInt(values - leaf.count),
     ...(element.type === 'DOUBLE' && { nan_count: 0n }),
   };

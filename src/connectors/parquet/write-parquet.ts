@@ -9,7 +9,7 @@ import { cellOf, type OutputColumn, storedType } from './output-schema.ts';
 import { type Blocks, type Converted, type Group, type Kernels, rowGroups } from './row-groups.ts';
 import type { SchemaElement } from './scalar-types.ts';
 import { arrowMetadata } from './write-arrow-schema.ts';
-import { type IndexedChunk, leafPlaces, writeChunk } from './write-chunk.ts';
+import { type IndexedChunk, leafPlaces, spliceChunk, writeChunk } from './write-chunk.ts';
 import { sparkMetadata } from './write-spark-schema.ts';
 import { WIDENING_KEY } from './writer-metadata.ts';
 
@@ -84,7 +84,11 @@ export class ParquetFile {
         const places = leafPlaces(this.#types[i].elements(this.#columns[i].name));
         for (const [n, leaf] of leaves.entries()) {
           const place = { ...places[n], hasStatistics };
-          file.pendingIndexes.push(writeChunk(writer, leaf, place, takeBytes));
+          const chunk =
+            'about' in leaf
+              ? spliceChunk(writer, leaf, place)
+              : writeChunk(writer, leaf, place, takeBytes);
+          file.pendingIndexes.push(chunk);
         }
       }
     }

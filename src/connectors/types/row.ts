@@ -114,6 +114,11 @@ export class RowReader {
     return [...this.#paths.keys()].some((name) => name.includes('.') && !row.has(name));
   }
 
+  /** Whether the sink selects a field inside this member. */
+  selectsInside(name: string): boolean {
+    return [...this.#paths.keys()].some((path) => path.startsWith(`${name}.`));
+  }
+
   /** The field `name` of a result, whose value is `bytes[at, end)`. */
   readField(bytes: Buffer, at: number, end: number, name: string, reported: string): Field {
     return memberAt(bytes, null, at, end, this.typingOf(name, reported));

@@ -196,7 +196,7 @@ class _Output:
 
     def take(self, lines: Lines) -> None:
         self._open_transaction()
-        if (tap := self._operator.context.tap) and lines.kind not in ('preview', 'delete'):
+        if (tap := self._operator.context.tap) and lines.kind not in ('preview', 'delete') and not lines.encoding:
             tap.results(self._operator.node, lines.data)
         if lines.kind == 'preview':
             self._apply(self.rekeyed, [lines.data] if self.rekeyed else [], puts=False)

@@ -200,12 +200,7 @@ def lines_query(
         raise SqlError('the results of this query have no key, so they cannot be written as upserts')
     if plan.append_only:
         line = f"""'{{"op":"insert","before":null,"after":' || {row} || '}}'""" if form == 'changes' else row
-        by_time = commas(f'c{list(plan.columns).index(name)}' for name in times)
-        order = (by_time or plan.order) if plan.is_sorted_by_parts else (plan.order or by_time)
-        order += ', rowid' if order and is_repeatable else ''
-        if not order and plan.time is not None and plan.statements:  # threads and splits mix up the closed windows
-            order = f'c{plan.time}, rowid'
-        return f'SELECT {line} AS line {rows}{f" ORDER BY {order}" if order else ""}'
+        return f'SELECT {line} AS line {rows}{order_clause(plan, times, is_repeatable)}'
     key = [field for name in plan.key or () for field in fields if field[0] == name]
     values = [value for _, value, _ in key]
     net = consolidated(f'SELECT {commas(values, f"{row} AS json", "w")} FROM ({rows})', [*values, 'json'])
@@ -222,6 +217,16 @@ def lines_query(
         images = """'","before":', coalesce(old, 'null'), ',"after":', coalesce(new, 'null')"""
         line = f"""concat('{{"op":"', {op}, {images}, '}}')"""
     return f'SELECT {line} AS line FROM ({pairs}) ORDER BY {commas("new IS NOT NULL", ties if is_repeatable else [])}'
+
+
+def order_clause(plan: Plan, times: Sequence[str], is_repeatable: bool) -> str:
+    """For the rows of an append-only plan. It is empty if they keep the order of the store."""
+    by_time = commas(f'c{list(plan.columns).index(name)}' for name in times)
+    order = (by_time or plan.order) if plan.is_sorted_by_parts else (plan.order or by_time)
+    order += ', rowid' if order and is_repeatable else ''
+    if not order and plan.time is not None and plan.statements:  # threads and splits mix up the closed windows
+        order = f'c{plan.time}, rowid'
+    return f' ORDER BY {order}' if order else ''
 
 
 def null_keys_query(plan: Plan, condition: str, table: str) -> str:

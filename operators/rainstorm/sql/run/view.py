@@ -14,6 +14,7 @@ from ..duckdb.python_calls import Probes, PythonCalls, PythonFunction
 from ..duckdb.text import bind, variable
 from ..plan import RESULT, START, Plan, Statement
 from ..read.few_results import ROWS_MAX, are_few, read_few
+from ..read.parquet_results import GROUP_ROWS_MIN, PARQUET, NumberedRows, read_row_groups, stored_query
 from ..read.results import ROWS_AT_ONCE, Lines, NumberedLines, lines_query, null_keys_query, read_lines
 from .failures import reported
 from .first_rows import first_row_queries
@@ -62,7 +63,7 @@ class View(ViewInput):
                 'Resume it with the release that started it, or start it again as a new job.'
             )
         self._outputs = plan.each_output()
-        self._lines: NumberedLines | None = None
+        self._lines: NumberedLines | NumberedRows | None = None
         self._small_flush = 0  # the last one whose results were measured, and need no parts
         self._has_unlogged_flush = False
         self._late_changes = 0
@@ -247,7 +248,12 @@ class View(ViewInput):
             progress.sent = None
             return
         with reported():
-            if progress.sent is None:
+            stored = None if self._lines else self._stored_query(*forms[0])
+            if stored and progress.sent is not None:
+                self._lines = self._numbered_rows(stored)
+            if stored and progress.sent is None:
+                yield from self._row_groups(stored)
+            elif progress.sent is None:
                 is_small = progress.unreleased <= ROWS_AT_ONCE or self._small_flush == progress.flushed
                 for output in self._changed_outputs():
                     plan, form = self._outputs[output], forms[output][0]
@@ -275,6 +281,24 @@ class View(ViewInput):
             if RESULT not in progress.causes:
                 progress.unreleased = 0
                 self._state.compact()
+
+    def _stored_query(self, form: str, times: Sequence[str], encoding: str) -> str | None:
+        """A query for the next results as row groups. None if they go as lines."""
+        progress = self._state.progress
+        if encoding != PARQUET or form != 'rows' or len(self._outputs) > 1 or progress.unreleased < GROUP_ROWS_MIN:
+            return None
+        rows = f'FROM {self._plan.rows_of_output(0)} WHERE {self._next_results}'
+        return stored_query(self._database, self._outputs[0], rows, times, progress.sent is not None)
+
+    def _row_groups(self, query: str) -> Iterator[Lines]:
+        if self._small_flush != self._state.progress.flushed:
+            yield from self._numbered_rows(query).parts(PART_BYTES)
+        elif (lines := read_row_groups(self._database, query)).count:
+            yield lines
+
+    def _numbered_rows(self, query: str) -> NumberedRows:
+        size = self._state.stores[RESULT].size(self._next_results, self._state.progress.parameters())
+        return NumberedRows(self._database, query, size)
 
     def _changed_outputs(self) -> list[int]:
         """Those that may have results. With two outputs or many rows, asking costs more than it could save."""
