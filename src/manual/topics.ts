@@ -20,6 +20,7 @@ export const groups = {
     freshness: 'trade the age of results for processor time',
     'sql-kafka': 'read and write Kafka topics',
     'sql-time': 'windows, deduplication, now() and lookup joins',
+    telemetry: 'wrong clocks, bad values and late readings from devices',
     'column-types': 'see, declare and widen the types of columns',
     'sql-python': 'Python functions and steps around a query',
   },

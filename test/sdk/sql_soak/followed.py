@@ -25,9 +25,10 @@ class Mismatch(Exception):
 class Job:
     """`rainstorm run NAME.sql --follow` in a folder of its own."""
 
-    def __init__(self, executable, folder, name, sink, options=()):
+    def __init__(self, executable, folder, name, sink, options=(), is_strict=True):
         self._executable, self._folder, self._name, self._sink = executable, folder, name, sink
-        self._options, self._process = options, None
+        self._options = [*options, '--strict'] if is_strict else options
+        self._process = None
         self.kills = 0
 
     def __enter__(self):
@@ -39,7 +40,7 @@ class Job:
             self._process.wait()
 
     def start(self):
-        command = [self._executable, 'run', f'{self._name}.sql', '--follow', '--strict', '--quiet', '--to', self._sink]
+        command = [self._executable, 'run', f'{self._name}.sql', '--follow', '--quiet', '--to', self._sink]
         with open(self._folder / 'run.log', 'ab') as log:
             self._process = subprocess.Popen(
                 [*command, *self._options, '--data', 'data'],
