@@ -303,9 +303,29 @@ test('the last line of a finished file counts once, even if it grows', async (t)
   }
 });
 
+test('a quoted line break in the rest of a last row does not begin another row', async (t) => {
+  const settings = "format: csv, delimiter: ';', header: [n, s], encoding: utf-8, skip: 1";
+  const job = JOB.replace('encoding: bytes, skip: 0', `${settings}, decimal: '.'`);
+  const log = new Log(t, FollowedLog, parseJobFile(job, 'job.yaml', '/').sources[0]);
+  const writes = ['n;s\n1;', '"a\n7;', 'b"\n2;"c"', '"\n8;d"\n3;5', '" pipe\n4;e\n'];
+  for (const text of writes) {
+    log.appendLongAgo(text);
+    await log.follow();
+    await log.kill();
+  }
+  t.deepEqual(
+    log.read.map((row) => JSON.parse(row).n),
+    ['1', '2', '3', '4'],
+  );
+});
+
 test('a last line counts twice if its rest is not skipped @long', async (t) => {
   const file = 'connectors/files/log-generation.ts';
-  const patch = { file, from: 'if (isInLine) this.#place = { ...this.#place, isInLine };', to: '' };
+  const patch = {
+    file,
+    from: 'if (inRecord !== null) this.#place = { ...this.#place, inRecord };',
+    to: '',
+  };
   const entry = 'src/connectors/files/followed-log.ts';
   const planted = await workshop.load<{ FollowedLog: typeof FollowedLog }>(entry, [patch]);
   t.true((await growLastLine(t, planted.FollowedLog, false)).read.includes('o'));

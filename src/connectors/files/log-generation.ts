@@ -18,6 +18,7 @@ import { type CutRecords, RecordCutter } from '../text/record-cutter.ts';
 import { SourceText, type TextExtent } from '../text/source-text.ts';
 import { crcOfText, type TextPosition } from '../text/text-identity.ts';
 import { GrowingFile } from './growing-file.ts';
+import { type QuoteState, restOfRecord, stateAfter } from './record-rest.ts';
 import { firstLinesOf } from './saved-table.ts';
 
 /** How far a file of a log was read. */
@@ -31,7 +32,7 @@ export interface GenerationPlace extends TextPosition {
   /** of a query's table: checksums by which it is recognized if it is saved again */
   readonly firstLines?: readonly number[];
   /** the last record had no line end, so what follows up to the next one belongs to it */
-  readonly isInLine?: boolean;
+  readonly inRecord?: QuoteState;
 }
 
 /** What all files of a log have in common. */
@@ -57,7 +58,6 @@ export interface GenerationOptions {
   readonly isRotated: boolean;
 }
 
-const [LF, CR] = [0x0a, 0x0d];
 /** Read at a time of the rest of a line. */
 const SKIP_BYTES = 4096;
 
@@ -184,8 +184,8 @@ export class LogGeneration {
   async take(first: number, most: number): Promise<CutRecords | null> {
     this.#reader ??= await this.#openReader();
     if (this.#reader === null) return null;
-    if (this.#place.isInLine === true) this.#reader = await this.#skipRestOfLine(this.#reader);
-    if (this.#place.isInLine === true) return null;
+    if (this.#place.inRecord !== undefined) this.#reader = await this.#skipRestOfLine(this.#reader);
+    if (this.#place.inRecord !== undefined) return null;
     const { cutter, text } = this.#reader;
     let cut = await cutter.take(first, most);
     if (cut === null && this.#isFinished && cutter.limit === null && text.end !== null) {
@@ -212,8 +212,8 @@ export class LogGeneration {
       cut ??= await cutter.take(first, most);
       if (cut === null || cut.count === 0) return null; // a header may still be completed
       this.#advance(cut.text);
-      const isInLine = this.#place.offset === text.end && !endsLine(cut.text.at(-1), source);
-      if (isInLine) this.#place = { ...this.#place, isInLine };
+      const inRecord = this.#place.offset === text.end ? stateAfter(cut.text, source) : null;
+      if (inRecord !== null) this.#place = { ...this.#place, inRecord };
       this.#reader?.text.close();
       this.#reader = await this.#openReader();
       return cut;
@@ -234,17 +234,14 @@ export class LogGeneration {
     const { source, text } = reader;
     const start = this.#place.offset;
     const buffer = new Uint8Array(SKIP_BYTES);
-    while (this.#place.isInLine === true) {
-      const rest = buffer.subarray(0, await text.read(buffer, this.#place.offset));
+    while (this.#place.inRecord !== undefined) {
+      const { inRecord, offset, crc, ...place } = this.#place;
+      const rest = buffer.subarray(0, await text.read(buffer, offset));
       if (rest.length === 0) break;
-      const end = rest.findIndex((byte) => endsLine(byte, source));
-      const length =
-        end < 0 ? rest.length : end + (rest[end] === CR && rest[end + 1] === LF ? 2 : 1);
-      const skipped = rest.subarray(0, length);
-      this.#hasSkippedText ||= skipped.some((byte) => byte !== CR && byte !== LF);
-      const { isInLine, offset, crc, ...place } = this.#place;
-      const moved = { offset: offset + length, crc: crc32(skipped, crc) };
-      this.#place = { ...place, ...moved, ...(end < 0 && { isInLine }) };
+      const { length, hasText, state } = restOfRecord(rest, inRecord, source);
+      this.#hasSkippedText ||= hasText;
+      const moved = { offset: offset + length, crc: crc32(rest.subarray(0, length), crc) };
+      this.#place = { ...place, ...moved, ...(state !== null && { inRecord: state }) };
     }
     return this.#place.offset === start ? reader : this.#readerOf(source, text);
   }
@@ -328,10 +325,6 @@ export class LogGeneration {
 
 function extentOf(size: number): TextExtent {
   return { end: size, findEnd: async () => size };
-}
-
-function endsLine(byte: number | undefined, { format }: SourceSpec): boolean {
-  return byte === LF || (byte === CR && (format === 'csv' || format === 'tsv'));
 }
 
 /** One checksum for several files, in any order. */
