@@ -75,6 +75,7 @@ def add_partitions(node: Query, schema: Schema, facts: Facts) -> None:
         kind = types.get(name, 'int64' if one['isInteger'] else 'string')
         schema.columns[name] = 'int64' if kind.startswith('int') else kind
         schema.guessed = [*schema.guessed, name]
+        schema.plain = [column for column in schema.plain if column != name]
         if name not in types and kind == 'string' and doubts.get(name):
             schema.doubts = {**schema.doubts, name: doubts[name]}
         if kind != 'string' and not one['isInteger']:

@@ -15,6 +15,7 @@ from local_process import LocalProcess
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.formats.data_types import format_type, parse_type
 from rainstorm.runtime.query import widening
+from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.state import ViewState
 from rainstorm.sql.api import JSON_LINES, Csv, Guesses, NarrowTypes, Table, View, compile_query
 from rainstorm.sql.read.wider_types import common_type
@@ -81,6 +82,13 @@ class Task:
             process.ask({'kind': 'restore'}, changes)
         process.ask({'kind': 'confirm', 'last': True})
         return self
+
+    def casting_freely(self) -> Task:
+        """As a job of an earlier release, which takes any spelling that DuckDB casts."""
+        binding = Binding.decode(self.stored['sql']['binding'])
+        binding.schemas[0].plain = []
+        self.stored['sql']['binding'] = binding.encode()
+        return self.restart()
 
     def send(self, rows: list[dict[str, Any]]) -> Task:
         head = {'kind': 'batch', 'records': len(rows), 'position': self.position}
@@ -162,7 +170,7 @@ class Followed(unittest.TestCase):
         cases.append(('2026-03-01', '2026-3-1'))
         for first, later in cases[: scaled(1, len(cases))]:
             with self.subTest(later):
-                task = Task(query, priced(first)).send(priced(first)).send(priced(later)).restart()
+                task = Task(query, priced(first)).casting_freely().send(priced(first)).send(priced(later)).restart()
                 with self.assertRaisesRegex(NarrowTypesError, "start over with .*'VARCHAR'} and --restart"):
                     task.send(priced('free'))
                 with self.assertRaisesRegex((UnsupportedError, IncompatibleStateError), 'be converted|has changed'):
@@ -178,7 +186,7 @@ class Followed(unittest.TestCase):
     @long
     def test_the_state_of_an_earlier_release_does_not_become_text(self) -> None:
         with mock.patch.object(ViewState, 'as_written', return_value=set()):
-            task = Task('SELECT price, count(*) AS n FROM t GROUP BY 1', WHOLE).send(priced('+7'))
+            task = Task('SELECT price, count(*) AS n FROM t GROUP BY 1', WHOLE).casting_freely().send(priced('+7'))
         with self.assertRaisesRegex(NarrowTypesError, 'start over'):
             task.restart().send(priced('free'))
 

@@ -100,6 +100,8 @@ class Schema:
     choices: dict[str, Choice] | None = None  # by column, until the query has been compiled
     copied: dict[str, str] = field(default_factory=dict)  # the types that the sink declares (`hosts/sink_types.py`)
     loaded: list[str] = field(default_factory=list)  # the CSV columns that are only copied into tables
+    # As in `Guesses`. A job of an earlier release has none, and keeps reading its values as it did.
+    plain: list[str] = field(default_factory=list)
     # Until the query has been compiled: the sample, or what `usable_types.py` has found in it.
     sampled_lines: str = ''
     narrowings: list[Narrowing] = field(default_factory=list)
@@ -170,6 +172,7 @@ class Schema:
         self.columns = {**inferred, **declared}
         self.empty = _empty_paths(self.doubts)
         self.is_inferred = True
+        self.plain = list(inferred) if self.form == ROWS and not declared else []
         self.sampled_lines = '' if declared else data.decode(errors='replace')
         # Declared types count too: SQLite does not enforce its types, and a later message may have another schema.
         self.guessed = list(self.columns)
@@ -209,6 +212,8 @@ class Schema:
             parsed = parse_type(type_with(kind))
             new_types[name] = format_type(with_text_for_null(parsed))
             still_empty += null_paths(parsed, name)
+        if self.plain:
+            self.plain = [*self.plain, *(name for name in new_types if name not in self.columns)]
         self.columns = {**self.columns, **new_types}
         self.guessed = list(dict.fromkeys([*self.guessed, *columns]))
         self.doubts = _doubts_outside(columns, self.doubts)

@@ -175,6 +175,7 @@ class TypedTables(StatefulOperator):
         is_followed = any(other.followed for other in binding.schemas)
         if self._accepted.binding is not binding:
             self._accepted = AcceptedTypes(self.context, self.node, binding)
+        python_values = given[1] if given[0] == 'struct' else ()
         return Guesses(
             columns=guessed,
             is_open=may_grow and self.context.can_rebuild and not is_followed,
@@ -188,6 +189,7 @@ class TypedTables(StatefulOperator):
             given=given,
             accepts=partial(self._accepted.accepts, side),
             rejects_unusable=is_followed and schema.is_inferred,
+            plain=guessed.intersection(schema.plain).difference(python_values) if schema.is_inferred else (),
         )
 
     def _widening(self) -> EmptyColumns:

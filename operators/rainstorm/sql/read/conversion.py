@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Iterator
 from ..duckdb.text import commas, distinct_names, identifier, json_pointer, literal
 from ..duckdb.types import INTEGERS, DataType, decimal_shape, to_duck
 from .long_numbers import has_exact_numbers, marked_json, unmarked, unmarked_json
+from .plain_values import is_bare, is_plain
 
 Path = tuple[str, ...]
 _NUMBER = r"'\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?\s*'"
@@ -77,10 +78,15 @@ def float_json(value: str) -> str:
     return rf"(CASE WHEN regexp_matches({text}, '[\d.]{{16}}') THEN {float_text(value)} ELSE {text} END)"
 
 
-def converted(raw: str, data_type: DataType, is_inferred: bool = False, depth: int = 0) -> str:
-    """An expression for a raw value as its type, which is null if the value does not fit."""
+def converted(
+    raw: str, data_type: DataType, is_inferred: bool = False, depth: int = 0, only_plain: bool = False
+) -> str:
+    """An expression for a raw value as its type, which is null if the value does not fit.
+
+    With `only_plain`, a value fits only in a spelling of `plain_values.py`.
+    """
     if is_nested(data_type):
-        return _nested(raw, data_type, is_inferred, depth)
+        return _nested(raw, data_type, is_inferred, depth, only_plain)
     kind, duck = data_type[0], to_duck(data_type)
     if duck == 'VARCHAR':
         return raw
@@ -92,6 +98,8 @@ def converted(raw: str, data_type: DataType, is_inferred: bool = False, depth: i
         return _calendar(raw, data_type)
     value = f'TRY_CAST({raw} AS {duck})'
     exact = _is_exact(raw, value, data_type, is_inferred)
+    if only_plain:
+        exact = is_plain(raw, value, data_type, exact or 'true')
     return f'CASE WHEN {exact} THEN {value} END' if exact else value
 
 
@@ -108,7 +116,7 @@ def _calendar(raw: str, data_type: DataType) -> str:
 
 
 def checked_cast(raw: str, value: str, data_type: DataType, is_inferred: bool) -> tuple[str, str] | None:
-    """DuckDB's cast of a raw value, and a condition that it is exact once it has the name `value`.
+    """DuckDB's cast of a raw value, and a condition that its result `value`, unless null, is exact.
 
     This casts only once, and may refuse unusual spellings. None if the type needs more than a cast.
     """
@@ -116,7 +124,7 @@ def checked_cast(raw: str, value: str, data_type: DataType, is_inferred: bool) -
     if is_nested(data_type) or kind == 'binary' or duck in ('VARCHAR', 'INTERVAL'):
         return None
     exact = f'{value}::VARCHAR = {raw}' if duck in INTEGERS else _is_exact(raw, value, data_type, is_inferred)
-    return f'TRY_CAST({raw} AS {duck})', f'{value} IS NOT NULL AND {exact or "true"}'
+    return f'TRY_CAST({raw} AS {duck})', exact or 'true'
 
 
 def _is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> str | None:
@@ -130,8 +138,8 @@ def _is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> s
         return f'CASE WHEN {value}::VARCHAR = {raw} THEN true ELSE {is_whole} END'
     if kind == 'decimal':
         scale = decimal_shape(data_type)[1]
-        is_plain = f'starts_with({value}::VARCHAR, {raw})'
-        return f'CASE WHEN {is_plain} THEN true ELSE {_has_scale(raw, scale)} AND NOT {is_code} END'
+        is_usual = f'starts_with({value}::VARCHAR, {raw})'
+        return f'CASE WHEN {is_usual} THEN true ELSE {_has_scale(raw, scale)} AND NOT {is_code} END'
     if kind == 'float' and is_inferred:
         return f'{_spells_float(raw, value)} AND NOT {is_code}'
     if kind in ('float', 'double'):
@@ -226,12 +234,13 @@ def _interval(raw: str) -> str:
     )
 
 
-def _nested(raw: str, data_type: DataType, is_inferred: bool, depth: int) -> str:
+def _nested(raw: str, data_type: DataType, is_inferred: bool, depth: int, only_plain: bool) -> str:
     """DuckDB's planning time doubles with each lambda around an expression, so only one surrounds a nested value."""
     if to_duck(data_type) == 'JSON':
         return f'TRY_CAST({unmarked_json(raw)} AS JSON)'
     raw = marked_json(raw) if depth == 0 and has_exact_numbers(data_type) else raw
-    value = (_struct if data_type[0] == 'struct' else _collection)(raw, data_type, is_inferred, depth)
+    convert = _struct if data_type[0] == 'struct' else _collection
+    value = convert(raw, data_type, is_inferred, depth, only_plain)
     return f'try({value}::{to_duck(data_type)})'
 
 
@@ -253,6 +262,20 @@ def _parts(paths: str) -> str:
     return f"list_transform(json_extract(whole, {paths}), lambda part: nullif(part, 'null'))"
 
 
+def _bare_texts(paths: str) -> str:
+    """A string keeps its quotes, so that no cast reads it."""
+    return f"list_transform(json_extract(whole, {paths}), lambda part: nullif({unmarked('part::VARCHAR')}, 'null'))"
+
+
+_READERS: dict[str, Callable[[str], str]] = {'texts': _texts, 'parts': _parts, 'bare': _bare_texts}
+
+
+def _reader_of(member: DataType, only_plain: bool) -> str:
+    if is_nested(member):
+        return 'parts'
+    return 'bare' if only_plain and is_bare(member) else 'texts'
+
+
 def is_struct(data_type: DataType) -> bool:
     return data_type[0] == 'struct' and bool(data_type[1])
 
@@ -268,16 +291,17 @@ def pointers(paths: Iterable[Path]) -> str:
     return f'[{commas(json_pointer(*path) if path else literal("$") for path in paths)}]'
 
 
-def _struct(json: str, data_type: DataType, is_inferred: bool, depth: int) -> str:
+def _struct(json: str, data_type: DataType, is_inferred: bool, depth: int, only_plain: bool) -> str:
     """An object with the objects in it, or null if a field does not fit or is there twice."""
     found, value, tree = f'found{depth}', f'value{depth}', dict(tree_of(data_type))
     structs = [path for path, kind in tree.items() if is_struct(kind)]
     reads: dict[str, tuple[list[Path], Callable[[str], str]]] = {
         'keys': (structs, lambda paths: f'json_keys(whole, {paths})'),
         'shapes': (structs[1:], lambda paths: f'json_type(whole, {paths})'),
-        'texts': ([path for path, kind in tree.items() if not is_nested(kind)], _texts),
-        'parts': ([path for path, kind in tree.items() if is_nested(kind) and not is_struct(kind)], _parts),
     }
+    for what, read in _READERS.items():
+        paths = [path for path, kind in tree.items() if not is_struct(kind) and _reader_of(kind, only_plain) == what]
+        reads[what] = paths, read
     places = {
         (what, path): f"struct_extract({found}, '{what}')[{n}]"
         for what, (paths, _) in reads.items()
@@ -288,9 +312,9 @@ def _struct(json: str, data_type: DataType, is_inferred: bool, depth: int) -> st
     def built(path: Path, result: str) -> str:
         kind = tree[path]
         if not is_struct(kind):
-            raw = places['parts' if is_nested(kind) else 'texts', path]
+            raw = places[_reader_of(kind, only_plain), path]
             fits.append(f'({raw} IS NULL OR {result} IS NOT NULL)')
-            return converted(raw, kind, is_inferred, depth + 1)
+            return converted(raw, kind, is_inferred, depth + 1, only_plain)
         is_field = f'list_contains([{commas(map(literal, kind[1]))}], key)'
         keys = f'list_filter({places["keys", path]}, lambda key: {is_field})'
         fits.append(f'({naming(keys, "keys", "len(keys) = list_unique(keys)")}) IS NOT FALSE')
@@ -307,9 +331,9 @@ def _struct(json: str, data_type: DataType, is_inferred: bool, depth: int) -> st
     return naming(_opened(json, '{', f'struct_pack({lists})'), found, checked)
 
 
-def _collection(json: str, data_type: DataType, is_inferred: bool, depth: int) -> str:
+def _collection(json: str, data_type: DataType, is_inferred: bool, depth: int, only_plain: bool) -> str:
     """The elements of a list or the entries of a map, or null if one does not fit."""
-    item, read = f'item{depth}', _parts if is_nested(data_type[-1]) else _texts
+    item, read = f'item{depth}', _READERS[_reader_of(data_type[-1], only_plain)]
     if data_type[0] == 'map':
         items = _opened(json, '{', f"list_zip(json_keys(whole), {read(literal('$.*'))})")
         raw, key = f'{item}[2]', f', key := {converted(f"{item}[1]", data_type[1])}'
@@ -317,7 +341,7 @@ def _collection(json: str, data_type: DataType, is_inferred: bool, depth: int) -
     else:
         items, raw, key = _opened(json, '[', read(literal('$[*]'))), item, ''
         result = 'list_transform(entries, lambda one: one.value)'
-    value = converted(raw, data_type[-1], is_inferred, depth + 1)
+    value = converted(raw, data_type[-1], is_inferred, depth + 1, only_plain)
     entry = f'struct_pack(is_given := {raw} IS NOT NULL, value := {value}{key})'
     entries = f'list_transform({items}, lambda {item}: {entry})'
     misfits = 'list_filter(entries, lambda one: one.is_given AND one.value IS NULL)'

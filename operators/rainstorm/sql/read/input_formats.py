@@ -19,6 +19,7 @@ from ..duckdb.types import DataType, parse_duck, to_duck
 from .conversion import is_nested, scalars_of, with_decimal_point
 from .json_lines import check_object, parse_line
 from .long_numbers import mark_lines, shows_rounding, unmarked
+from .plain_values import is_bare
 from .results import json_text
 
 Columns = Mapping[str, DataType]
@@ -51,6 +52,8 @@ class Raw:
     is_marked: bool = False
     # An expression for why a row is unreadable, or null.
     problem: str | None = None
+    # The JSON from which each value was taken, if the format has any.
+    fields: Sequence[str] = ()
 
 
 @dataclass(frozen=True)
@@ -116,6 +119,8 @@ class JsonLines:
 
     is_empty_null: bool = False
     empty_strings: frozenset[str] = frozenset()  # the columns to which `is_empty_null` does not apply
+    # The columns in which a number or boolean differs from the same in quotes. A strict read keeps those quotes.
+    plain: frozenset[str] = frozenset()
 
     def read(self, database: Database, blocks: Blocks, wanted: Columns, is_strict: bool = False) -> Raw:
         """With `is_strict`, the caller refuses rows of nulls, and values that may have been rounded."""
@@ -132,20 +137,21 @@ class JsonLines:
         size = max(2 << database.write_lines(marked, 2 * PART_BYTES).bit_length(), _BUFFER_BYTES_MIN)
         arguments, fields = self._layout(wanted)
         if structs:
-            arguments = _columns_argument({**_fields(wanted), **{name: _struct_type(wanted[name]) for name in structs}})
+            struct_types = {name: _struct_type(wanted[name], name in self.plain) for name in structs}
+            arguments = _columns_argument({**self._columns(wanted), **struct_types})
         table = (
             f"read_json({database.lines}, {arguments}, format = 'newline_delimited', "
             f'maximum_object_size = {size}) AS raw'
         )
         is_marked = any(one is not block for one, block in zip(marked, blocks))
-        values = [
-            _texts(field, kind, is_marked)
-            if name in structs or name in self.empty_strings
-            else self.value(field, kind, is_marked)
-            for field, (name, kind) in zip(fields, wanted.items())
-        ]
+        values = []
+        for field, (name, kind) in zip(fields, wanted.items()):
+            if name in structs or name in self.empty_strings:
+                values.append(_texts(field, kind, is_marked, keeps_quotes=name in self.plain))
+            else:
+                values.append(self._column(name, field, kind, is_marked, is_strict))
         positions = frozenset(n for n, name in enumerate(wanted) if name in structs)
-        return Raw(table, values, structs=positions, is_marked=is_marked)
+        return Raw(table, values, structs=positions, is_marked=is_marked, fields=fields)
 
     def inline(self, blocks: Blocks, wanted: Columns) -> tuple[int, Raw] | None:
         """The number of rows, and what a strict `read` gives, but from a variable. None if they need the file.
@@ -162,16 +168,24 @@ class JsonLines:
         lines, is_marked = [one for one in marked.split(b'\n') if one.strip()], marked is not data
         rows, shape = text_variable(f'[{b",".join(lines).decode()}]'), literal(json.dumps([self._columns(wanted)]))
         table = f'(SELECT unnest(from_json({rows}, {shape}), max_depth := 2)) AS raw'
-        values = [self.value(field, kind, is_marked) for field, kind in zip(self._layout(wanted)[1], wanted.values())]
+        _, fields = self._layout(wanted)
+        values = [self._column(name, field, wanted[name], is_marked, True) for name, field in zip(wanted, fields)]
         return len(lines), Raw(table, values, is_marked=is_marked)
 
     def _columns(self, wanted: Columns) -> dict[str, str]:
         """The fields of a line, each with the type as which it is read."""
-        return _fields(wanted)
+        return {name: 'JSON' if _stays_json(kind, name in self.plain) else 'VARCHAR' for name, kind in wanted.items()}
+
+    def _column(self, name: str, field: str, data_type: DataType, is_marked: bool, is_strict: bool) -> str:
+        if not (name in self.plain and is_bare(data_type)):
+            return self.value(field, data_type, is_marked)
+        if is_strict:
+            return f"""nullif({_texts(field, data_type, is_marked, keeps_quotes=True)}, '""')"""
+        return self.value(field, ('double',), is_marked)  # which is read as JSON too
 
     def _structs(self, wanted: Columns) -> dict[str, dict[str, DataType]]:
         """The scalars of each column that can be read as a struct. As JSON, its text would be parsed twice more."""
-        if self != JSON_LINES or distinct_names(wanted) != list(wanted):
+        if self != JsonLines(plain=self.plain) or distinct_names(wanted) != list(wanted):
             return {}
         return {name: one for name, kind in wanted.items() if kind[0] == 'struct' and (one := scalars_of(kind))}
 
@@ -181,8 +195,10 @@ class JsonLines:
             return _columns_argument(self._columns(wanted)), [f'raw.{identifier(name)}' for name in wanted]
         # Slower, but DuckDB has no columns whose names are empty or differ only in case.
         line = "CASE WHEN json_type(raw.line) = 'OBJECT' THEN raw.line ELSE error('not an object') END"
-        members = ((f'json_extract({line}, {json_pointer(name)})', kind) for name, kind in wanted.items())
-        fields = [f"nullif({one}, 'null')" if _stays_json(kind) else f"({one}->>'$')" for one, kind in members]
+        fields = []
+        for name, kind in wanted.items():
+            member = f'json_extract({line}, {json_pointer(name)})'
+            fields.append(f"nullif({member}, 'null')" if _stays_json(kind, name in self.plain) else f"({member}->>'$')")
         return "columns = {'line': 'JSON'}, records = false", fields
 
     def value(self, field: str, data_type: DataType, is_marked: bool) -> str:
@@ -299,24 +315,29 @@ def _part_bytes(blocks: Blocks) -> int | None:
     return None
 
 
-def _stays_json(data_type: DataType) -> bool:
+def _stays_json(data_type: DataType, is_plain: bool = False) -> bool:
     """Whether a field is read as JSON. DuckDB's JSON writer prints a fraction several times faster than its cast."""
-    return is_nested(data_type) or data_type[0] in ('float', 'double', 'decimal')
+    return is_nested(data_type) or data_type[0] in ('float', 'double', 'decimal') or (is_plain and is_bare(data_type))
 
 
-def _struct_type(data_type: DataType) -> str:
+def _struct_type(data_type: DataType, is_plain: bool) -> str:
     if data_type[0] != 'struct':
-        return 'JSON' if _stays_json(data_type) else 'VARCHAR'
-    return f'STRUCT({commas(f"{identifier(name)} {_struct_type(kind)}" for name, kind in data_type[1].items())})'
+        return 'JSON' if _stays_json(data_type, is_plain) else 'VARCHAR'
+    members = (f'{identifier(name)} {_struct_type(kind, is_plain)}' for name, kind in data_type[1].items())
+    return f'STRUCT({commas(members)})'
 
 
-def _texts(field: str, data_type: DataType, is_marked: bool) -> str:
+def _texts(field: str, data_type: DataType, is_marked: bool, keeps_quotes: bool = False) -> str:
     """A scalar as it was written, or a struct of such texts."""
     if data_type[0] == 'struct':
-        members = ((identifier(name), kind) for name, kind in data_type[1].items())
-        texts = commas(f'{name} := {_texts(f"{field}.{name}", kind, is_marked)}' for name, kind in members)
-        return f'CASE WHEN {field} IS NOT NULL THEN struct_pack({texts}) END'
-    if _stays_json(data_type):
+        members = []
+        for name, kind in data_type[1].items():
+            text = _texts(f'{field}.{identifier(name)}', kind, is_marked, keeps_quotes)
+            members.append(f'{identifier(name)} := {text}')
+        return f'CASE WHEN {field} IS NOT NULL THEN struct_pack({commas(members)}) END'
+    if keeps_quotes and is_bare(data_type):
+        field = f'{field}::VARCHAR'
+    elif _stays_json(data_type):
         field = f"CASE WHEN starts_with({field}, '\"') THEN {field}->>'$' ELSE {field}::VARCHAR END"
     return unmarked(field) if is_marked else field
 

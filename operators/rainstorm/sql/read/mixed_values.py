@@ -10,23 +10,25 @@ import json
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
+from functools import partial
 from typing import Any, NamedTuple, Optional
 
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import Database
 from ..duckdb.text import commas, literal
-from ..duckdb.types import DataType
+from ..duckdb.types import DataType, to_duck
 from ..plan import Spelling
 from .conversion import MISSING, converted
 from .empty_columns import with_nulls
 from .inference import infer_columns
 from .input_formats import JSON_LINES
-from .plain_values import TEXT_PATTERNS, TIME_PATTERNS
+from .plain_values import TEXT_PATTERNS, TIME_PATTERNS, is_bare, is_plain_text, pattern_of
 from .spellings import is_ambiguous, is_number, respelled
-from .wider_types import replacements
+from .wider_types import replacements, wider_types
 
 # The names of the fields from a column down to a member. None stands for the items of a list or map.
 Place = Sequence[Optional[str]]
+_ScalarRule = Callable[[Place, DataType, list[Any]], DataType]
 _TEXT: DataType = ('string',)
 _JSON: DataType = ('json',)
 _SHAPES = {'struct': dict, 'map': dict, 'list': list}
@@ -137,18 +139,20 @@ class _SampledColumn:
                 yield narrowing
 
     def _shown_types(self, table: str) -> list[str]:
-        """Those that some value has by the look of it. In JSON, a number or boolean has no quotes."""
+        """Those in which some value is plain, the ones with the most such values first."""
         tests = []
         for kind, pattern in TEXT_PATTERNS.items():
             text = respelled('text', parse_type(kind), self._spelling)
             counts = 'true' if self._is_csv or kind in TIME_PATTERNS else 'NOT is_quoted'
-            tests.append(f'count(*) FILTER ({counts} AND regexp_full_match({text}, {literal(pattern)}))')
+            fits = f'TRY_CAST({text} AS {to_duck(parse_type(kind))}) IS NOT NULL'
+            tests.append(f'count(*) FILTER ({counts} AND regexp_full_match({text}, {literal(pattern)}) AND {fits})')
         (found,) = self._database.rows(f'SELECT {commas(tests)} FROM {table}')
-        return [kind for kind, count in zip(TEXT_PATTERNS, found) if count]
+        plain_counts = {kind: count for kind, count in zip(TEXT_PATTERNS, found) if count}
+        return sorted(plain_counts, key=lambda kind: -plain_counts[kind])
 
 
 class UsableTypes:
-    """Widens each member of a nested column as far as the query `accepts` the column's type."""
+    """Widens a column, or each of its members, as far as the query `accepts` the column's type."""
 
     def __init__(self, database: Database, column_type: DataType, accepts: Callable[[DataType], bool]) -> None:
         self._database = database
@@ -157,25 +161,44 @@ class UsableTypes:
 
     def for_values(self, values: list[Any]) -> DataType:
         """The type for these parsed JSON values. It overwrites the database's input file."""
-        wider = self._column_type
-        for place, member in self._wider_members((), self._column_type, values):
-            wider = with_type_at(wider, place, member)
-        return wider
+        return self._widened((), self._column_type, values, self._wider_scalar)
+
+    def for_odd_values(self, values: list[Any], is_json: bool) -> DataType:
+        """The type that a sample would have given to these values, although they fit the present one."""
+        return self._widened((), self._column_type, values, partial(self._plain_scalar, is_json))
 
     def _accepts_at(self, place: Place, member: DataType) -> bool:
         return self._accepts(with_type_at(self._column_type, place, member))
 
-    def _wider_members(self, place: Place, data_type: DataType, values: list[Any]) -> Iterator[tuple[Place, DataType]]:
+    def _widened(self, place: Place, data_type: DataType, values: list[Any], widen_scalar: _ScalarRule) -> DataType:
         if not values or data_type[0] in ('string', 'json', 'null'):
-            return
+            return data_type
         shape = _SHAPES.get(data_type[0])
         if shape is None:
-            yield place, self._wider_scalar(place, data_type, values)
-        elif not all(isinstance(value, shape) for value in values) and self._accepts_at(place, _JSON):
-            yield place, _JSON
-        else:
-            for name, member, inner in _members(data_type, values):
-                yield from self._wider_members((*place, name), member, inner)
+            return widen_scalar(place, data_type, values)
+        if not all(isinstance(value, shape) for value in values) and self._accepts_at(place, _JSON):
+            return _JSON
+        wider = data_type
+        for name, member, inner in _members(data_type, values):
+            wider = with_type_at(wider, [name], self._widened((*place, name), member, inner, widen_scalar))
+        return wider
+
+    def _plain_scalar(self, is_json: bool, place: Place, data_type: DataType, values: list[Any]) -> DataType:
+        """Where the query accepts no text, `+5` stays the number that the cast has made of it."""
+
+        def is_plain(value: Any, kind: DataType) -> bool:
+            if not isinstance(value, str):
+                return is_plain_text(json.dumps(value), kind)
+            return not (is_json and is_bare(kind)) and is_plain_text(value, kind)
+
+        best, odd = data_type, [value for value in values if not is_plain(value, data_type)]
+        for candidate in wider_types(data_type):
+            if candidate != _TEXT and pattern_of(candidate) is None:
+                continue
+            left = [value for value in odd if not is_plain(value, candidate)]
+            if len(left) < len(odd) and self._accepts_at(place, candidate):
+                best, odd = candidate, left
+        return best
 
     def _wider_scalar(self, place: Place, data_type: DataType, values: list[Any]) -> DataType:
         table = _table_of(self._database, values)

@@ -1,9 +1,17 @@
-"""The spellings from which a type is inferred. DuckDB's casts accept many more, such as `+49`, `1_000` and `no`."""
+"""The *plain* spellings of each type: those from which a sample infers it.
+
+DuckDB's casts accept many more, such as `+49`, `1_000`, `no`, and a number in JSON's quotes. In the sample, such a
+value gives its column another type. Later rows are checked against the same patterns, so that it does so there too.
+"""
 
 from __future__ import annotations
 
+import re
+
 from ...formats.data_types import format_type
-from .wider_types import EXACT_FRACTIONS
+from ..duckdb.text import literal
+from ..duckdb.types import DataType
+from .wider_types import EXACT_FRACTIONS, is_number
 
 _DAY = r'\d{4}-\d\d-\d\d'
 _CLOCK = r'\d\d:\d\d(:\d\d(\.\d+)?)?'
@@ -26,3 +34,53 @@ TEXT_PATTERNS = {
     **dict.fromkeys(map(format_type, EXACT_FRACTIONS), _NUMBER),
     **TIME_PATTERNS,
 }
+# By length, how the usual timestamps end after their seconds.
+_ENDINGS = {19: '', 23: '.' + '[0-9]' * 3, 26: '.' + '[0-9]' * 6}
+_OFFSET = '[-+]??:?[0-9]'
+_ZONED_ENDINGS = {20: 'Z', 24: f'{_ENDINGS[23]}Z', 25: _OFFSET, 27: f'{_ENDINGS[26]}Z', 32: _ENDINGS[26] + _OFFSET}
+_USUAL_DAY = '[12]???-??-?[0-9]'
+
+
+def is_bare(data_type: DataType) -> bool:
+    """Whether JSON has values of this type without quotes."""
+    return is_number(data_type) or data_type[0] == 'boolean'
+
+
+def pattern_of(data_type: DataType) -> str | None:
+    """None for a type that no sample gives to text."""
+    return _NUMBER if data_type[0] == 'decimal' else TEXT_PATTERNS.get(data_type[0])
+
+
+def is_plain_text(text: str, data_type: DataType) -> bool:
+    pattern = pattern_of(data_type)
+    return pattern is None or re.fullmatch(pattern, text, re.ASCII) is not None
+
+
+def is_plain(raw: str, value: str, data_type: DataType, is_exact: str = 'true') -> str:
+    """`is_plain_text` as a condition, for text that DuckDB has cast to `value`. `is_exact` must hold too."""
+    pattern = pattern_of(data_type)
+    if pattern is None:
+        return is_exact
+    matches = f'regexp_full_match({raw}, {literal(pattern)})'
+    return f'CASE WHEN {_is_usual(raw, value, data_type)} THEN true ELSE {matches} AND {is_exact} END'
+
+
+def _is_usual(raw: str, value: str, data_type: DataType) -> str:
+    """A quick condition for most values that are plain and exact. The cast has checked the other characters."""
+    kind = data_type[0]
+    if kind == 'boolean':
+        return f"{raw} = 'true' OR {raw} = 'false' OR {raw} = 'True' OR {raw} = 'False'"
+    if kind in ('int64', 'integer'):
+        return f'{value}::VARCHAR = {raw}'
+    if kind == 'double':
+        begins_well = f"{raw} >= '1' OR prefix({raw}, '0.') OR prefix({raw}, '-0.') OR {raw} BETWEEN '-1' AND '-:'"
+        is_small = f'abs({value}) < 1e15'
+        return f"({begins_well}) AND {is_small} AND NOT contains({raw}, '_') AND {raw}[-1] > ' '"
+    if kind == 'date':
+        return f"{raw} GLOB '{_USUAL_DAY}'"
+    if not kind.startswith('timestamp'):
+        return 'false'
+    endings = _ZONED_ENDINGS if 'tz' in kind else _ENDINGS
+    start = f'{_USUAL_DAY}[T ][0-2]?:[0-5][0-9]:[0-5][0-9]'
+    shapes = ' '.join(f"WHEN {size} THEN {raw} GLOB '{start}{ending}'" for size, ending in endings.items())
+    return f'CASE strlen({raw}) {shapes} END'

@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Container, Iterable
+from collections.abc import Collection, Container, Iterable
 from itertools import takewhile
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.optimizers import keeping_order
 from ..duckdb.text import columns, commas, identifier, literal
-from ..duckdb.types import DataType, to_duck
+from ..duckdb.types import INTEGERS, DataType, to_duck
 from ..plan import COMMIT, Input
-from .conversion import MISSING, checked_cast, converted, scalars_of
-from .input_formats import Blocks, Changes, CommittedChanges, Format, JsonLines, Raw
-from .long_numbers import may_be_rounded_text, shown_value
+from .conversion import MISSING, checked_cast, converted, is_nested, scalars_of
+from .input_formats import JSON_LINES, Blocks, Changes, CommittedChanges, Format, JsonLines, Raw
+from .long_numbers import may_be_rounded_text, shown_value, written_json
 from .members import any_member, paths_to
+from .plain_values import is_bare, is_plain, pattern_of
 from .postgres_values import misfit_of, typed_value
 from .spellings import as_digits, is_ambiguous, is_calendar, is_number, respelled, without_comma
 
@@ -28,7 +29,12 @@ _PUTS = "('c', 'u', 'r', 'insert', 'update', 'snapshot')"
 _UPDATES = "('u', 'update')"
 _MICROSECONDS = {'timestamp_ns': 'TIMESTAMP', 'timestamptz_ns': 'TIMESTAMPTZ'}
 _MISFIT = ' does not fit the type '
+_GUESSED = ', which was guessed from the first rows'
 _AMBIGUITY = 'could have thousands or decimals'
+
+
+def misfit_of_guess(column: str, value: object, kind: str) -> str:
+    return f'column {column}: {json.dumps(value, ensure_ascii=False)[:80]}{_MISFIT}{kind}{_GUESSED}'
 
 
 def is_misfit(problem: str, column: str) -> bool:
@@ -58,10 +64,27 @@ class TypedRows:
     """A strict query fails at the first row that has a problem, or a value in an unusual spelling.
 
     It is quicker to plan and to run than the other, which accepts all spellings and explains each problem.
+
+    The columns in `plain` should have only the spellings of `plain_values.py`. The lenient query repeats any other
+    value, as JSON, in one of its `odd_columns`. For a nested column that doubles the time for planning, so such a value
+    is a problem instead, unless the query `has_odd_members`.
     """
 
-    def __init__(self, spec: Input, input_format: Format, is_strict: bool) -> None:
-        self._spec, self._format, self._is_strict = spec, input_format, is_strict
+    def __init__(
+        self,
+        spec: Input,
+        input_format: Format,
+        is_strict: bool,
+        plain: Collection[str] = (),
+        has_odd_members: bool = False,
+    ) -> None:
+        self._spec = spec
+        self._is_strict = is_strict
+        self._plain = frozenset(plain)
+        self._has_odd_members = has_odd_members
+        self._has_bare_values = input_format == JSON_LINES
+        self._format = JsonLines(plain=self._plain) if self._has_bare_values else input_format
+        self.odd_columns: dict[str, str] = {}  # by the name of a column, once the query has been built
         self.types = {name: parse_type(kind) for name, kind in spec.columns.items()}
 
     def read(self, database: Database, blocks: Blocks, unusual: Iterable[str] = ()) -> str:
@@ -75,6 +98,11 @@ class TypedRows:
         else:
             raw = self._format.read(database, blocks, self.types)
         return self.query(raw, unusual)
+
+    def inline(self, blocks: Blocks) -> tuple[int, Raw] | None:
+        """As `JsonLines.inline`."""
+        assert isinstance(self._format, JsonLines)
+        return self._format.inline(blocks, self.types)
 
     def query(self, raw: Raw, unusual: Iterable[str]) -> str:
         kept, problems, rows = self._parts(raw, unusual)
@@ -121,6 +149,8 @@ class TypedRows:
             time = f'c{spec.time}' + '::TIMESTAMP_NS' * (self.types[names[spec.time]][0] == 'timestamptz_ns')
             problems.append(f'WHEN NOT coalesce(isfinite({time}), false) THEN {missing}')
         kept = columns(len(names))
+        if not self._is_strict:
+            self._add_odd_values(raw, raws, kept)
         if self._is_strict:
             problems += [f"WHEN {one} THEN ''" for one in unusual]
         elif met := commas(f"CASE WHEN {one} THEN '{n} ' END" for n, one in enumerate(unusual)):
@@ -135,6 +165,23 @@ class TypedRows:
         rows = f'SELECT {commas("*", values)} FROM (SELECT {commas(raws, "true")} FROM {raw.table})'
         return kept, problems, rows
 
+    def _add_odd_values(self, raw: Raw, raws: list[str], kept: list[str]) -> None:
+        for n, (name, data_type) in enumerate(self.types.items()):
+            is_checked = self._has_odd_members if is_nested(data_type) else pattern_of(data_type) is not None
+            if name not in self._plain or n in raw.typed or not is_checked:
+                continue
+            is_odd = f'NOT {is_plain(f"r{n}", f"c{n}", data_type)}'
+            written = f'to_json(r{n})::VARCHAR'
+            if is_nested(data_type):
+                is_odd = f'{converted(f"r{n}", data_type, is_inferred=True, only_plain=True)} IS NULL'
+                written = written_json(f'r{n}')
+            elif self._has_bare_values and is_bare(data_type):
+                raws.append(f'{raw.fields[n]} AS field{n}')
+                is_odd = f"""(prefix(field{n}, '"') OR {is_odd})"""
+                written = written_json(f'field{n}')
+            self.odd_columns[name] = f'odd{n}'
+            kept.append(f'CASE WHEN c{n} IS NOT NULL AND {is_odd} THEN {written} END AS odd{n}')
+
     def _first_of(self, problems: list[str]) -> str:
         if not any(problems):
             return 'NULL::VARCHAR'
@@ -146,7 +193,8 @@ class TypedRows:
         if name in self._spec.meanings and (value := typed_value(raw, data_type, self._spec.meanings[name])):
             return value
         cast = checked_cast(raw, '', data_type, is_inferred) if self._is_strict else None
-        return cast[0] if cast else converted(raw, data_type, is_inferred)
+        only_plain = name in self._plain and is_nested(data_type) and not self._has_odd_members
+        return cast[0] if cast else converted(raw, data_type, is_inferred, only_plain=only_plain)
 
     def _unusual(self, name: str, data_type: DataType, raw: str, value: str) -> str:
         """The strict query's WHEN clause for a value in the column `name`, or nothing if all values are usual."""
@@ -155,7 +203,12 @@ class TypedRows:
             return f"WHEN {may_be_rounded_text(raw)} THEN ''" if is_json else ''
         is_money = name in self._spec.meanings and self._spec.meanings[name].kind == 'money'
         cast = None if is_money else checked_cast(raw, value, data_type, name in self._spec.inferred)
-        fits = cast[1] if cast else f'{value} IS NOT NULL'
+        is_exact = cast[1] if cast else 'true'
+        # The check of an integer allows only one spelling, and JSON has no odd one for a fraction.
+        is_plain_anyway = to_duck(data_type) in INTEGERS or (self._has_bare_values and is_number(data_type))
+        if name in self._plain and not is_plain_anyway:
+            is_exact = is_plain(raw, value, data_type, is_exact)
+        fits = f'{value} IS NOT NULL AND {is_exact}'
         texts = [any_member(value, data_type, path, may_be_rounded_text) for path in paths_to(data_type, 'string')]
         unusual = [f'{raw} IS NOT NULL AND ({fits}) IS NOT TRUE', *(texts if is_json else ())]
         return ' '.join(f"WHEN {one} THEN ''" for one in unusual)
@@ -188,7 +241,7 @@ class TypedRows:
             return ''
         message = f'{literal(f"column {name}: ")} || {shown_value(raw)} || '
         shown = to_duck(data_type).lower() if data_type[0] == 'decimal' else self._spec.columns[name]
-        remedy = ', which was guessed from the first rows' if name in self._spec.inferred else ''
+        remedy = _GUESSED if name in self._spec.inferred else ''
         if data_type[0] in _MICROSECONDS and not remedy:
             remedy = f', which holds the years 1678 to 2261; declare {name}={_MICROSECONDS[data_type[0]]} for others'
         message += literal(f'{_MISFIT}{shown}{remedy}')

@@ -6,14 +6,16 @@ from contextlib import nullcontext
 from copy import copy
 from dataclasses import replace
 
+from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, MalformedError, SqlError
 from ..duckdb.optimizers import keeping_order
 from ..duckdb.text import columns, commas, literal
 from ..plan import COMMIT, FAIL, Input
+from ..read.conversion import is_nested
 from ..read.input_formats import Blocks, Changes, CommittedChanges, Format, Parquet, RelayedChanges, threads_for
 from ..read.row_groups import RowGroups
-from ..read.typed_rows import DELETES, INSERTS, SNAPSHOT_ROWS, TRUNCATIONS, TypedRows
+from ..read.typed_rows import DELETES, INSERTS, SNAPSHOT_ROWS, TRUNCATIONS, TypedRows, misfit_column
 from ..read.watched_values import strict_conditions, watches
 from .misfits import NO_GUESSES, Guesses, Misfits
 
@@ -50,13 +52,18 @@ class Batch:
         self.is_truncating = False
         self._staged_blocks = blocks
         self._watches = watches(spec, guesses.as_written)
+        self._plain = guesses.plain
+        self._odd_columns: dict[str, str] = {}
         count = None if is_unusual else self._stage_strictly()
         self.count = self._stage_leniently(repairs) if count is None else count
+        if self._may_have_odd_members():
+            self._stage(self._staged_blocks, has_odd_members=True)
         misfits = Misfits(database, spec, self._staged_blocks, self._format, guesses)
         misfits.check_fields()
         misfits.check_spellings()
         misfits.check_empty(self._problems.values())
         misfits.check_values(self._problems.values())
+        misfits.check_odd_values(self._odd_columns)
         self.respelled = misfits.check_watches(self._watches) if count is None else []
         self._reject_problems()
         self._table, self._number = 'staged', 'rowid'
@@ -70,6 +77,10 @@ class Batch:
         # Whether it has rows of a snapshot that may go on after the next flush.
         may_have_snapshot = spec.is_timed and isinstance(input_format, RelayedChanges)
         self.has_snapshot = may_have_snapshot and bool(database.rows(f'{SNAPSHOT_NUMBERS} LIMIT 1'))
+
+    def _may_have_odd_members(self) -> bool:
+        unfit = {misfit_column(problem, self._plain) for problem in self._problems.values()}
+        return any(is_nested(parse_type(kind)) for name, kind in self._spec.columns.items() if name in unfit)
 
     def _stage_strictly(self) -> int | None:
         try:
@@ -103,11 +114,13 @@ class Batch:
         self._positions = [n for n, row in rows if isinstance(row, bytes)]
         return b''.join(row + b'\n' for _, row in rows if isinstance(row, bytes))
 
-    def _stage(self, blocks: Blocks, is_strict: bool = False) -> int:
+    def _stage(self, blocks: Blocks, is_strict: bool = False, has_odd_members: bool = False) -> int:
         database, threads = self._database, threads_for(blocks, self._format)
         watched = self._watches
         unusual = strict_conditions(self._spec, watched) if is_strict else [one.condition for one in watched]
-        rows = TypedRows(self._spec, self._format, is_strict).read(database, blocks, unusual)
+        typed = TypedRows(self._spec, self._format, is_strict, self._plain, has_odd_members)
+        rows = typed.read(database, blocks, unusual)
+        self._odd_columns = typed.odd_columns
         is_plain = is_strict and not isinstance(self._format, Changes)
         with nullcontext() if is_plain else keeping_order(database), database.at_least(threads):
             count = database.run(f'CREATE OR REPLACE TEMP TABLE staged AS {rows}')

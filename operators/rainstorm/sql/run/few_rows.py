@@ -53,8 +53,8 @@ class FewRows:
         database, spec, progress = self._database, self._spec, self._state.progress
         input_format = CommittedChanges() if spec.has_commits else input_format
         assert isinstance(input_format, JsonLines)
-        typed = TypedRows(spec, input_format, is_strict=True)
-        if (inlined := input_format.inline(blocks, typed.types)) is None:
+        typed = TypedRows(spec, input_format, is_strict=True, plain=guesses.plain)
+        if (inlined := typed.inline(blocks)) is None:
             return []
         count, raw = inlined
         database.write_lines(blocks, 2 * _BYTES_MAX)  # new fields are looked for in the file

@@ -64,7 +64,8 @@ class Intake:
         unusual = strict_conditions(self._spec, watches(self._spec, guesses.as_written))
         unusual += first_value_conditions(self._spec, guesses.empty).values()
         try:
-            typed = TypedRows(self._spec, input_format, is_strict=True).read(database, blocks, unusual)
+            rows = TypedRows(self._spec, input_format, is_strict=True, plain=guesses.plain)
+            typed = rows.read(database, blocks, unusual)
             statement = bind(query, self._values(f'(FROM ({typed}) WHERE problem IS NULL)'))
             with checking_every_row(database):
                 count = self._state.stores[store].insert(statement, self._state.progress.step)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import compress
+from typing import Any
 
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import Database
@@ -39,7 +40,7 @@ from ..read.members import PATH_SEPARATOR, column_of_path
 from ..read.mixed_values import UsableTypes, may_fit
 from ..read.new_fields import new_fields, warn_of_new_fields
 from ..read.postgres_values import request_for
-from ..read.typed_rows import TypedRows, is_ambiguity, is_misfit, misfit_column, misfit_value
+from ..read.typed_rows import TypedRows, is_ambiguity, is_misfit, misfit_column, misfit_of_guess, misfit_value
 from ..read.watched_values import Watch
 from ..read.wider_types import common_type, is_number, replacements, with_text_for_null
 
@@ -66,6 +67,7 @@ class Guesses:
         given: The type of the Python values in the rows of the batch (`read/given_types.py`).
         accepts: Whether the query is valid if a column has another type.
         rejects_unusable: Whether a value that needs a type which the query does not accept is rejected.
+        plain: Those of `columns` whose types were inferred from the spelling of their values (`read/plain_values.py`).
     """
 
     columns: Collection[str] = ()
@@ -80,6 +82,7 @@ class Guesses:
     given: DataType = NOT_GIVEN
     accepts: Callable[[str, str], bool] = field(default=lambda column, kind: True)
     rejects_unusable: bool = False
+    plain: Collection[str] = ()
 
 
 NO_GUESSES = Guesses()
@@ -146,6 +149,28 @@ class Misfits:
             names.remove(unfit)
         if first:
             raise NarrowTypes({name: kind for name, kind in types.items() if kind != self._spec.columns[name]}, first)
+
+    def check_odd_values(self, odd_columns: Mapping[str, str]) -> None:
+        """Raises NarrowTypes for values that fit, but would have had another type in the sample (`TypedRows`)."""
+        if not odd_columns:
+            return
+        rows = 'FROM staged WHERE problem IS NULL'
+        (counts,) = self._database.rows(f'SELECT {commas(f"count({odd})" for odd in odd_columns.values())} {rows}')
+        columns, problem = {}, ''
+        for name, odd in compress(odd_columns.items(), counts):
+            values = self._parsed(f'SELECT {odd} {rows} AND {odd} IS NOT NULL GROUP BY 1 ORDER BY min(rowid)')
+            kind = self._spec.columns[name]
+            known = with_nulls(parse_type(kind), name, self._guesses.empty)
+            wider = self._usable_types(name, known).for_odd_values(values, self._format == JSON_LINES)
+            if wider != known:
+                columns[name] = format_type(wider)
+                problem = problem or misfit_of_guess(name, values[0], kind)
+        if columns:
+            raise NarrowTypes(columns, problem)
+
+    def _is_event_time(self, name: str) -> bool:
+        time = self._spec.computed_time.column if self._spec.computed_time else self._spec.time
+        return list(self._spec.columns).index(name) == time
 
     def _are_unusable(self, name: str, problems: Sequence[str]) -> bool:
         """A quick test, so that a stream with a poison value in every batch does not read each one again and again."""
@@ -231,11 +256,9 @@ class Misfits:
         """Naming a column as the event time declares that it holds times."""
         kind = parse_type(self._spec.columns[name])
         if not is_nested(kind):
-            time = self._spec.computed_time.column if self._spec.computed_time else self._spec.time
-            is_time = list(self._spec.columns).index(name) == time
             values = [misfit_value(one, name) for one in problems if is_misfit(one, name)]
             is_sampled = self._guesses.is_sampled and name in self._spec.inferred
-            kinds = replacements(kind, values, is_sampled)[: -1 if is_time else None]
+            kinds = replacements(kind, values, is_sampled)[: -1 if self._is_event_time(name) else None]
             if is_sampled and (exact := given_replacement(kind, given_member(self._guesses.given, name))):
                 kinds.insert(0, exact)
             return [one for one in kinds if format_type(one) not in self._guesses.tried.get(name, ())]
@@ -248,22 +271,27 @@ class Misfits:
         known = with_nulls(kind, name, self._guesses.empty)
         has_python_values = given_member(self._guesses.given, name) != NOT_GIVEN
         if self._guesses.rejects_unusable and isinstance(self._format, JsonLines) and not has_python_values:
-            usable = self._usable_type(name, known, is_unfit)
+            usable = self._usable_types(name, known).for_values(self._parsed(self._values(name, is_unfit)))
             return [] if usable == known else [usable]
         found, _ = self._inferred(name, is_unfit)
         return [common_type(known, found), ('json',), ('string',)]
 
-    def _usable_type(self, name: str, known: DataType, condition: str) -> DataType:
-        """That for the values of a nested column that meet a condition."""
+    def _usable_types(self, name: str, known: DataType) -> UsableTypes:
+        def accepts(data_type: DataType) -> bool:
+            kind = format_type(data_type)
+            if kind in self._guesses.tried.get(name, ()) or (kind == 'string' and self._is_event_time(name)):
+                return False
+            return self._guesses.accepts(name, kind)
 
-        def accepts(kind: DataType) -> bool:
-            return self._guesses.accepts(name, format_type(kind))
+        return UsableTypes(self._database, known, accepts)
 
+    def _parsed(self, query: str) -> list[Any]:
+        """The JSON values that a query selects."""
         values = []
-        for (text,) in self._database.texts(self._values(name, condition)):
-            with suppress(ValueError, RecursionError):  # its row stays rejected
+        for (text,) in self._database.texts(query):
+            with suppress(ValueError, RecursionError):  # a sample ignores such a value too
                 values.append(json.loads(text))
-        return UsableTypes(self._database, known, accepts).for_values(values)
+        return values
 
     def _values(self, name: str, condition: str) -> str:
         """A query for the values of a column that meet a condition, as text for CSV and otherwise as JSON."""

@@ -1,0 +1,127 @@
+"""A value means the same wherever it stands in its file."""
+
+from __future__ import annotations
+
+import json
+import random
+import unittest
+from contextlib import closing
+from typing import Any
+
+from test_query_sample import RebuildingCsv, rebuilt, rows
+from test_query_widening import Task
+
+import rainstorm
+from halves import long, scaled
+from rainstorm._errors import NarrowTypesError
+from rainstorm.sql.api import JSON_LINES
+from rainstorm.sql.duckdb.database import Database
+from rainstorm.sql.read.conversion import converted
+from rainstorm.sql.read.plain_values import is_plain_text
+from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
+
+NUMBERS = ['+4915112345', '007', '1e5', '0x1F', '1_000', ' 5', '5\t', '5.0', '.5', '-0', 'inf', 'nan', 'NaN', 'NA']
+DAY = '2026-03-01'
+TIMES = [f'{DAY} or so', f'{DAY}x', f' {DAY}', '2026-3-1', '2026/03/01', 'epoch', 'infinity', f'{DAY} 00:00:00']
+TIMES += [f'{DAY}T10:00:00Z', f'{DAY} 10:00:00 UTC', f'{DAY} 9:00:00', f'{DAY}T10:00:00+00:00', f'{DAY} 10:00:00 x']
+# A usual value, and others that a cast to its type may accept.
+FAMILIES: list[tuple[Any, list[Any]]] = [
+    (7, [*NUMBERS, '8', 1e5, True, 2**70]),
+    (2.5, [*NUMBERS, '3.5', 3, True]),
+    (True, ['no', 'y', 'T', 'TRUE', 'false', 0, 1]),
+    (DAY, TIMES),
+    (f'{DAY} 08:00:00', TIMES),
+    (f'{DAY}T08:00:00Z', TIMES),
+    ('08:00:00', ['10:00', '9:00:00', '10:00:00Z', '10:00:00 x', '10:00:00.5']),
+]
+SHAPES = {
+    'csv': str,
+    'json': lambda value: value,
+    'struct': lambda value: {'x': value},
+    'list': lambda value: [{'x': value, 'all': [value]}],
+}
+
+
+def outcome(query: str, shape: str, table: list[dict[str, Any]], sampled: int) -> tuple[Any, int]:
+    task = rebuilt(query, table[:sampled], *filter(None, [table[sampled:]]), delimiter=',' * (shape == 'csv'))
+    return task.results, task.failed
+
+
+class MovedRows(unittest.TestCase):
+    def test_moving_rows_changes_no_value_and_no_type(self) -> None:
+        for seed in range(scaled(2, 12)):
+            dice = random.Random(seed)
+            shape = list(SHAPES)[seed % len(SHAPES)]
+            table: list[dict[str, Any]] = [{'g': number} for number in range(3)]
+            usual, others = FAMILIES[seed % len(FAMILIES)]
+            for row, value in zip(table, (usual, usual, dice.choice(others))):
+                row['v'] = SHAPES[shape](value)
+            moved = dice.sample(table, len(table))
+            with self.subTest(seed=seed, table=table):
+                query = 'SELECT g, v, typeof(v) AS kind FROM t'
+                self.assertEqual(outcome(query, shape, table, 1), outcome(query, shape, moved, len(moved)))
+
+    @long
+    def test_a_query_that_needs_a_number_reads_a_sign_or_quotes_anywhere(self) -> None:
+        for shape, value in (('csv', 'v'), ('json', 'v'), ('struct', 'v.x')):
+            table = rows(*map(SHAPES[shape], (1, '+2', '3')))
+            for sampled in (1, 3):
+                found = outcome(f'SELECT sum({value}) AS r FROM t', shape, table, sampled)
+                self.assertEqual(found, ([("{'r': 6.0}", 1)], 0), (shape, sampled))
+
+    @long
+    def test_small_batches_are_checked_too(self) -> None:
+        task = Task('SELECT v FROM t', rows(7))
+        for _ in range(BATCHES_BEFORE_PLANNING + 1):
+            task.send(rows(7))
+        with self.assertRaisesRegex(NarrowTypesError, '"8" does not fit.*VARCHAR'):
+            task.send(rows('8'))
+
+    def test_a_job_of_an_earlier_release_keeps_its_reading(self) -> None:
+        task = RebuildingCsv('SELECT v FROM t', rows('7'), (), ',')
+        self.assertEqual(task.casting_freely().send(rows('+49')).results, [("{'v': 49.0}", 1)])
+
+
+class PythonReaders(unittest.TestCase):
+    def test_each_value_is_read_as_it_was_written(self) -> None:
+        dice = random.Random(0)
+        for usual, others in FAMILIES[: scaled(1, len(FAMILIES))]:
+            filler = [usual] * 3_000
+            shuffled = dice.sample(others, len(others))
+            for values in (shuffled + filler, filler + shuffled):
+                table = [{'id': 'x' * 100, 'v': value} for value in values]  # more than any sample
+                from_json = rainstorm.jsonl().test(*map(json.dumps, table))
+                self.assertEqual([repr(row['v']) for row in from_json], list(map(repr, values)))
+                from_csv = rainstorm.csv().test('id,v', *(f'{row["id"]},{row["v"]}' for row in table))
+                self.assertEqual([row['v'] for row in from_csv], list(map(str, values)))
+
+
+class Shortcuts(unittest.TestCase):
+    def test_the_quick_check_agrees_with_the_pattern_of_the_sample(self) -> None:
+        dice = random.Random(0)
+        usual = {
+            'double': ['-12.25', '1e10', '0.5', '9007199254740993'],
+            'date': [DAY],
+            'timestamp': [f'{DAY} 10:20:30{ending}' for ending in ('', '.123', '.123456')],
+            'timestamptz': [f'{DAY}T10:20:30{ending}' for ending in ('Z', '.123Z', '.123456Z', '+01:00')],
+        }
+        with closing(Database()) as database:
+            for kind, texts in usual.items():
+                lines = []
+                for _ in range(scaled(2_000, 20_000)):
+                    characters = list(dice.choice(texts))
+                    for _ in range(dice.randint(1, 2)):
+                        characters[dice.randrange(len(characters))] = dice.choice(['', *'01 \t\n_+-.:/eZTx'])
+                    lines.append(json.dumps({'v': ''.join(characters)}) + '\n')
+                raw = JSON_LINES.read(database, [''.join(lines).encode()], {'v': ('string',)})
+                quick = converted('v', (kind,), is_inferred=True, only_plain=True)
+                fits = f'{converted("v", (kind,), is_inferred=True)} IS NOT NULL'
+                found = database.rows(f'SELECT v, ({quick} IS NOT NULL)::BIGINT, ({fits})::BIGINT FROM {raw.table}')
+                accepted = {text for text, is_accepted, _ in found if is_accepted}
+                fitting = {text for text, _, is_fitting in found if is_fitting}
+                self.assertEqual(accepted, {text for text in fitting if is_plain_text(text.decode(), (kind,))}, kind)
+                self.assertTrue(set() < accepted < fitting)
+
+
+if __name__ == '__main__':
+    unittest.main()
