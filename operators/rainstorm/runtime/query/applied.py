@@ -53,7 +53,7 @@ class AppliedResults(Transactions):
 
     def check(self, failure: Failure, operators: Sequence[Operator]) -> None:
         failed = failure.retry and failure.retry[0]
-        if any(one.name == failed and one.node in self._after for one in operators):  # (3)
+        if any(operator.name == failed and operator.node in self._after for operator in operators):  # (3)
             problem = f'{Place(failure).role} failed on {shown(failure.record)} ({cause_of(failure)})'
             raise UnsupportedError(f'{problem}, and apply=True leaves out no change') from failure.error
 
@@ -78,7 +78,10 @@ class AppliedResults(Transactions):
     def expect(self, changes: Sequence[Mapping[str, Any]]) -> None:
         """Call this with the query's changes, before a step gets them."""
         for name, values in self._given.items():
-            values.update(self._text(row[name]) for one in changes for row in (one['before'], one['after']) if row)
+            for change in changes:
+                for row in (change['before'], change['after']):
+                    if row:
+                        values.add(self._text(row[name]))
 
     def _open(self) -> None:
         if not self._is_open:

@@ -40,7 +40,7 @@ def check_row(row: Row, is_quote_declared: bool) -> None:
             f'the row has {row._surplus} more field{"s" * (row._surplus > 1)} than its file has columns; '
             'quote a value that contains the delimiter, or read a log with lines()'
         )
-    fields = [one for one in row if isinstance(one, str)]
+    fields = [field for field in row if isinstance(field, str)]
     if is_quote_declared or len(fields) < 2 or '\n' not in ''.join(fields):
         return
     for delimiter in '\t|;,':

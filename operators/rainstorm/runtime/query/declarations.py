@@ -11,11 +11,11 @@ from .schema import DIGITS, Schema
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-
     from collections.abc import Mapping
 
     from ...graph.query import Query, TableInput
     from .binding import Binding
+
 
 def guessed_columns(node: Query, table: TableInput, schema: Schema) -> set[str]:
     """The columns that may widen. Those whose types the user has declared do not."""
@@ -40,18 +40,20 @@ def guessed_types(node: Query, binding: Binding) -> dict[str, list[tuple[str, st
 
 def types_of_unguessed(node: Query, stored: Binding) -> dict[str, str]:
     """The shared declarations, without those for columns whose types the stored plan has guessed."""
-    inferred = {one.name: one.inferred for one in stored.plan.inputs} if stored.plan else {}
-    tables = list(zip(node.tables, stored.schemas))
-    return {
-        name: kind
-        for name, kind in node.types.items()
-        if not any(declared_column(name, table, schema) in inferred.get(table.name, ()) for table, schema in tables)
-    }
+    inferred = {table.name: table.inferred for table in stored.plan.inputs} if stored.plan else {}
+    types = dict(node.types)
+    for table, schema in zip(node.tables, stored.schemas):
+        for name in node.types:
+            if declared_column(name, table, schema) in inferred.get(table.name, ()):
+                types.pop(name, None)
+    return types
 
 
 def table_columns(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
-    own, declared = schema.columns or {}, declared_types(node, table, schema)
-    return {**own, **{name: _with_encoding(kind, own.get(name, '')) for name, kind in declared.items()}}
+    columns = dict(schema.columns or {})
+    for name, kind in declared_types(node, table, schema).items():
+        columns[name] = _with_encoding(kind, columns.get(name, ''))
+    return columns
 
 
 def _with_encoding(declared: str, own: str) -> str:
@@ -62,9 +64,14 @@ def _with_encoding(declared: str, own: str) -> str:
 
 def declared_types(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
     """Those that the user has given to columns of the table, or to the columns that they are copied into."""
-    copied = {name: 'string' if kind == DIGITS else kind for name, kind in schema.copied.items()}
-    shared = {column: kind for name, kind in node.types.items() if (column := declared_column(name, table, schema))}
-    return {**copied, **shared, **{spelled_column(name, schema) or name: kind for name, kind in table.types.items()}}
+    # The more specific declaration wins: a sink's column, then that for all tables, then the table's own.
+    types = {name: 'string' if kind == DIGITS else kind for name, kind in schema.copied.items()}
+    for name, kind in node.types.items():
+        if column := declared_column(name, table, schema):
+            types[column] = kind
+    for name, kind in table.types.items():
+        types[spelled_column(name, schema) or name] = kind
+    return types
 
 
 def columns_with_empty_strings(
@@ -93,4 +100,6 @@ def declared_column(name: str, table: TableInput, schema: Schema) -> str | None:
 def spelled_column(name: str, schema: Schema) -> str | None:
     """As in SQL, the case of a name need not match."""
     columns = schema.columns or {}
-    return name if name in columns else next((one for one in columns if one.lower() == name.lower()), None)
+    if name in columns:
+        return name
+    return next((column for column in columns if column.lower() == name.lower()), None)

@@ -44,7 +44,10 @@ class JobClock:
     """`inputs` are those that lead to the query, with their names in its state. `reads_clock` is as in `Outline`."""
 
     def __init__(self, state: ViewState, inputs: Mapping[Input, str], reads_clock: bool, context: Context) -> None:
-        self._state, self._inputs, self._reads_clock, self._context = state, inputs, reads_clock, context
+        self._state = state
+        self._inputs = inputs
+        self._reads_clock = reads_clock
+        self._context = context
         self.earlier: Sequence[EarlierQuery] = ()  # (4)
         self.sorting: Sequence[Clock | Merge] = ()
         self.windows: Sequence[StatefulOperator] = ()  # (6)
@@ -57,7 +60,7 @@ class JobClock:
 
     @property
     def _is_moving(self) -> bool:
-        return self._is_used and any(one.followed for one in self._state.binding.schemas)
+        return self._is_used and any(schema.followed for schema in self._state.binding.schemas)
 
     @property
     def is_starting(self) -> bool:
@@ -89,17 +92,20 @@ class JobClock:
             return
         if not self._is_moving:
             self._begin(self._context.started_at)  # (5)
-        state, time = self._state, self._safe_time() if self._is_moving else None
+        state = self._state
+        time = self._safe_time() if self._is_moving else None
         lowest = state.task.data.get('clock start')
         is_running = time is not None and time >= (lowest or 0)
         if awaited := self._awaited_watermarks():  # (6)
-            marks = [one for one in awaited if one is not None]
-            if time is None or not is_running or marks != awaited:
+            watermarks = [watermark for watermark in awaited if watermark is not None]
+            lacks_watermark = len(watermarks) < len(awaited)
+            if time is None or not is_running or lacks_watermark:
                 return
-            time, lowest = min(time, *marks), None
+            time = min(time, *watermarks)
+            lowest = None
         if is_running and self.is_starting:
             state.task.put('clock runs', True)
-        known = [one for one in (time, lowest) if one is not None]
+        known = [candidate for candidate in (time, lowest) if candidate is not None]
         if known and state.binding.plan is not None:
             state.view.tick(max(known))
 
@@ -109,25 +115,37 @@ class JobClock:
             return []
         if self._awaited is None:
             self._awaited = awaited_tables(plan)
-        own = [time for name, time in self._state.view.watermarks().items() if name in self._awaited]
-        earlier = (one.watermark for one in self.windows if one.watermark < FOREVER)
-        return [*own, *(time if time > NEVER else None for time in earlier)]
+        watermarks = [time for name, time in self._state.view.watermarks().items() if name in self._awaited]
+        for window in self.windows:
+            if window.watermark < FOREVER:  # otherwise its input has ended
+                watermarks.append(window.watermark if window.watermark > NEVER else None)
+        return watermarks
 
     def slowest(self) -> tuple[int | None, Input] | None:
         """The input that holds the clock, after the time of its last report. None unless one does."""
         if not self._is_moving:
             return None
-        reports = ((self._reports.get(name, (None, False)), origin) for origin, name in self._inputs.items())
-        waiting = [(time, origin) for (time, is_final), origin in reports if not is_final]
-        return min(waiting, key=lambda one: one[0] or 0, default=None)
+        waiting = []
+        for origin, name in self._inputs.items():
+            time, is_final = self._reports.get(name, (None, False))
+            if not is_final:
+                waiting.append((time, origin))
+        return min(waiting, key=lambda report: report[0] or 0, default=None)
 
     def _begin(self, time: int) -> None:
         if 'clock start' not in self._state.task.data:
             self._state.task.put('clock start', time)
 
     def _safe_time(self) -> int | None:
-        reported = (time for time, _ in self._reports.values() if time is not None)
-        time, _ = self.slowest() or (max(reported, default=self._context.started_at), None)
-        if time is None or not all(one.is_current for one in self.earlier):
+        if slowest := self.slowest():
+            time, _ = slowest
+        else:  # all inputs have ended, so none holds the clock
+            reported = [until for until, _ in self._reports.values() if until is not None]
+            time = max(reported, default=self._context.started_at)
+        # Results of earlier queries, and records that wait to be sorted, are unread input too (4).
+        if time is None or not all(query.is_current for query in self.earlier):
             return None
-        return min([time, *(one.watermark for one in self.sorting if one.buffer.size)])
+        for step in self.sorting:
+            if step.buffer.size:
+                time = min(time, step.watermark)
+        return time

@@ -24,7 +24,8 @@ def marked_records(chunk: Chunk, schema: Schema, context: Context) -> Sequence[A
     piece, records = context.taken, chunk.values
     if piece is None or context.is_retried or not records or isinstance(records[0], str):
         return records
-    if not any(Meaning.from_json(one).is_marked for one in schema.meanings.values()) or chunk.origins is None:
+    may_have_marks = any(Meaning.from_json(meaning).is_marked for meaning in schema.meanings.values())
+    if not may_have_marks or chunk.origins is None:
         return records
     if isinstance(piece, ColumnPiece):
         return [piece.original(at, for_query) for at in chunk.origins]

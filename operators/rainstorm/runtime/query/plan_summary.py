@@ -18,37 +18,43 @@ def summary_of(plan: Plan, names: Sequence[str] = (), views: Sequence[str | None
         names: Those of its outputs, if it has several.
         views: If the query follows views: for each output, the path of the view that it copies.
     """
-    outputs = [
-        {
-            'name': name,
-            'columns': list(one.columns),
-            'types': list(one.columns.values()),
-            'key': one.key,
-            'appendOnly': one.append_only,
-            **({'isKeyOptional': True} if one.is_key_optional else {}),
-            **({'isMaintained': True} if one.is_maintained else {}),
-            **(_view_traits(one, views[number]) if views else {}),
-            **_never_null(plan, number),
-        }
-        for number, (name, one) in enumerate(zip(names, plan.each_output()))
-    ]
-    return {
+    summary = {
         'version': plan.version,
         'fingerprint': plan.fingerprint,
-        'columns': list(plan.columns),
-        'types': list(plan.columns.values()),
-        'key': plan.key,
-        'appendOnly': plan.append_only,
-        'operators': [vars(one) for one in plan.operators],
+        **_shape(plan),
+        'operators': [vars(operator) for operator in plan.operators],
         'warnings': plan.warnings,
-        **({'isKeyOptional': True} if plan.is_key_optional else {}),
-        **({'isMaintained': True} if plan.is_maintained else {}),
-        **({'hasNullKeys': True} if any(one.has_null_keys for one in plan.inputs) else {}),
-        **({'mayRepeatNulls': True} if plan.may_repeat_nulls else {}),
-        **({'outputs': outputs} if plan.outputs else {}),
-        **(_view_traits(plan, views[0]) if views and not plan.outputs else {}),
-        **({} if plan.outputs else _never_null(plan, 0)),
+        **_key_traits(plan),
     }
+    if any(table.has_null_keys for table in plan.inputs):
+        summary['hasNullKeys'] = True
+    if plan.may_repeat_nulls:
+        summary['mayRepeatNulls'] = True
+    if not plan.outputs:
+        return summary | _view_traits(plan, views, 0) | _never_null(plan, 0)
+    outputs = []
+    for number, (name, output) in enumerate(zip(names, plan.each_output())):
+        traits = _key_traits(output) | _view_traits(output, views, number) | _never_null(plan, number)
+        outputs.append({'name': name, **_shape(output), **traits})
+    return {**summary, 'outputs': outputs}
+
+
+def _shape(output: Plan) -> dict[str, Any]:
+    return {
+        'columns': list(output.columns),
+        'types': list(output.columns.values()),
+        'key': output.key,
+        'appendOnly': output.append_only,
+    }
+
+
+def _key_traits(output: Plan) -> dict[str, Any]:
+    traits = {}
+    if output.is_key_optional:
+        traits['isKeyOptional'] = True
+    if output.is_maintained:
+        traits['isMaintained'] = True
+    return traits
 
 
 def _never_null(plan: Plan, output: int) -> dict[str, Any]:
@@ -56,6 +62,13 @@ def _never_null(plan: Plan, output: int) -> dict[str, Any]:
     return {'neverNull': plan.never_null[output]} if plan.never_null else {}
 
 
-def _view_traits(output: Plan, view: str | None) -> dict[str, Any]:
+def _view_traits(output: Plan, views: Sequence[str | None] | None, number: int) -> dict[str, Any]:
+    if not views:
+        return {}
+    traits: dict[str, Any] = {}
     lacks_key = output.key is None or output.may_repeat_nulls
-    return {**({'isBag': True} if lacks_key and not output.append_only else {}), **({'view': view} if view else {})}
+    if lacks_key and not output.append_only:
+        traits['isBag'] = True
+    if views[number]:
+        traits['view'] = views[number]
+    return traits

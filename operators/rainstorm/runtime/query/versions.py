@@ -32,7 +32,7 @@ class Versions:
         self._state.task.put(f'{name} versions', {**self._stored(name), side: value})
 
     def side_of(self, origin: Input) -> int | None:
-        return next((n for n, one in enumerate(self._node.tables) if one.node is origin.source), None)
+        return next((n for n, table in enumerate(self._node.tables) if table.node is origin.source), None)
 
     def is_arriving(self, side: int, version: Mapping[str, Any]) -> bool:
         return bool(self._stored('arriving').get(side) == (version['generation'], version['count']))
@@ -70,8 +70,9 @@ class Versions:
 
     @property
     def is_waiting(self) -> bool:
-        """(2)"""
-        return any(one is None or one < self._context.generation for one in self._generations().values())
+        """Whether a table still lacks a version from this generation of the job (2)."""
+        generations = self._generations().values()
+        return any(generation is None or generation < self._context.generation for generation in generations)
 
     def check_complete(self) -> None:
         """Call this before the last flush."""

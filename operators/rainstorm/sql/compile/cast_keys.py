@@ -47,6 +47,9 @@ def _places(kind: str) -> int | None:
 def with_cast_keys(before: Relation, after: Relation, sources: Mapping[int, int]) -> Relation:
     """`sources` has, for some columns of `after`, the column of `before` that each copies, perhaps with such a cast."""
     moved = {old: new for new, old in sorted(sources.items(), reverse=True)}
-    keys = [frozenset(moved[n] for n in key) for key in before.keys if key <= moved.keys()]
+    keys = []
+    for key in before.keys:
+        if key.issubset(moved):
+            keys.append(frozenset(moved[n] for n in key))
     not_null = {new for new, old in sources.items() if old in before.not_null}
     return replace(after, keys=smallest_keys([*after.keys, *keys]), not_null=after.not_null | not_null)

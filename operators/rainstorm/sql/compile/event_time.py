@@ -93,20 +93,12 @@ def floor_of(syntax: Syntax, expression: Tree, floors: Mapping[int, Floor]) -> F
 def rising_step(syntax: Syntax, expression: Tree) -> tuple[Tree, str] | None:
     """The operand of the outermost function, and that function of c0, if it never falls when the operand rises."""
     if expression['class'] == 'CAST':
-        target = syntax.text({**expression, 'child': column(0)})
-        kind = target.removeprefix('CAST(c0 AS ').removesuffix(')').strip('"').upper()
-        is_rising = kind in _TIMES or kind in INTEGERS or kind == 'DOUBLE'
-        is_text = function_name(expression['child']) == 'strftime'
-        if kind in _TIMES and expression['child']['class'] == 'CAST':  # as `nanoseconds.py` rounds down
-            inner = syntax.text({**expression['child'], 'child': column(0)})
-            operand = expression['child']['child']
-            if inner.replace('"', '') == 'CAST(c0 AS VARCHAR)' and column_index(operand) is not None:
-                return operand, target.replace('c0', inner)
-        return (expression['child'], target) if is_rising and not is_text else None
+        return _rising_cast(syntax, expression)
     if declared := _declared_rising(syntax, expression):
         return declared
     name, given = function_name(expression), arguments(expression)
-    variable = [n for n, one in enumerate(given) if columns_in(one)]
+    variable = [n for n, argument in enumerate(given) if columns_in(argument)]
+    # x - x % size rounds x to a multiple of the size, although it reads x twice.
     if name == '-' and variable == [0, 1] and function_name(given[1]) == '%':
         operand, divisor = arguments(given[1])
         if syntax.text(operand) == syntax.text(given[0]) and not columns_in(divisor):
@@ -115,10 +107,24 @@ def rising_step(syntax: Syntax, expression: Tree) -> tuple[Tree, str] | None:
             return (operand, f'(c0 // {size} * {size})') if is_whole else None
     if len(variable) != 1 or not _is_rising(syntax, name, given, variable[0]):
         return None
-    shown = [
-        {**one, 'expression': column(0)} if n in variable else one for n, one in enumerate(expression['arguments'])
-    ]
-    return given[variable[0]], syntax.text({**expression, 'arguments': shown})
+    (position,) = variable
+    shown = list(expression['arguments'])
+    shown[position] = {**shown[position], 'expression': column(0)}
+    return given[position], syntax.text({**expression, 'arguments': shown})
+
+
+def _rising_cast(syntax: Syntax, cast: Tree) -> tuple[Tree, str] | None:
+    child = cast['child']
+    target = syntax.text({**cast, 'child': column(0)})
+    kind = target.removeprefix('CAST(c0 AS ').removesuffix(')').strip('"').upper()
+    if kind in _TIMES and child['class'] == 'CAST':  # as `nanoseconds.py` rounds down
+        inner = syntax.text({**child, 'child': column(0)})
+        is_through_text = inner.replace('"', '') == 'CAST(c0 AS VARCHAR)'
+        if is_through_text and column_index(child['child']) is not None:
+            return child['child'], target.replace('c0', inner)
+    is_rising = kind in _TIMES or kind in INTEGERS or kind == 'DOUBLE'
+    is_text = function_name(child) == 'strftime'
+    return (child, target) if is_rising and not is_text else None
 
 
 def _declared_rising(syntax: Syntax, expression: Tree) -> tuple[Tree, str] | None:
@@ -139,8 +145,8 @@ def _without_casts(expression: Tree) -> Tree:
 
 
 def _is_rising(syntax: Syntax, name: str, given: list[Tree], position: int) -> bool:
-    constants = [syntax.text(one) for n, one in enumerate(given) if n != position]
-    if any(syntax.evaluate(one) is None for one in constants):
+    constants = [syntax.text(operand) for n, operand in enumerate(given) if n != position]
+    if any(syntax.evaluate(operand) is None for operand in constants):
         return False
     if name in _ROUND_DOWN:
         return position == 1

@@ -53,18 +53,25 @@ class Partials:
     def picked(self, pick: Pick, operands: Sequence[str]) -> str:
         """The final expression for a pick, whose operands are in these columns."""
         test, value, *keys = operands
-        winning = [(pick.of(one, f'{test} IS NOT NULL', keys), '') for one in (*keys, value)]
-        needed = [(f'count({test})', 'sum'), *winning]
-        self.partials += [one for one in dict.fromkeys(needed) if one not in self.partials]
-        indexes = [self.partials.index(one) for one in needed]
-        self.picks.update(dict.fromkeys(indexes[1:], (pick, indexes[:-1])))
-        return self.combined([f'p{n}' for n in range(len(self.partials))])[indexes[-1]]
+        needed = [(f'count({test})', 'sum')]
+        for operand in (*keys, value):
+            needed.append((pick.of(operand, f'{test} IS NOT NULL', keys), ''))
+        indexes = []
+        for partial in needed:
+            if partial not in self.partials:  # picks with the same order share their count and keys
+                self.partials.append(partial)
+            indexes.append(self.partials.index(partial))
+        count_index, *key_indexes, value_index = indexes
+        for index in (*key_indexes, value_index):
+            self.picks[index] = pick, [count_index, *key_indexes]
+        names = [f'p{n}' for n in range(len(self.partials))]
+        return self.combined(names)[value_index]
 
     def combined(self, names: Sequence[str]) -> list[str]:
         """For each partial result, the aggregate that combines it. `names` are their columns."""
         found = [f'{how}({name})' for name, (_, how) in zip(names, self.partials)]
         for n, (pick, (count, *keys)) in self.picks.items():
-            found[n] = pick.of(names[n], f'{names[count]} > 0', [names[one] for one in keys])
+            found[n] = pick.of(names[n], f'{names[count]} > 0', [names[key] for key in keys])
         return found
 
     def final(self, call: Tree, value: str, kind: str) -> str | None:

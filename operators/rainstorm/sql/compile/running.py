@@ -1,11 +1,11 @@
 """Splits a window function over all earlier rows into totals of the earlier flushes, and its values in this one.
 
-    Call                           Totals                        Combined by
-    sum, count, min, bit_or, ...   the same function             +, least, | and so on
-    avg                            sum and count                 +
-    variance, stddev               count, mean, variance, range  the formula of Chan, Golub and LeVeque
-    row_number, rank               the number of rows            +
-    dense_rank                     the number of distinct values +
+Call                           Totals                        Combined by
+sum, count, min, bit_or, ...   the same function             +, least, | and so on
+avg                            sum and count                 +
+variance, stddev               count, mean, variance, range  the formula of Chan, Golub and LeVeque
+row_number, rank               the number of rows            +
+dense_rank                     the number of distinct values +
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ def running(syntax: Syntax, call: Tree, types: list[str]) -> Running | None:
     if not has_all_earlier_rows(syntax, call) or call['distinct'] or len(types) > 1:
         return None
     if name in RANKS:
-        values = commas(syntax.text(one['expression']) for one in call['orders'])
+        values = commas(syntax.text(order['expression']) for order in call['orders'])
         count = f'count(DISTINCT row({values}))' if 'dense' in name else 'count(*)'
         return Running({'count': count}, {'count': syntax.text(call)}, lambda totals: totals['count'])
     if name in _COMBINED:
@@ -89,6 +89,9 @@ def running(syntax: Syntax, call: Tree, types: list[str]) -> Running | None:
 def _of_functions(syntax: Syntax, call: Tree, names: list[str], result: Callable[[Totals], str]) -> Running:
     given = commas(map(syntax.text, arguments(call)))
     condition = f' FILTER (WHERE {syntax.text(call["filter_expr"])})' if call['filter_expr'] else ''
-    renamed = {name: {**call, 'function_name': name, 'qualified_name': {'path': [name]}} for name in names}
-    windows = {name: syntax.text(one) for name, one in renamed.items()}
-    return Running({name: f'{name}({given}){condition}' for name in names}, windows, result)
+    aggregates = {}
+    windows = {}
+    for name in names:
+        aggregates[name] = f'{name}({given}){condition}'
+        windows[name] = syntax.text({**call, 'function_name': name, 'qualified_name': {'path': [name]}})
+    return Running(aggregates, windows, result)

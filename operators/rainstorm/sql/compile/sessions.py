@@ -49,7 +49,7 @@ def gap_of(call: Tree) -> int | None:
 
 def without_marker_casts(expressions: list[Tree]) -> list[Tree]:
     """DuckDB's plan casts each marker to its own type, which would hide that the column is a bound."""
-    found: list[Tree] = replaced(expressions, lambda one: one['child'] if _is_cast_marker(one) else None)
+    found: list[Tree] = replaced(expressions, lambda node: node['child'] if _is_cast_marker(node) else None)
     return found
 
 

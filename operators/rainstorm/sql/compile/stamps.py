@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
-from functools import reduce
 
 from ..duckdb.text import commas, consolidated, parameter
 from ..plan import TIME, Input
@@ -53,10 +52,14 @@ class Stamps:
         """The same changes with their stamps, if only stateless steps have followed a term that was added."""
 
         def after_steps(query: str) -> str:
-            return reduce(lambda rows, step: step.applied_to(rows), term.steps, query)
+            for step in term.steps:
+                query = step.applied_to(query)
+            return query
 
-        found = next((one for query, one in self._by_query.items() if after_steps(query) == term.query), None)
-        return found and replace(found, query=after_steps(found.query))
+        for query, stamped in self._by_query.items():
+            if after_steps(query) == term.query:
+                return replace(stamped, query=after_steps(stamped.query))
+        return None
 
     def on_time(self, relation: Relation, key: Iterable[int]) -> Relation:
         """The input of an operator that emits each `key` once, without the changes that came after that (1).
@@ -64,9 +67,11 @@ class Stamps:
         new(out) = changes in stamped(R) whose key had not passed at their own watermark
         """
         passed = ' OR '.join(relation.floors[n].exceeds(f'c{n}', BEFORE) for n in key if n in relation.floors)
-        if not passed or relation.append_only or not any(one.keeps_late for one in self._inputs):
+        may_have_late_changes = not relation.append_only and any(table.keeps_late for table in self._inputs)
+        if not passed or not may_have_late_changes:
             return relation
-        return replace(relation, terms=tuple(self._unless(passed, one, relation.columns) for one in relation.terms))
+        terms = tuple(self._unless(passed, term, relation.columns) for term in relation.terms)
+        return replace(relation, terms=terms)
 
     def _unless(self, passed: str, term: Term, names: list[str]) -> Term:
         if term.is_judged or len(term.causes) != 1 or TIME in term.causes:  # the changes of a table come from one store

@@ -55,9 +55,10 @@ def versions_of(
     builder: Builder, left_floors: Mapping[int, Floor], right: Relation, comparisons: Sequence[Comparison]
 ) -> Versions | None:
     """None unless the join looks back in the event time of both sides."""
-    for one in comparisons:
-        ours = floor_of(builder.syntax, one.left, left_floors)
-        theirs = floor_of(builder.syntax, one.right, right.floors)
-        if one.operator in ('>', '>=') and ours and theirs:
-            return Versions(right, builder.syntax.text(one.right), ours.lowered_to(theirs))
+    for comparison in comparisons:
+        left_floor = floor_of(builder.syntax, comparison.left, left_floors)
+        right_floor = floor_of(builder.syntax, comparison.right, right.floors)
+        looks_back = comparison.operator in ('>', '>=')
+        if looks_back and left_floor and right_floor:
+            return Versions(right, builder.syntax.text(comparison.right), left_floor.lowered_to(right_floor))
     return None

@@ -102,14 +102,18 @@ class Nullability:
 
     def _note_orders(self, clauses: Sequence[Tree], expressions: _Expressions, results: Sequence[_Column]) -> None:
         """A name or a position stands for one of `results`, if it can. Subqueries have their own columns."""
-        nested = {id(node) for part in walk(clauses) if part.get('class') == 'SUBQUERY' for node in walk(part)}
+        nested: set[int] = set()
+        for part in walk(clauses):
+            if part.get('class') == 'SUBQUERY':
+                nested.update(map(id, walk(part)))
         for order in walk(clauses):
             if 'null_order' not in order or id(order) in nested:
                 continue
             key = order['expression']
             position = constant_of(key)
             meant = results[position - 1 : position] if isinstance(position, int) else _found(results, key)
-            if _are_never_null(meant) if meant else expressions.is_never_null(key):
+            is_never_null = _are_never_null(meant) if meant else expressions.is_never_null(key)
+            if is_never_null:
                 self._orders_without_nulls.add(id(order))
 
     def _table(self, node: Tree, named: _Named) -> Sequence[_Column] | None:
