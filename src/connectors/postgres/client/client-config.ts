@@ -40,11 +40,15 @@ export function serversOf(context: PostgresContext): Server[] {
   if (hosts.includes('')) {
     throw invalid(context, 'the URL has no host; add one, or set the option `host` or PGHOST');
   }
-  if (![1, hosts.length].includes(ports.length) || (addresses ?? hosts).length !== hosts.length) {
+  // A single port applies to all hosts.
+  const portsMatch = ports.length === 1 || ports.length === hosts.length;
+  const addressesMatch = addresses === undefined || addresses.length === hosts.length;
+  if (!portsMatch || !addressesMatch) {
     throw invalid(context, 'the lists of hosts, addresses and ports differ in length; match them');
   }
   return hosts.map((host, i) => {
-    const port = Number((ports[i] ?? ports[0]) || env.PGPORT || 5432);
+    const givenPort = ports[i] ?? ports[0];
+    const port = Number(givenPort || env.PGPORT || 5432);
     if (port >= 1 && port <= 65_535) return { host, address: addresses?.[i] || host, port };
     throw invalid(context, 'the port is not valid; use a number from 1 to 65535');
   });
@@ -65,7 +69,9 @@ export async function loginsFor(
   const host = sendsName || isSocket ? server.address : await addressOf(context, server.address);
   const hasName = sendsName && isIP(server.host) === 0;
   const timeoutMs = 1000 * (Number(options.connect_timeout) || CONNECT_TIMEOUT_S);
+  const allowsBinding = (options.channel_binding ?? 'disable') !== 'disable';
   return choices.map((tls) => {
+    const isEncrypted = tls !== false;
     const config = {
       host,
       port: server.port,
@@ -74,13 +80,13 @@ export async function loginsFor(
       user: user || env.PGUSER || env.USER || 'postgres',
       ssl: tls && hasName ? { ...tls, servername: server.host } : tls,
       sslnegotiation: (tls && options.sslnegotiation) || 'postgres',
-      enableChannelBinding: tls !== false && (options.channel_binding ?? 'disable') !== 'disable',
+      enableChannelBinding: isEncrypted && allowsBinding,
       // Values stay text: the default parsers round numbers and drop microseconds.
       types: { getTypeParser: () => (text: string) => text },
       keepAlive: options.keepalives !== '0',
       keepAliveInitialDelayMillis: 1000 * (Number(options.keepalives_idle) || KEEPALIVE_IDLE_S),
     };
-    return { config, password, options, timeoutMs, isEncrypted: tls !== false };
+    return { config, password, options, timeoutMs, isEncrypted };
   });
 }
 

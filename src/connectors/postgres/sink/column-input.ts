@@ -44,14 +44,16 @@ function columnInput(column: TableColumn, isOwn: boolean): (field: Field) => str
     if (field.kind === 'null' || (!holdsEmpty && isEmptyCell(field))) return null;
     if (column.isArray && field.arrayText !== undefined) return field.arrayText;
     if (isOwn && wouldConvert(field, typeName, created)) {
+      const shownType = created === null ? typeName : column.sqlType;
       throw new RowRejected(
-        `the field '${name}' does not fit the type ${created === null ? typeName : column.sqlType}, which its column got from the first value; change the column to text or jsonb`,
+        `the field '${name}' does not fit the type ${shownType}, which its column got from the first value; change the column to text or jsonb`,
       );
     }
     const isArray = column.isArray && field.kind === 'nested' && field.text[0] === '[';
-    return isArray
-      ? arrayInput(field, typeName.slice(1), column)
-      : scalarInput(field, typeName, column);
+    if (!isArray) return scalarInput(field, typeName, column);
+    // The catalog calls an array of int4 `_int4`.
+    const elementType = typeName.slice(1);
+    return arrayInput(field, elementType, column);
   };
 }
 
@@ -61,7 +63,9 @@ function wouldConvert(field: Field, typeName: string, created: DataType | null):
   if (created !== null) return !fits(field, created);
   if (typeName === 'bool') return kind !== 'boolean' && field.type?.kind !== 'boolean';
   if (typeName !== 'numeric' || kind === 'number' || JSON_NUMBER.test(text)) return false;
-  return field.type === undefined || !NOT_FINITE.test(text);
+  // Without a type, "NaN" is just a word.
+  const isSpecialNumber = field.type !== undefined && NOT_FINITE.test(text);
+  return !isSpecialNumber;
 }
 
 function scalarInput(field: Field, typeName: string, column: TableColumn): string | null {
@@ -80,8 +84,10 @@ function scalarInput(field: Field, typeName: string, column: TableColumn): strin
     );
   }
   if (kind === 'string' && isJson(typeName)) return JSON.stringify(text);
-  if (typeName === 'interval')
-    return (kind === 'string' ? undefined : intervalInput(field)) ?? withUnits(text, sqlType);
+  if (typeName === 'interval') {
+    const converted = kind === 'string' ? undefined : intervalInput(field);
+    return converted ?? withUnits(text, sqlType);
+  }
   if (typeName === 'numeric' && type?.kind === 'decimal') return padded(text, type.scale ?? 0);
   if (/^(?:date|timestamp)/.test(typeName)) return withEra(text);
   // Python writes a float that is a whole number as 2.0.
@@ -91,7 +97,9 @@ function scalarInput(field: Field, typeName: string, column: TableColumn): strin
 /** ISO 8601 calls 1 BC the year 0, and 2 BC the year -1. PostgreSQL reads neither. */
 function withEra(text: string): string {
   const [match, year, rest] = /^(0000|-\d{4,})(-\d\d-\d\d.*)$/.exec(text) ?? [];
-  return match === undefined ? text : `${String(1 - Number(year)).padStart(4, '0')}${rest} BC`;
+  if (match === undefined) return text;
+  const yearBc = String(1 - Number(year)).padStart(4, '0');
+  return `${yearBc}${rest} BC`;
 }
 
 /** Python writes `Decimal('19.90')` as 19.9. */

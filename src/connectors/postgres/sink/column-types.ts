@@ -87,15 +87,15 @@ export async function changeTypes(
   for (const before of table.columns.filter(({ name }) => Object.hasOwn(types, name))) {
     const type = present(parseType(types[before.name]), 'the check has parsed it');
     const viewType = viewTypes?.get(before.name);
-    const [column, name] = [quoteName(before.name), viewType ?? sqlType(type)];
+    const column = quoteName(before.name);
+    const name = viewType ?? sqlType(type);
     const comment = viewType === undefined ? columnComment(type) : null;
     await lock(before.name);
     if (before.sqlType !== name) {
       const change = `ALTER COLUMN ${column} TYPE ${name} USING ${column}::text::${name}`;
       await alter(`ALTER TABLE ${quoted} ${change}`, before);
     }
-    await connection.query(
-      `COMMENT ON COLUMN ${quoted}.${column} IS ${comment === null ? 'NULL' : `'${comment.replaceAll("'", "''")}'`}`,
-    );
+    const literal = comment === null ? 'NULL' : `'${comment.replaceAll("'", "''")}'`;
+    await connection.query(`COMMENT ON COLUMN ${quoted}.${column} IS ${literal}`);
   }
 }

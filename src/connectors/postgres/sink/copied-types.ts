@@ -6,7 +6,9 @@ const DOUBLE_DIGITS = 15;
 
 /** As in `TableFindings.sinkTypes`. Null if a guessed type loses nothing that the column could hold. */
 export function copiedType(table: TableDefinition, name: string): string | null {
-  const { typeName = '', sqlType = '' } = table.columns.find((one) => one.name === name) ?? {};
+  const column = table.columns.find((candidate) => candidate.name === name);
+  if (column === undefined) return null;
+  const { typeName, sqlType } = column;
   if (['text', 'varchar', 'bpchar', 'citext'].includes(typeName)) return 'string';
   if (typeName === 'json' || typeName === 'jsonb') return 'json';
   const fitsDouble = Number(/^numeric\((\d+)/.exec(sqlType)?.[1]) <= DOUBLE_DIGITS;

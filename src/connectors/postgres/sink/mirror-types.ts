@@ -7,7 +7,9 @@ import { elementsOf, type Field, NULL } from '../../types/row.ts';
 import type { TableColumn } from '../client/catalog.ts';
 import { fits, sqlType } from './sink-types.ts';
 
-const CALENDAR = ['date', 'timestamp without time zone', 'timestamp with time zone'];
+const TIMESTAMP = 'timestamp without time zone';
+const TIMESTAMPTZ = 'timestamp with time zone';
+const CALENDAR = ['date', TIMESTAMP, TIMESTAMPTZ];
 /** In each list, a type holds the values of those before it. */
 const LADDERS = [
   ['smallint', 'integer', 'bigint', 'numeric'],
@@ -31,7 +33,8 @@ export function mirroredType(column: TableColumn, fields: readonly Field[]): str
     type = typeFor(type, field);
     previous = field;
   }
-  const [base, modifier] = [baseOf(type), MODIFIER.exec(type)?.[1]];
+  const base = baseOf(type);
+  const modifier = MODIFIER.exec(type)?.[1];
   if (modifier !== undefined && exceeds(fields, base, modifier))
     type = (UNLIMITED[base] ?? base) + suffixOf(type);
   return type === column.sqlType ? null : type;
@@ -46,32 +49,47 @@ export function typeForSource({ sqlType: type }: TableColumn, source: string): s
 function typeFor(type: string, field: Field): string {
   const exact = field.sqlType ?? type;
   const wanted = field.type === undefined ? exact : sqlType(field.type);
-  const [now, next, suffix] = [baseOf(type), baseOf(wanted), suffixOf(type)];
-  if (!isNamed(type) && (type === 'text' || exact === type || differsOnlyInSize(type, exact)))
-    return type;
-  if (suffix !== suffixOf(wanted)) return 'text';
   if (!isNamed(type)) {
-    const isSuperset =
-      (now === 'money' && NUMBERS.includes(next)) ||
-      (now.startsWith('interval') && next === 'interval');
-    if (isSuperset) return (now === 'money' ? 'numeric' : next) + suffix;
-    return (now.startsWith('json') && next.startsWith('json') ? 'json' : 'text') + suffix;
+    // `wanted` is only text or JSON for such a type, so the source's SQL type shows whether it has changed.
+    const isUnchanged = exact === type || differsOnlyInSize(type, exact);
+    if (type === 'text' || isUnchanged) return type;
   }
-  if (now === next) return type;
+  const suffix = suffixOf(type);
+  // Only text holds both arrays and scalars.
+  if (suffix !== suffixOf(wanted)) return 'text';
+  const now = baseOf(type);
+  const next = baseOf(wanted);
+  const wider = isNamed(type) ? widerThanNamed(now, next) : widerThanUnnamed(now, next);
+  return wider === null ? type : wider + suffix;
+}
+
+/** A base type for the values of both; null if `now` is one. */
+function widerThanNamed(now: string, next: string): string | null {
+  if (now === next) return null;
   // A time without a zone would get that of the session.
-  if (now === CALENDAR[2] && CALENDAR.includes(next)) return CALENDAR[1] + suffix;
+  if (now === TIMESTAMPTZ && CALENDAR.includes(next)) return TIMESTAMP;
   const ladder = LADDERS.find((types) => types.includes(now) && types.includes(next));
-  if (ladder === undefined)
-    return (NUMBERS.includes(now) && NUMBERS.includes(next) ? 'numeric' : 'text') + suffix;
-  return ladder.indexOf(next) > ladder.indexOf(now) ? next + suffix : type;
+  if (ladder !== undefined) return ladder.indexOf(next) > ladder.indexOf(now) ? next : null;
+  const areNumbers = NUMBERS.includes(now) && NUMBERS.includes(next);
+  return areNumbers ? 'numeric' : 'text';
+}
+
+function widerThanUnnamed(now: string, next: string): string {
+  if (now === 'money' && NUMBERS.includes(next)) return 'numeric';
+  if (now.startsWith('interval') && next === 'interval') return 'interval';
+  if (now.startsWith('json') && next.startsWith('json')) return 'json';
+  return 'text';
 }
 
 /** Whether `mirroredType` notices every value of the type `next` that a column of the type `now` would change. */
 export function differsOnlyInSize(now: string, next: string): boolean {
-  const [before, after] = [now, next].map((type) =>
-    type.replace(MODIFIER, '').replace('character varying', 'text'),
-  );
-  return before === after && !before.startsWith('character');
+  const unsized = withoutSize(now);
+  // `character` pads its values to its size.
+  return unsized === withoutSize(next) && !unsized.startsWith('character');
+}
+
+function withoutSize(type: string): string {
+  return type.replace(MODIFIER, '').replace('character varying', 'text');
 }
 
 function isNamed(type: string): boolean {
@@ -89,15 +107,19 @@ function suffixOf(type: string): string {
 /** Whether a value has more digits or characters than the type's modifier allows. */
 function exceeds(fields: readonly Field[], base: string, modifier: string): boolean {
   const decimal = base === 'numeric' ? parseType(`decimal(${modifier})`) : null;
+  const limit = Number(modifier);
+  const limitsFraction = /^(?:time|interval)/.test(base);
   const isLonger = (field: Field): boolean => {
     const { kind, text } = field;
     if (kind === 'null') return false;
     if (kind === 'nested') return text[0] === '[' && elementsOf(field).some(isLonger);
     if (base === 'numeric') return decimal === null || !fits(field, decimal);
-    if (!/^(?:time|interval)/.test(base)) {
-      return text.length > Number(modifier) && [...text].length > Number(modifier);
+    if (limitsFraction) {
+      const fraction = /\.(\d*[1-9])/.exec(text)?.[1] ?? '';
+      return fraction.length > limit;
     }
-    return (/\.(\d*[1-9])/.exec(text)?.[1].length ?? 0) > Number(modifier);
+    // PostgreSQL counts code points. The first test is cheaper, and settles most values.
+    return text.length > limit && [...text].length > limit;
   };
   return fields.some(isLonger);
 }

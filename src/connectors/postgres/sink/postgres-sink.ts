@@ -1,66 +1,28 @@
 /** A PostgreSQL table as a sink. `sql/table-destination.ts` has the commit protocol. */
-import { canonicalJson, type FieldTypes, isUpsert, type SinkSpec } from '../../../job/index.ts';
-import type { CheckContext, OpeningSink, SinkConnector } from '../../connector.ts';
-import { failed } from '../../external/errors.ts';
+import { canonicalJson, isUpsert } from '../../../job/index.ts';
+import type { OpeningSink, SinkConnector } from '../../connector.ts';
 import { SinkMemory } from '../../sql/sink-memory.ts';
-import { nameList } from '../../sql/statements.ts';
 import { tableContents } from '../../sql/table-contents.ts';
 import {
   openTableDestination,
   PROGRESS_COLUMNS,
   TABLE_BATCH,
 } from '../../sql/table-destination.ts';
-import {
-  declaredColumns,
-  findingsOf,
-  isSameSet,
-  neededTypes,
-  removedColumnProblem,
-  type TableFindings,
-} from '../../sql/table-findings.ts';
 import { openTableGroup } from '../../sql/table-group.ts';
-import { findOwner } from '../../sql/table-owner.ts';
 import { checkTableSink, keyColumns, PROGRESS_TABLE } from '../../sql/table-settings.ts';
 import type { TableSink } from '../../sql/table-writer.ts';
-import { parseAddress, quoteTable, tableTarget } from '../client/address.ts';
-import { databaseIdentity, describeTable, holds, type TableDefinition } from '../client/catalog.ts';
-import { Connection, serverError } from '../client/connection.ts';
+import { parseAddress, tableTarget } from '../client/address.ts';
+import { Connection } from '../client/connection.ts';
 import { type ConnectionOptions, connectionOptions } from '../client/connection-options.ts';
-import { lastingLock } from '../client/lasting-lock.ts';
 import { Alterations } from './alterations.ts';
 import { CatalogCache } from './catalog-cache.ts';
-import { changedTypes, typesOfView } from './column-types.ts';
-import { copiedType } from './copied-types.ts';
-import { CrashMarker, isUnlogged, mayKeepMarker } from './crash-marker.ts';
+import { type CheckedTarget, checkSink } from './check-sink.ts';
+import { CrashMarker } from './crash-marker.ts';
 import { DroppedOffsets } from './dropped-offsets.ts';
-import { foreignKeys, isReferredTo } from './foreign-keys.ts';
-import {
-  columnNameProblem,
-  createSharedTable,
-  isOwnTable,
-  mayAlterOwn,
-  userOfColumn,
-} from './own-table.ts';
+import { createSharedTable } from './own-table.ts';
 import { PostgresTable } from './postgres-table.ts';
 import { readingTable } from './readable-table.ts';
-import { ownKey } from './reshape-table.ts';
-import { inspectAtSubmission } from './table-inspection.ts';
 import { TableLocks } from './table-locks.ts';
-import { viewTypeProblems } from './view-types.ts';
-
-type Context = CheckContext<ConnectionOptions, SinkSpec>;
-
-interface CheckedTarget extends TableFindings {
-  readonly schema: string;
-  /** Its `databaseIdentity` at submission. Earlier releases stored none. */
-  readonly database?: string;
-  /** The types that columns get when the table is reshaped. */
-  readonly newTypes?: FieldTypes;
-  /** If the table holds a followed view, the SQL type of each column. */
-  readonly viewTypes?: readonly (readonly [string, string])[];
-  /** A result may have a null in its key, so a table that the sink creates gets no primary key. */
-  readonly hasNullableKey?: true;
-}
 
 /** The schema is fixed at submission, so that a changed search path cannot move the table. */
 export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
@@ -75,24 +37,7 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
     return 'exactly-once';
   },
 
-  async check(context) {
-    keyColumns(context);
-    for (const name of context.spec.resultColumns ?? []) {
-      const problem = columnNameProblem(name);
-      if (problem !== null) throw failed(context, `${problem}; rename the column with AS`);
-    }
-    const connection = await Connection.open(context);
-    try {
-      const target = await checkTarget(context, connection);
-      const database = await databaseIdentity(connection);
-      const { resultView } = context.spec;
-      const ofView = resultView && { viewTypes: typesOfView(resultView, database) };
-      const ofKey = hasNullableKey(context) && { hasNullableKey: true as const };
-      return { ...target, ...declaredColumns(context.spec), ...ofView, ...ofKey, database };
-    } finally {
-      connection.close();
-    }
-  },
+  check: checkSink,
 
   async open(context, writer) {
     const [sink] = await connectTables([{ context, writer }]);
@@ -107,14 +52,6 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
     open: async (sinks) => openTableGroup(await connectTables(sinks)),
   },
 };
-
-/** Replacing a primary key at the first null group would fail once a view or a foreign key depends on it. */
-function hasNullableKey(context: Context): boolean {
-  const { ofQuery, isMaintained, neverNull = [] } = context.spec;
-  return (
-    Boolean(ofQuery && isMaintained) && keyColumns(context).some((key) => !neverNull.includes(key))
-  );
-}
 
 /** The tables share the connection of the first. */
 async function connectTables(
@@ -174,173 +111,4 @@ async function connectTables(
     });
     return { context, table, epoch: writer.epoch, memory };
   });
-}
-
-/** Finds the schema that has the table, or will get it. */
-async function checkTarget(context: Context, connection: Connection): Promise<CheckedTarget> {
-  if (await holds(connection, "current_setting('transaction_read_only')::boolean")) {
-    throw failed(context, 'the server is read-only; connect to the primary');
-  }
-  const address = parseAddress(context);
-  const table = await describeTable(connection, address);
-  const [found] = await connection.query(
-    `SELECT nspname AS schema, has_schema_privilege(oid, 'CREATE') AS creates FROM pg_namespace
-     WHERE nspname = coalesce(nullif($1, ''), current_schema())`,
-    [table?.schema ?? address.schema],
-  );
-  if (found === undefined) {
-    const problem = `the schema ${address.schema || 'in the search path'} does not exist`;
-    throw failed(context, `${problem}; create it, or name another one as SCHEMA.TABLE`);
-  }
-  const { schema, creates } = found;
-  const progress = await describeTable(connection, { schema, table: PROGRESS_TABLE });
-  if (creates === 'f' && (table === null || progress === null)) {
-    const problem = `the table ${table === null ? address.table : PROGRESS_TABLE} does not exist, and the user may not create it`;
-    throw failed(context, `${problem}; grant CREATE on the schema ${schema}, or create the table`);
-  }
-  for (const written of [table, progress]) {
-    const lock = written && (await lastingLock(context, connection, written, 'write'));
-    if (lock !== null) throw failed(context, lock);
-  }
-  if (progress !== null) {
-    const name = quoteTable(progress);
-    await connection.query(
-      `EXPLAIN INSERT INTO ${name} (writer) VALUES ('') ON CONFLICT (writer) DO UPDATE SET epoch = ${name}.epoch`,
-    );
-  }
-  const findings = table && (await findingsAbout(context, connection, table));
-  if (table !== null && (await isUnlogged(connection, table))) {
-    const outcome = (await mayKeepMarker(connection, schema))
-      ? 'the job then fails'
-      : `the job cannot notice that without CREATE on the schema ${schema}`;
-    context.note(
-      `${context.url} is unlogged, so a crash of the server empties it, and ${outcome}; to keep the results, use ALTER TABLE ... SET LOGGED`,
-    );
-  }
-  if (table === null && context.takesQueryResults) return { schema, isNew: true };
-  if (table === null) return { schema };
-  const may = (privilege: string): Promise<boolean> =>
-    holds(connection, 'has_table_privilege($1::oid, $2)', [table.oid, privilege]);
-  if (context.spec.apply || context.spec.isMaintained) {
-    if (!(await may('DELETE')))
-      throw failed(context, 'the user lacks the DELETE privilege on the table; grant it');
-  } else if (!context.takesQueryResults || !(await may('SELECT'))) return { schema, ...findings };
-  const hasRows = await holds(connection, `EXISTS (SELECT FROM ${quoteTable(table)})`);
-  const names = progress && { id: quoteTable(table), progress: quoteTable(progress) };
-  return { schema, hasRows, ...findings, ...(names && (await findOwner(names, connection))) };
-}
-
-async function findingsAbout(
-  context: Context,
-  connection: Connection,
-  table: TableDefinition,
-): Promise<Omit<CheckedTarget, 'schema'>> {
-  const shape = await checkTable(context, connection, table);
-  const inspected = await inspectAtSubmission(context, connection, table);
-  const { resultView } = context.spec;
-  if (resultView === undefined) return { ...shape, ...inspected };
-  const viewTypes = new Map(typesOfView(resultView, await databaseIdentity(connection)));
-  for (const retyped of Object.keys(shape.newTypes ?? {})) viewTypes.delete(retyped);
-  const obstacles = await viewTypeProblems(connection, table, viewTypes);
-  obstacles.push(...(inspected.obstacles ?? []));
-  return { ...shape, ...inspected, ...(obstacles.length > 0 && { obstacles }) };
-}
-
-async function checkTable(
-  context: Context,
-  connection: Connection,
-  table: TableDefinition,
-): Promise<Omit<CheckedTarget, 'schema'>> {
-  const keys = keyColumns(context);
-  for (const privilege of keys.length === 0 ? ['INSERT'] : ['INSERT', 'UPDATE', 'SELECT']) {
-    if (await holds(connection, 'has_any_column_privilege($1::oid, $2)', [table.oid, privilege]))
-      continue;
-    throw failed(context, `the user lacks the ${privilege} privilege on the table; grant it`);
-  }
-  const keyProblem = await findKeyProblem(context, connection, table);
-  const isOwn = context.spec.resultColumns !== undefined && (await mayAlterOwn(connection, table));
-  if (keyProblem !== null && !isOwn) throw failed(context, keyProblem);
-  const plain = table.columns.filter(({ hasDefault, isGenerated }) => !hasDefault && !isGenerated);
-  const findings = findingsOf(context.spec, {
-    id: quoteTable(table),
-    wouldCascade: keys.length === 0 && (await isReferredTo(connection, table, 'actsOnDelete')),
-    isOwn,
-    plainColumns: plain.map(({ name }) => name),
-    notNull: table.columns
-      .filter(({ isNotNull }) => isNotNull)
-      .map(({ name, hasDefault }) => ({ name, hasDefault })),
-    hasSameKey: isOwn && isSameSet((await ownKey(connection, table))?.columns ?? [], keys),
-    keyProblem,
-    children: await foreignKeys(connection, table, 'children'),
-    parents: await foreignKeys(connection, table, 'parents'),
-    has: (column) => table.columns.some(({ name }) => name === column),
-    isSame: (one, other) => one === other,
-  });
-  if (!isOwnTable(table))
-    return {
-      ...findings,
-      ...neededTypes(context.spec, (name) => copiedType(table, name)),
-    };
-  if (!isOwn) return findings;
-  const { resultColumns = [] } = context.spec;
-  const viewProblems: string[] = [];
-  for (const { name } of plain.filter(({ name }) => !resultColumns.includes(name))) {
-    const user = await userOfColumn(connection, quoteTable(table), name);
-    if (user !== null) viewProblems.push(removedColumnProblem(name, user));
-  }
-  return withNewTypes(context, connection, table, { ...findings, viewProblems });
-}
-
-/** Reshaping deletes all rows, so a table that others refer to only widens its columns. */
-async function withNewTypes(
-  { spec }: Context,
-  connection: Connection,
-  table: TableDefinition,
-  findings: TableFindings,
-): Promise<Omit<CheckedTarget, 'schema'>> {
-  if (findings.parentId !== undefined) return findings;
-  const viewProblems = [...(findings.viewProblems ?? [])];
-  const changed: [string, string][] = [];
-  const viewTypes =
-    spec.resultView && new Map(typesOfView(spec.resultView, await databaseIdentity(connection)));
-  for (const [name, type] of Object.entries(changedTypes(table, spec, viewTypes))) {
-    const user = await userOfColumn(connection, quoteTable(table), name);
-    const problem = `the column '${name}' must get the type ${viewTypes?.get(name) ?? type}, but ${user} uses it`;
-    if (user === null) changed.push([name, type]);
-    else viewProblems.push(`${problem}; drop that, or cast the result to the column's type`);
-  }
-  if (changed.length === 0) return { ...findings, viewProblems };
-  const misfit = { ...findings.misfit, reshapedTo: spec.resultColumns ?? [] };
-  return { ...findings, viewProblems, misfit, newTypes: Object.fromEntries(changed) };
-}
-
-async function findKeyProblem(
-  context: Context,
-  connection: Connection,
-  table: TableDefinition,
-): Promise<string | null> {
-  const keys = keyColumns(context);
-  const names = table.columns.map(({ name }) => name);
-  const needed = isOwnTable(table) ? keys : [...keys, ...context.spec.columns];
-  const missing = needed.find((name) => !names.includes(name));
-  if (missing !== undefined)
-    return `the table has no column '${missing}'; choose from ${names.join(', ')}`;
-  const onConflict = keys.length === 0 ? '' : `ON CONFLICT (${nameList(keys)}) DO NOTHING`;
-  try {
-    await connection.query(
-      `EXPLAIN INSERT INTO ${quoteTable(table)} SELECT WHERE false ${onConflict}`,
-    );
-    return null;
-  } catch (error) {
-    // `inspectAtSubmission` names the rule that forbids an upsert.
-    if (
-      serverError(error)?.routine === 'RewriteQuery' &&
-      table.kind !== 'v' &&
-      serverError(error)?.code === '0A000'
-    )
-      return null;
-    if (serverError(error)?.code !== '42P10') throw error;
-    const index = `a primary key or unique index on (${nameList(keys)})`;
-    return `\`keep: last\` needs ${index}; create one, or choose a new table`;
-  }
 }

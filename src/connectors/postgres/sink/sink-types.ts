@@ -75,7 +75,9 @@ export function sqlType(type: DataType): string {
 /** The type of a new column for these values; `null` if none of them shows one. */
 export function commonType(fields: readonly Field[]): DataType {
   const values = fields.filter(({ kind }) => kind !== 'null');
-  const type = (values.length > 0 ? values : fields).find((field) => field.type)?.type;
+  // A null may have a type too, which counts if there is nothing else.
+  const candidates = values.length > 0 ? values : fields;
+  const type = candidates.find((field) => field.type)?.type;
   if (type !== undefined && values.every((field) => fits(field, type))) return type;
   const isNumeric = type !== undefined && isNumberType(type) && values.every(isNumberOrEmpty);
   return isNumeric ? NUMERIC : PLAIN[values[0]?.kind ?? 'null'];
@@ -113,13 +115,16 @@ export function isWider(type: DataType, created: DataType): boolean {
     return isWider(type.item, created.item) || (isFraction && /int/.test(created.item.kind));
   }
   if (type.kind === 'decimal' && created.kind === 'decimal' && created.precision !== null) {
-    const places = (type.scale ?? 0) - (created.scale ?? 0);
-    return places >= 0 && (type.precision ?? 0) - created.precision >= places;
+    const addedPlaces = (type.scale ?? 0) - (created.scale ?? 0);
+    const addedDigits = (type.precision ?? 0) - created.precision;
+    // Neither side of the decimal point may shrink.
+    return addedPlaces >= 0 && addedDigits >= addedPlaces;
   }
-  return [CALENDAR, INTEGERS].some((order) => {
-    const [before, now] = [created, type].map(({ kind }) => order.indexOf(SQL_TYPES[kind]));
-    return before !== -1 && now > before;
-  });
+  for (const narrowToWide of [CALENDAR, INTEGERS]) {
+    const createdRank = narrowToWide.indexOf(SQL_TYPES[created.kind]);
+    if (createdRank !== -1) return narrowToWide.indexOf(SQL_TYPES[type.kind]) > createdRank;
+  }
+  return false;
 }
 
 /** Whether a column of this type has to become `numeric` for the value. */
@@ -132,12 +137,14 @@ export function fits(field: Field, type: DataType): boolean {
   const { kind } = field;
   if (kind === 'null') return true;
   if (type.kind === 'binary') return bytesIn(field) !== undefined;
-  if (isEmptyCell(field) || (type.kind === 'boolean' && field.type?.kind === 'boolean'))
-    return true;
+  if (isEmptyCell(field)) return true;
+  if (type.kind === 'boolean' && field.type?.kind === 'boolean') return true;
   if (isNumberType(type)) return isNumberOrEmpty(field) && holdsNumber(field, type);
   if (type.kind === 'duration' || type.kind === 'interval') {
-    const isDuration = kind !== 'string' || hasForm(field, type);
-    return isDuration && (intervalOf(field)?.nanos ?? 1n) % 1000n === 0n;
+    if (kind === 'string' && !hasForm(field, type)) return false;
+    const interval = intervalOf(field);
+    // PostgreSQL keeps only microseconds.
+    return interval !== undefined && interval.nanos % 1000n === 0n;
   }
   if (!hasForm(field, type)) return false;
   if (type.kind.startsWith('time')) return fitsMicroseconds(field);
@@ -161,7 +168,11 @@ function holdsNumber(field: Field, type: DataType): boolean {
     return text === 'NaN' || unscaled(text, type.scale ?? 0, type.precision) !== undefined;
   }
   const bits = { smallint: 16, integer: 32, bigint: 64 }[sqlType(type)];
-  return bits === undefined || (!/e/i.test(text) && signed(bits, integerOf(text)) !== undefined);
+  // What remains is `numeric` without a limit.
+  if (bits === undefined) return true;
+  // PostgreSQL does not read 1e3 as an integer.
+  const hasExponent = /e/i.test(text);
+  return !hasExponent && signed(bits, integerOf(text)) !== undefined;
 }
 
 export function isNumberType({ kind }: DataType): boolean {

@@ -61,7 +61,9 @@ export async function inspectWhileRunning(
   const writing = writingOf(context, others);
   const [problem] = objectProblems(objects, writing);
   if (problem !== undefined) throw failed(context, `${problem}; then run the job again`);
-  for (const note of writing.isExact ? [] : objectNotes(objects)) {
+  if (writing.isExact) return;
+  for (const note of objectNotes(objects)) {
+    // The user has seen these at submission.
     if (context.checked?.objectNotes?.includes(note)) continue;
     await context.warn?.({ topic: `${context.id} ${note}`, message: `in ${context.url}, ${note}` });
   }

@@ -23,14 +23,20 @@ const PLAIN: readonly DataType[] = [NUMERIC, { kind: 'boolean' }];
 const SIZED = ['int16', 'int32', 'int64', 'float', 'double', 'time'] as const;
 const KNOWN: readonly DataType[] = [DATE, ...TIMESTAMPS, ...SIZED.map((kind) => ({ kind }))];
 /** The other types whose input drops something silently, each with the values that lose it and a type for those. */
-const CUTS: readonly (readonly [RegExp, RegExp, string])[] = [
-  [/^money/, /^-?\d+(?:\.\d\d+[1-9]0*|[.\d]*e-\d+)$/i, 'numeric'],
-  [/^interval \w/, /./, 'interval'],
-  [/^name/, /^.{64}|[^ -~]/s, 'text'],
-  [/^"char"/, /^[^\\]./s, 'text'],
-  [/^date(?:multi)?range/, /:/, 'text'],
-  [/^ts(?:multi)?range/, /:\d\d(?:\.\d+)?[+-]/, 'text'],
-];
+const CUTS = [
+  // Fractions of a cent.
+  { type: /^money/, lossy: /^-?\d+(?:\.\d\d+[1-9]0*|[.\d]*e-\d+)$/i, wider: 'numeric' },
+  // The units that a type such as `interval day` leaves out.
+  { type: /^interval \w/, lossy: /./, wider: 'interval' },
+  // All after 63 bytes, which fewer characters can fill unless they are ASCII.
+  { type: /^name/, lossy: /^.{64}|[^ -~]/s, wider: 'text' },
+  // All after the first byte.
+  { type: /^"char"/, lossy: /^[^\\]./s, wider: 'text' },
+  // The time of day.
+  { type: /^date(?:multi)?range/, lossy: /:/, wider: 'text' },
+  // The offset from UTC.
+  { type: /^ts(?:multi)?range/, lossy: /:\d\d(?:\.\d+)?[+-]/, wider: 'text' },
+] as const;
 
 /** The type that `column` needs for these values, which are in the order of their changes; null if it has one. */
 export function typeForValues(column: TableColumn, fields: readonly Field[]): DataType | null {
@@ -42,24 +48,21 @@ export function typeForValues(column: TableColumn, fields: readonly Field[]): Da
   let type = widerType(column, fields) ?? start;
   for (const field of fields) {
     if (stores(field, type)) continue;
-    const declared = field.type !== undefined && isWider(field.type, type) ? [field.type] : [];
-    const last: DataType = { kind: type.kind === 'list' ? 'json' : 'string' };
-    const wider = mayBeText ? [...declared, ...successors(type), last] : successors(type);
+    const wider = mayBeText ? typesUpToText(type, field) : successors(type);
     type = wider.find((next) => stores(field, next)) ?? type;
   }
   return sqlType(type) === sqlType(start) ? null : type;
 }
 
-/** The same for the limits of a column that an earlier mirror without steps has copied from its source, as an SQL type. */
+/** Like `typeForValues`, for the limits of a column that an earlier mirror without steps has copied from its source, as an SQL type. */
 export function typeWithoutLimit(column: TableColumn, fields: readonly Field[]): string | null {
   if (column.comment !== null) return null;
-  const [, lossy, wider] = CUTS.find(([type]) => type.test(column.sqlType)) ?? [];
-  const isCut = (field: Field): boolean =>
-    isList(field)
-      ? elementsOf(field).some(isCut)
-      : field.kind !== 'null' && !!lossy?.test(field.text);
-  if (lossy !== undefined && fields.some(isCut)) return `${wider}${column.isArray ? '[]' : ''}`;
+  const cut = CUTS.find(({ type }) => type.test(column.sqlType));
+  if (cut !== undefined && fields.some((field) => hasMatch(field, cut.lossy))) {
+    return column.isArray ? `${cut.wider}[]` : cut.wider;
+  }
   if (!column.sqlType.includes('(')) return null;
+  // Without their types, the values can only remove the column's size.
   const untyped = fields.map(({ kind, text }) => ({ kind, text }));
   return mirroredType(column, untyped);
 }
@@ -70,11 +73,24 @@ export function isUnmarked(column: TableColumn): boolean {
 }
 
 function unmarkedType({ sqlType: name, isArray }: TableColumn): DataType | null {
-  const scalar = name.replace('[]', '');
-  const item = scalar.startsWith('numeric(')
-    ? parseType(scalar.replace('numeric', 'decimal'))
-    : [...PLAIN, ...KNOWN].find((type) => sqlType(type) === scalar.replace(/\(\d\)/, ''));
-  return item && isArray ? { kind: 'list', item } : (item ?? null);
+  const item = scalarType(name.replace('[]', ''));
+  if (item === null) return null;
+  return isArray ? { kind: 'list', item } : item;
+}
+
+function scalarType(name: string): DataType | null {
+  if (name.startsWith('numeric(')) return parseType(name.replace('numeric', 'decimal'));
+  const withoutPrecision = name.replace(/\(\d\)/, '');
+  return [...PLAIN, ...KNOWN].find((type) => sqlType(type) === withoutPrecision) ?? null;
+}
+
+/** The types to try for a value that does not fit `type`, best first. The last one holds anything. */
+function typesUpToText(type: DataType, field: Field): DataType[] {
+  const types: DataType[] = [];
+  if (field.type !== undefined && isWider(field.type, type)) types.push(field.type);
+  types.push(...successors(type));
+  types.push({ kind: type.kind === 'list' ? 'json' : 'string' });
+  return types;
 }
 
 /** Each takes the rows that a column of this type has. A timestamp has a zone if the latest value has one. */
@@ -86,10 +102,19 @@ function successors(type: DataType): readonly DataType[] {
 
 function stores(field: Field, type: DataType): boolean {
   if (fits(field, type) || ['text', 'jsonb'].includes(sqlType(type))) return true;
-  if (type.kind !== 'list') return /^timestamp(?!tz)/.test(type.kind) && fits(field, DATE);
-  return (
-    isList(field) && elementsOf(field).every((one) => stores(one, isList(one) ? type : type.item))
-  );
+  // A date becomes its midnight. With a zone, that would depend on the session.
+  if (type.kind === 'timestamp' || type.kind === 'timestamp_ns') return fits(field, DATE);
+  if (type.kind !== 'list' || !isList(field)) return false;
+  return elementsOf(field).every((element) => {
+    const isDimension = isList(element);
+    return stores(element, isDimension ? type : type.item);
+  });
+}
+
+/** Whether the value matches, or any element of it. */
+function hasMatch(field: Field, pattern: RegExp): boolean {
+  if (isList(field)) return elementsOf(field).some((element) => hasMatch(element, pattern));
+  return field.kind !== 'null' && pattern.test(field.text);
 }
 
 function isList({ kind, text }: Field): boolean {

@@ -66,14 +66,15 @@ export async function columnMeanings(
   table: number,
 ): Promise<ColumnMeanings> {
   const rows = await connection.query(COLUMNS, [table]);
-  return Object.fromEntries(
-    rows.flatMap(({ json }) => {
-      const column: CatalogColumn = JSON.parse(json);
-      const meaning = meaningOf(column);
-      const depth = column.depth > 0 && { depth: column.depth };
-      return meaning === null ? [] : [[column.name, { ...meaning, type: column.type, ...depth }]];
-    }),
-  );
+  const meanings = new Map<string, ColumnMeaning>();
+  for (const { json } of rows) {
+    const column: CatalogColumn = JSON.parse(json);
+    const meaning = meaningOf(column);
+    if (meaning === null) continue;
+    const depth = column.depth > 0 && { depth: column.depth };
+    meanings.set(column.name, { ...meaning, type: column.type, ...depth });
+  }
+  return Object.fromEntries(meanings);
 }
 
 function meaningOf(column: CatalogColumn): Omit<ColumnMeaning, 'type'> | null {

@@ -37,9 +37,13 @@ export class PassedDefinitions {
 
   checkRow(columns: readonly EncodedColumn[], values: Tuple): void {
     for (let i = 0; i < columns.length; i++) {
-      const [column, text] = [columns[i], values[i]];
+      const column = columns[i];
+      const text = values[i];
+      if (typeof text !== 'string') continue;
+      // A column without enums has no labels, and one that the catalog lacks has no entry.
       const labels = this.#labels.get(column.name);
-      if (labels?.size === 0 || typeof text !== 'string' || labels?.has(text)) continue;
+      const isKnown = labels !== undefined && (labels.size === 0 || labels.has(text));
+      if (isKnown) continue;
       if (this.#read?.includes(column.name) === false) continue;
       if (labels === undefined) this.found ??= 'a column has been dropped or renamed';
       else if (hasOtherLabel(column.encode(text), labels))
