@@ -52,6 +52,7 @@ import {
 import type { FileEntry, WriterPosition } from './file-system.ts';
 import { RecentEntries } from './recent-entries.ts';
 import type { BlockSum, RawEntry, ReplicaGate, StoredFile } from './replication/stored-files.ts';
+import { SegmentOffsets } from './segment-offsets.ts';
 
 export interface OpenFileOptions {
   readonly disk: Disk;
@@ -76,8 +77,7 @@ export class OpenFile implements StoredFile {
   readonly #dir: string;
   readonly #log: SegmentedLog;
   readonly #core: FileCore;
-  /** The file's length at the start of a segment, by the segment's first index. */
-  readonly #offsets: Map<number, number>;
+  readonly #offsets: SegmentOffsets;
   readonly #recent = new RecentEntries();
   readonly #committed = new CommittedPosition();
   #gate: ReplicaGate | null = null;
@@ -123,7 +123,7 @@ export class OpenFile implements StoredFile {
     this.#dir = options.dir;
     this.#log = parts.log;
     this.state = parts.state;
-    this.#offsets = parts.offsets;
+    this.#offsets = new SegmentOffsets(parts.log, parts.offsets);
   }
 
   /** Committed data bytes. */
@@ -231,7 +231,7 @@ export class OpenFile implements StoredFile {
 
   async *bytes(from: number, to: number, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
     try {
-      const at = await this.#cursorBefore(from);
+      const at = await this.#offsets.cursorBefore(from);
       for await (const { offset, data } of this.#stored(at, signal, DURABLE)) {
         const piece = data.subarray(Math.max(0, from - offset), Math.max(0, to - offset));
         if (piece.length > 0) yield piece;
@@ -264,17 +264,12 @@ export class OpenFile implements StoredFile {
 
   /** Bytes below this offset were trimmed. */
   trimmedTo(): Promise<number> {
-    return this.#offsetOf(this.#log.firstIndex);
+    return this.#offsets.offsetOf(this.#log.firstIndex);
   }
 
   /** Frees the segments that end at or before byte `beforeOffset`. */
-  async trim(beforeOffset: number): Promise<void> {
-    const starts = this.#log.segmentStarts;
-    const kept = await this.#lastStart(starts, (offset) => offset <= beforeOffset);
-    await this.#log.trim(starts[kept]);
-    for (const start of this.#offsets.keys()) {
-      if (start < this.#log.firstIndex) this.#offsets.delete(start);
-    }
+  trim(beforeOffset: number): Promise<void> {
+    return this.#offsets.trim(beforeOffset);
   }
 
   /** The committed opens and appends from byte `from` on; with `follow`, new ones too. */
@@ -285,7 +280,7 @@ export class OpenFile implements StoredFile {
     const { follow, signal } = options;
     try {
       await this.inherited();
-      const at = await this.#cursorBefore(from);
+      const at = await this.#offsets.cursorBefore(from);
       const entries = follow
         ? this.#follow(at, signal)
         : this.#stored(at, signal, () => this.#committedNow().index);
@@ -311,13 +306,6 @@ export class OpenFile implements StoredFile {
       at.offset += entry?.data.length ?? 0;
       if (entry !== null) yield entry;
     }
-  }
-
-  /** The start of the last segment that begins before byte `from`. */
-  async #cursorBefore(from: number): Promise<Cursor> {
-    const starts = this.#log.segmentStarts;
-    const index = starts[await this.#lastStart(starts, (offset) => offset < from)];
-    return { index, offset: await this.#offsetOf(index) };
   }
 
   /** Like `#stored`, then new entries as they commit, from memory where possible (O3). */
@@ -463,29 +451,6 @@ export class OpenFile implements StoredFile {
       case 'not-open':
         return fault('WRITER_NOT_OPEN', { writer, name, epoch, newest: outcome.newest });
     }
-  }
-
-  async #offsetOf(firstIndex: number): Promise<number> {
-    const known = this.#offsets.get(firstIndex);
-    if (known !== undefined) return known;
-    const { length } = decodeSnapshot(await this.#log.headerOf(firstIndex));
-    this.#offsets.set(firstIndex, length);
-    return length;
-  }
-
-  /** The index in `starts` of the last segment whose offset is `within`; 0 when none is. */
-  async #lastStart(
-    starts: readonly number[],
-    within: (offset: number) => boolean,
-  ): Promise<number> {
-    let low = 0;
-    let high = starts.length - 1;
-    while (low < high) {
-      const middle = (low + high + 1) >>> 1;
-      if (within(await this.#offsetOf(starts[middle]))) low = middle;
-      else high = middle - 1;
-    }
-    return low;
   }
 }
 

@@ -12,7 +12,8 @@
  */
 
 export { appendTrouble } from './append-file.ts';
-export { ClusterNode, type ClusterNodeOptions } from './cluster/cluster-node.ts';
+export { ClusterNode } from './cluster/cluster-node.ts';
+export type { ClusterNodeOptions } from './cluster/node-base.ts';
 export { checkLeaderRelease, submitToCluster } from './cluster/submit-to-cluster.ts';
 export { openRun } from './guests/open-run.ts';
 export { isLocal, type LocalService, type RunService } from './local-service.ts';

@@ -19,7 +19,6 @@ import {
   type Random,
   reasonOf,
   type Timer,
-  truncate,
 } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import {
@@ -45,20 +44,13 @@ import { decodeSlots } from '../tuples/index.ts';
 import type {
   ChannelOpen,
   Message,
-  TaskReport,
   TaskRoutes,
   TaskSlots,
   TaskStart,
   TaskStop,
 } from '../wire/index.ts';
-import {
-  stopModeFromWire,
-  type TaskWatermark,
-  taskStateToWire,
-  toWireFault,
-  withLag,
-  withWatermark,
-} from '../wire/index.ts';
+import { stopModeFromWire, type TaskWatermark } from '../wire/index.ts';
+import { openDiagnostics, reportOf } from './attempt-reports.ts';
 import { ChannelHub, type Consumer, isChannelMessage } from './channels/channel-hub.ts';
 import type { ChannelPort } from './channels/output-port.ts';
 import { Peers } from './channels/peers.ts';
@@ -74,14 +66,12 @@ import { producerIndex } from './tasks/producers.ts';
 import type { QueryFigures } from './tasks/query-meter.ts';
 import { StageTask } from './tasks/stage-task.ts';
 import type { Task, TaskContext, TaskServices } from './tasks/task-context.ts';
-import { TaskDiagnostics } from './tasks/task-diagnostics.ts';
+import type { TaskDiagnostics } from './tasks/task-diagnostics.ts';
 import { TupleRates } from './tuple-rates.ts';
 import { type StageTotals, WorkTotals } from './work-totals.ts';
 
 /** How often counts and rates of running attempts are reported. */
 const REPORT_MS = 250;
-/** Command lines are truncated to this length: reports are frequent and frames are bounded. */
-const OPERATOR_CHARS_MAX = 256;
 
 /** The parameters of a leader's request to list the attempts. */
 const termSchema = z.strictObject({ term: z.int().nonnegative() });
@@ -283,9 +273,9 @@ export class Worker {
   #start(order: TaskStart): void {
     const { job, stage, index, epoch } = order;
     const key = keyOf(order);
-    const present_ = this.#running.get(key);
-    if (present_ !== undefined && present_.attempt.epoch >= epoch)
-      return this.#reportSoon(present_);
+    const existing = this.#running.get(key);
+    if (existing !== undefined && existing.attempt.epoch >= epoch)
+      return this.#reportSoon(existing);
     const before = this.#drop(key);
     const attempt = { job, stage, index, epoch };
     const plan = planJob(job, decodeJobSpec(order.spec));
@@ -295,7 +285,7 @@ export class Worker {
       const address = routes.get(port);
       if (address !== undefined) this.#routes.update(job, to.stage, [[to.index, address]]);
     }
-    const diagnostics = this.#openDiagnostics(plan, attempt);
+    const diagnostics = openDiagnostics(this.#options, this.#options.log, plan, attempt);
     const running: Running = {
       attempt,
       plan,
@@ -317,20 +307,6 @@ export class Worker {
       .catch((error: unknown) =>
         this.#options.log.error('an attempt could not start', { reason: reasonOf(error) }),
       );
-  }
-
-  #openDiagnostics(plan: JobPlan, attempt: Attempt): TaskDiagnostics {
-    const { clock, log, node, taskLogPath } = this.#options;
-    return new TaskDiagnostics({
-      path: taskLogPath(attempt),
-      task: taskName(plan, attempt),
-      epoch: attempt.epoch,
-      node,
-      outputs: plan.spec.logOutputs,
-      sources: plan.spec.sources.map(({ file }) => file),
-      clock,
-      logger: log,
-    });
   }
 
   /** Writes the start and the end of an attempt to its diagnostic log, once each. */
@@ -465,26 +441,7 @@ export class Worker {
   }
 
   #send(running: Running, counts: TaskCounts, { isPeriodic }: { isPeriodic: boolean }): void {
-    const report = this.#report(running, counts);
+    const report = reportOf(running, counts, this.#options.taskLogPath(running.attempt));
     if (running.idleReports.admits(report, isPeriodic)) this.#leader?.send(report);
-  }
-
-  #report({ attempt, task, rates, outage }: Running, counts: TaskCounts): TaskReport {
-    const problem = hasEnded(task) ? task.fault : outage;
-    const { job, stage, index, epoch } = attempt;
-    return {
-      kind: 'task-report',
-      job,
-      stage,
-      index,
-      epoch,
-      state: taskStateToWire(task.state),
-      fault: problem === null ? null : toWireFault(problem),
-      counts: withWatermark(withLag({ ...counts }, task.lag), task.watermark ?? null),
-      pids: [...task.pids()],
-      operator: truncate(task.operator, OPERATOR_CHARS_MAX),
-      logFile: this.#options.taskLogPath(attempt),
-      rate: rates.in,
-    };
   }
 }

@@ -33,31 +33,22 @@ import {
   SqliteThread,
   type TextRows,
 } from './sqlite-thread.ts';
+import { asDocument, declaredType, type SqliteValue, sqliteValue } from './sqlite-value.ts';
 import {
-  affinityOf,
-  asDocument,
-  declaredType,
-  type SqliteValue,
-  sqliteValue,
-  type ValueColumn,
-} from './sqlite-value.ts';
+  type Column,
+  type Columns,
+  missingColumns,
+  readColumns,
+  withColumnNames,
+} from './table-columns.ts';
 import { additionsTo, folded } from './table-schema.ts';
 import { TextColumns } from './text-columns.ts';
-
-const COLUMNS_MAX = 2000;
-/** In `pragma_table_xinfo`, the values of `hidden` for virtual and stored generated columns. */
-const GENERATED: readonly unknown[] = [2, 3];
 
 type Context = ConnectorContext<unknown, SinkSpec>;
 
 interface Address {
   readonly path: string;
   readonly table: string;
-}
-
-interface Column extends ValueColumn {
-  readonly hasDefault: boolean;
-  readonly isGenerated: boolean;
 }
 
 export class SqliteTable implements SqlTable {
@@ -73,8 +64,7 @@ export class SqliteTable implements SqlTable {
   readonly #keys: readonly string[];
   readonly #instants: InstantKeys;
   readonly #texts = new TextColumns(this);
-  /** By `folded` name. Empty if the table does not exist. */
-  #columns = new Map<string, Column>();
+  #columns: Columns = new Map();
   #isOwn = true;
   /** After `reshape`, until the first write: the statements that create the user's indexes and triggers. */
   #additions: readonly string[] | null = null;
@@ -176,24 +166,13 @@ export class SqliteTable implements SqlTable {
   }
 
   async describe(): Promise<void> {
-    const columns = await this.query('SELECT * FROM pragma_table_xinfo($1) WHERE hidden <> 1', [
-      this.#name,
-    ]);
+    const columns = await readColumns(this, this.#name);
     const [table] = await this.query(
       'SELECT instr(sql, $2) AS mark FROM sqlite_schema WHERE name = $1 COLLATE NOCASE',
       [this.#name, OWN_TABLE_MARK],
     );
     this.#isOwn = table?.mark !== 0;
-    this.#columns = new Map();
-    for (const { name, type, dflt_value: byDefault, pk, hidden } of columns) {
-      this.#columns.set(folded(String(name)), {
-        name: String(name),
-        type: String(type),
-        affinity: affinityOf(String(type)),
-        hasDefault: byDefault !== null || pk !== 0,
-        isGenerated: GENERATED.includes(hidden),
-      });
-    }
+    this.#columns = columns;
   }
 
   accepts(field: string): boolean {
@@ -211,11 +190,9 @@ export class SqliteTable implements SqlTable {
       const untyped = columns.flatMap(({ name, type }) => (type === '' ? name : []));
       await this.#texts.widen(untyped, rows);
     }
-    for (const group of groupRows(
-      (await this.#instants.respell(rows)).map((row) => this.#byColumn(row)),
-      columns,
-      (column) => this.#isAlwaysSet(column),
-    )) {
+    const respelled = await this.#instants.respell(rows);
+    const named = respelled.map((row) => withColumnNames(row, this.#columns));
+    for (const group of groupRows(named, columns, (column) => this.#isAlwaysSet(column))) {
       const set = columns.filter(({ name }) => group.columns.includes(name));
       const runs = group.rows.map((row) =>
         set.map((column) => this.#valueOf(row.get(column.name) ?? NULL, column)),
@@ -263,8 +240,10 @@ export class SqliteTable implements SqlTable {
   }
 
   async move(from: Row, to: Row): Promise<void> {
-    const [table, old, next] = [quoteName(this.#name), this.#keyEquals(0), this.#keyEquals(1)];
-    const [isOld, runs] = [old.join(' AND '), [[...this.#keyOf(from), ...this.#keyOf(to)]]];
+    const table = quoteName(this.#name);
+    const isOld = this.#keyEquals(0).join(' AND ');
+    const next = this.#keyEquals(1);
+    const runs = [[...this.#keyOf(from), ...this.#keyOf(to)]];
     await this.#writeRows(
       `DELETE FROM ${table} WHERE ${next.join(' AND ')} AND NOT (${isOld}) AND EXISTS (SELECT 1 FROM ${table} WHERE ${isOld})`,
       runs,
@@ -435,37 +414,11 @@ export class SqliteTable implements SqlTable {
     return `${into} (${nameList(columns)}) VALUES (${values})${conflictClause(columns, this.#keys)}`;
   }
 
-  /** The row with each field named exactly like its column. */
-  #byColumn(row: Row): Row {
-    let isExact = true;
-    for (const name of row.keys()) isExact &&= this.#columns.get(name)?.name === name;
-    if (isExact) return row;
-    const renamed = new Map<string, Field>();
-    for (const [name, field] of row) {
-      const column = this.#columns.get(folded(name))?.name ?? name;
-      if (renamed.has(column)) {
-        throw new RowRejected(`two fields are named '${name}' in SQLite, which ignores case`);
-      }
-      renamed.set(column, field);
-    }
-    return renamed;
-  }
-
   async #addColumns(rows: readonly Row[]): Promise<void> {
-    const names = new Set<string>();
-    for (const row of rows) for (const name of row.keys()) names.add(name);
-    const added = new Map<string, string>();
-    for (const name of names) {
-      if (name.includes('\0')) throw new RowRejected('a field name contains a NUL character');
-      const key = folded(name);
-      if (!this.#columns.has(key) && !added.has(key)) added.set(key, name);
-    }
-    if (added.size === 0) return;
-    if (this.#columns.size + added.size > COLUMNS_MAX) {
-      throw new RowRejected(`the table would have more than ${COLUMNS_MAX} columns`);
-    }
+    const added = missingColumns(rows, this.#columns);
+    if (added.length === 0) return;
     const table = quoteName(this.#name);
-    const columns = Array.from(added.values(), (name) => {
+    const columns = added.map((name) => {
       const type = rows.find((row) => row.get(name)?.type)?.get(name)?.type;
       const { keepsRecords = false } = this.#context.spec;
       return `${quoteName(name)} ${declaredType(type, keepsRecords)}`.trimEnd();

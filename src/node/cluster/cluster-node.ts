@@ -8,7 +8,7 @@
  *   C3  What membership says about the others is a hint for control, never a decision.
  *   C4  What was opened is closed in the opposite order, and only once.
  */
-import { chmod, mkdir, unlink } from 'node:fs/promises';
+import { chmod, unlink } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import {
   type ClusterService,
@@ -23,43 +23,17 @@ import {
   versionMethods,
 } from '../../api/index.ts';
 import { ringOrder, ringPointOf } from '../../control/index.ts';
-import {
-  type Clock,
-  type Closer,
-  closeAll,
-  fileLog,
-  LoadMeter,
-  type Logger,
-  type Random,
-  RequestLogFile,
-  randomId,
-  severalLogs,
-  systemClock,
-  systemRandom,
-  type Timer,
-} from '../../core/index.ts';
+import { type Closer, closeAll } from '../../core/index.ts';
 import { forAnyRelease } from '../../job-manager/index.ts';
 import { MembershipDriver } from '../../membership/index.ts';
-import {
-  type DataDir,
-  type Disk,
-  dataDir,
-  fencedDisk,
-  freeBytes,
-  lockDataDir,
-  nodeDisk,
-  type SyncMode,
-} from '../../storage/index.ts';
 import {
   type ClusterKeys,
   dispatch,
   formatAddress,
   type Identity,
   keyedSockets,
-  parseAddress,
   type RpcMethods,
   RpcServer,
-  readKeyFile,
   TcpTransport,
 } from '../../transport/index.ts';
 import { NodeLogs } from '../node-logs.ts';
@@ -72,60 +46,12 @@ import { ClusterFileParts, openNodeStore } from './cluster-files.ts';
 import { ConnectionRouter } from './connection-router.ts';
 import { JobParts } from './job-parts.ts';
 import { MemberReleases } from './member-releases.ts';
+import { type BaseParts, type ClusterNodeOptions, openBase } from './node-base.ts';
 import { NodeHistory } from './node-history.ts';
+import { measureLoad } from './node-load.ts';
 import { openNodeSockets } from './node-sockets.ts';
 import { pointsRow } from './points-row.ts';
 import { clockMethods, watchSeeds } from './seed-watch.ts';
-
-/** How often the load figures of this node are renewed. */
-const LOAD_MS = 1000;
-/** Every so many times the free disk is looked at, too. */
-const FREE_LOOKS = 10;
-const MIB = 1024 * 1024;
-
-export interface ClusterNodeOptions {
-  readonly data: string;
-  /** address of this machine to listen on */
-  readonly bind: string;
-  /** 0 takes a free port */
-  readonly port: number;
-  /** `host:port` that others reach this node at; the bound one unless given */
-  readonly advertise?: string | undefined;
-  /** `host:port` of nodes of the cluster; none for its first node */
-  readonly join: readonly string[];
-  readonly keyFile: string | null;
-  readonly voters: 1 | 3 | 5;
-  /** how many copies of each file the cluster is to have; what has been decided unless given */
-  readonly copies?: number | undefined;
-  /** a voter that has been dead for so long is replaced; a minute unless given */
-  readonly replaceAfterMs?: number | undefined;
-  /** what this node sends to make copies anew, in bytes a second at most */
-  readonly repairBytesPerSecond?: number | undefined;
-  /** for experiments: the share of membership datagrams that is thrown away */
-  readonly dropRate: number;
-  readonly sync?: SyncMode;
-  /** threads of the kernel pool; 0 = none; default: see `KernelPool` */
-  readonly threads?: number | undefined;
-  readonly clock?: Clock;
-  readonly random?: Random;
-  /** where people read what happens, besides the log file */
-  readonly console: Logger;
-}
-
-/** What the parts of a node share. */
-interface BaseParts {
-  readonly options: ClusterNodeOptions;
-  /** Takes writes only while this process owns the data directory. */
-  readonly disk: Disk;
-  readonly dir: DataDir;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  readonly requests: RequestLogFile;
-  readonly boot: string;
-  readonly keys: ClusterKeys | null;
-  readonly closers: Closer[];
-}
 
 /** What a node is made of. */
 interface Parts {
@@ -280,13 +206,13 @@ export class ClusterNode implements ClusterService {
   static async assemble(base: BaseParts, parts: Parts): Promise<ClusterNode> {
     const node = new ClusterNode(base, parts);
     base.closers.push(await answerCommands(base, node));
-    base.closers.push(measureLoad(base, parts));
+    base.closers.push(measureLoad(base, parts.membership, parts.jobs));
     return node;
   }
 }
 
 async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise<ClusterNode> {
-  const base = await prepare(options, closers);
+  const base = await openBase(options, closers);
   const { clock, random, log, boot, keys } = base;
   const { sync = 'group' } = options;
   const { disk } = base;
@@ -395,32 +321,6 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
   return node;
 }
 
-async function prepare(options: ClusterNodeOptions, closers: Closer[]): Promise<BaseParts> {
-  const { clock = systemClock, random = systemRandom } = options;
-  const keys = options.keyFile === null ? null : await readKeyFile(options.keyFile);
-  for (const seed of options.join) parseAddress(seed);
-  const dir = dataDir(options.data);
-  const lock = await lockDataDir(dir.root, { socket: dir.socket });
-  closers.push(() => lock.release());
-  await mkdir(dir.logs, { recursive: true, mode: 0o700 });
-  const log = severalLogs(options.console, fileLog(dir.nodeLog));
-  const requests = new RequestLogFile({ path: dir.requestLog, clock, log });
-  closers.push(() => requests.close());
-  const disk = fencedDisk(nodeDisk, lock);
-  return {
-    options,
-    disk,
-    dir,
-    clock,
-    random,
-    log,
-    requests,
-    boot: randomId(random),
-    keys,
-    closers,
-  };
-}
-
 /** What anybody may ask who is let in, here or over the network. */
 function answersOf(node: ClusterNode): RpcMethods {
   const cluster = methodsOf<ClusterService>(clusterRequests, () => node);
@@ -453,24 +353,4 @@ async function answerCommands(base: BaseParts, node: ClusterNode): Promise<Close
 function livingAddresses(membership: MembershipDriver): string[] {
   const living = membership.members().filter(({ status }) => status === 'alive');
   return [...new Set(living.map(({ address }) => address))].sort();
-}
-
-function measureLoad({ clock, dir }: BaseParts, { membership, jobs }: Parts): Closer {
-  const meter = new LoadMeter();
-  let timer: Timer;
-  let [looks, diskFreeMiB] = [0, 0];
-  const look = async (): Promise<void> => {
-    diskFreeMiB = (await freeBytes(dir.root).catch(() => 0)) / MIB; // 0: not known
-  };
-  const measure = (): void => {
-    membership.setLoad({ ...meter.read(), ...jobs.load, diskFreeMiB });
-    if (looks % FREE_LOOKS === 0) void look();
-    looks += 1;
-    timer = clock.timer(LOAD_MS, measure);
-  };
-  timer = clock.timer(LOAD_MS, measure);
-  return () => {
-    timer.cancel();
-    meter.close();
-  };
 }

@@ -1,0 +1,55 @@
+/** Finds the segment of a file's log that holds a byte. Each segment's header has the file's length at its start. */
+import type { SegmentedLog } from '../storage/index.ts';
+import { type Cursor, decodeSnapshot } from './file-entry.ts';
+
+export class SegmentOffsets {
+  readonly #log: SegmentedLog;
+  /** The file's length at the start of a segment, by the segment's first index. */
+  readonly #offsets: Map<number, number>;
+
+  /** @param offsets The file adds each segment that it begins, because that header may not be on the disk yet. */
+  constructor(log: SegmentedLog, offsets: Map<number, number>) {
+    this.#log = log;
+    this.#offsets = offsets;
+  }
+
+  /** The start of the last segment that begins before byte `from`. */
+  async cursorBefore(from: number): Promise<Cursor> {
+    const starts = this.#log.segmentStarts;
+    const index = starts[await this.#lastStart(starts, (offset) => offset < from)];
+    return { index, offset: await this.offsetOf(index) };
+  }
+
+  /** Frees the segments that end at or before byte `beforeOffset`. */
+  async trim(beforeOffset: number): Promise<void> {
+    const starts = this.#log.segmentStarts;
+    const kept = await this.#lastStart(starts, (offset) => offset <= beforeOffset);
+    await this.#log.trim(starts[kept]);
+    for (const start of this.#offsets.keys()) {
+      if (start < this.#log.firstIndex) this.#offsets.delete(start);
+    }
+  }
+
+  async offsetOf(firstIndex: number): Promise<number> {
+    const known = this.#offsets.get(firstIndex);
+    if (known !== undefined) return known;
+    const { length } = decodeSnapshot(await this.#log.headerOf(firstIndex));
+    this.#offsets.set(firstIndex, length);
+    return length;
+  }
+
+  /** The index in `starts` of the last segment whose offset is `within`; 0 when none is. */
+  async #lastStart(
+    starts: readonly number[],
+    within: (offset: number) => boolean,
+  ): Promise<number> {
+    let low = 0;
+    let high = starts.length - 1;
+    while (low < high) {
+      const middle = (low + high + 1) >>> 1;
+      if (within(await this.offsetOf(starts[middle]))) low = middle;
+      else high = middle - 1;
+    }
+    return low;
+  }
+}

@@ -1,0 +1,54 @@
+/** Describes an attempt: to the leader in reports, and to the user in its diagnostic log. */
+import { type Logger, truncate } from '../core/index.ts';
+import { type Attempt, type JobPlan, taskName } from '../job/index.ts';
+import type { TaskReport } from '../wire/index.ts';
+import { taskStateToWire, toWireFault, withLag, withWatermark } from '../wire/index.ts';
+import type { TaskCounts } from './counts.ts';
+import { hasEnded, type Running } from './running.ts';
+import type { TaskServices } from './tasks/task-context.ts';
+import { TaskDiagnostics } from './tasks/task-diagnostics.ts';
+
+/** Command lines are truncated to this length: reports are frequent and frames are bounded. */
+const OPERATOR_CHARS_MAX = 256;
+
+export function reportOf(
+  { attempt, task, rates, outage }: Running,
+  counts: TaskCounts,
+  logFile: string,
+): TaskReport {
+  const problem = hasEnded(task) ? task.fault : outage;
+  const { job, stage, index, epoch } = attempt;
+  return {
+    kind: 'task-report',
+    job,
+    stage,
+    index,
+    epoch,
+    state: taskStateToWire(task.state),
+    fault: problem === null ? null : toWireFault(problem),
+    counts: withWatermark(withLag({ ...counts }, task.lag), task.watermark ?? null),
+    pids: [...task.pids()],
+    operator: truncate(task.operator, OPERATOR_CHARS_MAX),
+    logFile,
+    rate: rates.in,
+  };
+}
+
+export function openDiagnostics(
+  services: TaskServices,
+  log: Logger,
+  plan: JobPlan,
+  attempt: Attempt,
+): TaskDiagnostics {
+  const { clock, node, taskLogPath } = services;
+  return new TaskDiagnostics({
+    path: taskLogPath(attempt),
+    task: taskName(plan, attempt),
+    epoch: attempt.epoch,
+    node,
+    outputs: plan.spec.logOutputs,
+    sources: plan.spec.sources.map(({ file }) => file),
+    clock,
+    logger: log,
+  });
+}
