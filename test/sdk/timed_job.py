@@ -52,6 +52,9 @@ class TimedJob:
     def notify(self, **notice):
         self._ask({'records': 1, 'marker': True, 'notice': notice}, b'\n')
 
+    def retry(self, letter):
+        self._take({'kind': 'batch', 'records': 1, 'retry': True}, f'{letter["retry"]}\n'.encode())
+
     def end(self):
         self._take({'kind': 'end'}, b'')
 

@@ -121,6 +121,16 @@ class PassedTime(unittest.TestCase):
                 run(script)
 
     @long
+    def test_a_dead_letter_is_retried_unless_a_later_window_may_have_closed(self):
+        failing = 'SELECT ts, id::TINYINT AS id FROM @'
+        for later, problem in (([], 'out of range'), ([COUNTS], 'cannot be retried')):
+            job = TimedJob(chained([ROWS, failing, *later]), has_splits=False)
+            for number in (1, 1000):
+                job.send('a', {'id': number, 'ts': text_of(0)})
+            job.retry(job.failed.pop())
+            self.assertIn(problem, str(job.failed))
+
+    @long
     def test_its_windows_cannot_be_edited_from_now_on(self):
         query = COUNTS.replace('@', 'timed(t)')
         running, edited = plan_after_rows(query), plan_after_rows(query.replace('count(*)', 'sum(id)'))
