@@ -10,6 +10,16 @@ export const QUERY_SCRIPT = 'rainstorm_sql.py';
 const INVALID = 65;
 const UNAVAILABLE = 69;
 
+/**
+ * A statement over a few rows allocates hundreds of vectors and thousands of small objects. By default a thread keeps
+ * only a few freed ones of each size, and larger caches save a fifth of a small flush. They hold a few megabytes.
+ * The allocators of DuckDB and of the C library read these variables only when they start.
+ */
+export const QUERY_ALLOCATORS = {
+  DUCKDB_JE_MALLOC_CONF: 'tcache_nslots_large:256,tcache_gc_incr_bytes:16777216',
+  GLIBC_TUNABLES: 'glibc.malloc.tcache_count=2000',
+};
+
 /** A file NAME.sql that names its interpreter is a program like any other. */
 export function isQueryPath(path: string): boolean {
   return path === INLINE_QUERY || (isQuery(path) && shebangOf(path).length === 0);

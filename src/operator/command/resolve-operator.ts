@@ -24,7 +24,13 @@ import { type HostEnvironment, operatorEnvironment, ownEnvironment } from './env
 import { loadedFiles } from './loaded-files.ts';
 import { projectRoot, withStartup } from './project.ts';
 import { findPython } from './python.ts';
-import { isQueryPath, QUERY_SCRIPT, queryArguments, queryVariables } from './query.ts';
+import {
+  isQueryPath,
+  QUERY_ALLOCATORS,
+  QUERY_SCRIPT,
+  queryArguments,
+  queryVariables,
+} from './query.ts';
 import { hasWindowsLineEnds, pythonOf, shebangOf } from './shebang.ts';
 import { startsStream, streamEnvironment } from './streams.ts';
 import { becauseOf } from './why-not-started.ts';
@@ -129,7 +135,7 @@ async function resolveQuery(path: string, options: ResolveOptions): Promise<Oper
     protocol: 'batch',
     name: basename(path),
     cwd: options.cwd ?? baseDirs[0] ?? dirname(path),
-    env: { ...env, ...queryVariables(options) },
+    env: { ...QUERY_ALLOCATORS, ...env, ...queryVariables(options) },
     argv: [python.path, '-B', script, ...queryArguments(path), ...args],
     kind: 'python',
     shim: false,
