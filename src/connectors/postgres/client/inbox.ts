@@ -56,6 +56,11 @@ export class Inbox<Item> {
     return items;
   }
 
+  /** Returns the last few items that were taken. They no longer count towards the limit. */
+  putBack(items: readonly Item[]): void {
+    this.#items.unshift(...items);
+  }
+
   #notify(): void {
     this.#wake?.();
     this.#wake = null;

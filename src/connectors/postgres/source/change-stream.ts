@@ -9,6 +9,8 @@
  * 4. For mirrors and queries, the tables are also checked before changes are decoded, if a migration may precede
  *    these. Otherwise a result could combine them with rows that the migration has rewritten.
  * 5. With followed views, `verify --source` may stop the stream at a commit (`commit-gate.ts`).
+ * 6. A small transaction that is still arriving waits for the next step. Otherwise a query could not flush the whole
+ *    ones before it until that step had been checked and logged too.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -22,7 +24,14 @@ import { ChangeRecords } from './change-records.ts';
 import { ChangeStep } from './change-step.ts';
 import { CommitTimes } from './commit-times.ts';
 import { GateWatch } from './gate-watch.ts';
-import { isWalData, type Lsn, parseLsn, parseWalMessage, statusUpdate } from './pgoutput.ts';
+import {
+  isWalData,
+  type Lsn,
+  parseLsn,
+  parseWalMessage,
+  statusUpdate,
+  unfinishedFrames,
+} from './pgoutput.ts';
 import { checkSlot, publicationLiteral } from './replication-slot.ts';
 import { slotName } from './slot-names.ts';
 import type { ChangePosition, CheckedSource } from './source-options.ts';
@@ -47,6 +56,8 @@ const TICK_MS = 1000;
 const TICKS_PER_CHECK = 2;
 /** A quiet server sends nothing unless it is asked to, and its connection would count as lost. */
 const TICKS_PER_REPLY = 5;
+/** (6) */
+const UNFINISHED_FRAMES_MAX = 64;
 
 interface Checked {
   readonly serverLsn: Lsn;
@@ -79,6 +90,8 @@ export class ChangeStream {
   #next = 0;
   /** Frames that have left the inbox, while the tables are checked for them (4). */
   #unchecked: Buffer[] = [];
+  /** When the frames have waited as long as their check took. Until then, newer ones are not worth another check. */
+  #outdatedAt = 0;
   #decodedBytes = 0;
   #taken: ChangePosition;
   #marks: CatalogMarks;
@@ -148,7 +161,8 @@ export class ChangeStream {
     // After a rest, the first change has been waiting here and all later ones in the inbox. They make one step.
     // Behind a closed gate they stay in the inbox, which limits their size.
     const isFirstStep = this.#next === 0 && this.#frames.length > 0;
-    if (isFirstStep && !this.#isGated) await this.#accept(this.#inbox.takeWaiting());
+    const hasWaited = this.#context.clock.now() >= this.#outdatedAt;
+    if (isFirstStep && hasWaited && !this.#isGated) await this.#accept(this.#inbox.takeWaiting());
     if (this.#hasFailedCheck) return null;
     const [frames, step] = [this.#frames, this.#step];
     const continues = !isBetweenTransactions(this.#taken);
@@ -252,8 +266,12 @@ export class ChangeStream {
   async #accept(frames: Buffer[]): Promise<void> {
     if (frames.length === 0) return;
     const { control, watch } = this.#sessions;
+    const { clock } = this.#context;
+    const beganAt = clock.now();
     const hasChanges = frames.some(isWalData);
     this.#commitTimes.arrived(frames[frames.length - 1]);
+    const unfinished = unfinishedFrames(frames, UNFINISHED_FRAMES_MAX);
+    this.#inbox.putBack(frames.splice(frames.length - unfinished)); // (6)
     this.#unchecked = frames;
     if (hasChanges && this.#tables.some(({ isLoadedWhole }) => isLoadedWhole)) {
       const version = await control.run((connection) => watch.version(connection));
@@ -267,6 +285,8 @@ export class ChangeStream {
     }
     this.#frames = this.#frames.concat(frames);
     this.#unchecked = [];
+    const tookMs = clock.now() - beganAt;
+    this.#outdatedAt = clock.now() + tookMs;
   }
 
   /** The position after a change says if that change has shown its table to be outdated. */

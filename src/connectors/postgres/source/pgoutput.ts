@@ -48,6 +48,7 @@ export type WalMessage =
 const DATA_HEADER_BYTES = 25;
 const KEEPALIVE = 0x6b;
 const BEGIN = 0x42;
+const COMMIT = 0x43;
 const ROW_CHANGES = { I: 'insert', U: 'update', D: 'delete' } as const;
 const POSTGRES_EPOCH_MS = Date.UTC(2000, 0, 1);
 
@@ -91,6 +92,19 @@ export function sendTimeOf(frame: Buffer): number {
 export function commitTimeOf(frame: Buffer): number | null {
   const isBegin = isWalData(frame) && frame[DATA_HEADER_BYTES] === BEGIN;
   return isBegin ? timeAt(frame, DATA_HEADER_BYTES + 9) : null;
+}
+
+/**
+ * How many of the last frames belong to a transaction that has begun after a commit, and has not ended.
+ * 0 unless that commit is among the last `most` frames.
+ */
+export function unfinishedFrames(frames: readonly Buffer[], most: number): number {
+  const last = frames.slice(-most);
+  const commit = last.findLastIndex(
+    (frame) => isWalData(frame) && frame[DATA_HEADER_BYTES] === COMMIT,
+  );
+  const rest = last.slice(commit + 1);
+  return commit >= 0 && rest.some(isWalData) ? rest.length : 0;
 }
 
 function timeAt(frame: Buffer, offset: number): number {
