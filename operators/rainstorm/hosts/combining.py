@@ -51,10 +51,9 @@ class Combination:
         self._bytes += size
         return self._bytes < self._bytes_max and monotonic() < self._since + SECONDS_MAX
 
-    def patience(self, head: dict[str, Any]) -> float:
+    def patience(self, is_in_transaction: bool) -> float:
         """The seconds to wait for another batch. Within a transaction, an answer would only log unflushed rows."""
-        is_open = (head.get('notice') or {}).get('transaction') == 'open'
-        return BACKLOG_SECONDS if is_open or self._bytes >= BACKLOG_BYTES else 0
+        return BACKLOG_SECONDS if is_in_transaction or self._bytes >= BACKLOG_BYTES else 0
 
     def answered(self, size: int) -> None:
         if self._bytes:

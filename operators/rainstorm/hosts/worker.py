@@ -239,7 +239,8 @@ class Worker(Answering):
             self.runner.end_input(index)
         has_room = combination.add(len(data)) and is_combinable and self._answered <= 0 and not self._blanks
         is_awaiting = has_room and not self.runner.is_flush_overdue
-        if is_awaiting and self.connection.has_batch(combination.patience(head), True):
+        is_in_transaction = any(query.has_open_transaction for query in self.built.queries)
+        if is_awaiting and self.connection.has_batch(combination.patience(is_in_transaction), True):
             combination.records += records
         elif is_absorbed and self._answered <= 0:
             combination.records += records

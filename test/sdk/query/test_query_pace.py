@@ -16,12 +16,13 @@ from rainstorm.sql.duckdb.prepared import PreparedStatements
 SUM = "rainstorm.sql('SELECT sum(n) AS n FROM rows', types={'n': 'BIGINT'}, rows=rows)"
 
 
-def opened(*lines):
+def opened(*lines, sources=('rows',)):
     process = LocalProcess('\n'.join(['import rainstorm', "rows = rainstorm.jsonl('in', follow=True)", *lines]))
     process.has_batch = lambda *_: True
     [part] = process.stream['plan']
     wanted = {'name': part['name'], 'plan': {'parallel': False, 'splitSources': []}, 'outputs': part['outputs']}
-    process.ask({'kind': 'open', 'part': wanted, 'inputs': [{'source': 'rows', 'name': 'in'}], 'dataFormat': 4})
+    inputs = [{'source': source, 'name': 'in'} for source in sources]
+    process.ask({'kind': 'open', 'part': wanted, 'inputs': inputs, 'dataFormat': 4})
     return process
 
 
@@ -69,6 +70,25 @@ class Pace(unittest.TestCase):
             answers += process.ask({'kind': 'batch', 'records': 1, **waiting.pop(0)}, data_of(lines))
         found = [(head['records'], [one['record'] for one in head.get('failed', ())], data) for head, data in answers]
         self.assertEqual(found, [(5, [2], b''), (1, [], b'5\n')])
+
+    def test_a_transaction_over_two_tables_gets_one_answer_although_its_batches_arrive_apart(self):
+        process = opened(
+            "more = rainstorm.jsonl('more', follow=True)",
+            "rainstorm.sql('SELECT sum(n) FROM (FROM a UNION ALL FROM b)', a=rows, b=more).to('out')",
+            sources=('rows', 'more'),
+        )
+        process.has_batch = lambda seconds, *_: seconds > 0
+
+        def commit():
+            answers = []
+            for phase, line in (('open', b'{"n": 1}'), ('end', b'')):
+                for table in (0, 1):
+                    head = {'kind': 'batch', 'records': 1, 'input': table, 'notice': {'transaction': phase}}
+                    answers += process.ask({**head, 'marker': not line}, data_of([line]))
+            return [head['records'] for head, _ in answers if head['kind'] == 'results']
+
+        commit()  # the first answer is never shared
+        self.assertEqual(commit(), [4])
 
     def test_the_host_waits_for_more_input_only_after_a_long_flush(self):
         def flush(view, flush=View.flush, **options):

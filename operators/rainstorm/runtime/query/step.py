@@ -166,6 +166,11 @@ class QueryOperator(QueryTables):
         return frozenset() if 'has flushed' in self.state.task.data else self._snapshots - self._task('loaded')
 
     @property
+    def has_open_transaction(self) -> bool:
+        """A transaction over several tables ends with one marker for each."""
+        return bool(self._task('open'))
+
+    @property
     def _is_in_transaction(self) -> bool:
         is_loading = self._loading or self._versions.is_waiting or self.backlogs.behind
         return bool(self._task('open') or is_loading or self.clock.is_starting)
