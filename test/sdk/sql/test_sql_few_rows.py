@@ -99,6 +99,16 @@ class FewRows(unittest.TestCase):
                 plan = compile_query(f'FROM t {rest}', NUMBERS)
                 self.assert_agree(plan, [b'{"id": 9}\n{"id": 1, "n": "x"}\n'], JSON_LINES)
 
+    def test_changes_are_checked_only_for_expressions_that_can_fail(self):
+        tables = {'t': Table({'id': 'int64', 'n': 'int64', 'v': 'string'}, True, ('id',), True)}
+        for condition, checks, rejected in (('n < -4', 0, 0), ('v = 4', 1, 1), ('n::TINYINT < 4', 1, 1)):
+            script = f"COPY (FROM t WHERE {condition}) TO 'a.jsonl'; COPY (FROM t) TO 'b.jsonl'"
+            plan = compile_query(script, tables)
+            with self.subTest(condition), closing(View(plan)) as view:
+                absorbed = view.absorb('t', b'{"id": 1, "n": 999, "v": "x"}\n', JSON_LINES)
+                view.flush()
+                self.assertEqual((len(plan.inputs[0].checks), len(absorbed.rejected)), (checks, rejected))
+
     def test_a_new_field_is_found(self):
         plan = compile_query('FROM t', {'t': Table({'id': 'int64'}, followed=True, is_open=True)})
         with closing(View(plan)) as view:
@@ -109,7 +119,7 @@ class FewRows(unittest.TestCase):
 
     @mock.patch.object(growth, 'GROWTH_MAX', 1 << 30)
     @mock.patch.object(kept_plans, 'LIGHT_SECONDS_MAX', 60)
-    def test_a_steady_change_runs_four_prepared_statements(self):
+    def test_a_steady_change_runs_only_prepared_statements(self):
         with closing(View(compile_query('SELECT id, sum(n) FROM t GROUP BY 1', NUMBERS), memory_limit=1 << 30)) as view:
             library = view._database._library
             # The limit on growth rises with each flush, but only by a little.
@@ -123,9 +133,9 @@ class FewRows(unittest.TestCase):
                     view.flush()
                     list(view.results('changes'))
                     view.checkpoint()
-            parsed = [call.args[1].partition(b'(')[0] for call in parse.call_args_list]
-            self.assertEqual(parsed, [b'SELECT setval'] * 4)
-            self.assertEqual(run.call_count, 4)
+            self.assertEqual(parse.call_args_list, [])
+            # Absorbing takes one. The flush, the results and the changelog each set their bounds first.
+            self.assertEqual(run.call_count, 1 + 3 * 2)
 
 
 if __name__ == '__main__':

@@ -13,6 +13,10 @@ from .event_time import Floor
 # More alternatives would only slow the compilation of large joins.
 KEYS_MAX = 16
 EVENT_TIME = 'event_time'
+# What the rules add: the 1 of count(*), and the padding and the number of an output.
+_SAFE_CONSTANT = re.compile(r'\d{1,9}(::INTEGER)?|NULL::(\w+(\([\d, ]+\))?|TIMESTAMP WITH TIME ZONE)')
+# DuckDB's plan spells out every cast, so this compares two integers.
+_SAFE_CONDITION = re.compile(r'\(c\d+ [<>=!]{1,2} CAST\(-?\d{1,9} AS (INTEGER|BIGINT)\)\)')
 
 
 @dataclass(frozen=True)
@@ -31,10 +35,10 @@ class Step:
 
     @property
     def can_fail(self) -> bool:
-        if self.condition or self.joined:
+        """Whether rows need a check before they are stored, which takes a statement for each batch."""
+        if self.joined or (self.condition and not _SAFE_CONDITION.fullmatch(self.condition)):
             return True
-        # The constant 1 is the operand of count(*).
-        return any(plain_column(expression) is None and expression != '1' for expression in self.expressions)
+        return not all(plain_column(text) is not None or _SAFE_CONSTANT.fullmatch(text) for text in self.expressions)
 
     def copies(self) -> dict[int, int]:
         """For each output column that is an unchanged input column, the position of that input."""

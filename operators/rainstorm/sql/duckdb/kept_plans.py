@@ -24,7 +24,7 @@ from time import thread_time
 
 from .library import Result, load_library
 from .result_rows import fetch_rows
-from .text import split_variables
+from .text import commas, split_variables
 
 # A statement is planned once it has run so often with the same constants.
 RUNS_BEFORE_KEEPING = 3
@@ -34,10 +34,10 @@ _STATEMENTS_MAX = 500
 # A statement may have so many different bounds.
 _BOUND_SEQUENCES = ('bound0', 'bound1')
 _STEP_SEQUENCE = 'inserted_step'
+_SEQUENCES = (*_BOUND_SEQUENCES, _STEP_SEQUENCE)
 # A database needs these first. They are not temporary, because that catalog changes with each staged batch (2).
-CREATE_SEQUENCES = ';'.join(
-    f'CREATE SEQUENCE IF NOT EXISTS {name} MINVALUE -1' for name in (*_BOUND_SEQUENCES, _STEP_SEQUENCE)
-)
+CREATE_SEQUENCES = ';'.join(f'CREATE SEQUENCE IF NOT EXISTS {name} MINVALUE -1' for name in _SEQUENCES)
+_SET_SEQUENCES = 'SELECT ' + commas(f"setval('{name}', ?::BIGINT)" for name in _SEQUENCES)
 # The text before a variable shows its role. Any other variable is a constant of the plan.
 _BOUND = re.compile(r'(?<=[ (])step (>|<=) \($')
 _INSERTED_STEP = re.compile(r'INSERT INTO \w+ SELECT \*, \(')
@@ -153,6 +153,7 @@ class KeptPlans:
         self._library, self._connection = load_library(), connection
         self._statements: dict[tuple[str, ...], _Statement] = {}
         self._sequences: dict[str, int] = {}  # their present values
+        self._setter = c_void_p()  # `_SET_SEQUENCES`, once it is prepared
 
     def run(self, sql: str, result: Result) -> bool | None:
         """Fills `result`, and returns whether the statement has failed. None if the caller must run it instead."""
@@ -207,15 +208,23 @@ class KeptPlans:
         wanted = dict(zip(_BOUND_SEQUENCES, values.bounds))
         if values.step is not None:
             wanted[_STEP_SEQUENCE] = values.step
-        for name, value in wanted.items():
-            known = self._sequences.pop(name, None)
-            if known != value and not self._succeeds(f"SELECT setval('{name}', {value})"):
-                return False
-            self._sequences[name] = value
-        return True
+        if wanted.items() <= self._sequences.items():
+            return True
+        library, result = self._library, Result()
+        if not self._setter and library.duckdb_prepare(self._connection, _SET_SEQUENCES.encode(), byref(self._setter)):
+            library.duckdb_destroy_prepare(byref(self._setter))
+            return False
+        wanted = {**self._sequences, **wanted}
+        for number, name in enumerate(_SEQUENCES, 1):
+            library.duckdb_bind_int64(self._setter, number, wanted.get(name, 0))
+        has_failed = library.duckdb_execute_prepared(self._setter, byref(result))
+        library.duckdb_destroy_result(byref(result))
+        self._sequences = {} if has_failed else wanted
+        return not has_failed
 
     def drop_all(self) -> None:
         """Each statement is planned again in its next run, with its bounds as they are then."""
+        self._library.duckdb_destroy_prepare(byref(self._setter))
         for statement in self._statements.values():
             self._drop(statement)
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ctypes
 import struct
-from collections.abc import Iterator
 from ctypes import byref, c_void_p
 from typing import Any
 
@@ -29,17 +28,24 @@ def fetch_rows(result: Result) -> list[tuple[Any, ...]]:
     return rows
 
 
-def _cells(chunk: c_void_p, index: int, kind: int) -> Iterator[Any]:
+def _cells(chunk: c_void_p, index: int, kind: int) -> list[Any]:
     library = load_library()
-    vector = library.duckdb_data_chunk_get_vector(chunk, index)
+    vector, count = library.duckdb_data_chunk_get_vector(chunk, index), library.duckdb_data_chunk_get_size(chunk)
     validity, data = library.duckdb_vector_get_validity(vector), library.duckdb_vector_get_data(vector)
-    for row in range(library.duckdb_data_chunk_get_size(chunk)):
-        if validity and not ctypes.c_uint8.from_address(validity + row // 8).value >> row % 8 & 1:
-            yield None
-        elif kind == _BIGINT:
-            yield ctypes.c_int64.from_address(data + 8 * row).value
-        elif kind in (_VARCHAR, _BLOB):
-            size, pointer = _STRING.unpack(ctypes.string_at(data + 16 * row, 16))
-            yield ctypes.string_at(data + 16 * row + 4 if size <= _INLINED_BYTES_MAX else pointer, size)
-        else:
-            raise TypeError(f'cannot read a column of the DuckDB type {kind}')
+    rows = list(range(count))  # those that are not null; the memory of the others is undefined
+    if validity:
+        mask = ctypes.string_at(validity, (count + 7) // 8)
+        rows = [row for row in rows if mask[row // 8] >> row % 8 & 1]
+    cells: list[Any] = [None] * count
+    if kind == _BIGINT:
+        numbers = memoryview(ctypes.string_at(data, 8 * count)).cast('q')
+        for row in rows:
+            cells[row] = numbers[row]
+    elif kind in (_VARCHAR, _BLOB):
+        strings = ctypes.string_at(data, 16 * count)
+        for row in rows:
+            size, pointer = _STRING.unpack_from(strings, 16 * row)
+            cells[row] = ctypes.string_at(data + 16 * row + 4 if size <= _INLINED_BYTES_MAX else pointer, size)
+    elif rows:
+        raise TypeError(f'cannot read a column of the DuckDB type {kind}')
+    return cells
