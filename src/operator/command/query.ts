@@ -12,11 +12,16 @@ const UNAVAILABLE = 69;
 
 /**
  * A statement over a few rows allocates hundreds of vectors and thousands of small objects. By default a thread keeps
- * only a few freed ones of each size, and larger caches save a fifth of a small flush. They hold a few megabytes.
+ * only a few freed ones of each size, and larger caches save a fifth of a small flush. They hold about 10 MB.
  * The allocators of DuckDB and of the C library read these variables only when they start.
  */
 export const QUERY_ALLOCATORS = {
-  DUCKDB_JE_MALLOC_CONF: 'tcache_nslots_large:256,tcache_gc_incr_bytes:16777216',
+  DUCKDB_JE_MALLOC_CONF: [
+    'tcache_nslots_large:256', // vectors
+    'tcache_max:262144', // blocks
+    'tcache_ncached_max:32769-262144:16',
+    'tcache_gc_incr_bytes:16777216', // each hash table would otherwise trim the caches
+  ].join(','),
   GLIBC_TUNABLES: 'glibc.malloc.tcache_count=2000',
 };
 
