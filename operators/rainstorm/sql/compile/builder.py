@@ -274,7 +274,10 @@ class Builder:
 
     def _add_checks(self, source: Input, term: Term, steps: list[Step]) -> None:
         """Lets `absorb` find the rows of a batch that fail one of the steps."""
-        while steps and not steps[-1].can_fail:
+        if not any(step.can_fail for step in steps):
+            return
+        # A later filter stays even if it cannot fail, because DuckDB may apply it first.
+        while steps[-1].only_copies:
             steps.pop()
         width = len(source.columns)
         # The further column is that of `numbered`. A join with constants may have one of the same name.
@@ -282,7 +285,7 @@ class Builder:
         selected = commas(columns(width), number, 'n AS w')
         batch = f'SELECT {selected} FROM {parameter(f"batch{term.table}")}'
         batch += ' WHERE is_put' * source.changing
-        if steps and (source.changing or term.causes):  # otherwise the insertion itself runs them
+        if source.changing or term.causes:  # otherwise the insertion itself runs them
             rows = batch
             for step in steps:
                 rows = step.applied_to(rows)

@@ -34,6 +34,13 @@ class Step:
         return f'SELECT {commas(as_columns(self.expressions), kept)} FROM ({rows}){self.joined}{where}'
 
     @property
+    def only_copies(self) -> bool:
+        if self.condition or self.joined:
+            return False
+        # The constant 1 is the operand of count(*).
+        return all(plain_column(expression) is not None or expression == '1' for expression in self.expressions)
+
+    @property
     def can_fail(self) -> bool:
         """Whether rows need a check before they are stored, which takes a statement for each batch."""
         if self.joined or (self.condition and not _SAFE_CONDITION.fullmatch(self.condition)):
