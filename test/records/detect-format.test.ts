@@ -322,5 +322,5 @@ test('a few stray bytes do not make another encoding of UTF-8', async (t) => {
   ]);
   const { values, note } = await readSource(t, mixed);
   t.deepEqual(values, ['{"id":"1","city":"Köln"}', '{"id":"2","city":"K\\udcf6ln"}']);
-  t.regex(note ?? '', /invalid UTF-8 bytes are passed through/);
+  t.regex(note ?? '', /invalid UTF-8 bytes are passed through.*a SQL query rejects their rows/);
 });

@@ -237,7 +237,8 @@ function aboutPeriods(source: SourceSpec, names: readonly string[]): string | nu
 /** What the user is told about the encoding; of a code page, which is a guess, a word to judge it by. */
 function aboutEncoding(source: SourceSpec, encoding: string, text: Uint8Array): string[] {
   if (encoding === 'utf-8') {
-    return isWholeUtf8(text) ? [] : ['invalid UTF-8 bytes are passed through unchanged'];
+    if (isWholeUtf8(text)) return [];
+    return ['invalid UTF-8 bytes are passed through unchanged, but a SQL query rejects their rows'];
   }
   if (!isGuessed(source, encoding)) return [`encoding ${encoding}`];
   const word = BEYOND_ASCII.exec(Buffer.from(text).toString())?.[0];
