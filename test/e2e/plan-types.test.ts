@@ -13,10 +13,14 @@ test('the guessed types that plan shows can be pasted into a shell, and change n
     ' padded ': '2026-03-01',
     items: [{ 'k=1, "j"': 2, tags: ['a'] }],
     nothing: null,
+    buyer: { id: 1, note: null, age: null },
   };
   place.write('orders.jsonl', `${JSON.stringify(order)}\n`);
   place.write('shops.csv', 'id,zip\n1.0,01067\n');
-  place.write('all.sql', "SELECT o.*, zip FROM 'orders.jsonl' o JOIN 'shops.csv' s ON o.id = s.id");
+  place.write(
+    'all.sql',
+    "SELECT o.*, zip, buyer.age * 2 FROM 'orders.jsonl' o JOIN 'shops.csv' s ON o.id = s.id",
+  );
   const { stdout } = await place.run(['plan', 'all.sql']);
   const [, pasted = ''] = /^ {2}guessed +(--types.*)$/m.exec(stdout) ?? [];
   const option = execFileSync('sh', ['-c', `printf %s ${pasted}`]).toString();
@@ -27,6 +31,7 @@ test('the guessed types that plan shows can be pasted into a shell, and change n
     'orders.it\'s "$5" (net)': 'BOOLEAN',
     'orders. padded ': 'DATE',
     'orders.items': 'STRUCT("k=1, ""j""" BIGINT, "tags" VARCHAR[])[]',
+    'orders.buyer': 'STRUCT("id" BIGINT, "note" VARCHAR, "age" DOUBLE)',
     'shops.id': 'DOUBLE',
     'shops.zip': 'VARCHAR',
   });

@@ -26,15 +26,19 @@ def guessed_types(node: Query, binding: Binding) -> dict[str, list[tuple[str, st
     """The member of a compiled query that has the declarations of its guessed types; none if nothing is guessed."""
     aliases = [default_alias(table.name) for table in node.tables]
     declarations: dict[str, str] = {}
+    planned_types = {spec.name: spec.columns for spec in binding.plan.inputs} if binding.plan else {}
     for table, schema, alias in zip(node.tables, binding.schemas, aliases):
-        # Such a column takes the type of its first values, which a declaration would prevent.
-        empty = {column_of_path(path) for path in schema.empty}
-        guessed = guessed_columns(node, table, schema) - empty
+        # An empty column takes the type of its first values, which a declaration would prevent.
+        guessed = guessed_columns(node, table, schema).difference(schema.empty)
+        # The query may need another type than text for a member without values.
+        with_empty_members = {column_of_path(path) for path in schema.empty}
+        planned = planned_types.get(table.name, {})
         qualifier = alias if aliases.count(alias) == 1 else table.name
         prefix = f'{qualifier}.' if len(node.tables) > 1 else ''
         for column, kind in (schema.columns or {}).items():
             if column in guessed:
-                declarations[prefix + column] = sql_type(kind)
+                shown = planned.get(column, kind) if column in with_empty_members else kind
+                declarations[prefix + column] = sql_type(shown)
     return {'guessedTypes': list(declarations.items())} if declarations else {}
 
 
