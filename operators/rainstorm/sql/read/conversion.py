@@ -50,7 +50,11 @@ def scalars_of(data_type: DataType) -> dict[str, DataType] | None:
     members = {name: scalars_of(member) for name, member in data_type[1].items()}
     if not members or not all(members.values()) or distinct_names(members) != list(members):
         return None
-    return {f'.{identifier(name)}{path}': kind for name, one in members.items() for path, kind in (one or {}).items()}
+    scalars = {}
+    for name, inner in members.items():
+        for path, kind in (inner or {}).items():
+            scalars[f'.{identifier(name)}{path}'] = kind
+    return scalars
 
 
 def is_comma_number(text: str) -> str:
@@ -157,7 +161,7 @@ def _is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> s
 def _spells_float(raw: str, value: str) -> str:
     """Whether the text has only digits of the float. That of a double has others."""
     texts = [f'{value}::VARCHAR', *(f"printf('%.{digits}g', {value}::DOUBLE)" for digits in (7, 8, 9, 17))]
-    cases = ' '.join(f'WHEN TRY_CAST({one} AS DOUBLE) = TRY_CAST({raw} AS DOUBLE) THEN true' for one in texts)
+    cases = ' '.join(f'WHEN TRY_CAST({text} AS DOUBLE) = TRY_CAST({raw} AS DOUBLE) THEN true' for text in texts)
     return f'CASE {cases} ELSE false END'
 
 
@@ -186,11 +190,11 @@ def _keeps_time(raw: str, kind: str) -> str:
         lost.append(r':\d\d(\.\d*)? ?([+-][0:]*[1-9]|[A-Za-z]{2})')
         text = f"replace(replace({raw}, ' UTC', ''), ' GMT', '')"
         fractions = {19: '', 23: '.' + '[0-9]' * 3, 26: '.' + '[0-9]' * 6}
-        shapes = (f"WHEN {size} THEN {raw} GLOB '????-??-?????:??:??{one}'" for size, one in fractions.items())
+        shapes = (f"WHEN {size} THEN {raw} GLOB '????-??-?????:??:??{end}'" for size, end in fractions.items())
         usual = [f'CASE strlen({raw}) {" ".join(shapes)} ELSE strlen({raw}) < 17 END']
     if not kind.startswith('timestamp'):
         return f'NOT regexp_matches({text}, {literal("|".join([*lost, "^[0-9]+-"]))})'
-    cases = ' '.join(f'WHEN {one} THEN true' for one in usual)
+    cases = ' '.join(f'WHEN {shape} THEN true' for shape in usual)
     return f'CASE {cases} ELSE NOT regexp_matches({text}, {literal("|".join(lost))}) END'
 
 
@@ -302,11 +306,10 @@ def _struct(json: str, data_type: DataType, is_inferred: bool, depth: int, only_
     for what, read in _READERS.items():
         paths = [path for path, kind in tree.items() if not is_struct(kind) and _reader_of(kind, only_plain) == what]
         reads[what] = paths, read
-    places = {
-        (what, path): f"struct_extract({found}, '{what}')[{n}]"
-        for what, (paths, _) in reads.items()
-        for n, path in enumerate(paths, 1)
-    }
+    places = {}
+    for what, (paths, _) in reads.items():
+        for n, path in enumerate(paths, 1):
+            places[what, path] = f"struct_extract({found}, '{what}')[{n}]"
     fits = [f'{found} IS NOT NULL']
 
     def built(path: Path, result: str) -> str:
@@ -318,8 +321,11 @@ def _struct(json: str, data_type: DataType, is_inferred: bool, depth: int, only_
         is_field = f'list_contains([{commas(map(literal, kind[1]))}], key)'
         keys = f'list_filter({places["keys", path]}, lambda key: {is_field})'
         fits.append(f'({naming(keys, "keys", "len(keys) = list_unique(keys)")}) IS NOT FALSE')
-        members = ((name, built((*path, name), f'struct_extract({result}, {literal(name)})')) for name in kind[1])
-        packed = f'struct_pack({commas(f"{identifier(name)} := {one}" for name, one in members)})'
+        members = []
+        for name in kind[1]:
+            member = built((*path, name), f'struct_extract({result}, {literal(name)})')
+            members.append(f'{identifier(name)} := {member}')
+        packed = f'struct_pack({commas(members)})'
         if not path:
             return packed
         fits.append(f"coalesce({places['shapes', path]}, 'NULL') IN ('OBJECT', 'NULL')")
@@ -334,15 +340,16 @@ def _struct(json: str, data_type: DataType, is_inferred: bool, depth: int, only_
 def _collection(json: str, data_type: DataType, is_inferred: bool, depth: int, only_plain: bool) -> str:
     """The elements of a list or the entries of a map, or null if one does not fit."""
     item, read = f'item{depth}', _READERS[_reader_of(data_type[-1], only_plain)]
+    values = 'list_transform(entries, lambda entry: entry.value)'
     if data_type[0] == 'map':
         items = _opened(json, '{', f"list_zip(json_keys(whole), {read(literal('$.*'))})")
         raw, key = f'{item}[2]', f', key := {converted(f"{item}[1]", data_type[1])}'
-        result = 'map(list_transform(entries, lambda one: one.key), list_transform(entries, lambda one: one.value))'
+        result = f'map(list_transform(entries, lambda entry: entry.key), {values})'
     else:
         items, raw, key = _opened(json, '[', read(literal('$[*]'))), item, ''
-        result = 'list_transform(entries, lambda one: one.value)'
+        result = values
     value = converted(raw, data_type[-1], is_inferred, depth + 1, only_plain)
     entry = f'struct_pack(is_given := {raw} IS NOT NULL, value := {value}{key})'
     entries = f'list_transform({items}, lambda {item}: {entry})'
-    misfits = 'list_filter(entries, lambda one: one.is_given AND one.value IS NULL)'
+    misfits = 'list_filter(entries, lambda entry: entry.is_given AND entry.value IS NULL)'
     return naming(entries, 'entries', f'CASE WHEN len({misfits}) = 0 THEN {result} END')

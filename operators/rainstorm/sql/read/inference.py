@@ -15,7 +15,7 @@ from ..duckdb.syntax import Syntax
 from ..duckdb.text import as_columns, commas, literal
 from ..duckdb.types import DataType, from_duck, parse_duck, to_duck
 from ..plan import Spelling
-from .conversion import MISSING, converted
+from .conversion import MISSING, Path, converted
 from .given_types import BYTES, NOT_GIVEN, given_member, with_given
 from .input_formats import JSON_LINES, JsonLines
 from .maps import are_alike, is_map, values_of
@@ -66,7 +66,9 @@ def infer_columns(
     Objects that have at most `struct_keys` keys between them are structs even if they look like maps.
     """
     columns, doubts = _infer_text(data, format, spelling or {}, struct_keys)
-    for name in (name for name in columns if given_member(given, name) != NOT_GIVEN):
+    for name in columns:
+        if given_member(given, name) == NOT_GIVEN:
+            continue
         kind = with_given(parse_type(columns[name]), given_member(given, name))
         columns[name] = format_type(kind)
         for path in paths_to(kind, BYTES[0], (name,)):
@@ -104,16 +106,14 @@ def _infer(
     database: Database, rows: list[bytes], format: JsonLines, spelling: Spelling, struct_keys: int
 ) -> tuple[dict[str, str], dict[str, str]]:
     objects = json.loads((b'[%b]' % b','.join(rows)).decode())
-    if len(objects) != len(rows) or not all(isinstance(one, dict) for one in objects):
+    if len(objects) != len(rows) or not all(isinstance(row, dict) for row in objects):
         raise ValueError('a line is not one object')
     types = _json_columns(objects, struct_keys)
     strings = {name: kind for name, kind in types.items() if kind == ('string',)}
-    members = {
-        (name, *path): values
-        for name, kind in types.items()
-        if kind[0] in ('struct', 'list', 'map')
-        for path, values in text_members(kind, [one.get(name) for one in objects])
-    }
+    members: dict[Path, list[str]] = {}
+    for name, kind in types.items():
+        if kind[0] in ('struct', 'list', 'map'):
+            members.update(text_members(kind, [row.get(name) for row in objects], (name,)))
     paths = [*((name,) for name in strings), *members]
     if not paths:
         return {name: format_type(kind) for name, kind in types.items()}, {}
@@ -136,20 +136,19 @@ def _infer(
     found = {path: kind for path, kind in found.items() if not {'', *MISSING}.intersection(members.get(path, ()))}
     texts = [n for n, path in enumerate(paths) if path not in found]
     examples = _doubts(database, texts) | ambiguous
-    doubts = {PATH_SEPARATOR.join(paths[n]): one for n, one in examples.items() if one is not None}
-    for path in (path for path, values in members.items() if values):
-        if doubts.get(PATH_SEPARATOR.join(path)) == '':  # it has markers, and so stays text
+    doubts = {PATH_SEPARATOR.join(paths[n]): example for n, example in examples.items() if example is not None}
+    for path, values in members.items():
+        if values and doubts.get(PATH_SEPARATOR.join(path)) == '':  # it has markers, and so stays text
             del doubts[PATH_SEPARATOR.join(path)]
     return {name: format_type(with_members(kind, found, (name,))) for name, kind in types.items()}, doubts
 
 
 def _insert_members(database: Database, members: Sequence[Sequence[str]], first: int) -> None:
     """Adds the values of nested texts to the sample, as further columns."""
-    cells = (
-        json.dumps({'n': n, 'c': value, 'place': place}).encode() + b'\n'
-        for n, values in enumerate(members, first)
-        for place, value in enumerate(dict.fromkeys(values))
-    )
+    cells = []
+    for n, values in enumerate(members, first):
+        for place, value in enumerate(dict.fromkeys(values)):
+            cells.append(json.dumps({'n': n, 'c': value, 'place': place}).encode() + b'\n')
     if data := b''.join(cells):
         raw = JSON_LINES.read(database, [data], {'n': ('string',), 'c': ('string',), 'place': ('string',)})
         database.run(f'INSERT INTO sample SELECT {commas(raw.values)} FROM {raw.table}')
@@ -200,7 +199,9 @@ def _text_types(
     matches = {kind: f'regexp_full_match({texts[kind]}, {literal(pattern)})' for kind, pattern in patterns.items()}
     first_values = _values(range(count), f'place < {_SCREENED_ROWS}')
     rows = database.rows(f'SELECT n, {commas(map(_holds, matches.values()))} {first_values} GROUP BY n')
-    candidates = {n: set(patterns) for n in range(count)} | {n: set(compress(patterns, found)) for n, *found in rows}
+    candidates = {n: set(patterns) for n in range(count)}
+    for n, *matched in rows:
+        candidates[n] = set(compress(patterns, matched))
     for kind in patterns:
         if columns := [n for n, kinds in candidates.items() if kind in kinds]:
             value = converted(texts[kind], parse_type(kind), True)
@@ -213,11 +214,13 @@ def _text_types(
 def _json_columns(rows: list[dict[str, Any]], struct_keys: int) -> dict[str, DataType]:
     """A marker of a missing value does not make text of a column of numbers."""
     types, missing = _json_fields(rows, struct_keys), ('', *MISSING)
-    for name in [name for name, kind in types.items() if kind == ('string',)]:
-        if not any(isinstance(value := row.get(name), str) and value not in missing for row in rows):
-            types[name] = _json_type([row[name] for row in rows if row.get(name, '') not in missing], struct_keys)
-    for name in [name for name, kind in types.items() if kind == ('double',)]:
-        if any(type(value := row.get(name)) is int and _is_rounded(value) for row in rows):
+    for name in types:
+        if types[name] not in (('string',), ('double',)):
+            continue
+        values = [row.get(name) for row in rows]
+        if types[name] == ('string',) and all(value in missing for value in values if isinstance(value, str)):
+            types[name] = _json_type([value for value in values if value not in missing], struct_keys)
+        if types[name] == ('double',) and any(type(value) is int and _is_rounded(value) for value in values):
             types[name] = EXACT_FRACTIONS[0]
     return types
 
@@ -233,28 +236,28 @@ def _is_rounded(number: int) -> bool:
 
 def _json_fields(objects: list[dict[str, Any]], struct_keys: int, depth: int = 0) -> dict[str, DataType]:
     values: dict[str, list[Any]] = {}
-    for one in objects:
-        for name, value in one.items():
+    for fields in objects:
+        for name, value in fields.items():
             values.setdefault(name, []).append(value)
     return {name: _json_type(found, struct_keys, depth) for name, found in values.items()}
 
 
 def _json_type(values: list[Any], struct_keys: int, depth: int = 0) -> DataType:
-    values = [one for one in values if one is not None]
+    values = [value for value in values if value is not None]
     kinds = set(map(type, values))
     if kinds == {dict} and depth < NESTING_MAX:
-        if is_map(values) and len({key for one in values for key in one}) > struct_keys:
+        if is_map(values) and len({key for value in values for key in value}) > struct_keys:
             items = values_of(values)
             return 'map', ('string',), _json_type(items, struct_keys, depth + 1) if are_alike(items) else ('json',)
         fields = _json_fields(values, struct_keys, depth + 1)
         is_struct = fields and '' not in fields and len({name.lower() for name in fields}) == len(fields)
         return ('struct', fields) if is_struct else ('json',)
     if kinds == {list} and depth < NESTING_MAX:
-        return 'list', _json_type([item for one in values for item in one], struct_keys, depth + 1)
+        return 'list', _json_type([item for value in values for item in value], struct_keys, depth + 1)
     if kinds & {dict, list}:
         return ('json',)
     if kinds == {int}:
-        bits = max(one.bit_length() for one in values)
+        bits = max(value.bit_length() for value in values)
         return ('int64',) if bits < 64 else ('integer',) if bits < 128 else ('string',)
     if kinds and kinds <= {int, float}:
         return ('double',)

@@ -72,7 +72,7 @@ class Csv:
         database.input.write(*blocks)
         fields = commas(f"f{n}: 'VARCHAR'" for n in range(len(self.columns)))
         # DuckDB would have to guess whether a part begins inside quotes.
-        may_split = not (self.has_line_breaks and any(self.quote.encode() in one for one in blocks))
+        may_split = not (self.has_line_breaks and any(self.quote.encode() in block for block in blocks))
         part = _part_bytes(blocks) if may_split else None
         size, is_parallel = part or max(size_of(blocks) + 1, _BUFFER_BYTES_MIN), part is not None
         table = (
@@ -84,7 +84,7 @@ class Csv:
         # Each file of a folder may need its own statement, and planning a conversion takes milliseconds.
         values = [self._field(name) for name in wanted]
         absent = frozenset(n for n, value in enumerate(values) if value is None)
-        return Raw(table, [one or f'NULL::{to_duck(kind)}' for one, kind in zip(values, wanted.values())], absent)
+        return Raw(table, [value or f'NULL::{to_duck(kind)}' for value, kind in zip(values, wanted.values())], absent)
 
     def _field(self, name: str) -> str | None:
         if name not in self.columns:
@@ -106,7 +106,7 @@ class Csv:
             elif len(row or ['']) != len(self.columns):
                 yield ValueError(f'the row has {len(row)} fields instead of {len(self.columns)}')
             else:
-                fields = (self.quote + one.replace(self.quote, self.quote * 2) + self.quote for one in row)
+                fields = (self.quote + cell.replace(self.quote, self.quote * 2) + self.quote for cell in row)
                 try:
                     yield self.delimiter.join(fields).encode()
                 except UnicodeEncodeError:
@@ -124,15 +124,15 @@ class JsonLines:
 
     def read(self, database: Database, blocks: Blocks, wanted: Columns, is_strict: bool = False) -> Raw:
         """With `is_strict`, the caller refuses rows of nulls, and values that may have been rounded."""
-        if not (is_strict and wanted) and any(b'\nnull' in one or one.startswith(b'null') for one in blocks):
+        if not (is_strict and wanted) and any(b'\nnull' in block or block.startswith(b'null') for block in blocks):
             blocks = [b'[]']  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
         structs = self._structs(wanted) if is_strict else {}
-        exact = {
-            name: kind
-            for name, kind in wanted.items()
-            if not (is_strict and all(map(shows_rounding, structs.get(name, {'': kind}).values())))
-        }
-        marked = [mark_lines(one, exact, keeps_spelling=not is_strict) for one in blocks]
+        exact = {}
+        for name, kind in wanted.items():
+            scalars = structs[name].values() if name in structs else [kind]
+            if not (is_strict and all(map(shows_rounding, scalars))):
+                exact[name] = kind
+        marked = [mark_lines(block, exact, keeps_spelling=not is_strict) for block in blocks]
         # A power of two, so that batches of about the same size have the same statement.
         size = max(2 << database.write_lines(marked, 2 * PART_BYTES).bit_length(), _BUFFER_BYTES_MIN)
         arguments, fields = self._layout(wanted)
@@ -143,7 +143,7 @@ class JsonLines:
             f"read_json({database.lines}, {arguments}, format = 'newline_delimited', "
             f'maximum_object_size = {size}) AS raw'
         )
-        is_marked = any(one is not block for one, block in zip(marked, blocks))
+        is_marked = any(after is not before for after, before in zip(marked, blocks))
         values = []
         for field, (name, kind) in zip(fields, wanted.items()):
             if name in structs or name in self.empty_strings:
@@ -161,11 +161,12 @@ class JsonLines:
         if not wanted or distinct_names(wanted) != list(wanted) or self._structs(wanted) or self.empty_strings:
             return None
         data = b''.join(blocks)
-        if any(isinstance(one, ValueError) for one in self.repair(data, wanted)):
+        if any(isinstance(row, ValueError) for row in self.repair(data, wanted)):
             return None
         exact = {name: kind for name, kind in wanted.items() if not shows_rounding(kind)}
         marked = mark_lines(data, exact, keeps_spelling=False)
-        lines, is_marked = [one for one in marked.split(b'\n') if one.strip()], marked is not data
+        is_marked = marked is not data
+        lines = [line for line in marked.split(b'\n') if line.strip()]
         rows, shape = text_variable(f'[{b",".join(lines).decode()}]'), literal(json.dumps([self._columns(wanted)]))
         table = f'(SELECT unnest(from_json({rows}, {shape}), max_depth := 2)) AS raw'
         _, fields = self._layout(wanted)
@@ -187,7 +188,11 @@ class JsonLines:
         """The scalars of each column that can be read as a struct. As JSON, its text would be parsed twice more."""
         if self != JsonLines(plain=self.plain) or distinct_names(wanted) != list(wanted):
             return {}
-        return {name: one for name, kind in wanted.items() if kind[0] == 'struct' and (one := scalars_of(kind))}
+        structs = {}
+        for name, kind in wanted.items():
+            if kind[0] == 'struct' and (scalars := scalars_of(kind)):
+                structs[name] = scalars
+        return structs
 
     def _layout(self, wanted: Columns) -> tuple[str, list[str]]:
         """The arguments of `read_json`, and an expression for each field."""
@@ -309,7 +314,7 @@ def _part_bytes(blocks: Blocks) -> int | None:
     """A size of which each line takes less than half, or None if the batch would then have a single part."""
     step, size = PART_BYTES // 4, size_of(blocks)
     while 4 * step < size:
-        if all(one.find(b'\n', at, at + step) >= 0 for one in blocks for at in range(0, len(one) - step, step)):
+        if all(block.find(b'\n', at, at + step) >= 0 for block in blocks for at in range(0, len(block) - step, step)):
             return 4 * step
         step *= 4
     return None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Collection, Container, Iterable
+from dataclasses import dataclass, field
 from itertools import takewhile
 
 from ...formats.data_types import parse_type
@@ -58,6 +59,16 @@ def is_ambiguity(problem: str, column: str) -> bool:
 def misfit_value(problem: str, column: str) -> str:
     """The beginning of the value that such a problem shows, without quotes."""
     return problem.removeprefix(f'column {column}: ').partition(_MISFIT)[0].strip('"')
+
+
+@dataclass
+class _Parts:
+    """The select lists of a query, from the inside out, and the WHEN clauses of its problems."""
+
+    raws: list[str] = field(default_factory=list)
+    values: list[str] = field(default_factory=list)
+    kept: list[str] = field(default_factory=list)
+    problems: list[str] = field(default_factory=list)
 
 
 class TypedRows:
@@ -121,51 +132,69 @@ class TypedRows:
 
     def _parts(self, raw: Raw, unusual: Iterable[str]) -> tuple[list[str], list[str], str]:
         """The columns to select, the WHEN clauses of the problems, and the query that both read."""
-        spec, names = self._spec, list(self.types)
-        raws, values, problems = [], [], []
-        for n, (name, data_type) in enumerate(self.types.items()):
-            text, written = raw.values[n], f'r{n}'
-            if n not in raw.typed and name in spec.spelling.get('commas', ()):
-                raws.append(f'{text} AS written{n}')
-                text, written = without_comma(text), f'written{n}'
-            if name in spec.spelling.get('digits', ()):
-                text = as_digits(text, spec.spelling)
-            raws.append(f'{text if n in raw.typed else respelled(text, data_type, spec.spelling)} AS r{n}')
-            if n in raw.structs:
-                values.append(f'TRY_CAST(r{n} AS {to_duck(data_type)}) AS c{n}')
-                scalars = scalars_of(data_type) or {}
-                problems += [self._unusual(name, kind, f'r{n}{path}', f'c{n}{path}') for path, kind in scalars.items()]
-            elif n in raw.typed:
-                values.append(f'r{n} AS c{n}')
-            else:
-                values.append(f'{self._typed(name, f"r{n}")} AS c{n}')
-                problems += [self._ambiguity(name, written), self._misfit(name, f'r{n}', f'c{n}')]
-                problems.append(self._beyond_meaning(name, f'r{n}', f'c{n}'))
-        for n in spec.key if spec.changing and not spec.has_null_keys else ():
-            problems.append(f'WHEN c{n} IS NULL THEN {literal(f"the key column {names[n]} has no value")}')
-        if spec.time is not None:
-            missing = f'{literal(f"the event time {names[spec.time]} has no finite value")}'
-            # Few functions accept a TIMESTAMPTZ_NS.
-            time = f'c{spec.time}' + '::TIMESTAMP_NS' * (self.types[names[spec.time]][0] == 'timestamptz_ns')
-            problems.append(f'WHEN NOT coalesce(isfinite({time}), false) THEN {missing}')
-        kept = columns(len(names))
-        if not self._is_strict:
-            self._add_odd_values(raw, raws, kept)
+        parts = _Parts(kept=columns(len(self.types)))
+        for n, name in enumerate(self.types):
+            self._add_column(parts, raw, n, name)
+        parts.problems += self._missing_values()
         if self._is_strict:
-            problems += [f"WHEN {one} THEN ''" for one in unusual]
-        elif met := commas(f"CASE WHEN {one} THEN '{n} ' END" for n, one in enumerate(unusual)):
-            kept.append(f'concat({met}) AS unusual')
+            parts.problems += [f"WHEN {condition} THEN ''" for condition in unusual]
+        else:
+            self._add_odd_values(parts, raw)
+            marks = [f"CASE WHEN {condition} THEN '{n} ' END" for n, condition in enumerate(unusual)]
+            if marks:
+                parts.kept.append(f'concat({commas(marks)}) AS unusual')
         if isinstance(self._format, Changes):
-            self._add_change_fields(raw.is_marked, raws, values, problems, kept)
-        elif self._is_strict and isinstance(self._format, JsonLines) and names:
-            problems.append(f"WHEN {' AND '.join(f'r{n} IS NULL' for n in range(len(names)))} THEN ''")
+            self._add_change_fields(parts, raw.is_marked)
+        elif self._is_strict and isinstance(self._format, JsonLines) and self.types:
+            has_only_nulls = ' AND '.join(f'r{n} IS NULL' for n in range(len(self.types)))
+            parts.problems.append(f"WHEN {has_only_nulls} THEN ''")
         if raw.problem is not None:
-            raws.append(f'{raw.problem} AS unreadable')
-            problems.insert(0, 'WHEN unreadable IS NOT NULL THEN unreadable')
-        rows = f'SELECT {commas("*", values)} FROM (SELECT {commas(raws, "true")} FROM {raw.table})'
-        return kept, problems, rows
+            parts.raws.append(f'{raw.problem} AS unreadable')
+            parts.problems.insert(0, 'WHEN unreadable IS NOT NULL THEN unreadable')
+        raw_rows = f'SELECT {commas(parts.raws, "true")} FROM {raw.table}'
+        return parts.kept, parts.problems, f'SELECT {commas("*", parts.values)} FROM ({raw_rows})'
 
-    def _add_odd_values(self, raw: Raw, raws: list[str], kept: list[str]) -> None:
+    def _add_column(self, parts: _Parts, raw: Raw, n: int, name: str) -> None:
+        data_type, spelling = self.types[name], self._spec.spelling
+        text = raw.values[n]
+        written = f'r{n}'
+        if n not in raw.typed and name in spelling.get('commas', ()):
+            written = f'written{n}'
+            parts.raws.append(f'{text} AS {written}')
+            text = without_comma(text)
+        if name in spelling.get('digits', ()):
+            text = as_digits(text, spelling)
+        if n not in raw.typed:
+            text = respelled(text, data_type, spelling)
+        parts.raws.append(f'{text} AS r{n}')
+        if n in raw.structs:
+            parts.values.append(f'TRY_CAST(r{n} AS {to_duck(data_type)}) AS c{n}')
+            for path, kind in (scalars_of(data_type) or {}).items():
+                parts.problems.append(self._unusual(name, kind, f'r{n}{path}', f'c{n}{path}'))
+        elif n in raw.typed:
+            parts.values.append(f'r{n} AS c{n}')
+        else:
+            parts.values.append(f'{self._typed(name, f"r{n}")} AS c{n}')
+            parts.problems.append(self._ambiguity(name, written))
+            parts.problems.append(self._misfit(name, f'r{n}', f'c{n}'))
+            parts.problems.append(self._beyond_meaning(name, f'r{n}', f'c{n}'))
+
+    def _missing_values(self) -> list[str]:
+        """The WHEN clauses for a row without its key or event time."""
+        spec, names = self._spec, list(self.types)
+        problems = []
+        if spec.changing and not spec.has_null_keys:
+            for n in spec.key:
+                problems.append(f'WHEN c{n} IS NULL THEN {literal(f"the key column {names[n]} has no value")}')
+        if spec.time is not None:
+            time = f'c{spec.time}'
+            if self.types[names[spec.time]][0] == 'timestamptz_ns':  # few functions accept it
+                time += '::TIMESTAMP_NS'
+            message = literal(f'the event time {names[spec.time]} has no finite value')
+            problems.append(f'WHEN NOT coalesce(isfinite({time}), false) THEN {message}')
+        return problems
+
+    def _add_odd_values(self, parts: _Parts, raw: Raw) -> None:
         for n, (name, data_type) in enumerate(self.types.items()):
             is_checked = self._has_odd_members if is_nested(data_type) else pattern_of(data_type) is not None
             if name not in self._plain or n in raw.typed or not is_checked:
@@ -176,11 +205,11 @@ class TypedRows:
                 is_odd = f'{converted(f"r{n}", data_type, is_inferred=True, only_plain=True)} IS NULL'
                 written = written_json(f'r{n}')
             elif self._has_bare_values and is_bare(data_type):
-                raws.append(f'{raw.fields[n]} AS field{n}')
+                parts.raws.append(f'{raw.fields[n]} AS field{n}')
                 is_odd = f"""(prefix(field{n}, '"') OR {is_odd})"""
                 written = written_json(f'field{n}')
             self.odd_columns[name] = f'odd{n}'
-            kept.append(f'CASE WHEN c{n} IS NOT NULL AND {is_odd} THEN {written} END AS odd{n}')
+            parts.kept.append(f'CASE WHEN c{n} IS NOT NULL AND {is_odd} THEN {written} END AS odd{n}')
 
     def _first_of(self, problems: list[str]) -> str:
         if not any(problems):
@@ -211,7 +240,7 @@ class TypedRows:
         fits = f'{value} IS NOT NULL AND {is_exact}'
         texts = [any_member(value, data_type, path, may_be_rounded_text) for path in paths_to(data_type, 'string')]
         unusual = [f'{raw} IS NOT NULL AND ({fits}) IS NOT TRUE', *(texts if is_json else ())]
-        return ' '.join(f"WHEN {one} THEN ''" for one in unusual)
+        return ' '.join(f"WHEN {condition} THEN ''" for condition in unusual)
 
     def _beyond_meaning(self, name: str, raw: str, value: str) -> str:
         """A WHEN clause for a value that the query can hold, but cannot sort or compute with."""
@@ -250,9 +279,7 @@ class TypedRows:
             message += f" || if(regexp_matches({raw}::VARCHAR, '^\\d\\d?\\D'), {hint}, '')"
         return f'WHEN {value} IS NULL AND {raw}::VARCHAR NOT IN ({commas(map(literal, MISSING))}) THEN {message}'
 
-    def _add_change_fields(
-        self, is_marked: bool, raws: list[str], values: list[str], problems: list[str], kept: list[str]
-    ) -> None:
+    def _add_change_fields(self, parts: _Parts, is_marked: bool) -> None:
         """Adds the operation, the old key `k0, k1, ...`, and the names of the unchanged columns.
 
         For a table without a key, `k0, k1, ...` are the whole old row, and `had_row` says whether the table took it.
@@ -260,28 +287,28 @@ class TypedRows:
         assert isinstance(self._format, Changes)
         names, is_keyless = list(self.types), self._spec.is_keyless
         key = range(len(names)) if is_keyless else self._spec.key
-        raws += ['lower(raw.op) AS op', 'raw.unchanged']
+        parts.raws += ['lower(raw.op) AS op', 'raw.unchanged']
         misfits = []
         for n in key:
             old = self._format.value(f'raw."before".{identifier(names[n])}', self.types[names[n]], is_marked)
-            raws.append(f'{old} AS old{n}')
-            values.append(f'{self._typed(names[n], f"old{n}")} AS k{n}')
+            parts.raws.append(f'{old} AS old{n}')
+            parts.values.append(f'{self._typed(names[n], f"old{n}")} AS k{n}')
             misfits.append(self._misfit(names[n], f'old{n}', f'k{n}'))
         if isinstance(self._format, CommittedChanges):
-            raws.append(f'coalesce(raw."commit", 0) AS {COMMIT}')
-            kept.append(COMMIT)
+            parts.raws.append(f'coalesce(raw."commit", 0) AS {COMMIT}')
+            parts.kept.append(COMMIT)
         if self._spec.other_changes:
             old_problems = [f'WHEN op IN {DELETES} OR op IN {_UPDATES} THEN NULL']
         elif is_keyless:
             old_problems = [f'WHEN op IN {DELETES} THEN NULL']
             had_row = f'op IN {DELETES} OR op IN {_UPDATES}'
-            kept += [f'({had_row}) AND {self._first_of(misfits)} IS NULL AS had_row', *(f'k{n}' for n in key)]
+            parts.kept += [f'({had_row}) AND {self._first_of(misfits)} IS NULL AS had_row', *(f'k{n}' for n in key)]
         else:
             nulls = ' OR '.join(f'coalesce(k{n}, c{n}) IS NULL' for n in key)
             lacks_key = 'false' if self._spec.has_null_keys else nulls
             delete = f"WHEN op IN {DELETES} THEN CASE WHEN {lacks_key} THEN 'the delete has no key' END"
             old_problems = [*misfits, delete]
-            kept += [f'coalesce(k{n}, c{n}) AS k{n}' for n in key]
+            parts.kept += [f'coalesce(k{n}, c{n}) AS k{n}' for n in key]
         unknown = f"WHEN op IS NULL OR op NOT IN {_PUTS} THEN 'the change has no known op, such as c, u, r or d'"
-        problems[:0] = [f'WHEN op IN {TRUNCATIONS} THEN NULL', *old_problems, unknown]
-        kept += ['op', 'unchanged']
+        parts.problems[:0] = [f'WHEN op IN {TRUNCATIONS} THEN NULL', *old_problems, unknown]
+        parts.kept += ['op', 'unchanged']
