@@ -18,10 +18,11 @@ from ..sql.api import (
     Plan,
     SqlError,
     can_convert,
+    unknown_name,
 )
 from .clock_checks import check_clock, check_idle, check_watermarks
 from .compiled_frame import compiled_frame
-from .folders import add_filename, unknown_name, warnings_of_missing
+from .folders import add_filename, warnings_of_missing
 from .lookup_tables import add_lookup_facts
 from .new_tables import NewTable
 from .query_edits import as_next_revision, is_same_edit

@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     Facts = Mapping[str, Any]
 
 NAMED_FILES_MAX = 10
-_UNKNOWN_NAME = re.compile(r'invalid query: (?:Referenced column|Column|Could not find key|.* a column named) "(.+?)"')
 
 
 def unite_schemas(schema: Schema, facts: Facts) -> None:
@@ -114,12 +113,6 @@ def add_filename(table: TableInput, schema: Schema, facts: Facts) -> bool:
     elif not (table.has_lines or schema.has_values) and schema.form == ROWS:
         schema.filename, schema.columns = '', {**(schema.columns or {}), FILENAME: 'string'}
     return schema.filename is not None
-
-
-def unknown_name(error: Exception) -> str:
-    """The column or field that the query names and no table has, or nothing for any other error."""
-    found = _UNKNOWN_NAME.match(str(error))
-    return found[1] if found else ''
 
 
 def warnings_of_missing(fields: Mapping[str, Collection[str]], read: Sequence[str]) -> Iterator[str]:

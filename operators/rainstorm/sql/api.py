@@ -26,7 +26,7 @@ from .compile.references import Reference
 from .compile.time_zones import time_zone_named
 from .compile.views import ShownOperator, ShownStore, ShownView, describe_views, uncompiled_views
 from .duckdb.database import GROUP_FILES
-from .duckdb.errors import DataError, LibraryError, MalformedError, Place, SqlError, at_place
+from .duckdb.errors import DataError, LibraryError, MalformedError, Place, SqlError, at_place, unknown_name
 from .duckdb.libc import contains
 from .duckdb.library import LIBRARY_VERSION
 from .duckdb.locate import LIBRARY_VARIABLE
@@ -69,6 +69,7 @@ __all__ = [
     'Narrowing',
     'narrowings',
     'type_at',
+    'unknown_name',
     'with_type_at',
     'ALL_PLACES',
     'AT_POSITION',

@@ -80,6 +80,11 @@ class Poison(unittest.TestCase):
             with self.assertRaisesRegex(UnsupportedError, r'sum\(VARCHAR\)'):
                 kind(SUM, sample)
 
+    @long
+    def test_it_does_not_hide_a_misspelled_column(self) -> None:
+        with self.assertRaisesRegex(UnsupportedError, 'column "typo" not found'):
+            Task('SELECT sum(v), max(typo) FROM t', rows(1, 'ERR'))
+
 
 if __name__ == '__main__':
     unittest.main()

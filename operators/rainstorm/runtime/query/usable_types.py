@@ -20,6 +20,7 @@ from ...sql.api import (
     narrowings,
     sql_type,
     type_at,
+    unknown_name,
     with_nulls,
     with_text_for_null,
     with_type_at,
@@ -119,6 +120,7 @@ class SampleNarrowing:
 
     def _search(self, first_error: SqlError) -> tuple[list[Candidate], Plan | None]:
         """The fewest candidates that make the query valid. A set is extended only if it has made progress."""
+        reported = first_error
         candidates = self._candidates()
         errors = {str(first_error)}
         promising: list[list[Candidate]] = [[]]
@@ -133,10 +135,12 @@ class SampleNarrowing:
                 try:
                     return chosen, self._compile_plan()
                 except SqlError as error:
+                    if unknown_name(error) and not unknown_name(reported):  # no type would fix that
+                        reported = error
                     if str(error) not in errors or _opens_members(candidate, candidates):
                         errors.add(str(error))
                         promising.append(chosen)
-        raise first_error
+        raise reported
 
     def _numbers_in_json(self, plan: Plan, chosen: list[Candidate]) -> list[Candidate] | None:
         """The further candidates for (4). None if none had to be tried, so that `plan` still stands."""

@@ -10,6 +10,13 @@ from typing import NamedTuple
 _URL = re.compile(r"'\w+://(?:[^'\n]|'')*|\w://\S*")
 _USER_AND_PASSWORD = re.compile(r'^([^/]*//[^/:?[]*:)(?:[^/]*|(?!\d+[,/?])[^@]*)@')
 _SECRET_PARAMETER = re.compile(r'(?i)([?&][\w.-]*(?:password|passwd|secret|token|api[_-]?key|signature)=)[^&]+')
+_UNKNOWN_NAME = re.compile(r'invalid query: (?:Referenced column|Column|Could not find key|.* a column named) "(.+?)"')
+
+
+def unknown_name(error: Exception) -> str:
+    """The column or field that the query names and no table has, or nothing for any other error."""
+    found = _UNKNOWN_NAME.match(str(error))
+    return found[1] if found else ''
 
 
 def _without_passwords(text: str) -> str:
