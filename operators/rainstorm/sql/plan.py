@@ -7,9 +7,14 @@ import json
 import re
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
-from typing import Any, TypedDict
+from typing import Any
 
 from .meaning import Meaning
+from .plan_inputs import ComputedTime as ComputedTime
+from .plan_inputs import Input as Input
+from .plan_inputs import Spelling as Spelling
+from .plan_inputs import Table as Table
+from .plan_inputs import stored_meanings
 
 # What makes a statement due, beside the name of a store that has new rows.
 START = 'start'  # the first flush
@@ -59,86 +64,6 @@ _OPTIONAL_OF_PLANS = (
 )
 
 
-class Spelling(TypedDict, total=False):
-    """How a CSV table writes its numbers and dates (`read/spellings.py`)."""
-
-    thousands: str
-    # Patterns of `strptime`.
-    date_formats: list[str]
-    # The columns in which 1.200 is not a number.
-    ambiguous: list[str]
-    # The columns with decimal commas that the reader has not converted.
-    commas: list[str]
-    # The text columns that the query casts to a number. The compiler fills it if it is there.
-    cast: list[str]
-    # Those of `commas` in which 1,200 is not a number either, because little else in the file suggests decimal commas.
-    unsure: list[str]
-    # The text columns that hold numbers for a sink to parse. A table of any format may have them.
-    digits: list[str]
-
-
-@dataclass(frozen=True)
-class Table:
-    """An input of a query.
-
-    Attributes:
-        columns: The name and RainStorm type of each column.
-        followed: Whether the table may never end.
-        key: Columns that identify a row. They are never null, unless `has_null_keys`.
-        changing: Whether input replaces and deletes rows. Otherwise it only adds rows. Without a `key`, rows may
-            repeat, and each update or delete must have the whole old row.
-        time: The event-time column.
-        late: The allowed lateness in seconds. With None, the caller supplies the watermark. Without `time`, a view
-            computes the event time.
-        inferred: The columns whose types were guessed from a sample. In these, 007 is not a number.
-        doubts: The inferred text columns that may mean numbers or times, each with such a value, or '' if it had none.
-            A nested field is named by its path (`read/members.py`).
-        is_open: Whether later rows may have further fields.
-        filename: The value of the virtual column `filename`; '' if that is one of `columns`, and None without it.
-        lists: Columns in which `2,4` may be a number or a list, each with its type as the former.
-        meanings: What columns mean in PostgreSQL. Their types in `columns` are those that the source declares.
-        other_changes: `FAIL` or `SKIP` if its records are changes, and it stands for the inserts among them.
-        is_versioned: Whether all its rows arrive again after each change (`View.begin_version`).
-        database: A number that is equal for the followed tables whose rows come from one database.
-        has_commits: Whether each of its changes has the field `commit`, with which that database orders them.
-        is_sequential: Whether its changes come in their order, and with their commits if they have transactions.
-        is_postgres: Whether it is a table of PostgreSQL, whose users may expect that dialect.
-        not_null: The columns that it declares NOT NULL. That may change, so no statement may rely on it.
-        floors: If it is the result of an earlier query, the bounds of each column that rises with its event time.
-    """
-
-    columns: Mapping[str, str]
-    followed: bool = False
-    key: tuple[str, ...] = ()
-    changing: bool = False
-    time: str | None = None
-    late: float | None = None
-    inferred: tuple[str, ...] = ()
-    doubts: Mapping[str, str] = field(default_factory=dict)
-    is_open: bool = False
-    filename: str | None = None
-    spelling: Spelling = field(default_factory=Spelling)
-    lists: Mapping[str, str] = field(default_factory=dict)
-    meanings: Mapping[str, Meaning] = field(default_factory=dict)
-    has_null_keys: bool = False
-    other_changes: str = ''
-    is_versioned: bool = False
-    database: int | None = None
-    has_commits: bool = False
-    is_sequential: bool = False
-    is_postgres: bool = False
-    not_null: tuple[str, ...] = ()
-    floors: Mapping[str, list[str]] = field(default_factory=dict)
-
-    def as_inserts(self, other_changes: str) -> Table:
-        """It has no key, because a deleted row may be inserted again."""
-        return replace(self, changing=False, key=(), has_null_keys=False, other_changes=other_changes)
-
-    @property
-    def is_timed(self) -> bool:
-        return self.time is not None or self.late is not None
-
-
 @dataclass(frozen=True)
 class Operator:
     """Describes one operator for the user. `state` is 'none', 'bounded' or 'unbounded'."""
@@ -152,93 +77,6 @@ class Operator:
     def grows(self) -> str:
         """What the cost of a change grows with. Empty if it does not depend on the size of the state."""
         return self.rule.partition(GROWS)[2]
-
-
-@dataclass
-class ComputedTime:
-    """The event time that a view gives the rows of its table (`compile/timed_tables.py`)."""
-
-    # For each row of the parameter `batch` that the view keeps, `n` and the `time` in microseconds, or null.
-    query: str
-    # For messages.
-    label: str
-    # The column of the table, if the view only passes it on.
-    column: int | None
-
-
-@dataclass
-class Input:
-    """How a batch of a table is absorbed. The batch's column cN is the Nth of `columns`, which the query reads."""
-
-    name: str
-    columns: dict[str, str]
-    inferred: list[str]
-    key: list[int]
-    changing: bool
-    time: int | None
-    late: int | None  # microseconds
-    # The store and query of each insertion.
-    inserts: list[tuple[str, str]] = field(default_factory=list)
-    # Queries that fail if a row of the batch would fail a later flush.
-    checks: list[str] = field(default_factory=list)
-    # Queries for the numbers of the rows that fail an expression.
-    suspects: list[str] = field(default_factory=list)
-    # For a changing table, a query for what is known about the keys in the table `wanted`.
-    known: str = ''
-    # The type of every column, if the results would show a field that the sample lacked.
-    known_fields: dict[str, str] = field(default_factory=dict)
-    spelling: Spelling = field(default_factory=Spelling)
-    # The columns that are converted or checked for what they mean in PostgreSQL (`read/postgres_values.py`).
-    meanings: dict[str, Meaning] = field(default_factory=dict)
-    # Whether null is an ordinary value of the key. No update may then change a key.
-    has_null_keys: bool = False
-    # Takes the place of `time` for a table that is timed through a view.
-    computed_time: ComputedTime | None = None
-    # Whether rows below the watermark are absorbed too, as for a changing table. Closed windows ignore them.
-    keeps_late: bool = False
-    # As in `Table`.
-    other_changes: str = ''
-    is_versioned: bool = False
-    # Whether a batch has the column `COMMIT`, and the store that has all changes until the next flush, if there is one.
-    has_commits: bool = False
-    history: str = ''
-    # Whether each change gets its own watermark (`compile/stamps.py`), and the store that has where that has risen.
-    is_stamped: bool = False
-    rises: str = ''
-    # The table whose late rows it gets, with the same columns (`compile/late_rows.py`). No source feeds it then.
-    late_of: str = ''
-    # As in `Table`, for the columns that the query reads (`compile/passed_time.py`).
-    floors: dict[str, list[str]] = field(default_factory=dict)
-
-    def take_traits(self, table: Table) -> None:
-        self.has_null_keys, self.is_versioned = table.has_null_keys, table.is_versioned
-        self.other_changes = table.other_changes
-        self.floors = {name: bounds for name, bounds in table.floors.items() if name in self.columns}
-        self.keeps_late = table.changing and table.is_timed
-        self.is_stamped = self.keeps_late and table.is_sequential and table.followed and bool(table.key)
-        self.has_commits = self.is_stamped and table.has_commits
-
-    @property
-    def is_timed(self) -> bool:
-        return self.time is not None or self.computed_time is not None
-
-    @property
-    def is_keyless(self) -> bool:
-        """Whether the table changes, and only its values identify a row."""
-        return self.changing and not self.key
-
-    @property
-    def is_numbered(self) -> bool:
-        """Whether an insertion reads the number of each row."""
-        return any('\0arrived\0' in query for _, query in self.inserts)
-
-    @staticmethod
-    def from_json(data: Mapping[str, Any]) -> Input:
-        members = {**data, 'columns': dict(data['columns']), 'meanings': _meanings(data)}
-        members.pop('needs_iso_time', None)  # earlier releases stored it, always as false
-        if 'computed_time' in data:
-            members['computed_time'] = ComputedTime(**data['computed_time'])
-        return Input(**members)
 
 
 @dataclass
@@ -375,7 +213,7 @@ class Plan:
 
     def each_output(self) -> list[Plan]:
         """For each output, a plan that describes its results as if they were the only ones. It cannot run."""
-        return [self._of_output(one) for one in self.outputs] or [self]
+        return [self._of_output(output) for output in self.outputs] or [self]
 
     def _of_output(self, output: Output) -> Plan:
         names, result = list(self.columns), self.stores[-1]
@@ -407,7 +245,7 @@ class Plan:
     @property
     def used(self) -> dict[str, list[str]]:
         """The columns that the query reads, by table."""
-        return {one.name: list(one.columns) for one in self.inputs}
+        return {table.name: list(table.columns) for table in self.inputs}
 
     @property
     def reads_passed_time(self) -> bool:
@@ -424,7 +262,10 @@ class Plan:
     @property
     def passes_rows(self) -> bool:
         """Whether some results are emitted in the order in which their rows arrive."""
-        return any(store == RESULT for one in self.inputs for store, _ in one.inserts)
+        for table in self.inputs:
+            if any(store == RESULT for store, _ in table.inserts):
+                return True
+        return False
 
     @property
     def is_orderless(self) -> bool:
@@ -434,32 +275,29 @@ class Plan:
     @property
     def fingerprint(self) -> str:
         """Equal for two plans if one can continue with the state and the emitted results of the other."""
-        inputs = [(list(one.columns), one.key, one.time, one.inserts) for one in self.inputs]
-        parts = [
+        inputs = [(list(table.columns), table.key, table.time, table.inserts) for table in self.inputs]
+        parts: list[object] = [
             self.version,
             list(self.columns.items()),
             inputs,
             [*map(asdict, self.stores), *map(asdict, self.statements)],
-            *sorted(self.functions.items()),
-            *(one.computed_time.query for one in self.inputs if one.computed_time),
-            *filter(None, [self.time_zone]),
         ]
+        # These add nothing unless they are used, so that the plans of earlier releases keep their fingerprints.
+        parts += sorted(self.functions.items())
+        parts += [table.computed_time.query for table in self.inputs if table.computed_time]
+        if self.time_zone:
+            parts.append(self.time_zone)
         return hashlib.sha256(json.dumps(parts).encode()).hexdigest()[:32]
 
     def to_json(self) -> dict[str, Any]:
-        # Columns are listed as pairs, because JavaScript reorders the names of an object that look like numbers.
         data = asdict(self)
         del data['closings'], data['insert_only'], data['never_null']
-        for name in _OPTIONAL_OF_PLANS:
-            if not data[name]:  # earlier releases refuse an unknown member
-                del data[name]
-        for one in data.get('outputs', ()):
-            if not one['is_maintained']:
-                del one['is_maintained']
-        for one in data['inputs']:
-            for name in _OPTIONAL_OF_INPUTS:
-                if not one[name]:
-                    del one[name]
+        _drop_unset(data, _OPTIONAL_OF_PLANS)
+        for output in data.get('outputs', ()):
+            _drop_unset(output, ('is_maintained',))
+        for table in data['inputs']:
+            _drop_unset(table, _OPTIONAL_OF_INPUTS)
+        # Columns are listed as pairs, because JavaScript reorders the names of an object that look like numbers.
         for owner in (data, *data['inputs']):
             owner['columns'] = list(owner['columns'].items())
         return dict(json.loads(json.dumps(data)))
@@ -469,20 +307,23 @@ class Plan:
         parts = {
             'columns': dict(data['columns']),
             'key': _key_of(data),
-            'outputs': [Output(**{**one, 'key': _key_of(one)}) for one in data.get('outputs', ())],
-            'operators': [Operator(**{**one, 'key': tuple(one['key'])}) for one in data['operators']],
-            'inputs': [Input.from_json(one) for one in data['inputs']],
-            'stores': [StoreLayout(**one) for one in data['stores']],
-            'statements': [Statement(**one) for one in data['statements']],
+            'outputs': [Output(**{**output, 'key': _key_of(output)}) for output in data.get('outputs', ())],
+            'operators': [Operator(**{**operator, 'key': tuple(operator['key'])}) for operator in data['operators']],
+            'inputs': [Input.from_json(table) for table in data['inputs']],
+            'stores': [StoreLayout(**store) for store in data['stores']],
+            'statements': [Statement(**statement) for statement in data['statements']],
             'partitioning': data['partitioning'] and Partitioning(**data['partitioning']),
-            'meanings': _meanings(data),
+            'meanings': stored_meanings(data),
         }
         return Plan(**{**data, **parts})
 
 
+def _drop_unset(data: dict[str, Any], names: tuple[str, ...]) -> None:
+    """Earlier releases refuse an unknown member, so a plan that they could run must not have one."""
+    for name in names:
+        if not data[name]:
+            del data[name]
+
+
 def _key_of(data: Mapping[str, Any]) -> tuple[str, ...] | None:
     return None if data['key'] is None else tuple(data['key'])
-
-
-def _meanings(data: Mapping[str, Any]) -> dict[str, Meaning]:
-    return {name: Meaning.from_json(one) for name, one in data.get('meanings', {}).items()}

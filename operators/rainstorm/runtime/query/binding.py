@@ -109,14 +109,21 @@ class Binding:
 
     def encode(self) -> str:
         """As text, because JavaScript would reorder the names of columns that look like numbers."""
-        schemas = [dict(vars(one)) for one in self.schemas]
+        schemas = [dict(vars(schema)) for schema in self.schemas]
         # Earlier releases ignore a further member here, but not in a schema.
-        guesses = [{name: one.pop(name) for name in _LATER_MEMBERS} for one in schemas]
-        for schema, later in zip(schemas, guesses):
+        guesses = []
+        separate: dict[str, list[object]] = {name: [] for name in _SEPARATE_MEMBERS}
+        for schema in schemas:
+            later = {name: schema.pop(name) for name in _LATER_MEMBERS}
             del schema['sampled_lines']
-            members = {name: schema.pop(name) for name in _OPTIONAL_MEMBERS}
-            later.update((name, one) for name, one in members.items() if one is not getattr(Schema, name))
-        separate = {name: [schema.pop(name) for schema in schemas] for name in _SEPARATE_MEMBERS}
+            for name in _OPTIONAL_MEMBERS:
+                value = schema.pop(name)
+                is_default = value is getattr(Schema, name)
+                if not is_default:
+                    later[name] = value
+            guesses.append(later)
+            for name in _SEPARATE_MEMBERS:
+                separate[name].append(schema.pop(name))
         data = {**vars(self), 'schemas': schemas, 'plan': self.plan and self.plan.to_json(), 'guesses': guesses}
         data['edition'] = self.stored_edition
         if self.plan:  # nor in a plan
@@ -134,9 +141,12 @@ class Binding:
     def decode(text: str) -> Binding:
         data = json.loads(zlib.decompress(b64decode(text)))
         # Earlier releases stored only whether the columns are from a sample.
-        sampled = [{'guessed': list(one['columns'] or ()) if one['is_inferred'] else []} for one in data['schemas']]
+        sampled = []
+        for stored in data['schemas']:
+            columns = list(stored['columns'] or ())
+            sampled.append({'guessed': columns if stored['is_inferred'] else []})
         guesses = data.get('guesses') or sampled
-        schemas = [Schema(**one, **guessed) for one, guessed in zip(data['schemas'], guesses)]
+        schemas = [Schema(**stored, **guessed) for stored, guessed in zip(data['schemas'], guesses)]
         for schema in schemas:
             schema.choices = schema.choices and {name: Choice(*other) for name, other in schema.choices.items()}
         for name in _SEPARATE_MEMBERS:

@@ -60,7 +60,10 @@ def compile_final(node: Query, schemas: Sequence[Schema], like: Plan | None = No
     tables = list(zip(node.tables, schemas))
     for name in node.types:
         if not any(declared_column(name, table, schema) for table, schema in tables):
-            listed = ', '.join(dict.fromkeys(column for one in tables for column in table_columns(node, *one)))
+            columns: dict[str, str] = {}
+            for table, schema in tables:
+                columns |= table_columns(node, table, schema)
+            listed = ', '.join(columns)
             sampled = [default_alias(table.name) for table, schema in tables if schema.columns]
             remedy = f' If only later rows have it, name its table too, as in {sampled[0]}.{name}.' if sampled else ''
             raise SqlError(
@@ -98,9 +101,9 @@ def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like
         plan.warnings += lost_time_warnings(node, tables, plan)
         check_form(node, plan)
     clocked = {table.name for table in node.tables if table.has_own_clock}
-    for one in plan.inputs:
-        if one.name in clocked:
-            one.late = None
+    for table_input in plan.inputs:
+        if table_input.name in clocked:
+            table_input.late = None  # its clock supplies the watermark
     return plan
 
 
@@ -129,8 +132,8 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         changing=changing,
         has_null_keys=schema.has_old_rows and bool(schema.key) and not table.key,
         time=table.time if not changing and columns.get(table.time or '') in TIME_TYPES else None,
-        inferred=inferred if schema.is_inferred else tuple(one for one in inferred if _may_round(schema, one)),
-        doubts={path: one for path, one in schema.doubts.items() if column_of_path(path) in inferred},
+        inferred=inferred if schema.is_inferred else tuple(name for name in inferred if _may_round(schema, name)),
+        doubts={path: example for path, example in schema.doubts.items() if column_of_path(path) in inferred},
         is_open=schema.columns is not None,
         filename=schema.filename,
         spelling=spelling,

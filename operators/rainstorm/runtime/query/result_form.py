@@ -81,14 +81,19 @@ class ResultReaders:
         queries = getattr(self._query, 'members', [self._query])
         if self._keeps_rows or any(map(_has_later_syntax, queries)):  # (1), (2)
             return ROWS
-        columns = {name for output in plan.each_output() for name in output.columns}
+        columns: set[str] = set()
+        for output in plan.each_output():
+            columns.update(output.columns)
         wanted = set(self._forms(self._query, columns, plan))
         return next((form for form in (CHANGES, ROWS, _UNKNOWN) if form in wanted), ROWS)
 
     def see_types(self) -> bool:
         """Whether any of them could tell a date from its text."""
         outputs: list[Node] = [node for node, _ in self._graph.consumers[self._query] if isinstance(node, QueryOutput)]
-        for reader, _ in (pair for node in outputs or [self._query] for pair in self._graph.consumers[node]):
+        readers = []
+        for output in outputs or [self._query]:  # a single output has no node of its own
+            readers += [reader for reader, _ in self._graph.consumers[output]]
+        for reader in readers:
             if not isinstance(reader, Sink) or reader.function:
                 return True
             if any(sink.get('format') == 'parquet' or ':' in sink['path'] for sink in self._facts(reader)):
@@ -110,8 +115,9 @@ class ResultReaders:
 
     def need_floats(self, plan: Plan) -> bool:
         """Whether a step that gets the results would fail on a Decimal, because it combines one with a float."""
-        columns = (column for output in plan.each_output() for column in output.columns.items())
-        decimals = {name for name, kind in columns if kind.startswith('decimal')}
+        decimals: set[str] = set()
+        for output in plan.each_output():
+            decimals.update(name for name, kind in output.columns.items() if kind.startswith('decimal'))
         if not decimals:
             return False
         from ...variables.field_names import float_operands

@@ -66,17 +66,22 @@ class Commits:
 
     def _inputs_of(self, relation: Relation, is_stream: bool = False) -> set[int]:
         """The tables that some rows come from; for a stream, other than through an aggregate (3)."""
-        builder, found, seen = self._builder, set[int](), set[str]()
+        builder = self._builder
+        found: set[int] = set()
+        seen: set[str] = set()
         queries = [term.query for term in relation.terms]
-        for query in queries:
+        for query in queries:  # which grows by the writers of each store that is read
             found.update(map(int, re.findall(r'\0batch(\d+)\0', query)))
-            for name in set(re.findall(r'\bstore\d+\b', query)).intersection(builder.notes.stores) - seen:
+            stores = set(re.findall(r'\bstore\d+\b', query)).intersection(builder.notes.stores)
+            for name in stores - seen:
                 seen.add(name)
                 note = builder.notes.stores[name]
                 is_grouped = name not in builder.scratch and builder.operators[note.operator].name in _GROUPING
-                if not (is_stream and is_grouped):
-                    queries += [statement.query for statement in builder.statements if statement.store == name]
-                    queries += [text for spec in builder.inputs for store, text in spec.inserts if store == name]
+                if is_stream and is_grouped:
+                    continue
+                queries += [statement.query for statement in builder.statements if statement.store == name]
+                for table in builder.inputs:
+                    queries += [text for store, text in table.inserts if store == name]
         return found
 
     def appended(self, stream: Relation) -> Relation:

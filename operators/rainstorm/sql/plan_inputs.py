@@ -1,0 +1,183 @@
+"""The inputs of a query: a `Table` as the compiler gets it, and the `Input` that a plan has for it.
+
+Other code imports them from `plan.py`, with the rest of a plan.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any, TypedDict
+
+from .meaning import Meaning
+
+
+class Spelling(TypedDict, total=False):
+    """How a CSV table writes its numbers and dates (`read/spellings.py`)."""
+
+    thousands: str
+    # Patterns of `strptime`.
+    date_formats: list[str]
+    # The columns in which 1.200 is not a number.
+    ambiguous: list[str]
+    # The columns with decimal commas that the reader has not converted.
+    commas: list[str]
+    # The text columns that the query casts to a number. The compiler fills it if it is there.
+    cast: list[str]
+    # Those of `commas` in which 1,200 is not a number either, because little else in the file suggests decimal commas.
+    unsure: list[str]
+    # The text columns that hold numbers for a sink to parse. A table of any format may have them.
+    digits: list[str]
+
+
+@dataclass(frozen=True)
+class Table:
+    """An input of a query.
+
+    Attributes:
+        columns: The name and RainStorm type of each column.
+        followed: Whether the table may never end.
+        key: Columns that identify a row. They are never null, unless `has_null_keys`.
+        changing: Whether input replaces and deletes rows. Otherwise it only adds rows. Without a `key`, rows may
+            repeat, and each update or delete must have the whole old row.
+        time: The event-time column.
+        late: The allowed lateness in seconds. With None, the caller supplies the watermark. Without `time`, a view
+            computes the event time.
+        inferred: The columns whose types were guessed from a sample. In these, 007 is not a number.
+        doubts: The inferred text columns that may mean numbers or times, each with such a value, or '' if it had none.
+            A nested field is named by its path (`read/members.py`).
+        is_open: Whether later rows may have further fields.
+        filename: The value of the virtual column `filename`; '' if that is one of `columns`, and None without it.
+        lists: Columns in which `2,4` may be a number or a list, each with its type as the former.
+        meanings: What columns mean in PostgreSQL. Their types in `columns` are those that the source declares.
+        other_changes: `FAIL` or `SKIP` if its records are changes, and it stands for the inserts among them.
+        is_versioned: Whether all its rows arrive again after each change (`View.begin_version`).
+        database: A number that is equal for the followed tables whose rows come from one database.
+        has_commits: Whether each of its changes has the field `commit`, with which that database orders them.
+        is_sequential: Whether its changes come in their order, and with their commits if they have transactions.
+        is_postgres: Whether it is a table of PostgreSQL, whose users may expect that dialect.
+        not_null: The columns that it declares NOT NULL. That may change, so no statement may rely on it.
+        floors: If it is the result of an earlier query, the bounds of each column that rises with its event time.
+    """
+
+    columns: Mapping[str, str]
+    followed: bool = False
+    key: tuple[str, ...] = ()
+    changing: bool = False
+    time: str | None = None
+    late: float | None = None
+    inferred: tuple[str, ...] = ()
+    doubts: Mapping[str, str] = field(default_factory=dict)
+    is_open: bool = False
+    filename: str | None = None
+    spelling: Spelling = field(default_factory=Spelling)
+    lists: Mapping[str, str] = field(default_factory=dict)
+    meanings: Mapping[str, Meaning] = field(default_factory=dict)
+    has_null_keys: bool = False
+    other_changes: str = ''
+    is_versioned: bool = False
+    database: int | None = None
+    has_commits: bool = False
+    is_sequential: bool = False
+    is_postgres: bool = False
+    not_null: tuple[str, ...] = ()
+    floors: Mapping[str, list[str]] = field(default_factory=dict)
+
+    def as_inserts(self, other_changes: str) -> Table:
+        """It has no key, because a deleted row may be inserted again."""
+        return replace(self, changing=False, key=(), has_null_keys=False, other_changes=other_changes)
+
+    @property
+    def is_timed(self) -> bool:
+        return self.time is not None or self.late is not None
+
+
+@dataclass
+class ComputedTime:
+    """The event time that a view gives the rows of its table (`compile/timed_tables.py`)."""
+
+    # For each row of the parameter `batch` that the view keeps, `n` and the `time` in microseconds, or null.
+    query: str
+    # For messages.
+    label: str
+    # The column of the table, if the view only passes it on.
+    column: int | None
+
+
+@dataclass
+class Input:
+    """How a batch of a table is absorbed. The batch's column cN is the Nth of `columns`, which the query reads."""
+
+    name: str
+    columns: dict[str, str]
+    inferred: list[str]
+    key: list[int]
+    changing: bool
+    time: int | None
+    late: int | None  # microseconds
+    # The store and query of each insertion.
+    inserts: list[tuple[str, str]] = field(default_factory=list)
+    # Queries that fail if a row of the batch would fail a later flush.
+    checks: list[str] = field(default_factory=list)
+    # Queries for the numbers of the rows that fail an expression.
+    suspects: list[str] = field(default_factory=list)
+    # For a changing table, a query for what is known about the keys in the table `wanted`.
+    known: str = ''
+    # The type of every column, if the results would show a field that the sample lacked.
+    known_fields: dict[str, str] = field(default_factory=dict)
+    spelling: Spelling = field(default_factory=Spelling)
+    # The columns that are converted or checked for what they mean in PostgreSQL (`read/postgres_values.py`).
+    meanings: dict[str, Meaning] = field(default_factory=dict)
+    # Whether null is an ordinary value of the key. No update may then change a key.
+    has_null_keys: bool = False
+    # Takes the place of `time` for a table that is timed through a view.
+    computed_time: ComputedTime | None = None
+    # Whether rows below the watermark are absorbed too, as for a changing table. Closed windows ignore them.
+    keeps_late: bool = False
+    # As in `Table`.
+    other_changes: str = ''
+    is_versioned: bool = False
+    # Whether a batch has the column `COMMIT`, and the store that has all changes until the next flush, if there is one.
+    has_commits: bool = False
+    history: str = ''
+    # Whether each change gets its own watermark (`compile/stamps.py`), and the store that has where that has risen.
+    is_stamped: bool = False
+    rises: str = ''
+    # The table whose late rows it gets, with the same columns (`compile/late_rows.py`). No source feeds it then.
+    late_of: str = ''
+    # As in `Table`, for the columns that the query reads (`compile/passed_time.py`).
+    floors: dict[str, list[str]] = field(default_factory=dict)
+
+    def take_traits(self, table: Table) -> None:
+        self.has_null_keys, self.is_versioned = table.has_null_keys, table.is_versioned
+        self.other_changes = table.other_changes
+        self.floors = {name: bounds for name, bounds in table.floors.items() if name in self.columns}
+        self.keeps_late = table.changing and table.is_timed
+        self.is_stamped = self.keeps_late and table.is_sequential and table.followed and bool(table.key)
+        self.has_commits = self.is_stamped and table.has_commits
+
+    @property
+    def is_timed(self) -> bool:
+        return self.time is not None or self.computed_time is not None
+
+    @property
+    def is_keyless(self) -> bool:
+        """Whether the table changes, and only its values identify a row."""
+        return self.changing and not self.key
+
+    @property
+    def is_numbered(self) -> bool:
+        """Whether an insertion reads the number of each row."""
+        return any('\0arrived\0' in query for _, query in self.inserts)
+
+    @staticmethod
+    def from_json(data: Mapping[str, Any]) -> Input:
+        members = {**data, 'columns': dict(data['columns']), 'meanings': stored_meanings(data)}
+        members.pop('needs_iso_time', None)  # earlier releases stored it, always as false
+        if 'computed_time' in data:
+            members['computed_time'] = ComputedTime(**data['computed_time'])
+        return Input(**members)
+
+
+def stored_meanings(data: Mapping[str, Any]) -> dict[str, Meaning]:
+    return {name: Meaning.from_json(meaning) for name, meaning in data.get('meanings', {}).items()}
