@@ -63,6 +63,7 @@ def log_of(plan: sql.Plan, encoding: str) -> bytes:
     view, pieces = sql.View(plan), []
     view.absorb('t', b''.join(b'{"n":%d}\n' % n for n in range(ROWS)), sql.JSON_LINES)
     view.end('t')
+    view.result_form = 'rows', (), encoding
     view.flush(in_parts=True)
     entries = [view.checkpoint()]
     while view.is_logging_flush:
@@ -80,7 +81,7 @@ def log_of(plan: sql.Plan, encoding: str) -> bytes:
 
 views.GROUP_ROWS_MIN = 1
 for name, query in QUERIES.items():
-    views.PART_BYTES = 8 << 10 if name == 'sorted' else 96 << 10
+    views.PART_BYTES = 4 << 10 if name == 'sorted' else 96 << 10
     compiled = sql.compile_query(query, {'t': sql.Table({'n': 'int64'})})
     for form in ('', 'parquet'):
         Path(sys.argv[1], f'{name}.{form or "json"}').write_bytes(log_of(compiled, form))

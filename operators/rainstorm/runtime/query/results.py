@@ -80,9 +80,13 @@ class Results:
         checks = (MergedKeys(query.state, plans[n], n, sink, one) for n, sink in sinks for one in sink.connectors)
         self._merged_keys = [one for one in checks if one.is_needed]
 
+    @property
+    def forms(self) -> list[tuple[str, Sequence[str], str]]:
+        return [(output.form, output.times, output.encoding) for output in self._outputs]
+
     def drain(self, view: View, is_first: bool) -> int:
         """Return the number of results. They form one transaction in each sink, even if they take several calls."""
-        total, forms = 0, [(output.form, output.times, output.encoding) for output in self._outputs]
+        total, forms = 0, self.forms
         for number, output in enumerate(self._outputs):
             if output.needs_unique_nulls and not view.has_begun_results:
                 self._count_null_keys(number, view.null_keys(number))

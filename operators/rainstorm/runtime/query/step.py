@@ -18,7 +18,7 @@ from time import monotonic
 
 from ..._warnings import warn
 from ...graph.query import Query
-from ...sql.api import DataError, read_marks
+from ...sql.api import MERGE, DataError, read_marks
 from ..chunk import FOREVER
 from ..sinks import LineSink
 from .job_clock import JobClock
@@ -257,6 +257,8 @@ class QueryOperator(QueryTables):
                 self.state.view.flush_until(limit)
                 self._drain()
                 self.edits.retire()
+            if self.role in (None, MERGE):
+                self.state.view.result_form = self._current_results().forms[0]
             self._flush_view(in_parts)
         if not self.has_parts:
             self._drain()
@@ -293,15 +295,20 @@ class QueryOperator(QueryTables):
         while self.has_parts:
             self._drain()
 
-    def _drain(self) -> None:
+    def _current_results(self) -> Results:
         binding = self.state.binding
         assert binding.plan is not None
         self._results = self._results or Results(self, binding.plan, any(one.followed for one in binding.schemas))
+        return self._results
+
+    def _drain(self) -> None:
+        binding, results = self.state.binding, self._current_results()
+        assert binding.plan is not None
         is_first = 'has flushed' not in self.state.task.data
         for sink in self.applied:
             sink.begin(binding.plan.each_output()[sink.output], is_first)
         with refusing():
-            self.count(self.node, 0, self._results.drain(self.state.view, is_first))
+            self.count(self.node, 0, results.drain(self.state.view, is_first))
         for sink in () if self.has_parts else self.applied:
             sink.end()
         if is_first and not self.has_parts:

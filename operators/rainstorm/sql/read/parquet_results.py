@@ -6,18 +6,22 @@ Each column has the physical type that the engine gives it (src/connectors/parqu
 from __future__ import annotations
 
 from binascii import b2a_base64
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.text import commas, identifier, literal
 from ..duckdb.types import DuckType, from_duck
 from ..plan import Plan
-from .results import Lines, order_clause, written_fields
+from .results import Lines, written_fields
 
 PARQUET = 'parquet'
 # Fewer results go as JSON, which the engine collects into row groups of a useful size.
 GROUP_ROWS_MIN = 8192
+# Of a row group, in DuckDB's tables and in its files.
+_GROUP_ROWS = 122_880
+# One commit takes the bytes of so many parts. The largest undivided flush has about as many as JSON.
+_COMMIT_PARTS = 4
 _PLAIN_TYPES = frozenset(
     ['BOOLEAN', 'TINYINT', 'SMALLINT', 'INTEGER', 'BIGINT', 'DOUBLE', 'VARCHAR', 'BLOB', 'UUID']
     + ['DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE']
@@ -27,10 +31,8 @@ _INT64_DIGITS = 18
 _OPTIONS = 'FORMAT parquet, PARQUET_VERSION V1, COMPRESSION snappy, WRITE_BLOOM_FILTER false, USE_TMP_FILE false'
 
 
-def stored_query(
-    database: Database, plan: Plan, rows: str, times: Sequence[str], is_repeatable: bool
-) -> str | None:
-    """The counterpart of `lines_query` for `rows`, which is a FROM clause. None if a column needs JSON."""
+def stored_columns(database: Database, plan: Plan, rows: str) -> str | None:
+    """The select list for a Parquet file of `rows`, which is a FROM clause. None if a column needs JSON."""
     selected = []
     for name, value, duck in written_fields(plan):
         stored = _stored_type(duck)
@@ -40,7 +42,7 @@ def stored_query(
         if stored is None or from_duck(duck) != parse_type(plan.columns[name]):
             return None
         selected.append(f'{value}::{stored} AS stored_{value}')
-    return f'SELECT {commas(selected)} {rows}{order_clause(plan, times, is_repeatable)}'
+    return commas(selected)
 
 
 def _stored_type(duck: DuckType) -> str | None:
@@ -61,37 +63,62 @@ def _stored_type(duck: DuckType) -> str | None:
     return kind if kind in _PLAIN_TYPES else None
 
 
-def read_row_groups(database: Database, query: str) -> Lines:
-    """All rows of a query as one line of the output log."""
-    count = database.run(f'COPY ({query}) TO {literal(database.file.path)} ({_OPTIONS})')
-    return Lines('put', count, b'%d %s' % (count, b2a_base64(database.file.read())), encoding=PARQUET)
-
-
 class NumberedRows:
-    """The counterpart of `NumberedLines`, with the same numbers. `size` estimates the bytes of all rows."""
+    """The counterpart of `NumberedLines`, with the same numbers. The store's rows must not move until it is closed.
 
-    def __init__(self, database: Database, query: str, size: int) -> None:
+    Args:
+        columns: From `stored_columns`.
+        rows: A FROM clause with a WHERE clause.
+        order: An ORDER BY clause, or nothing.
+        size: An estimate of the bytes of all rows.
+    """
+
+    def __init__(self, database: Database, columns: str, rows: str, order: str, size: int) -> None:
         self._database, self._bytes = database, max(size, 1)
-        self.count = database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {query}')
+        ((count, first, last),) = database.rows(f'SELECT count(*), min(rowid), max(rowid) {rows}')
+        self.count: int = count
+        self._is_copied = bool(order) or not count or last - first >= count
+        self._query, self._first = f'SELECT {columns} {rows}', first
+        if self._is_copied:
+            database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {self._query}{order}')
+            self._query, self._first = 'FROM lines WHERE true', 0
 
     def part(self, start: int, size: int) -> Iterator[Lines]:
         """About `size` bytes, before compression, from row `start` on."""
-        rows = min(1 + size * self.count // self._bytes, self.count - start)
+        rows = 1 + size * self.count // self._bytes
+        if rows > _GROUP_ROWS:
+            rows -= rows % _GROUP_ROWS
+        if self.count - start <= rows + rows // 4:  # the rest would be a tiny row group
+            rows = self.count - start
         while rows > 0:
-            lines = read_row_groups(self._database, f'FROM lines WHERE rowid >= {start} AND rowid < {start + rows}')
+            lines = self._read(self._first + start, self._first + start + rows)
             if len(lines.data) <= 2 * size or rows == 1:
                 yield lines
                 return
             rows //= 2  # these rows are much longer than the others
 
     def parts(self, size: int) -> Iterator[Lines]:
-        """All of them, after which it is closed."""
         start = 0
         while start < self.count:
             for lines in self.part(start, size):
                 start += lines.count
                 yield lines
-        self.close()
+
+    def for_one_commit(self, size: int) -> list[Lines] | None:
+        """All parts. None as soon as they seem to take too much room."""
+        parts, rows, length = [], 0, 0
+        for lines in self.parts(size):
+            parts.append(lines)
+            rows, length = rows + lines.count, length + len(lines.data)
+            if length * self.count // rows > _COMMIT_PARTS * size:
+                return None
+        return parts
+
+    def _read(self, start: int, end: int) -> Lines:
+        query, file = f'{self._query} AND rowid >= {start} AND rowid < {end}', self._database.file
+        count = self._database.run(f'COPY ({query}) TO {literal(file.path)} ({_OPTIONS})')
+        return Lines('put', count, b'%d %s' % (count, b2a_base64(file.read())), encoding=PARQUET)
 
     def close(self) -> None:
-        self._database.run('DROP TABLE lines')
+        if self._is_copied:
+            self._database.run('DROP TABLE lines')

@@ -14,8 +14,8 @@ from ..duckdb.python_calls import Probes, PythonCalls, PythonFunction
 from ..duckdb.text import bind, variable
 from ..plan import RESULT, START, Plan, Statement
 from ..read.few_results import ROWS_MAX, are_few, read_few
-from ..read.parquet_results import GROUP_ROWS_MIN, PARQUET, NumberedRows, read_row_groups, stored_query
-from ..read.results import ROWS_AT_ONCE, Lines, NumberedLines, lines_query, null_keys_query, read_lines
+from ..read.parquet_results import GROUP_ROWS_MIN, PARQUET, NumberedRows, stored_columns
+from ..read.results import ROWS_AT_ONCE, Lines, NumberedLines, lines_query, null_keys_query, order_clause, read_lines
 from .failures import reported
 from .first_rows import first_row_queries
 from .growth import GrowthLimit
@@ -64,6 +64,9 @@ class View(ViewInput):
             )
         self._outputs = plan.each_output()
         self._lines: NumberedLines | NumberedRows | None = None
+        # What `results_in` will be asked directly after each flush, for a sole output.
+        self.result_form: tuple[str, Sequence[str], str] = '', (), ''
+        self._encoded: list[Lines] | None = None  # the results of the last flush, if it has read them already
         self._small_flush = 0  # the last one whose results were measured, and need no parts
         self._has_unlogged_flush = False
         self._late_changes = 0
@@ -182,6 +185,13 @@ class View(ViewInput):
         state, progress = self._state, self._state.progress
         if max([progress.unreleased, *added_rows(state, counts).values()]) < MEASURED_ROWS_MIN:
             return
+        has_only_results = self._has_results and set(added_rows(state, counts)) <= {RESULT}
+        if has_only_results and (groups := self._numbered_rows(*self.result_form)):
+            # Row groups are compressed, so many more fit in one commit, and need not be logged as state first.
+            self._encoded = groups.for_one_commit(PART_BYTES)
+            groups.close()
+            if self._encoded:
+                return
         label_bytes = sum(map(len, self._plan.columns)) if self._has_results else None
         if rows := divided(state, counts, label_bytes, PART_BYTES):
             state.large_flush, progress.sent = LargeFlush(before, rows), 0
@@ -248,11 +258,13 @@ class View(ViewInput):
             progress.sent = None
             return
         with reported():
-            stored = None if self._lines else self._stored_query(*forms[0])
-            if stored and progress.sent is not None:
-                self._lines = self._numbered_rows(stored)
-            if stored and progress.sent is None:
-                yield from self._row_groups(stored)
+            groups = None if self._lines or self._encoded else self._numbered_rows(*forms[0])
+            if self._encoded:
+                while self._encoded:
+                    yield self._encoded.pop(0)
+            elif groups and progress.sent is None:
+                yield from groups.parts(PART_BYTES)
+                groups.close()
             elif progress.sent is None:
                 is_small = progress.unreleased <= ROWS_AT_ONCE or self._small_flush == progress.flushed
                 for output in self._changed_outputs():
@@ -264,7 +276,7 @@ class View(ViewInput):
                         found = read_lines(self._database, queries[output], is_small)
                     yield from (replace(one, output=output) for one in found)
             else:
-                numbered = self._lines = self._lines or NumberedLines(self._database, queries)
+                numbered = self._lines = self._lines or groups or NumberedLines(self._database, queries)
                 if previews and progress.previewed < numbered.count:
                     for lines in numbered.part(progress.previewed, PART_BYTES):
                         progress.previewed += lines.count
@@ -282,23 +294,16 @@ class View(ViewInput):
                 progress.unreleased = 0
                 self._state.compact()
 
-    def _stored_query(self, form: str, times: Sequence[str], encoding: str) -> str | None:
-        """A query for the next results as row groups. None if they go as lines."""
-        progress = self._state.progress
+    def _numbered_rows(self, form: str, times: Sequence[str], encoding: str) -> NumberedRows | None:
+        """The next results for reading as row groups. None if they go as lines."""
+        progress, plan = self._state.progress, self._outputs[0]
         if encoding != PARQUET or form != 'rows' or len(self._outputs) > 1 or progress.unreleased < GROUP_ROWS_MIN:
             return None
         rows = f'FROM {self._plan.rows_of_output(0)} WHERE {self._next_results}'
-        return stored_query(self._database, self._outputs[0], rows, times, progress.sent is not None)
-
-    def _row_groups(self, query: str) -> Iterator[Lines]:
-        if self._small_flush != self._state.progress.flushed:
-            yield from self._numbered_rows(query).parts(PART_BYTES)
-        elif (lines := read_row_groups(self._database, query)).count:
-            yield lines
-
-    def _numbered_rows(self, query: str) -> NumberedRows:
-        size = self._state.stores[RESULT].size(self._next_results, self._state.progress.parameters())
-        return NumberedRows(self._database, query, size)
+        if (columns := stored_columns(self._database, plan, rows)) is None:
+            return None
+        size = self._state.stores[RESULT].size(self._next_results, progress.parameters())
+        return NumberedRows(self._database, columns, rows, order_clause(plan, times, progress.sent is not None), size)
 
     def _changed_outputs(self) -> list[int]:
         """Those that may have results. With two outputs or many rows, asking costs more than it could save."""
