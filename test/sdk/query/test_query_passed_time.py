@@ -104,9 +104,12 @@ class PassedTime(unittest.TestCase):
             self.assertIn('"op"', emitted[0][0])
 
     @long
-    def test_a_join_takes_the_time_unasked_except_in_a_job_of_an_earlier_release(self):
+    def test_a_join_takes_the_time_only_when_asked(self):
         query = JOINED.replace('@', 't')
-        plan = plan_after_rows(query)
+        unasked = plan_after_rows(query)
+        self.assertFalse(unasked.reads_passed_time)
+        self.assertIn('write timed(t) to', unasked.warnings[0])
+        plan = plan_after_rows(JOINED.replace('@', 'timed(t)'))
         self.assertEqual((plan.warnings, {operator.state for operator in plan.operators}), ([], {'bounded'}))
         self.assertNotIn('floors', json.dumps(plan_after_rows(query, FIRST_EDITION).to_json()))
 

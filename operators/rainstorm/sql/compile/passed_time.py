@@ -6,8 +6,8 @@ The later query keeps no watermark of its own, and finds no row late. It takes t
     floor(column of the table) = floor(column of the earlier result)
     watermark of the table     = the least watermark that those floors read
 
-`timed(table)`, without a column, asks for this. Earlier releases passed no time, so their windows gave changes at once.
-A table without `timed()` therefore gets its time only if that neither delays a result nor changes its form.
+`timed(table)`, without a column, asks for this. Earlier releases passed no time, so their windows gave changes at once,
+and any dead letter could be retried. A query without `timed()` therefore only hands the time on to the next one.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 
 from ..duckdb.errors import SqlError
-from ..plan import TIME, Plan, Table
+from ..plan import Plan, Table
 from .outline import outline_of
 from .relation import Relation
 
@@ -36,7 +36,7 @@ def compile_passing_time(
         timed = compile_plan(tables)
     except SqlError:
         return untimed
-    if _behaviour(timed) == _behaviour(untimed):
+    if not timed.reads_passed_time:
         return timed
     calls = ' and '.join(f'timed({name})' for name in offered)
     untimed.warnings.append(
@@ -71,9 +71,3 @@ def _offered(sql: str, tables: Mapping[str, Table]) -> list[str]:
 
 def _without_floors(tables: Mapping[str, Table], names: Collection[str]) -> dict[str, Table]:
     return {name: replace(table, floors={}) if name in names else table for name, table in tables.items()}
-
-
-def _behaviour(plan: Plan) -> object:
-    """Equal for two plans of a query whose results have the same form, and wait for the same watermarks."""
-    waiting = sum(TIME in statement.causes for statement in plan.statements)
-    return plan.append_only, plan.is_maintained, plan.key, plan.is_key_optional, waiting
