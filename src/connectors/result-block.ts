@@ -6,11 +6,14 @@ import {
   bytesOf,
   CONTROL,
   controlAt,
+  type Decimals,
+  declaredColumns,
   encodingIn,
   isResult,
   MARK,
   markOf,
   PUT,
+  rowDecoder,
   SHOWN_TRUNCATION,
   shownDeletion,
   textOfBytes,
@@ -54,6 +57,7 @@ export class ResultBlock {
   readonly typeRuns: readonly TypeRun[];
   readonly #keyStarts: Int32Array | null;
   readonly #codes: Uint8Array | null;
+  #decoder: { run: TypeRun; decimals: Decimals; decode: (row: string) => string } | undefined;
 
   private constructor(columns: Columns) {
     this.text = columns.text;
@@ -135,8 +139,14 @@ export class ResultBlock {
     return this.ends[index] - this.starts[index];
   }
 
-  at(index: number): Buffer {
-    return this.text.bytes.subarray(this.starts[index], this.ends[index]);
+  /** A row of COPY is given as the JSON that it stands for. */
+  at(index: number, decimals: Decimals = 'number'): Buffer {
+    const value = this.text.bytes.subarray(this.starts[index], this.ends[index]);
+    const run = this.#runAt(index);
+    if (run.encoding !== 'copy' || this.operationAt(index) !== 'put') return value;
+    if (this.#decoder?.run !== run || this.#decoder.decimals !== decimals)
+      this.#decoder = { run, decimals, decode: rowDecoder(declaredColumns(run.types), decimals) };
+    return Buffer.from(this.#decoder.decode(value.toString()));
   }
 
   /** What the dead letter of a result holds. */

@@ -305,6 +305,7 @@ export { COLUMNS_MAX } from './schema-fields.ts';
 export { readerOfSource, sendingSources, sourcesReadBy, withGroups } from './shared-sources.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
 export {
+  ENCODINGS_API,
   notesOnLostTypes,
   type ResultEncoding,
   type SinkFeed,

@@ -13,7 +13,7 @@ import { namesTable } from './output-name.ts';
 export type ResultEncoding = 'copy' | 'parquet';
 
 /** The first `pythonApi` whose nodes can read encoded results. */
-const ENCODINGS_API = 6;
+export const ENCODINGS_API = 6;
 
 /** As the `open` frame has it. */
 export interface SinkFeed {
@@ -110,7 +110,9 @@ function encodingOf({ sink }: JobSink, isForwarded: boolean): ResultEncoding | u
   const takesRowGroups = !isForwarded && sink.connector === undefined && !isUpsert(sink);
   const keepsColumns = sink.columns.length === 0 && sink.types === undefined;
   if (sink.format === 'parquet' && takesRowGroups && keepsColumns) return 'parquet';
-  return undefined;
+  // The log of any other upsert sink has keys, which are taken from the JSON.
+  const needsKeys = isUpsert(sink) && !sink.apply && !sink.ofQuery;
+  return sink.connector?.kind === 'postgres' && keepsColumns && !needsKeys ? 'copy' : undefined;
 }
 
 function hasColumns({ sink }: JobSink): boolean {

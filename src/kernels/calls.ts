@@ -5,7 +5,6 @@ import { dedup, dedupBytes } from './dedup.ts';
 import { loggedFile } from './encodings.ts';
 import { formatSink } from './format-sink.ts';
 import { ingest } from './ingest.ts';
-import { jsonRows } from './json-rows.ts';
 import { encodeRowGroup } from './parquet/row-group.ts';
 import { recordBytes, sealRecords } from './seal-records.ts';
 import { splitRecords } from './split-records.ts';
@@ -26,8 +25,6 @@ interface Kernels {
   readonly splice: typeof loggedFile;
   /** converts results for a PostgreSQL table */
   readonly copy: typeof copyRows;
-  /** converts the rows of a PostgreSQL table */
-  readonly snapshot: typeof jsonRows;
   /** encodes results as the values of Kafka messages */
   readonly avro: typeof avroRows;
 }
@@ -67,7 +64,6 @@ const kernels: { readonly [N in KernelName]: Kernel<N> } = {
   parquet: { run: encodeRowGroup, work: ({ lines }) => lines.length * ENCODING_COST },
   splice: { run: loggedFile, work: ({ put }) => put.length / SCAN_SPEEDUP },
   copy: { run: copyRows, work: ({ text }) => text.length },
-  snapshot: { run: jsonRows, work: ({ text }) => text.length },
   avro: { run: avroRows, work: ({ text }) => text.length * ENCODING_COST },
 };
 

@@ -37,7 +37,7 @@ export {
   shownDeletion,
   shownResults,
 } from './control-lines.ts';
-export { CELL, type CellRule, copyRows } from './copy-rows.ts';
+export { CELL, type CellRule, type CopyRowsArgs, copyRows } from './copy-rows.ts';
 export { isFormula, TextCells } from './csv-cell.ts';
 export { csvCells } from './csv-field.ts';
 export { CsvRows } from './csv-rows.ts';
@@ -48,7 +48,6 @@ export { type FormatSinkArgs, formatSink, type SinkLines } from './format-sink.t
 export { ByteSink, type Bytes, bytesOf, copyBytes } from './growable.ts';
 export { type IngestArgs, type IngestResult, ingest } from './ingest.ts';
 export { findMember, member, skipSpace, skipString, skipValue } from './json-member.ts';
-export { copiedValues, jsonRows, VALUE, type ValueForm } from './json-rows.ts';
 export { appendJsonString } from './json-string.ts';
 export { jsonValues } from './json-values.ts';
 export {
@@ -65,6 +64,22 @@ export { type MergeArgs, type MergePart, mergeBlocks } from './merge-blocks.ts';
 export { encodeRowGroup, type LeafChunk, type RowGroup } from './parquet/row-group.ts';
 export type { ColumnShape } from './parquet/shredder.ts';
 export type { StageRoutes, TupleRoutes } from './partitioner.ts';
+export {
+  arrayJson,
+  asBoolean,
+  asJson,
+  asNumber,
+  asString,
+  asTimestamp,
+  copiedValues,
+  type Decimals,
+  declaredColumns,
+  encoderOf,
+  escapedBy,
+  JSON_NUMBER,
+  rowDecoder,
+  type ValueEncoder,
+} from './postgres-json.ts';
 export {
   type DeadLetter,
   decodeRecord,

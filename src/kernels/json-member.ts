@@ -118,7 +118,7 @@ export function skipString(b: Buffer, at: number, end: number): number {
   return -1;
 }
 
-export function skipNumber(b: Buffer, at: number, end: number): number {
+function skipNumber(b: Buffer, at: number, end: number): number {
   const whole = b[at] === MINUS ? at + 1 : at;
   let i = skipDigits(b, whole, end);
   if (i === whole || (b[whole] === ZERO && i > whole + 1)) return -1;

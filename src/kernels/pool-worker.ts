@@ -23,7 +23,6 @@ export const sink = (call: KernelCall<'sink'>): unknown => seal('sink', call);
 export const wal = (call: KernelCall<'wal'>): unknown => seal('wal', call);
 export const parquet = (call: KernelCall<'parquet'>): unknown => seal('parquet', call);
 export const copy = (call: KernelCall<'copy'>): unknown => seal('copy', call);
-export const snapshot = (call: KernelCall<'snapshot'>): unknown => seal('snapshot', call);
 export const avro = (call: KernelCall<'avro'>): unknown => seal('avro', call);
 
 function seal<N extends KernelName>(name: N, call: KernelCall<N>): unknown {

@@ -52,7 +52,7 @@ export {
   withNotice,
   withoutNotice,
 } from './notice.ts';
-export type { CsvLayout, RecordLayout } from './record-layout.ts';
+export type { CopyColumns, CsvLayout, RecordLayout } from './record-layout.ts';
 export { encodeRowBlock, isRowBlock, RowBlock } from './row-block.ts';
 export { skipLines } from './skip-lines.ts';
 export {

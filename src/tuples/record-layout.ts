@@ -12,7 +12,12 @@ export interface CsvLayout {
   readonly fields?: readonly { readonly name: string; readonly value: string | null }[];
 }
 
+/** The name and the type of each cell in a row of PostgreSQL's COPY. */
+export type CopyColumns = readonly (readonly [string, string])[];
+
 export interface RecordLayout {
+  /** The records are a table's snapshot in the text of COPY. Each stands for a row as JSON, or for a change. */
+  readonly copy?: { readonly columns: CopyColumns; readonly envelope: boolean };
   /** The records are rows of CSV text. */
   readonly csv?: CsvLayout;
   /** For a source with `typed=True`: the types of the fields (`job/data-types.ts`). */

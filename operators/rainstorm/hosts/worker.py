@@ -306,6 +306,12 @@ class Worker(Answering):
 
     def _take(self, index: int, head: Head, data: bytes) -> None:
         producer, records = head.get('input', 0), head['records']
+        if copy := head.get('layout', {}).get('copy'):
+            if self.runner.take_copy(index, data, records, copy):
+                return
+            from ..formats.copy_text import json_lines
+
+            head, data = {**head, 'layout': {}}, json_lines(data, copy, bool(self.built.queries))
         (form, read), usual = self._readers.of_batch(head, data), self._readers.usual[producer]
         if index >= 0 and self.runner.take_text(index, data, records, form, read or (lambda: usual(data.decode()))):
             return

@@ -69,6 +69,10 @@ class Transactions(Operator):
         """Write a batch of the source that only this sink reads. False if its records must be pushed."""
         return False
 
+    def take_copy(self, data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
+        """The same for a snapshot in the text of COPY."""
+        return False
+
     def check(self, failure: Failure, operators: Sequence[Operator]) -> None:
         """Raise if `failure` must not become a dead letter."""
 
@@ -111,6 +115,17 @@ class Mirror(Transactions):
         if found != count or any(rows.count(label) < count or label + b'null' in rows for label in labels):
             return False
         self.sink.write_lines(count, rows[1:-2] + b'\n', self.sink.default_types)
+        return True
+
+    def take_copy(self, data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
+        types = dict(layout['columns'])
+        if self.sink.encoding != 'copy' or not types.keys() >= set(self.sink.key):
+            return False
+        for place, name in enumerate(types):
+            null_cell = rb'\n(?:[^\t]*\t){%d}\\N' % place
+            if name in self.sink.key and b'\\' in data and re.search(null_cell, b'\n' + data):
+                return False  # `_key` reports it
+        self.sink.write_lines(count, data, 'copy' + dumps(types))
         return True
 
     def push(self, side: int, chunk: Chunk) -> None:

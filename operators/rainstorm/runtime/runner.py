@@ -188,6 +188,17 @@ class Runner:
             if source is not None and source in query.node.inputs:
                 query.with_empty_strings(query.node.inputs.index(source), piece, data, form)
 
+    def take_copy(self, index: int, data: bytes, count: int, layout: dict[str, Any]) -> bool:
+        """Give a snapshot in the text of COPY to a query or a mirror. False if it must become JSON Lines."""
+        source = self.context.inputs[index].source
+        if source is None or (reader := self.context.graph.sole_consumer(source)) is None:
+            return False
+        self._prepare(index)
+        for query in self.built.queries:
+            if source in query.node.inputs:
+                return query.take_copy(query.node.inputs.index(source), data, count, layout)
+        return any(sink.node is reader and sink.take_copy(data, count, layout) for sink in self.built.transactions)
+
     def take_text(self, index: int, data: bytes, count: int, form: dict[str, Any], read: Callable[[], Piece]) -> bool:
         """Give `count` records of source text to a query, a mirror or a step that takes a frame. False if none can."""
         source = self.context.inputs[index].source

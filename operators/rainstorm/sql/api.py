@@ -45,7 +45,7 @@ from .read.empty_columns import null_paths, with_nulls
 from .read.empty_objects import named_objects
 from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, merged_given, rounds_given
 from .read.inference import NESTING_MAX, infer_columns, parse_sql_type, sql_type
-from .read.input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, RELAYED_CHANGES, Csv, Format
+from .read.input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, RELAYED_CHANGES, CopyText, Csv, Format
 from .read.json_lines import parse_line
 from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
@@ -112,6 +112,7 @@ __all__ = [
     'UNDO',
     'Absorbed',
     'ColumnBlocks',
+    'CopyText',
     'Csv',
     'DataError',
     'Declared',

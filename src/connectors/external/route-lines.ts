@@ -2,7 +2,7 @@
 import { assert, fault, humanBytes } from '../../core/index.ts';
 import type { FieldTypes } from '../../job/index.ts';
 import { type RoutedBlock, sourceFormat } from '../../kernels/index.ts';
-import { LINE_BYTES_MAX } from '../../tuples/index.ts';
+import { LINE_BYTES_MAX, type RecordLayout } from '../../tuples/index.ts';
 import type { SourceOptions, SourceRecords } from '../source.ts';
 
 const LINE_FEED = Buffer.from('\n');
@@ -15,7 +15,7 @@ type Routing = Pick<SourceOptions, 'plan' | 'index' | 'kernels' | 'routes'> & {
 };
 
 /** `lines` lines, each with its line feed. */
-export interface JoinedLines {
+export interface JoinedLines extends Pick<RecordLayout, 'copy'> {
   readonly text: Uint8Array;
   readonly lines: number;
 }
@@ -56,13 +56,14 @@ export async function routeOrReject(
 export async function routeText(
   { plan, index, kernels, routes, types }: Routing,
   first: number,
-  { text, lines }: JoinedLines,
+  { text, lines, copy }: JoinedLines,
 ): Promise<SourceRecords> {
   const source = plan.spec.sources[index];
   const { file } = source;
   // The JSON splitter would let a malformed message swallow the next one.
   const usual = sourceFormat(plan.spec, index, { ...source, format: 'lines' });
-  const format = source.typed && types ? { ...usual, layout: { types } } : usual;
+  const layout = source.typed && types ? { types } : copy && { copy };
+  const format = layout ? { ...usual, layout } : usual;
   const blocks: RoutedBlock[] = [];
   let missing: readonly number[] = [];
   let [count, at] = [0, 0];

@@ -4,6 +4,7 @@
  * A long run of puts is first offered to the table's `load`, which leaves every doubtful row to `write`.
  */
 import type { MirroredColumns } from '../../job/index.ts';
+import type { Decimals } from '../../kernels/index.ts';
 import type { DeliveryBatch, Rejection } from '../destination.ts';
 import type { ResultBlock, ResultOperation } from '../result-block.ts';
 import { type Field, jsonOf, type Row, type RowReader, RowRejected } from '../types/row.ts';
@@ -95,6 +96,10 @@ export class BatchWriter {
     return this.#rejections.sort((a, b) => a.index - b.index);
   }
 
+  get #decimals(): Decimals {
+    return this.#rules.mirrored ? 'string' : 'number';
+  }
+
   get #count(): number {
     return sizeOf(this.#batch);
   }
@@ -115,7 +120,7 @@ export class BatchWriter {
   }
 
   /** Returns how many of these puts the table has loaded. */
-  async #load(block: ResultBlock, from: number, end: number): Promise<number> {
+  async #load(block: ResultBlock, from: number, to: number): Promise<number> {
     const table = this.#table;
     const rowAt = (index: number): Row | null => {
       try {
@@ -126,17 +131,17 @@ export class BatchWriter {
       }
     };
     const first = table.exists && !this.#deletions.hasPending ? rowAt(from) : null;
-    const run = block.typeRuns.find(({ to }) => to > from);
-    if (first === null || run === undefined || run.to - from < LOADED_ROWS_MIN) return 0;
+    if (first === null) return 0;
     const { reader } = this.#rules;
     if (reader.mayFindMore(first)) return 0;
     const typings = new Map(
-      [...first.keys()].map((name) => [name, reader.typingOf(name, run.types)]),
+      [...first.keys()].map((name) => [name, reader.typingOf(name, block.typesAt(from))]),
     );
     let count = 0;
     await table.query('SAVEPOINT rows');
     try {
-      count = (await table.load?.({ block, from, to: Math.min(end, run.to), typings, rowAt })) ?? 0;
+      count =
+        (await table.load?.({ block, from, to, typings, rowAt, decimals: this.#decimals })) ?? 0;
     } catch (error) {
       if (!(error instanceof RowRejected)) throw error;
       await table.query('ROLLBACK TO rows');
@@ -172,7 +177,7 @@ export class BatchWriter {
   #rowAt(index: number): Row {
     const { reader, keys } = this.#rules;
     const { block } = this.#batch;
-    const record = block?.at(index) ?? this.#batch.records[index];
+    const record = block?.at(index, this.#decimals) ?? this.#batch.records[index];
     const fields = reader.read(record, block?.typesAt(index));
     const read = this.#rules.mirrored ? withJsonText(fields) : fields;
     const row = this.#rules.isMirror ? withExactValues(read, record) : read;
@@ -325,14 +330,16 @@ function insertsFirst(rows: readonly IndexedRow[]): IndexedRow[] {
   return [...kept.filter((row) => !isDelete(row)), ...kept.filter(isDelete)];
 }
 
-/** The ranges of consecutive puts that are worth a load, up to its limit. */
+/** The ranges of consecutive puts with the same types that are worth a load, up to its limit. */
 function* longRunsOfPuts(block: ResultBlock): Generator<[number, number]> {
-  for (let from = 0; from < block.count; ) {
-    const end = Math.min(block.count, from + LOADED_ROWS_MAX);
-    let to = block.hasOnlyPuts ? end : from;
-    while (to < end && block.operationAt(to) === 'put') to++;
-    if (to - from >= LOADED_ROWS_MIN) yield [from, to];
-    from = Math.max(to, from + 1);
+  for (const run of block.typeRuns) {
+    for (let from = run.from; from < run.to; ) {
+      const end = Math.min(run.to, from + LOADED_ROWS_MAX);
+      let to = block.hasOnlyPuts ? end : from;
+      while (to < end && block.operationAt(to) === 'put') to++;
+      if (to - from >= LOADED_ROWS_MIN) yield [from, to];
+      from = Math.max(to, from + 1);
+    }
   }
 }
 

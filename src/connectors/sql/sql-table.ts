@@ -1,5 +1,6 @@
 /** What `table-destination.ts` needs from a database. */
 import type { MirroredColumns } from '../../job/index.ts';
+import type { Decimals } from '../../kernels/index.ts';
 import type { ResultBlock } from '../result-block.ts';
 import type { Row, Typing } from '../types/row.ts';
 
@@ -39,6 +40,8 @@ export interface Puts {
   readonly to: number;
   /** The fields of the first, in their order. */
   readonly typings: ReadonlyMap<string, Typing | undefined>;
+  /** As for `ResultBlock.at`. */
+  readonly decimals?: Decimals;
   /** Null if it is rejected. */
   rowAt(index: number): Row | null;
 }

@@ -40,7 +40,7 @@ export type Row = ReadonlyMap<string, Field>;
 export class RowRejected extends Error {}
 
 export const NULL: Field = { kind: 'null', text: 'null' };
-export const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
+export { JSON_NUMBER } from '../../kernels/index.ts';
 
 export type RowSettings = Pick<SinkSpec, 'columns' | 'sourceTypes' | 'keepsRecords'>;
 

@@ -9,7 +9,7 @@
 import { decodedBlock, type InputNames } from '../../connectors/index.ts';
 import { type Clock, present } from '../../core/index.ts';
 import { type Resend, taskLetterId } from '../../job/index.ts';
-import { rowAsJson } from '../../kernels/index.ts';
+import { rowAsJson, rowDecoder } from '../../kernels/index.ts';
 import {
   type BatchTags,
   type DeadInput,
@@ -105,8 +105,7 @@ export class BatchLetters {
     const { input = 0 } = tags;
     if (block !== null && (opening === undefined || !isOpaque(opening, tags))) {
       const [key, stored] = [own(block.keys, block.keyEnds), own(block.values, block.valueEnds)];
-      // A retry could not know the columns of the row's file.
-      const value = tags.layout?.csv === undefined ? stored : rowAsJson(stored, tags.layout.csv);
+      const value = withoutLayout(stored, tags.layout);
       const id = await names.idOf(block, index);
       return {
         id,
@@ -148,6 +147,13 @@ export class BatchLetters {
       ...(canResend && { resend: resendOf(origin?.input ?? input, retry, origin?.layout) }),
     };
   }
+}
+
+/** A retry could not know the columns of a row's file or table. */
+function withoutLayout(record: Uint8Array, { csv, copy }: RecordLayout = {}): Uint8Array {
+  if (copy === undefined) return csv === undefined ? record : rowAsJson(record, csv);
+  const row = rowDecoder(copy.columns, 'string')(Buffer.from(record).toString());
+  return Buffer.from(copy.envelope ? `{"op":"snapshot","before":null,"after":${row}}` : row);
 }
 
 function resendOf(input: number, payload: string | undefined, layout: RecordLayout = {}): Resend {

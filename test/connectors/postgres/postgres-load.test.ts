@@ -172,6 +172,77 @@ test("the kernel passes the text of a CSV file to the user's table, unless a war
   }
 });
 
+/** By type, as a query writes them. */
+const COPIED: Record<string, string[]> = {
+  boolean: ['t'],
+  int16: ['-7'],
+  'decimal(9,2)': ['1.50'],
+  'decimal(9,3)': ['1.505'],
+  float: ['142.85715', 'NaN'],
+  double: ['0.30000000000000004', '-Infinity'],
+  string: ['a', '', 'abc ', '\\\\N\\t', '90', '0000-01-01', '10:00:00.1234567', '\\N'],
+  date: ['2026-01-31', 'infinity'],
+  time: ['10:00:00.123', '10:00:00.1234'],
+  timestamp: ['2026-01-31T10:00:00.123', '2026-01-31T10:00:00.1234'],
+  timestamptz: ['2026-01-31T10:00:00.123456Z'],
+  interval: ['P1Y-2DT3.1234S'],
+  uuid: ['123e4567-e89b-12d3-a456-426614174000'],
+  json: ['{"a":1.10}', '"a"', '1'],
+};
+
+test.serial(
+  'a row of COPY passes unchanged only if its JSON would be written alike, and alter no column',
+  async (t) => {
+    const unseen = new Set(Object.keys(COPIED));
+    const cases = Object.entries(COPIED).flatMap(([type, cells]) =>
+      cells.map((cell) => [type, cell]),
+    );
+    const name = {
+      oid: 1,
+      schema: '',
+      table: 't',
+      kind: 'r',
+      comment: null,
+      hasRowSecurity: false,
+    };
+    for (const [type, cell] of cases) {
+      const [reader, types] = [new RowReader({ columns: [] }), JSON.stringify({ v: type })];
+      const block = parseLog(Buffer.from(`\xffTcopy${types}\n${cell}\n`, 'latin1'), 'controlled');
+      const row = reader.read(block.at(0), types);
+      const puts = {
+        block,
+        from: 0,
+        to: 1,
+        typings: new Map([['v', reader.typingOf('v', types)]]),
+        rowAt: () => null,
+      };
+      for (const column of COLUMNS.flatMap(columnsOf)) {
+        for (const owner of OWNERS) {
+          const [columns, isOwn] = [[column], owner?.isMirror === false];
+          const needsChange = (row: Row) =>
+            !!owner && changesFor({ ...name, columns }, [row], owner).length > 0;
+          const target = { columns, keys: ['v'], isOwn, isAdapted: !!owner, checksFloats: isOwn };
+          const rows = CopiedRows.of(puts, { ...target, kernels: undefined, needsChange });
+          const { value: slice } = await present(rows, 'nulls fit').slices().next();
+          const isUnchanged =
+            slice.length > 0 &&
+            slice.buffer === block.text.bytes.buffer &&
+            slice.byteOffset === block.lines().byteOffset;
+          if (!isUnchanged) continue;
+          unseen.delete(type);
+          const expected =
+            needsChange(row) || cell === '\\N'
+              ? null
+              : copyLine(rowInputs([row], columns, isOwn)[0]);
+          const given = `${cell === 't' && column.typeName === 'bool' ? 'true' : cell}\n`;
+          if (given !== expected) t.fail(JSON.stringify({ cell, type, expected, column, owner }));
+        }
+      }
+    }
+    t.deepEqual([...unseen], []);
+  },
+);
+
 const FIELDS = {
   id: ['int32', 'integer', ''],
   n: ['int16', 'smallint', '-32768', '32767', '2.0', 'null'],

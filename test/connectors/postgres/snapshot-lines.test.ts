@@ -1,27 +1,30 @@
-/** The snapshot kernel must write what the encoder of single rows does, which also writes the changes. */
+/** Rows that stay in the text of COPY must stand for what the encoder of changes writes, wherever they are decoded. */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
 import test from 'ava';
 import type { Connection } from '../../../src/connectors/postgres/client/connection.ts';
 import {
   encodedColumns,
+  isEncodedByType,
+  rowJson,
   ValueEncoders,
-  valueForm,
 } from '../../../src/connectors/postgres/source/json-encoder.ts';
 import {
-  snapshotLine,
+  copiedRecords,
   snapshotLines,
 } from '../../../src/connectors/postgres/source/snapshot-lines.ts';
-import { silentLog } from '../../../src/core/index.ts';
-import { jsonRows, KernelPool } from '../../../src/kernels/index.ts';
+import { fieldTypes } from '../../../src/connectors/postgres/source/source-types.ts';
+import { LOADED_ROWS_MIN } from '../../../src/connectors/sql/batch-writer.ts';
+import { declaredColumns, rowDecoder } from '../../../src/kernels/index.ts';
 
 const TIMES = ['2026-01-31 10:00:00', '0001-01-01 00:00:00.5', '9999-12-31 23:59:59.999999'];
 const ODD_TIMES = ['infinity', '-infinity', '12026-01-01 10:00:00', '0044-03-15 10:00:00.5 BC'];
-/** By type OID, as PostgreSQL prints them. The first is a usual one. */
+/** By type OID, as PostgreSQL prints them. */
 const VALUES: Record<number, string[]> = {
   16: ['t', 'f'],
   20: ['0', '-9223372036854775808'],
   701: ['1.5', '-0', '-0.5', '1e+100', '5e-324', 'NaN', '-Infinity'],
   1700: ['19.90', 'NaN', '0.000'],
-  1042: ['a  ', '', '  ', ' a\t '],
   1009: [
     '{a,"b c",NULL,"NULL",NULLS,"","{,}",é}',
     '{}',
@@ -61,40 +64,82 @@ function copyCell(value: string | null): string {
   return [...value].map((one) => (letters.has(one) ? `\\${letters.get(one)}` : one)).join('');
 }
 
-const kernels = new KernelPool({ threads: 0, log: silentLog });
-const ARRAYS: Record<number, unknown[]> = {
-  1009: [{ base: '0', element: '25', delimiter: ',' }],
-  1020: [{ base: '0', element: '603', delimiter: ';' }],
-  1022: [{ base: '0', element: '701', delimiter: ',' }],
+const ARRAYS: Record<number, [string, string]> = {
+  1009: ['25', ','],
+  1020: ['603', ';'],
+  1022: ['701', ','],
 };
 /** Any type that is neither built in nor one of these arrays is text. */
 const connection = {
-  query: async (_: string, values?: readonly unknown[]) => ARRAYS[Number(values?.[0])] ?? [],
+  query: async (_: string, values?: readonly unknown[]) => {
+    const [element, delimiter] = ARRAYS[Number(values?.[0])] ?? [];
+    return element ? [{ base: '0', typbasetype: '0', element, typelem: element, delimiter }] : [];
+  },
 } as Connection;
+const READERS = [
+  { options: {} },
+  { options: { envelope: true }, isMirrored: true },
+  { options: { envelope: true }, isMirrored: true, queriedColumns: { 'a"': 'json', 1: 'json' } },
+];
+const PYTHON_DECODER = `import json, sys
+from rainstorm.formats.copy_text import json_lines
+for text, columns in json.load(sys.stdin.buffer):
+    sys.stdout.buffer.write(json_lines(text.encode(), {'columns': columns, 'envelope': False}, False))`;
 
-test('both routes write the same lines for extreme values', async (t) => {
+test('the source, the sink and Python decode extreme values alike', async (t) => {
+  const [batches, expected]: unknown[][] = [[], []];
   for (const [oid, values] of Object.entries({ ...VALUES, 25: TEXTS })) {
-    for (const reader of ['rows', 'mirror', 'query']) {
-      const queried = reader === 'query' && { queriedColumns: { 'a"': 'json', b: 'json' } };
-      const source = { options: {}, ...queried } as ConstructorParameters<typeof ValueEncoders>[0];
-      const given = ['a"', 'b'].map((name) => ({ name, type: Number(oid) }));
-      const columns = await encodedColumns(given, new ValueEncoders(source), connection);
-      const layout = { columns, hasEnvelope: reader !== 'rows', isMirrored: reader !== 'rows' };
-      const all = [...values, null];
-      const rows = all.flatMap((first) => all.map((second) => [first, second]));
-      const text = Buffer.from(rows.map((row) => `${row.map(copyCell).join('\t')}\n`).join(''));
-      const { bytes, count } = await snapshotLines(layout, text, kernels);
-      t.is(Buffer.from(bytes).toString(), rows.map((row) => snapshotLine(layout, row)).join(''));
-      t.is(count, rows.length);
-      const forms = columns.map((one) => ({ before: Buffer.alloc(0), form: valueForm(one) }));
-      const { unusual } = jsonRows({ text, columns: forms, after: Buffer.alloc(0) });
-      t.is(unusual[0]?.from === 0, oid === '1020');
+    const given = ['a"', '1'].map((name) => ({ name, type: Number(oid), modifier: -1 }));
+    const { 1: type } = await fieldTypes(connection, given);
+    const cells = declaredColumns(`{"a\\"": "${type}", "1": "${type}"}`);
+    const plain = await encodedColumns(given, new ValueEncoders(READERS[0]), connection);
+    t.is(isEncodedByType(plain[0], type), oid !== '1020');
+    if (oid === '1020') continue;
+    const all = [...values, null];
+    const rows = all.flatMap((first) => all.map((second) => [first, second]));
+    const lines = rows.map((row) => row.map(copyCell).join('\t'));
+    const text = Buffer.from(`${lines.join('\n')}\n`);
+    for (const reader of READERS) {
+      const columns = await encodedColumns(given, new ValueEncoders(reader), connection);
+      t.deepEqual(
+        copiedRecords(reader, cells, text, rows.length).text,
+        snapshotLines(reader, columns, text),
+      );
+    }
+    const objects = rows.map((row) => rowJson(plain, row));
+    t.deepEqual(lines.map(rowDecoder(cells, 'string')), objects);
+    batches.push([text.toString(), cells]);
+    expected.push(...objects);
+  }
+  const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, '../../../operators') };
+  const decoded = execFileSync('python3', ['-c', PYTHON_DECODER], {
+    env,
+    input: JSON.stringify(batches),
+  });
+  t.is(decoded.toString(), `${expected.join('\n')}\n`);
+});
+
+test('a mirror gets JSON exactly for the values that need a note', (t) => {
+  const mirror = { ...READERS[1], takesCopy: true };
+  for (const [type, values] of Object.entries({
+    json: VALUES[114],
+    'list<string>': VALUES[1009],
+  })) {
+    for (const value of values) {
+      const row = Buffer.from(`${copyCell(value)}\n`);
+      const hasNote = /"(jsonNulls|arrays)"/.test(
+        `${copiedRecords(mirror, [['v', type]], row, 1).text}`,
+      );
+      const many = Buffer.concat(Array(LOADED_ROWS_MIN).fill(row));
+      t.is(
+        copiedRecords(mirror, [['v', type]], many, LOADED_ROWS_MIN).copy === undefined,
+        hasNote,
+        value,
+      );
     }
   }
 });
 
-test('a table without columns has empty rows', async (t) => {
-  const layout = { columns: [], hasEnvelope: false, isMirrored: false };
-  const { bytes } = await snapshotLines(layout, Buffer.from('\n\n'), kernels);
-  t.is(Buffer.from(bytes).toString(), '{}\n{}\n');
+test('a table without columns has empty rows', (t) => {
+  t.is(snapshotLines(READERS[0], [], Buffer.from('\n\n')).toString(), '{}\n{}\n');
 });

@@ -12,6 +12,7 @@ from typing import cast
 
 from ..._rows import Row
 from ..._warnings import warn
+from ...formats.copy_text import json_lines
 from ...graph.nodes import Source
 from ...graph.query import ROWS, Query
 from ...graph.refusals import locating
@@ -19,6 +20,7 @@ from ...sql.api import (
     GROUP_FILES,
     JSON_LINES,
     ColumnBlocks,
+    CopyText,
     Format,
     MalformedError,
     RowGroups,
@@ -101,6 +103,18 @@ class QueryTables(ViewFeeder):
 
         batch = QueuedBatch(data, count, self.context.unanswered, open_records, read_rows if csv else None)
         self._queue(side, layout, batch)
+        return True
+
+    def take_copy(self, side: int, data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
+        """The same for a snapshot in the text of COPY."""
+        copy_text = CopyText(layout['columns'])
+        if self.state.binding.plan is None or not copy_text.can_read(data, self._spec(side), layout['envelope']):
+            return False
+
+        def open_records() -> Callable[[int], Any]:
+            return json_lines(data, layout, is_queried=True).decode().split('\n').__getitem__
+
+        self._queue(side, copy_text, QueuedBatch(data, count, self.context.unanswered, open_records))
         return True
 
     def with_empty_strings(self, side: int, piece: Piece, data: bytes, form: Mapping[str, Any]) -> Piece:

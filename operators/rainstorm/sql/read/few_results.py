@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from ..duckdb.database import Database
 from ..plan import Plan
-from .results import PIECE_BYTES, Lines, json_object, pieces_of, written_fields
+from .results import DELETED, PIECE_BYTES, Lines, json_object, pieces_of, written_fields
 
 # For more rows in the result's store, DuckDB is faster.
 ROWS_MAX = 1000
@@ -34,7 +34,7 @@ def read_few(database: Database, plan: Plan, form: str, condition: str, table: s
     old, new = _sides(data.split(b'\n'))
     deleted = [key for key in old if key not in new]
     if form == 'upserts':
-        lines = [*(b'-' + key for key in deleted), *new.values()]
+        lines = [*(DELETED + key for key in deleted), *new.values()]
     else:
         lines = [_change(old.get(key), new.get(key)) for key in (*deleted, *new)]
     return pieces_of(len(lines), b'\n'.join([*lines, b'']), PIECE_BYTES)

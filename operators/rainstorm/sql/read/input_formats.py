@@ -9,13 +9,18 @@ import csv
 import io
 import json
 import os
+from codecs import BOM_UTF8
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any, ClassVar, Union
 
+from ...formats.copy_text import ESCAPES
+from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.text import commas, distinct_names, identifier, json_pointer, literal, text_variable
 from ..duckdb.types import DataType, parse_duck, to_duck
+from ..plan import Input
 from .conversion import is_nested, scalars_of, with_decimal_point
 from .json_lines import check_object, parse_line
 from .long_numbers import mark_lines, shows_rounding, unmarked
@@ -36,6 +41,8 @@ _PARTS_PER_THREAD = 4
 THREADS_MAX = 4
 # About how many bytes of text have as many rows as one of Parquet.
 _PARQUET_DENSITY = 8
+# DuckDB reads every value of these types of PostgreSQL exactly, so they need no check.
+_EXACT_KINDS = ('int16', 'int32', 'int64', 'boolean', 'uuid')
 
 
 @dataclass(frozen=True)
@@ -69,18 +76,12 @@ class Csv:
     empty_strings: frozenset[str] = frozenset()  # the columns in which "" is not null
 
     def read(self, database: Database, blocks: Blocks, wanted: Columns) -> Raw:
-        database.input.write(*blocks)
         fields = commas(f"f{n}: 'VARCHAR'" for n in range(len(self.columns)))
         # DuckDB would have to guess whether a part begins inside quotes.
         may_split = not (self.has_line_breaks and any(self.quote.encode() in block for block in blocks))
-        part = _part_bytes(blocks) if may_split else None
-        size, is_parallel = part or max(size_of(blocks) + 1, _BUFFER_BYTES_MIN), part is not None
-        table = (
-            f'read_csv({literal(database.input.path)}, columns = {{{fields}}}, header = false, auto_detect = false, '
-            f'delim = {literal(self.delimiter)}, quote = {literal(self.quote)}, escape = {literal(self.quote)}, '
-            f'strict_mode = true, max_line_size = {size}, buffer_size = {size}, parallel = {is_parallel}'
-            f'{", allow_quoted_nulls = false" if self.empty_strings else ""})'
-        )
+        options = f'delim = {literal(self.delimiter)}, quote = {literal(self.quote)}, escape = {literal(self.quote)}'
+        options += ', allow_quoted_nulls = false' if self.empty_strings else ''
+        table = _read_csv(database, blocks, fields, options, may_split)
         # Each file of a folder may need its own statement, and planning a conversion takes milliseconds.
         values = [self._field(name) for name in wanted]
         absent = frozenset(n for n, value in enumerate(values) if value is None)
@@ -111,6 +112,50 @@ class Csv:
                     yield self.delimiter.join(fields).encode()
                 except UnicodeEncodeError:
                     yield ValueError('the row is not valid UTF-8')
+
+
+@dataclass(frozen=True)
+class CopyText:
+    """Rows of a table as PostgreSQL's COPY writes them, so none is malformed. Each column is a name and a type."""
+
+    columns: Sequence[Sequence[str]]
+
+    @cached_property
+    def types(self) -> dict[str, str]:
+        return {column[0]: column[1] for column in self.columns}
+
+    def can_read(self, data: bytes, spec: Input, has_envelope: bool) -> bool:
+        """Whether the query gets the values that it would get from JSON."""
+        if spec.has_commits or spec.other_changes or spec.known_fields or has_envelope != spec.changing:
+            return False
+        for name, wanted in spec.columns.items():
+            given = self.types.get(name, '')
+            is_spelled_alike = given.startswith(('int', 'decimal', 'string'))
+            if is_nested(parse_type(wanted)) or not (given == wanted or is_spelled_alike):
+                return False
+        # DuckDB would skip these.
+        has_blank_line = len(self.types) == 1 and b'\n\n' in b'\n' + data
+        return not (has_blank_line or data.startswith(BOM_UTF8))
+
+    def read(self, database: Database, blocks: Blocks, wanted: Columns) -> Raw:
+        fields = dict.fromkeys(self.types, 'VARCHAR')
+        has_escapes = any(b'\\' in block for block in blocks)
+        values, typed = [], set()
+        for position, (name, data_type) in enumerate(wanted.items()):
+            field = f'f{list(fields).index(name)}'
+            if self.types[name] == data_type[0] and data_type[0] in _EXACT_KINDS:
+                fields[name] = to_duck(data_type)
+                typed.add(position)
+            else:
+                field = _without_escapes(field) if has_escapes else field
+                field = field if data_type[0] in ('string', 'binary') else f"nullif({field}, '')"
+            values.append(field)
+        columns = commas(f'f{n}: {literal(kind)}' for n, kind in enumerate(fields.values()))
+        table = _read_csv(database, blocks, columns, "delim = '\t', quote = '', escape = '', nullstr = '\\N'", True)
+        return Raw(table, values, frozenset(typed))
+
+    def repair(self, data: bytes, wanted: Collection[str]) -> Iterator[Repaired]:
+        return iter(data.split(b'\n')[:-1])
 
 
 @dataclass(frozen=True)
@@ -283,7 +328,7 @@ class Parquet:
         return Raw(table, values, frozenset(typed))
 
 
-Format = Union[Csv, JsonLines, Parquet]
+Format = Union[Csv, CopyText, JsonLines, Parquet]
 JSON_LINES = JsonLines()
 # The rows of a CSV file as objects of strings.
 CSV_OBJECTS = JsonLines(is_empty_null=True)
@@ -308,6 +353,25 @@ def _cores() -> int:
 def _columns_argument(fields: Mapping[str, str]) -> str:
     listed = commas(f'{literal(name)}: {literal(kind)}' for name, kind in (fields or {'_': 'JSON'}).items())
     return f'columns = {{{listed}}}, records = true'
+
+
+def _read_csv(database: Database, blocks: Blocks, columns: str, options: str, may_split: bool) -> str:
+    """Puts the blocks into the database's input file, and returns the table that reads it."""
+    database.input.write(*blocks)
+    part = _part_bytes(blocks) if may_split else None
+    size = part or max(size_of(blocks) + 1, _BUFFER_BYTES_MIN)
+    return (
+        f'read_csv({literal(database.input.path)}, columns = {{{columns}}}, header = false, auto_detect = false, '
+        f'{options}, strict_mode = true, max_line_size = {size}, buffer_size = {size}, parallel = {part is not None})'
+    )
+
+
+def _without_escapes(cell: str) -> str:
+    """PostgreSQL's text has no NUL, so that can stand for a backslash meanwhile."""
+    text = rf"replace({cell}, '\\', chr(0))"
+    for letter, character in ESCAPES.items():
+        text = f"replace({text}, '\\{letter}', chr({ord(character)}))"
+    return f"CASE WHEN contains({cell}, '\\') THEN replace({text}, chr(0), '\\') ELSE {cell} END"
 
 
 def _part_bytes(blocks: Blocks) -> int | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from ..duckdb.database import Database
@@ -26,6 +26,10 @@ _NARROW_DIGITS = 18
 _NUMERIC = 'numeric'
 # The same for what is marked as in `marked_values.py`: a JSON column, a nested column, and the JSON in that.
 _MARKED_JSON, _MARKED_NESTED, _INNER_JSON = 'marked json', 'marked nested', 'inner json'
+# Precedes the key of a deleted row. No row begins like this, in JSON or in the text of COPY.
+DELETED = b'\\-'
+# How these types are written to a table depends on its columns.
+_NOT_COPIED = ('list', 'map', 'struct', 'binary', 'null', 'duration', 'time_ns', 'timestamp_ns', 'timestamptz_ns')
 _YEAR_10000_MICROSECONDS = 253_402_300_800_000_000
 
 
@@ -43,6 +47,10 @@ class Lines:
     output: int = 0
     # If set, `data` has the rows in this form instead of as JSON; see native-proto/batch.md.
     encoding: str = ''
+
+    def of(self, output: int, is_copy: bool) -> Lines:
+        """With `is_copy`, the rows are from `copy_row`. Keys are always JSON."""
+        return replace(self, output=output, encoding='copy' if is_copy and self.kind == 'put' else self.encoding)
 
 
 def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
@@ -182,16 +190,38 @@ def written_fields(plan: Plan) -> list[tuple[str, str, DuckType]]:
     return [(name, f'c{n}', _written_type(plan, name, n)) for n, name in enumerate(plan.columns)]
 
 
-def lines_query(
-    plan: Plan, form: str, condition: str, times: Sequence[str], is_repeatable: bool, table: str = RESULT
-) -> str:
-    """A query for the column `line`. In the form 'upserts', a minus sign precedes the key of a deleted row.
+def copy_row(plan: Plan) -> str | None:
+    """An expression for a result in the text of PostgreSQL's COPY, with values spelled as in JSON; or None."""
+    cells = []
+    for name, value, duck in written_fields(plan):
+        kind, text = plan.columns[name], json_text(value, duck)
+        if duck[0] == _NUMERIC or kind.startswith(_NOT_COPIED):  # a 'numeric' may exceed its declared type
+            return None
+        if kind == 'boolean':
+            cells.append(f"CASE {value} WHEN true THEN 't' WHEN false THEN 'f' END")
+        elif kind == 'json':
+            cells.append(_escaped(f"nullif({text}, 'null')"))
+        elif kind == 'string':
+            cells.append(_escaped(f'{value}::VARCHAR'))
+        else:
+            cells.append(text if duck[0] in INTEGERS else f"""replace({text}, '"', '')""")
+    return 'concat({})'.format(', chr(9), '.join(rf"coalesce({cell}, '\N')" for cell in cells))
 
-    With `is_repeatable`, a restored view gets the lines in the same order.
+
+def _escaped(text: str) -> str:
+    return rf"replace(replace(replace(replace({text}, '\', '\\'), chr(9), '\t'), chr(10), '\n'), chr(13), '\r')"
+
+
+def lines_query(
+    plan: Plan, form: str, condition: str, times: Sequence[str], is_repeatable: bool, table: str, row: str | None
+) -> str:
+    """A query for the column `line`. In the form 'upserts', `DELETED` precedes the key of a deleted row.
+
+    With `is_repeatable`, a restored view gets the lines in the same order. A `row` takes the place of its JSON.
     """
     rows = f'FROM {table} WHERE {condition}'
     fields = written_fields(plan)
-    row = json_object(fields)
+    row = row or json_object(fields)
     if form not in ('rows', 'changes', 'upserts'):
         raise ValueError(f'unknown form of results: {form!r}')
     if form == 'rows' and not plan.append_only:
@@ -211,7 +241,7 @@ def lines_query(
         sides = commas(values, f'any_value({old}) AS old', f'any_value({new}) AS new')
         pairs, ties = f'SELECT {sides} FROM ({net}) GROUP BY {commas(values) or "()"} HAVING count(*) > 0', values
     if form == 'upserts':
-        line = f"coalesce(new, '-' || {json_object(key)})"
+        line = f'coalesce(new, {literal(DELETED.decode())} || {json_object(key)})'
     else:
         op = "CASE WHEN old IS NULL THEN 'insert' WHEN new IS NULL THEN 'delete' ELSE 'update' END"
         images = """'","before":', coalesce(old, 'null'), ',"after":', coalesce(new, 'null')"""
@@ -266,10 +296,10 @@ def read_lines(database: Database, query: str, is_small: bool) -> Iterator[Lines
 
 
 class NumberedLines:
-    """The lines of a query for each output, for reading them in parts."""
+    """The lines of a query for each output, for reading them in parts. Those in `copied` use `copy_row`."""
 
-    def __init__(self, database: Database, queries: Sequence[str]) -> None:
-        self._database = database
+    def __init__(self, database: Database, queries: Sequence[str], copied: Container[int]) -> None:
+        self._database, self._copied = database, copied
         self._ends = [database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {queries[0]}')]
         for query in queries[1:]:
             self._ends.append(self._ends[-1] + database.run(f'INSERT INTO lines {query}'))
@@ -286,7 +316,7 @@ class NumberedLines:
         left = 2 * size
         rows = f'FROM lines WHERE rowid >= {start} AND rowid < {end}'
         for lines in pieces_of(*_copied(self._database, rows), PIECE_BYTES):
-            yield replace(lines, output=output)
+            yield lines.of(output, output in self._copied)
             left -= len(lines.data)
             if left <= 0:
                 return
@@ -303,14 +333,14 @@ def _copied(database: Database, query: str) -> tuple[int, bytes]:
 
 def pieces_of(count: int, data: bytes, size: int) -> Iterator[Lines]:
     """`count` lines in pieces of about `size` bytes."""
-    if count and len(data) <= size and not data.startswith(b'-'):
+    if count and len(data) <= size and not data.startswith(DELETED):
         yield Lines('put', count, data)
         return
     start = 0
-    puts = data.find(b'\n', data.rfind(b'\n-') + 1) + 1 if data.startswith(b'-') else 0
+    puts = data.find(b'\n', data.rfind(b'\n' + DELETED) + 1) + 1 if data.startswith(DELETED) else 0
     while start < len(data):
         limit = puts if start < puts else len(data)
         end = data.find(b'\n', min(start + size, limit) - 1) + 1
-        piece = data[start + 1 : end].replace(b'\n-', b'\n') if start < puts else data[start:end]
+        piece = data[start + len(DELETED) : end].replace(b'\n' + DELETED, b'\n') if start < puts else data[start:end]
         yield Lines('delete' if start < puts else 'put', piece.count(b'\n'), piece)
         start = end

@@ -15,7 +15,16 @@ from ..duckdb.text import bind, variable
 from ..plan import RESULT, START, Plan, Statement
 from ..read.few_results import ROWS_MAX, are_few, read_few
 from ..read.parquet_results import GROUP_ROWS_MIN, PARQUET, NumberedRows, stored_columns
-from ..read.results import ROWS_AT_ONCE, Lines, NumberedLines, lines_query, null_keys_query, order_clause, read_lines
+from ..read.results import (
+    ROWS_AT_ONCE,
+    Lines,
+    NumberedLines,
+    copy_row,
+    lines_query,
+    null_keys_query,
+    order_clause,
+    read_lines,
+)
 from .failures import reported
 from .first_rows import first_row_queries
 from .growth import GrowthLimit
@@ -250,8 +259,11 @@ class View(ViewInput):
         """
         progress = self._state.progress
         rows = self._next_results
+        are_many = progress.unreleased > ROWS_MAX  # a table parses a few rows anyway
+        offered = [n for n, (_, _, encoding) in enumerate(forms) if encoding == 'copy' and are_many]
+        copied = {n: row for n in offered if (row := copy_row(self._outputs[n]))}
         queries = [
-            lines_query(plan, form, rows, times, progress.sent is not None, self._plan.rows_of_output(n))
+            lines_query(plan, form, rows, times, progress.sent is not None, self._plan.rows_of_output(n), copied.get(n))
             for n, (plan, (form, times, _)) in enumerate(zip(self._outputs, forms))
         ]
         if not self._has_results:
@@ -274,9 +286,9 @@ class View(ViewInput):
                             found = read_few(self._database, plan, form, rows, self._plan.rows_of_output(output))
                     else:
                         found = read_lines(self._database, queries[output], is_small)
-                    yield from (replace(one, output=output) for one in found)
+                    yield from (lines.of(output, output in copied) for lines in found)
             else:
-                numbered = self._lines = self._lines or groups or NumberedLines(self._database, queries)
+                numbered = self._lines = self._lines or groups or NumberedLines(self._database, queries, copied)
                 if previews and progress.previewed < numbered.count:
                     for lines in numbered.part(progress.previewed, PART_BYTES):
                         progress.previewed += lines.count

@@ -10,7 +10,7 @@ from ..duckdb.database import Database
 from ..duckdb.libc import contains
 from ..duckdb.text import bind
 from ..plan import CLOCK, RESULT, TIME, Plan
-from ..read.input_formats import Blocks, Changes, Format, threads_for
+from ..read.input_formats import Blocks, Changes, CopyText, Format, threads_for
 from ..read.marked_values import read_marks
 from .absorbing import LATE_NUMBERS, Horizon, Insertion, Split, Times, find_late, without_outliers
 from .batch import Batch
@@ -93,7 +93,7 @@ class ViewInput:
         blocks = [data] if isinstance(data, bytes) else data
         if not any(blocks):
             return Absorbed(0, [], None)
-        blocks = read_marks(spec, blocks)
+        blocks = blocks if isinstance(format, CopyText) else read_marks(spec, blocks)
         with reported(), self.timings.charging(self.timings.tables, index):
             intake, may_reorder = self._intakes[index], may_reorder and not self._plan.needs_order
             # A small batch must not take the threads from the flush of the large ones before it.

@@ -3,10 +3,11 @@
  * text and `own-table.ts` would change nothing, unless PostgreSQL refuses it, as it does a number that is out of range.
  * `test/connectors/postgres/postgres-load.test.ts` compares the two routes.
  */
-import type { DataType } from '../../../job/index.ts';
+import { type DataType, formatType } from '../../../job/index.ts';
 import { CELL, type CellRule } from '../../../kernels/index.ts';
 import { type Field, innerTyping, jsonOf, type Typing, typed } from '../../types/row.ts';
 import type { TableColumn } from '../client/catalog.ts';
+import { sqlType } from './sink-types.ts';
 
 interface Form {
   readonly form: CellRule['form'];
@@ -104,6 +105,29 @@ export function cellRule(cells: Cells): CellRule {
     isArray: column.isArray,
     strings: otherStrings(cells),
   };
+}
+
+/**
+ * For results that are in the text of COPY already: patterns for the start of the cells that must be read as JSON
+ * after all. There are none if the server may get every cell as it is. Null if it may get no cell.
+ */
+export function doubtfulCells(cells: Cells, rule: CellRule, declared: string): string[] | null {
+  const { column, typing, isKey, isAdapted } = cells;
+  const type = typing?.type;
+  if (type === undefined || formatType(type) !== declared) return null;
+  const doubts = isKey && !column.isNotNull ? [String.raw`\\N`] : [];
+  if (type.kind === 'string') {
+    if (!rule.mayBeEmpty) doubts.push('[\t\n]');
+    if (rule.strings === 'times') doubts.push(String.raw`-|0000|[^\t\n]*\.\d{7}`);
+    if (rule.strings !== undefined) return doubts;
+    if (column.sqlType.includes('(')) doubts.push(`[^\t\n]{${rule.limit + 1}}`);
+    return rule.form === CELL.text && !column.isArray ? doubts : null;
+  }
+  if (rule.form === CELL.null) return null;
+  if (sqlType(type) === column.sqlType || (NUMBERS.test(type.kind) && !isAdapted)) return doubts;
+  const hasPrecision = sqlType(type) === column.sqlType.replace(/\(\d\)/, '');
+  if (!hasPrecision || !type.kind.startsWith('time')) return null;
+  return [...doubts, String.raw`[^\t\n]*\.\d{${rule.limit + 1}}`];
 }
 
 /** The user's own table gets a string as it is, whatever the column's type, as it would from a CSV file. */

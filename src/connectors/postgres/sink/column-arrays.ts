@@ -1,8 +1,7 @@
 /** Turns rows in the text of COPY into one array for each column, so that an upsert needs only that many parameters. */
-import { ByteSink } from '../../../kernels/index.ts';
+import { ByteSink, escapedBy } from '../../../kernels/index.ts';
 
-const [TAB, LF, CR, QUOTE, COMMA, BACKSLASH] = Buffer.from('\t\n\r",\\');
-const [LETTER_T, LETTER_N, LETTER_R, NULL_MARK] = Buffer.from('tnrN');
+const [TAB, LF, QUOTE, COMMA, BACKSLASH, NULL_MARK] = Buffer.from('\t\n",\\N');
 
 /**
  * Keeps the last row of each key, since one statement cannot update a row twice.
@@ -51,7 +50,5 @@ function appendElement(out: ByteSink, text: Buffer, at: number, end: number): vo
 }
 
 function unescaped(letter: number): number {
-  if (letter === LETTER_T) return TAB;
-  if (letter === LETTER_N) return LF;
-  return letter === LETTER_R ? CR : letter;
+  return escapedBy(String.fromCharCode(letter)).charCodeAt(0);
 }

@@ -1,10 +1,21 @@
-/** Converts a run of puts to the text of COPY, a slice at a time, so that the server reads one while the next is made. */
+/**
+ * Gives a run of puts as the text of COPY, a slice at a time, so that the server reads one while the next is made.
+ * Puts that were logged in that text pass unchanged, unless their table might get something else from their JSON.
+ */
 import { isUtf8 } from 'node:buffer';
-import { type CellRule, copyRows, type KernelPool } from '../../../kernels/index.ts';
+import {
+  bytesOf,
+  type CellRule,
+  type CopyRowsArgs,
+  copyRows,
+  declaredColumns,
+  type KernelPool,
+  rowDecoder,
+} from '../../../kernels/index.ts';
 import type { Puts } from '../../sql/sql-table.ts';
 import { NULL, type Row, RowRejected, typed } from '../../types/row.ts';
 import type { TableColumn } from '../client/catalog.ts';
-import { cellRule } from './cell-rules.ts';
+import { type Cells, cellRule, doubtfulCells } from './cell-rules.ts';
 import { copyLine, rowInputs } from './column-input.ts';
 
 const SLICE_BYTES = 128 * 1024;
@@ -30,6 +41,8 @@ export class CopiedRows {
   readonly #puts: Puts;
   readonly #target: CopyTarget;
   readonly #rules: readonly CellRule[];
+  /** Whether a slice of the log may pass unchanged; null if none may. */
+  readonly #passes: ((text: Buffer) => boolean) | null;
 
   /** Null if even nulls would alter the table. */
   static of(puts: Puts, target: CopyTarget): CopiedRows | null {
@@ -41,8 +54,8 @@ export class CopiedRows {
     const { columns, keys, isAdapted, checksFloats } = target;
     this.#puts = puts;
     this.#target = target;
-    this.#rules = columns.slice(0, puts.typings.size).map((column) =>
-      cellRule({
+    const cells = columns.slice(0, puts.typings.size).map(
+      (column): Cells => ({
         column,
         typing: puts.typings.get(column.name),
         isKey: keys.includes(column.name),
@@ -51,6 +64,8 @@ export class CopiedRows {
         takes: (field) => this.#inputs(new Map([[column.name, field]]), [column]) !== null,
       }),
     );
+    this.#rules = cells.map(cellRule);
+    this.#passes = puts.block.encodingAt(puts.from) === 'copy' ? this.#checkOf(cells) : null;
   }
 
   async *slices(): AsyncGenerator<Uint8Array> {
@@ -60,14 +75,15 @@ export class CopiedRows {
       const offset = block.starts[first];
       let end = first + 1;
       while (end < to && block.ends[end] - offset < SLICE_BYTES) end++;
-      const args = {
-        text: block.text.bytes.subarray(offset, block.ends[end - 1] + 1),
-        starts: block.starts.slice(first, end),
-        ends: block.ends.slice(first, end),
-        offset,
-        rules: this.#rules,
-        nulls: columns.length - this.#rules.length,
-      };
+      const nulls = columns.length - this.#rules.length;
+      const logged = this.#passes && bytesOf(block.lines(first, end)).bytes;
+      if (logged && this.#passes?.(logged)) {
+        this.count += end - first;
+        const rowEnd = `${'\t\\N'.repeat(nulls)}\n`;
+        yield nulls === 0 ? logged : Buffer.from(logged.toString().replaceAll('\n', rowEnd));
+        continue;
+      }
+      const args = { ...this.#json(first, end), rules: this.#rules, nulls };
       const { text, unusual } = await (kernels?.run('copy', args) ?? copyRows(args));
       if (!isUtf8(text)) return;
       const pieces: Uint8Array[] = [];
@@ -86,6 +102,42 @@ export class CopiedRows {
       this.count += end - first;
       yield pieces.length === 0 ? text : Buffer.concat([...pieces, text.subarray(done)]);
     }
+  }
+
+  #checkOf(cells: readonly Cells[]): ((text: Buffer) => boolean) | null {
+    const declared = declaredColumns(this.#puts.block.typesAt(this.#puts.from));
+    const lookaheads: string[] = [];
+    for (const [i, [name, type]] of declared.entries()) {
+      const doubts =
+        cells[i]?.column.name === name && doubtfulCells(cells[i], this.#rules[i], type);
+      if (!doubts) return null;
+      lookaheads.push(doubts.length === 0 ? '' : `(?!${doubts.join('|')})`);
+    }
+    while (lookaheads.at(-1) === '') lookaheads.pop();
+    if (lookaheads.length === 0) return () => true;
+    const doubtfulRow = new RegExp(`(?:^|\n)(?!$|${lookaheads.join('[^\t]*\t')})`);
+    return (text) => !doubtfulRow.test(text.toString());
+  }
+
+  #json(first: number, end: number): Omit<CopyRowsArgs, 'rules' | 'nulls'> {
+    const { block, decimals = 'number' } = this.#puts;
+    const [starts, ends] = [block.starts.slice(first, end), block.ends.slice(first, end)];
+    const { bytes } = block.text;
+    if (block.encodingAt(first) !== 'copy')
+      return {
+        text: bytes.subarray(starts[0], block.ends[end - 1] + 1),
+        starts,
+        ends,
+        offset: starts[0],
+      };
+    const decode = rowDecoder(declaredColumns(block.typesAt(first)), decimals);
+    const lines = Array.from(starts, (start, i) => decode(bytes.toString('utf8', start, ends[i])));
+    const text = Buffer.from(`${lines.join('\n')}\n`);
+    for (let i = 0; i < starts.length; i++) {
+      starts[i] = i === 0 ? 0 : ends[i - 1] + 1;
+      ends[i] = text.indexOf('\n', starts[i]);
+    }
+    return { text, starts, ends, offset: 0 };
   }
 
   #lineAt(index: number): string | null {

@@ -217,8 +217,7 @@ export class DatabaseSource implements Source {
       const onRows = (count: number): void => {
         this.copying = (this.copying ?? 0) + count;
       };
-      const { fs, kernels } = this.#task;
-      this.#store(position, sessions, { fs, writer, kernels, onRows })
+      this.#store(position, sessions, { fs: this.#task.fs, writer, onRows })
         .finally(() => {
           this.copying = undefined;
           sessions.data.close();

@@ -1,33 +1,23 @@
 /** Turns values in PostgreSQL's text format into JSON, for snapshots and changes alike. */
-import { VALUE, type ValueForm } from '../../../kernels/index.ts';
-import { JSON_NUMBER } from '../../types/row.ts';
+import {
+  arrayJson,
+  asBoolean,
+  asJson,
+  asNumber,
+  asString,
+  asTimestamp,
+  encoderOf,
+  type ValueEncoder,
+} from '../../../kernels/index.ts';
+import type { CopyColumns } from '../../../tuples/index.ts';
 import type { Connection } from '../client/connection.ts';
 import type { CheckedSource } from './source-options.ts';
-
-export type ValueEncoder = (text: string) => string;
-
-const TIMESTAMP = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)(?:\.(\d+))?(\+00)?$/;
-
-const asString: ValueEncoder = (text) => JSON.stringify(text);
-const asBoolean: ValueEncoder = (text) => String(text === 't');
-/** JSON has no NaN or infinity, so they become strings. */
-const asNumber: ValueEncoder = (text) => (JSON_NUMBER.test(text) ? text : asString(text));
-/** A line break in JSON text can only be white space. */
-const asJson: ValueEncoder = (text) => text.replace(/[\r\n]/g, ' ');
 
 /** PostgreSQL ignores the padding of `char(n)` in comparisons, and a query would not. */
 const asUnpadded: ValueEncoder = (text) => {
   let end = text.length;
   while (text[end - 1] === ' ') end -= 1;
   return asString(text.slice(0, end));
-};
-
-/** With six decimals or none, which `datetime.fromisoformat` of every Python reads. */
-const asTimestamp: ValueEncoder = (text) => {
-  const [match, date, time, fraction, zone] = TIMESTAMP.exec(text) ?? [];
-  if (match === undefined) return asString(text);
-  const micros = fraction === undefined ? '' : `.${fraction.padEnd(6, '0')}`;
-  return `"${date}T${time}${micros}${zone === undefined ? '' : '+00:00'}"`;
 };
 
 const NUMERIC = 1700;
@@ -42,6 +32,9 @@ const BUILT_IN: ReadonlyMap<number, ValueEncoder> = new Map([
 
 const JSON_ARRAYS = new WeakSet<ValueEncoder>();
 const OTHER_ARRAYS = new WeakSet<ValueEncoder>();
+/** Of the arrays that have scalars between commas. */
+const ELEMENTS = new WeakMap<ValueEncoder, ValueEncoder>();
+const isArray = (encode: ValueEncoder) => JSON_ARRAYS.has(encode) || OTHER_ARRAYS.has(encode);
 
 /** Finds the encoder of each type, looking through domains and arrays. */
 export class ValueEncoders {
@@ -72,33 +65,9 @@ export class ValueEncoders {
     const element = await this.of(Number(found.element), connection);
     const encode: ValueEncoder = (text) => arrayJson(text, found.delimiter, element);
     (element === asJson ? JSON_ARRAYS : OTHER_ARRAYS).add(encode);
-    const form = ARRAY_FORMS.get(element);
-    if (form !== undefined && found.delimiter === ',') FORMS.set(encode, form);
+    if (found.delimiter === ',' && !isArray(element)) ELEMENTS.set(encode, element);
     return encode;
   }
-}
-
-/** Converts an array such as `{{1,NULL},{"a b",c}}`. Explicit bounds before it are dropped. */
-function arrayJson(text: string, delimiter: string, element: ValueEncoder): string {
-  let json = '';
-  for (let at = text.indexOf('{'); at < text.length; ) {
-    const first = text[at];
-    let end = at + 1;
-    if (first === '{') json += '[';
-    else if (first === '}') json += ']';
-    else if (first === delimiter) json += ',';
-    else if (first === '"') {
-      while (end < text.length && text[end] !== '"') end += text[end] === '\\' ? 2 : 1;
-      json += element(text.slice(at + 1, end).replace(/\\(.)/gs, '$1'));
-      end += 1;
-    } else {
-      while (end < text.length && text[end] !== delimiter && text[end] !== '}') end += 1;
-      const bare = text.slice(at, end);
-      json += bare === 'NULL' ? 'null' : element(bare);
-    }
-    at = end;
-  }
-  return json;
 }
 
 export interface EncodedColumn {
@@ -123,23 +92,26 @@ export async function encodedColumns<Column extends { name: string; type: number
   return encoded;
 }
 
-/** By the encoder of the elements. */
-const ARRAY_FORMS: ReadonlyMap<ValueEncoder, ValueForm> = new Map([
-  [asString, VALUE.strings],
-  [asNumber, VALUE.numbers],
-]);
-const FORMS = new WeakMap<ValueEncoder, ValueForm>([
-  [asUnpadded, VALUE.unpadded],
-  [asString, VALUE.string],
-  [asNumber, VALUE.number],
-  [asBoolean, VALUE.boolean],
-  [asTimestamp, VALUE.timestamp],
-  [asJson, VALUE.json],
-]);
+export function dropsPadding({ encode }: EncodedColumn): boolean {
+  return encode === asUnpadded;
+}
 
-/** Which values of the column the snapshot kernel can convert. */
-export function valueForm({ encode, isQueried }: EncodedColumn): ValueForm {
-  return encode === asJson && isQueried ? VALUE.plainJson : (FORMS.get(encode) ?? VALUE.other);
+/** Whether its type in `FieldTypes` is enough to encode the column, once it has no padding. */
+export function isEncodedByType(column: EncodedColumn, type: string): boolean {
+  const item = /^list<(.*)>$/.exec(type)?.[1];
+  if (item === undefined)
+    return dropsPadding(column) || column.encode === encoderOf(type, 'string');
+  return item !== 'json' && ELEMENTS.get(column.encode) === encoderOf(item, 'string');
+}
+
+/** For columns of which `isEncodedByType` holds. */
+export function columnsByType(columns: CopyColumns, queried: object): EncodedColumn[] {
+  return columns.map(([name, type]) => {
+    const encode = encoderOf(type, 'string');
+    if (type.startsWith('list<')) OTHER_ARRAYS.add(encode);
+    const isQueried = Object.hasOwn(queried, name);
+    return { name, label: `${JSON.stringify(name)}:`, encode, isQueried };
+  });
 }
 
 /** A JSON object. Values that are neither strings nor null are left out. */
@@ -167,7 +139,7 @@ const FRAGILE_JSON = /^\s*null\s*$|(?:^|[:,[])\s*(?:-0|-?\d+[.eE])/;
 function marked(encode: ValueEncoder, text: string): string {
   if (encode === asNumber && text === '-0') return '-0.0'; // as an integer, it would lose its sign
   const isJson = encode === asJson;
-  if (!isJson && !JSON_ARRAYS.has(encode) && !OTHER_ARRAYS.has(encode)) return encode(text);
+  if (!isJson && !isArray(encode)) return encode(text);
   if (JSON_ARRAYS.has(encode)) {
     const list = arrayJson(text, ',', markedElement);
     // A further dimension looks like an element that is a JSON array, so spaces tell the two apart.

@@ -1,43 +1,79 @@
-/** Turns the output of COPY into the records of a snapshot. The kernel converts the usual rows, and `json-encoder.ts` the others. */
-import { copiedValues, type KernelPool } from '../../../kernels/index.ts';
-import { changeJson, type EncodedColumn, lostInJson, rowJson, valueForm } from './json-encoder.ts';
+/**
+ * The records of a snapshot. It stays in the text of COPY if a query or a mirror in PostgreSQL is its only reader, and
+ * otherwise becomes JSON Lines. So do the rows that need the marks or notes of `json-encoder.ts`.
+ */
+import { ENCODINGS_API, type JobSpec, sinkFeeds, sourceReaders } from '../../../job/index.ts';
+import { copiedValues, isCutByStage } from '../../../kernels/index.ts';
+import { type CopyColumns, LINE_BYTES_MAX } from '../../../tuples/index.ts';
+import type { JoinedLines } from '../../external/route-lines.ts';
+import { LOADED_ROWS_MIN } from '../../sql/batch-writer.ts';
+import type { Downstream } from './downstream.ts';
+import {
+  changeJson,
+  columnsByType,
+  type EncodedColumn,
+  lostInJson,
+  rowJson,
+} from './json-encoder.ts';
+import type { CheckedSource } from './source-options.ts';
 
-export interface SnapshotLayout {
-  readonly columns: readonly EncodedColumn[];
-  readonly hasEnvelope: boolean;
-  readonly isMirrored: boolean;
+type Reading = Pick<CheckedSource, 'options' | 'isMirrored' | 'queriedColumns' | 'takesCopy'>;
+
+/** The pieces of a longer string would survive garbage collections. */
+const PENDING_LENGTH_MAX = 16 * 1024;
+const NESTED = /^(?:json|list)/;
+/** A cell that may be JSON's null, or an array with bounds. */
+const NEEDS_NOTE = /(?:^|[\t\n])(?:(?: |\\[tnr])*null|\[-?\d+:)/;
+
+/** Whether the reader of a source gains from the text of COPY. Any Python process could convert it, but slowly. */
+export function takesCopy(spec: JobSpec, source: number, downstream: Downstream): boolean {
+  const { typed, splits, reload } = spec.sources[source];
+  if ((spec.pythonApi ?? 0) < ENCODINGS_API || !isCutByStage(spec, source)) return false;
+  if (typed || splits !== undefined || reload !== undefined) return false;
+  const [stage] = sourceReaders(spec.stages, source);
+  const { inputs = [], details = [], outputs = [] } = spec.stages[stage - 1].part ?? {};
+  const name = inputs.find(({ numbers }) => numbers.includes(source))?.source ?? '';
+  const steps = details.filter((step) => step.inputs.includes(name));
+  const sinks = outputs.filter(({ after }) => after === name);
+  if (steps.length + sinks.length !== 1) return false;
+  if (sinks.length === 1)
+    return downstream.needsSqlTypes && sinkFeeds(spec, stage)[sinks[0].name]?.encoding === 'copy';
+  const { queriedColumns, needsCommits, hasInsertReader } = downstream;
+  const needsMarks = Object.values(queriedColumns ?? {}).some((type) => NESTED.test(type));
+  return steps[0].kind === 'sql' && !(needsMarks || needsCommits || hasInsertReader);
 }
 
 /** @param text whole rows */
-export async function snapshotLines(
-  layout: SnapshotLayout,
+export function snapshotLines(
+  { options, isMirrored }: Reading,
+  columns: readonly EncodedColumn[],
   text: Buffer,
-  kernels: KernelPool,
-): Promise<{ readonly bytes: Uint8Array; readonly count: number }> {
-  const [start, end] = snapshotLine({ ...layout, columns: [] }, []).split('{}');
-  const columns = layout.columns.map((column, i) => ({
-    before: Buffer.from(`${i === 0 ? `${start}{` : ','}${column.label}`),
-    form: valueForm(column),
-  }));
-  const rows = await kernels.run('snapshot', { text, columns, after: Buffer.from(`}${end}`) });
-  if (rows.unusual.length === 0) return { bytes: rows.text, count: rows.count };
-  const pieces: Uint8Array[] = [];
-  let done = 0;
-  for (const { from, to, at } of rows.unusual) {
-    const line = snapshotLine(layout, copiedValues(text.toString('utf8', from, to)));
-    if (at > done) pieces.push(rows.text.subarray(done, at));
-    pieces.push(Buffer.from(line));
-    done = at;
+): Buffer {
+  const lines: Buffer[] = [];
+  let pending = '';
+  for (const copied of text.toString().split('\n').slice(0, -1)) {
+    const values = copiedValues(copied);
+    const row = rowJson(columns, values);
+    const lost = isMirrored ? lostInJson(columns, values) : {};
+    pending += `${options.envelope ? changeJson('snapshot', 'null', row, lost) : row}\n`;
+    if (pending.length < PENDING_LENGTH_MAX) continue;
+    lines.push(Buffer.from(pending));
+    pending = '';
   }
-  return { bytes: Buffer.concat([...pieces, rows.text.subarray(done)]), count: rows.count };
+  return Buffer.concat([...lines, Buffer.from(pending)]);
 }
 
-/** With its line feed. */
-export function snapshotLine(
-  { columns, hasEnvelope, isMirrored }: SnapshotLayout,
-  values: readonly (string | null)[],
-): string {
-  const row = rowJson(columns, values);
-  const lost = isMirrored ? lostInJson(columns, values) : {};
-  return `${hasEnvelope ? changeJson('snapshot', 'null', row, lost) : row}\n`;
+/** What the source sends for rows that it has stored as COPY wrote them. */
+export function copiedRecords(
+  source: Reading,
+  columns: CopyColumns,
+  text: Buffer,
+  lines: number,
+): JoinedLines {
+  const mayNeedNotes = source.isMirrored && columns.some(([, type]) => NESTED.test(type));
+  const needsNotes = mayNeedNotes && NEEDS_NOTE.test(text.toString('latin1'));
+  if (source.takesCopy && lines >= LOADED_ROWS_MIN && text.length <= LINE_BYTES_MAX && !needsNotes)
+    return { text, lines, copy: { columns, envelope: source.options.envelope === true } };
+  const encoded = columnsByType(columns, source.queriedColumns ?? {});
+  return { text: snapshotLines(source, encoded, text), lines };
 }

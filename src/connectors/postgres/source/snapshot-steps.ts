@@ -6,10 +6,10 @@
  * A bounded table ends with its own last row.
  */
 import { skipLines } from '../../../tuples/index.ts';
-import type { JoinedLines } from '../../external/route-lines.ts';
 import { type Chunks, wholeLines } from '../../results/whole-lines.ts';
 import { changeJson } from './json-encoder.ts';
 import { parseLsn } from './pgoutput.ts';
+import { copiedRecords } from './snapshot-lines.ts';
 import type { SnapshotPosition } from './source-options.ts';
 import type { Share, SourceTable, Taken } from './source-table.ts';
 
@@ -59,12 +59,13 @@ export class SnapshotSteps {
 
   /** At most `most` rows of one table; null after the last. */
   async take(most: number): Promise<Taken | null> {
-    const joined = await this.#lines(most, this.at.end - this.at.offset);
-    if (joined.lines === 0) return null;
-    const offset = this.at.offset + joined.text.length;
+    const { text, lines } = await this.#lines(most, this.at.end - this.at.offset);
+    if (lines === 0) return null;
+    const offset = this.at.offset + text.length;
     this.at = { ...this.at, offset };
-    const { end, types } = this.at;
+    const { end, types, cells } = this.at;
     const table = this.#tables[this.#current];
+    const joined = cells ? copiedRecords(table.context, cells, text, lines) : { text, lines };
     const transaction = table.isLoadedWhole ? { hasEnded: false } : undefined;
     const last = offset === end && { snapshotBytes: end };
     return this.#step([
@@ -84,8 +85,8 @@ export class SnapshotSteps {
   #step(shares: readonly Share[]): Taken {
     const first = this.#current;
     while (this.at.offset === this.at.end && this.at.rest?.length) {
-      const [{ end, types }, ...rest] = this.at.rest;
-      this.at = { ...this.at, end, types, rest };
+      const [{ end, types, cells }, ...rest] = this.at.rest;
+      this.at = { ...this.at, end, types, cells, rest };
     }
     const isOver = this.at.offset === this.at.end;
     const isFollowed = this.at.lsn !== null;
@@ -109,7 +110,7 @@ export class SnapshotSteps {
   }
 
   /** `bytes` ends with a line. */
-  async #lines(most: number, bytes: number): Promise<JoinedLines> {
+  async #lines(most: number, bytes: number): Promise<{ text: Buffer; lines: number }> {
     if (this.#buffer.length === 0 && bytes > 0) {
       const next = await this.#chunks.next();
       if (!next.done) this.#buffer = Buffer.from(next.value);

@@ -15,14 +15,20 @@ import { isDeepStrictEqual } from 'node:util';
 import { fault, present } from '../../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../../hydfs/index.ts';
 import type { MirroredColumns } from '../../../job/index.ts';
-import type { KernelPool } from '../../../kernels/index.ts';
+import { skipLines } from '../../../tuples/index.ts';
 import { failed, temporary } from '../../external/errors.ts';
-import { nameList } from '../../sql/statements.ts';
+import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import { describeTable, holds, portableTypes } from '../client/catalog.ts';
 import { type Connection, serverError } from '../client/connection.ts';
 import { columnMeanings } from './column-meanings.ts';
-import { type EncodedColumn, encodedColumns, ValueEncoders } from './json-encoder.ts';
+import {
+  dropsPadding,
+  type EncodedColumn,
+  encodedColumns,
+  isEncodedByType,
+  ValueEncoders,
+} from './json-encoder.ts';
 import { checkQueriedColumns, checkQueriedMeanings } from './queried-columns.ts';
 import { enableFailover, prepareSlot, START_OVER } from './replication-slot.ts';
 import { publicationName, slotName } from './slot-names.ts';
@@ -48,7 +54,6 @@ const UNDEFINED_TABLE = '42P01';
 export interface SnapshotFile {
   readonly fs: FileSystem;
   readonly writer: FileWriter;
-  readonly kernels: KernelPool;
   /** Called with the number of rows in each batch that has been read. */
   readonly onRows: (count: number) => void;
 }
@@ -62,12 +67,12 @@ const HAS_NEWER_FILES = `EXISTS (
 const SNAPSHOTS_MAX = 3;
 const JUST_ALTERED = 'the table was truncated or altered just as its snapshot was taken';
 
-interface CopiedTable extends Pick<StoredTable, 'types'> {
+interface CopiedTable extends Omit<StoredTable, 'end'> {
   readonly context: CheckedSource;
   readonly columns: readonly EncodedColumn[];
 }
 
-/** Stores the rows as JSON Lines (1). */
+/** Stores the rows (1). */
 export async function storeSnapshot(
   tables: readonly CheckedSource[],
   { data, version }: Sessions,
@@ -83,12 +88,11 @@ export async function storeSnapshot(
     await data.query('ROLLBACK');
   }
   const copied: CopiedTable[] = [];
-  for (const context of tables)
-    copied.push({ context, columns: await copiedColumns(context, data) });
+  for (const context of tables) copied.push(await copiedTable(context, data));
   return { ...(await copyTables(copied, data, file)), lsn: null };
 }
 
-/** Stores the rows as JSON Lines, and leaves a slot that starts exactly after them (2). */
+/** Stores the rows, and leaves a slot that starts exactly after them (2). */
 export async function storeFollowedSnapshot(
   tables: readonly CheckedSource[],
   sessions: WatchedSessions,
@@ -96,8 +100,7 @@ export async function storeFollowedSnapshot(
 ): Promise<SnapshotPosition> {
   const { control, data, version } = sessions;
   // This refuses to publish another table that has taken a name.
-  for (const context of tables)
-    await control.run((connection) => copiedColumns(context, connection));
+  for (const context of tables) await control.run((connection) => copiedTable(context, connection));
   await prepareSlot(tables, data, version);
   const { slot, marks, ...position } = await copyWithSlot(tables, sessions, file);
   await data.query(
@@ -124,7 +127,10 @@ export async function storeStaleTables(
     file,
   );
   await sessions.data.query(`DROP_REPLICATION_SLOT ${slot}`);
-  const copies = [{ end: stored.end, types: stored.types }, ...(stored.rest ?? [])];
+  const copies = [
+    { end: stored.end, types: stored.types, cells: stored.cells },
+    ...(stored.rest ?? []),
+  ];
   const all: StoredTable[] = [];
   for (const table of tables) {
     // A table that was not copied has no rows in the file, so it ends where the previous one does.
@@ -149,7 +155,7 @@ export async function storeStaleTables(
   };
 }
 
-interface SlotCopy extends Pick<SnapshotPosition, 'kind' | 'offset' | 'end' | 'types' | 'rest'> {
+interface SlotCopy extends StoredTable, Pick<SnapshotPosition, 'kind' | 'offset' | 'rest'> {
   /** The temporary slot, and where it starts. */
   readonly slot: string;
   readonly lsn: string;
@@ -197,11 +203,11 @@ async function followedTable(
     if (!isDeepStrictEqual(await readTableState(connection, watched), state)) {
       throw temporary(context, JUST_ALTERED);
     }
-    const columns = await copiedColumns(context, connection);
+    const table = await copiedTable(context, connection);
     const { types } = await declaredFields(connection, context.checked.oid);
     const declared = context.spec.types;
     const isAltered = declared !== undefined && !isDeepStrictEqual(types, declared);
-    return { context, columns, state, ...(isAltered && { types }) };
+    return { ...table, state, ...(isAltered && { types }) };
   });
 }
 
@@ -238,31 +244,31 @@ function tableGone(context: CheckedSource): Error {
   return failed(context, `the table has been dropped or renamed; ${START_OVER}`);
 }
 
-async function copiedColumns(
-  context: CheckedSource,
-  connection: Connection,
-): Promise<EncodedColumn[]> {
+async function copiedTable(context: CheckedSource, connection: Connection): Promise<CopiedTable> {
   const { checked, spec } = context;
   const table = await describeTable(connection, checked);
   if (table === null || (spec.follow && table.oid !== checked.oid)) throw tableGone(context);
   // Logical replication does not send generated columns.
   const selected = table.columns.filter(({ isGenerated }) => !(isGenerated && spec.follow));
+  const { types } = await declaredFields(connection, table.oid);
   if (context.queriedColumns) {
-    const { types } = await declaredFields(connection, table.oid);
     const omitted = table.columns.filter((column) => !selected.includes(column));
     const omittedNames = omitted.map(({ name }) => name);
     checkQueriedColumns(context, types, omittedNames);
     checkQueriedMeanings(context, await columnMeanings(connection, table.oid));
   }
   const needed = selected.filter(({ name }) => context.neededColumns?.includes(name) ?? true);
-  return encodedColumns(needed, new ValueEncoders(context), connection);
+  const columns = await encodedColumns(needed, new ValueEncoders(context), connection);
+  const hasUsualTypes = columns.every((column) => isEncodedByType(column, types[column.name]));
+  if (!context.takesCopy || !hasUsualTypes || columns.length === 0) return { context, columns };
+  return { context, columns, cells: columns.map(({ name }) => [name, types[name]]) };
 }
 
 /** Ends the transaction of `data`. */
 async function copyTables(
   tables: readonly CopiedTable[],
   data: Connection,
-  { fs, writer, kernels, onRows }: SnapshotFile,
+  { fs, writer, onRows }: SnapshotFile,
 ): Promise<Omit<SnapshotPosition, 'lsn'>> {
   const { length: offset } = await fs.stat(writer.name);
   await fs.trim(writer.name, offset);
@@ -270,24 +276,24 @@ async function copyTables(
   let { seq } = writer.position;
   let end = offset;
   let written = Promise.resolve();
-  for (const table of tables) {
-    const { context, columns } = table;
-    const isMirrored = context.isMirrored === true;
-    const layout = { columns, hasEnvelope: context.options.envelope === true, isMirrored };
-    const names = nameList(columns.map(({ name }) => name));
+  for (const { context, columns, ...table } of tables) {
+    const names = columns.map(
+      (column) => quoteName(column.name) + (dropsPadding(column) ? '::text' : ''),
+    );
     const rows = data.copyOut(
       `COPY (SELECT ${names} FROM ${quoteTable(context.checked)}) TO STDOUT`,
     );
     for (let batch = await rows.take(); batch !== null; batch = await rows.take()) {
-      const { bytes, count } = await snapshotLines(layout, Buffer.concat(batch), kernels);
+      const text = Buffer.concat(batch);
+      const bytes = table.cells ? text : snapshotLines(context, columns, text);
       seq += 1;
       end += bytes.length;
       await written;
       written = writer.append({ seq, parts: [bytes] });
       written.catch(() => {}); // awaited once the next batch has been converted
-      onRows(count);
+      onRows(skipLines(text, 0, text.length, text.length).count);
     }
-    stored.push({ end, ...(table.types && { types: table.types }) });
+    stored.push({ end, ...table });
   }
   await written;
   await data.query('COMMIT');

@@ -1,6 +1,7 @@
 /** The options and positions of a PostgreSQL source. */
 import { z } from 'zod';
 import type { FieldTypes, MirroredColumns, SourceSpec } from '../../../job/index.ts';
+import type { CopyColumns } from '../../../tuples/index.ts';
 import type { CheckedContext, ConnectorContext } from '../../connector.ts';
 import { NAME_BYTES_MAX } from '../client/address.ts';
 import { connectionOptions } from '../client/connection-options.ts';
@@ -24,6 +25,8 @@ export type SourceContext = ConnectorContext<PostgresSourceOptions, SourceSpec>;
 export type CheckedSource = CheckedContext<PostgresSourceOptions, SourceSpec, FoundTable> & {
   /** Set by the task if a sink applies the changes. */
   readonly isMirrored?: boolean;
+  /** Set by the task, as in `snapshot-lines.ts`. */
+  readonly takesCopy?: boolean;
   /** Set by the task: the columns that queries read. */
   readonly queriedColumns?: FieldTypes | null;
   /** Set by the task, as in `Downstream`. */
@@ -38,6 +41,8 @@ export interface StoredTable {
   readonly end: number;
   /** Of its columns, if they are no longer those of the submission. */
   readonly types?: FieldTypes | undefined;
+  /** Set if the rows are in the text of COPY. Otherwise they are JSON Lines. */
+  readonly cells?: CopyColumns | undefined;
 }
 
 /** Some tables have been copied again, and the changes of the others have not been read that far. */

@@ -11,6 +11,7 @@ import { PassedDefinitions } from './passed-definitions.ts';
 import type { Lsn } from './pgoutput.ts';
 import { checkQueriedColumns } from './queried-columns.ts';
 import { START_OVER } from './replication-slot.ts';
+import { takesCopy } from './snapshot-lines.ts';
 import type { CheckedSource, CopiedTables, TablePosition } from './source-options.ts';
 import { type CatalogMarks, marksOfTable } from './table-marks.ts';
 
@@ -53,6 +54,7 @@ export class SourceTable {
       queriedColumns,
       heldColumns,
       neededColumns: neededColumns(task.plan, task.index),
+      takesCopy: takesCopy(task.plan.spec, task.index, this.downstream),
     };
     this.context = { ...context, isMirrored: mirrors !== 'none', ...columns };
     this.passed = new PassedDefinitions(this.read);
