@@ -143,8 +143,10 @@ export interface SqlTable {
   readonly name: string;
   /** The same for all spellings of that name. */
   readonly id: string;
-  /** Creates the table with the columns of the mirrored one, and describes it. */
-  create(mirrored: MirroredColumns): Promise<void>;
+  /** Creates the table with the columns of the mirrored one, and describes it. For a large batch, it may lack its key. */
+  create(mirrored: MirroredColumns, batch: { readonly isLarge: boolean }): Promise<void>;
+  /** Adds that key, once the batch has been written. @throws BeginAgain */
+  addLateKey?(): Promise<void>;
   /** Gives a mirror that `create` made the types of these columns, before its rows are replaced. @throws as `write` does */
   retype?(mirrored: MirroredColumns): Promise<void>;
   /** The same for a mirror that may keep its rows, so no type becomes narrower. */

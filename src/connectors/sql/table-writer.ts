@@ -127,7 +127,7 @@ export class TableWriter {
   }
 
   /** Call it before the transaction's first `write`. */
-  async prepare({ from }: Pick<DeliveryBatch, 'from'>): Promise<void> {
+  async prepare({ from, parts }: Pick<DeliveryBatch, 'from' | 'parts'>): Promise<void> {
     const { table, context } = this;
     this.deletions = new Deletions(table, this.keys);
     await table.alterations?.apply();
@@ -140,7 +140,8 @@ export class TableWriter {
     }
     await table.inspect?.();
     const { apply, mirrored } = context.spec;
-    if (!table.exists && mirrored !== undefined) await table.create(mirrored);
+    if (!table.exists && mirrored !== undefined)
+      await table.create(mirrored, { isLarge: parts !== undefined });
     if (apply) await table.deferConstraints(); // (7)
     if (from === 0 && table.exists) await this.#preparing(() => this.#prepareRows());
   }
@@ -158,6 +159,7 @@ export class TableWriter {
       return rejected;
     });
     if (rejections.length > 0) return rejections;
+    await this.table.addLateKey?.();
     const declared = batch.from === 0 ? declaredRow(this.context.checked) : null;
     if (declared !== null) await this.#preparing(() => this.table.addColumns(declared)); // (10)
     for (const name of this.table.exists ? unseen : [])

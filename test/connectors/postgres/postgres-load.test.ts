@@ -474,3 +474,35 @@ testUnless(postgresMissing, "short and long runs obey the table's rules @long", 
     }
   }
 });
+
+testUnless(
+  postgresMissing,
+  'a large mirror gets its key, whatever follows its snapshot @long',
+  async (t) => {
+    const snapshot = Array.from({ length: 100 }, (_, id) => `\t${id}\t1\n`).join('');
+    const mirrored = { columns: ['id', 'n'].map((name): [string, string] => [name, 'integer']) };
+    for (const [table, changes, sums, attempts] of [
+      ['late_copied', '', '4950|100', 1],
+      ['late_updated', '\t{"id":7,"n":2}\n', '4950|101', 2],
+      ['late_deleted', '\\D\t{"id":7}\n', '4943|99', 2],
+      ['late_moved', '\\M\t{"id":7}\n\t{"id":107}\n', '5050|100', 2],
+    ] as const) {
+      const { destination } = await openSink(t, table, { ...KEYED, apply: true, mirrored });
+      let reads = 0;
+      async function* parts() {
+        reads += 1;
+        yield parseLog(
+          `\\X\n\\Tcopy{"id":"int32","n":"int32"}\n${snapshot}\\T\n${changes}`,
+          'keyed',
+        );
+      }
+      t.deepEqual(await destination.append({ from: 0, to: 1, records: [], parts }), []);
+      t.is(reads, attempts);
+      const block = parseLog('\t{"id":0,"n":1}\n', 'keyed');
+      t.deepEqual(await destination.append({ from: 1, to: 2, records: [], block }), []);
+      const found = await server.sql(`SELECT sum(id), sum(n) FROM ${table};
+      SELECT relreplident, indisprimary FROM pg_class JOIN pg_index ON indrelid = oid WHERE relname = '${table}'`);
+      t.deepEqual(found, [sums, 'd|t']);
+    }
+  },
+);

@@ -11,11 +11,12 @@ const [TAB, LF, QUOTE, COMMA, BACKSLASH, NULL_MARK] = Buffer.from('\t\n",\\N');
 export function columnArrays(text: Buffer, width: number, keys: readonly number[]): string[] {
   const starts = [0];
   for (let i = 0; i < text.length; i++) if (text[i] === TAB || text[i] === LF) starts.push(i + 1);
+  const characters = text.toString('latin1');
   const latest = new Map<string, number>();
   for (let first = 0; first < starts.length - 1; first += width) {
     let key = '';
     for (const place of keys)
-      key += text.toString('latin1', starts[first + place], starts[first + place + 1]);
+      key += characters.slice(starts[first + place], starts[first + place + 1]);
     latest.delete(key);
     latest.set(key, first);
   }

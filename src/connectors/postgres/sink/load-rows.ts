@@ -4,6 +4,7 @@ import { quoteTable } from '../client/address.ts';
 import type { TableColumn, TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { columnArrays } from './column-arrays.ts';
+import { isOwnTable } from './own-table.ts';
 import { type Statement, typedNulls, updatable } from './upsert.ts';
 
 /** Whether the values of each column can be sent as one array. A box, for example, has another delimiter. */
@@ -46,8 +47,10 @@ export async function upsertRows(
       ? `unnest($${i + 1}::text[])::${arrayType}`
       : `unnest(coalesce($${i + 1}, ARRAY[${typedNulls(table, [name])}]))`,
   );
+  // In the order of the key, neighbours share pages, which halves the time. A user's table may depend on the given order.
+  const order = isOwnTable(table) ? `ORDER BY ${places.map((place) => place + 1)}` : '';
   await connection.query(
-    upsertOf(statement, `SELECT ${values}`),
+    upsertOf(statement, `SELECT ${values} ${order}`),
     columnArrays(Buffer.concat(slices), names.length, places),
   );
 }

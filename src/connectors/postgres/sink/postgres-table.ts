@@ -33,6 +33,7 @@ import { type CrashMarker, isUnlogged } from './crash-marker.ts';
 import { deleteAll, type KeyedTable, runUnlimited } from './delete-rows.ts';
 import type { DroppedOffsets } from './dropped-offsets.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
+import { LateKey } from './late-key.ts';
 import { copyRows, fitsArrays, takesCopy, upsertRows } from './load-rows.ts';
 import { createMirror } from './mirror-table.ts';
 import { publicationProblem } from './object-problems.ts';
@@ -95,6 +96,7 @@ export class PostgresTable implements SqlTable {
   readonly #session: Session;
   readonly #marker: CrashMarker;
   readonly #target: Target;
+  readonly #lateKey: LateKey;
   readonly #offsets: DroppedOffsets;
   #definition: TableDefinition | null = null;
   #objects = NO_OBJECTS;
@@ -118,6 +120,7 @@ export class PostgresTable implements SqlTable {
     this.#session = session;
     this.#marker = marker;
     this.#target = target;
+    this.#lateKey = new LateKey(session);
     this.progress = quoteTable({ schema: target.schema, table: PROGRESS_TABLE });
   }
 
@@ -260,6 +263,7 @@ export class PostgresTable implements SqlTable {
   }
 
   async delete(rows: readonly Row[]): Promise<void> {
+    await this.#lateKey.require();
     const { table, keys } = this.#keyed;
     const awaitsKey = keys.some((key) => table.columns.every(({ name }) => name !== key));
     if (this.#target.isReshaped && awaitsKey) return; // it is still empty
@@ -268,6 +272,7 @@ export class PostgresTable implements SqlTable {
   }
 
   async move(from: Row, to: Row): Promise<void> {
+    await this.#lateKey.require();
     // The new key may be the first value of a wider type.
     if (isOwnTable(this.#definition))
       await this.#adapt([to]).catch((error: unknown) => this.#reject(error));
@@ -315,8 +320,18 @@ export class PostgresTable implements SqlTable {
     };
   }
 
-  async create(mirrored: MirroredColumns): Promise<void> {
-    this.#definition = await createMirror(this.#connection, this.#target, mirrored);
+  async create(mirrored: MirroredColumns, { isLarge }: { isLarge: boolean }): Promise<void> {
+    const { keys, isReshaped } = this.#target;
+    const isLate = isLarge && keys.length > 0 && !isReshaped && this.#lateKey.isAllowed;
+    const target = isLate ? { ...this.#target, keys: [] } : this.#target;
+    this.#definition = await createMirror(this.#connection, target, mirrored);
+    if (isLate && this.#definition?.uniqueKeys?.length === 0) this.#lateKey.postpone();
+  }
+
+  async addLateKey(): Promise<void> {
+    if (!this.#lateKey.isMissing) return;
+    await this.#lateKey.add(this.#target, this.#target.keys);
+    this.#altered();
   }
 
   async retype(mirrored: MirroredColumns): Promise<void> {
@@ -386,7 +401,8 @@ export class PostgresTable implements SqlTable {
   }
 
   get #keyed(): KeyedTable {
-    return { table: present(this.#definition, 'the table exists'), keys: this.#target.keys };
+    const keys = this.#lateKey.isMissing ? [] : this.#target.keys;
+    return { table: present(this.#definition, 'the table exists'), keys };
   }
 
   get #readBack(): ReadBack {

@@ -101,7 +101,8 @@ export class ChangeDecoder {
   /** Counts a change. No table gets it if it was read before: the server always repeats a transaction from its start. */
   #changed(oids: readonly number[]): readonly ChangeRecords[] {
     this.#justDescribed = [];
-    const tables = oids.flatMap((oid) => this.#tables.get(oid) ?? []);
+    const tables: ChangeRecords[] = [];
+    for (const oid of oids) tables.push(...(this.#tables.get(oid) ?? []));
     if (tables.length === 0) return tables;
     const open = this.#transaction;
     open.count += 1;

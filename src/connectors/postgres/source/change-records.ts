@@ -108,7 +108,7 @@ export class ChangeRecords {
     if (this.table.isLoadedWhole) await this.#checkDefinitions(change);
     const record = await this.#recordOf(change, xid);
     const line = this.table.withCommit(record.line, commit);
-    this.#step.add(this.table, { ...record, line }, this.#types);
+    this.#step.add(this.table, { line, rejection: record.rejection }, this.#types);
   }
 
   async #checkDefinitions({ after }: RowChange): Promise<void> {
@@ -131,8 +131,9 @@ export class ChangeRecords {
     if (change.kind !== 'insert') this.#checkOldRow(old);
     const before = old === null ? 'null' : rowJson(columns, old);
     const { hasKeylessMirror } = this.table.downstream;
-    const ofOld = old !== null && hasKeylessMirror ? { old: lostInJson(columns, old) } : {};
-    if (change.after === null) return { line: changeJson(change.kind, before, 'null', ofOld) };
+    const ofOld = old !== null && hasKeylessMirror ? lostInJson(columns, old) : undefined;
+    if (change.after === null)
+      return { line: changeJson(change.kind, before, 'null', { old: ofOld }) };
     // A value that the server leaves out is never null.
     const values = change.after.map((value, i) =>
       value === UNCHANGED ? (old?.[i] ?? value) : value,
@@ -144,15 +145,11 @@ export class ChangeRecords {
         : await this.#largeValues.complete({ xid, columns, values, keys: this.#uniqueKeys });
     const whole = row ?? { columns, values };
     const after = rowJson(whole.columns, whole.values);
-    const lost = this.#context.isMirrored ? lostInJson(whole.columns, whole.values) : {};
-    const line = envelope
-      ? changeJson(change.kind, before, after, {
-          unchanged,
-          ...lost,
-          ...ofOld,
-          sqlTypes: this.#sqlTypes,
-        })
-      : after;
+    const { jsonNulls = [], arrays = [] } = this.#context.isMirrored
+      ? lostInJson(whole.columns, whole.values)
+      : {};
+    const lists = { unchanged, jsonNulls, arrays, old: ofOld, sqlTypes: this.#sqlTypes };
+    const line = envelope ? changeJson(change.kind, before, after, lists) : after;
     return row === null ? this.#incomplete(line, unchanged) : { line };
   }
 

@@ -5,7 +5,7 @@
 import type { FieldTypes } from '../../../job/index.ts';
 import { wellFormedJson } from '../../../kernels/index.ts';
 import { LINE_BYTES_MAX } from '../../../tuples/index.ts';
-import type { Share, SourceTable } from './source-table.ts';
+import { joinedLines, type Share, type SourceTable } from './source-table.ts';
 
 /** A step ends after this many characters, since a small change can stand for a large row. */
 const STEP_LENGTH_MAX = 8 * 1024 * 1024;
@@ -13,11 +13,11 @@ const STEP_LENGTH_MAX = 8 * 1024 * 1024;
 export interface ChangeRecord {
   readonly line: string;
   /** Why it is a dead letter. */
-  readonly rejection?: string;
+  readonly rejection?: string | undefined;
 }
 
 interface Collected {
-  readonly lines: Buffer[];
+  readonly lines: string[];
   readonly rejected: { value: string; reason: string }[];
   readonly types: FieldTypes | undefined;
 }
@@ -44,7 +44,7 @@ export class ChangeStep {
     this.#collected.set(table, collected);
     const line = record.line.isWellFormed() ? record.line : wellFormedJson(record.line);
     if (record.rejection === undefined || line.length > LINE_BYTES_MAX) {
-      collected.lines.push(Buffer.from(line));
+      collected.lines.push(line);
     } else collected.rejected.push({ value: line, reason: record.rejection });
     this.count += 1;
     this.#length += line.length;
@@ -58,7 +58,8 @@ export class ChangeStep {
   take(hasEnded: boolean): Share[] {
     for (const table of this.#collected.keys()) this.#open.add(table);
     const shares = [...(hasEnded ? this.#open : this.#collected.keys())].map((table) => {
-      return { table, lines: [], ...this.#collected.get(table), transaction: { hasEnded } };
+      const { lines = [], ...collected } = this.#collected.get(table) ?? {};
+      return { table, joined: joinedLines(lines), ...collected, transaction: { hasEnded } };
     });
     if (hasEnded) this.#open.clear();
     this.#collected.clear();

@@ -148,7 +148,7 @@ export class DatabaseSource implements Source {
     else if (phase.kind === 'changes') taken = await this.#takeChanges(phase.stream, most);
     else taken = await this.#takeRows(phase.steps, most);
     if (taken === null) return this.#phase === phase ? { kind: 'waiting' } : this.take(first, most);
-    const shares = taken.shares.length > 0 ? taken.shares : [{ table: this.#tables[0], lines: [] }];
+    const shares = taken.shares.length > 0 ? taken.shares : [{ table: this.#tables[0] }];
     const tables: TableRecords[] = [];
     let next = first;
     for (const share of shares) {

@@ -19,8 +19,6 @@ import type { CheckedSource } from './source-options.ts';
 
 type Reading = Pick<CheckedSource, 'options' | 'isMirrored' | 'queriedColumns' | 'takesCopy'>;
 
-/** The pieces of a longer string would survive garbage collections. */
-const PENDING_LENGTH_MAX = 16 * 1024;
 const NESTED = /^(?:json|list)/;
 /** A cell that may be JSON's null, or an array with bounds. */
 const NEEDS_NOTE = /(?:^|[\t\n])(?:(?: |\\[tnr])*null|\[-?\d+:)/;
@@ -49,18 +47,14 @@ export function snapshotLines(
   columns: readonly EncodedColumn[],
   text: Buffer,
 ): Buffer {
-  const lines: Buffer[] = [];
-  let pending = '';
+  let lines = '';
   for (const copied of text.toString().split('\n').slice(0, -1)) {
     const values = copiedValues(copied);
     const row = rowJson(columns, values);
     const lost = isMirrored ? lostInJson(columns, values) : {};
-    pending += `${options.envelope ? changeJson('snapshot', 'null', row, lost) : row}\n`;
-    if (pending.length < PENDING_LENGTH_MAX) continue;
-    lines.push(Buffer.from(pending));
-    pending = '';
+    lines += `${options.envelope ? changeJson('snapshot', 'null', row, lost) : row}\n`;
   }
-  return Buffer.concat([...lines, Buffer.from(pending)]);
+  return Buffer.from(lines);
 }
 
 /** What the source sends for rows that it has stored as COPY wrote them. */

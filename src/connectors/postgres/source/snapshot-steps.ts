@@ -11,7 +11,7 @@ import { changeJson } from './json-encoder.ts';
 import { parseLsn } from './pgoutput.ts';
 import { copiedRecords } from './snapshot-lines.ts';
 import type { SnapshotPosition } from './source-options.ts';
-import type { Share, SourceTable, Taken } from './source-table.ts';
+import { joinedLines, type Share, type SourceTable, type Taken } from './source-table.ts';
 
 /** Where the rows of the last table end in the file. */
 export function snapshotEnd({ end, rest }: SnapshotPosition): number {
@@ -49,7 +49,7 @@ export class SnapshotSteps {
       const truncation = copied && lsn ? table.withCommit(plain, parseLsn(lsn)) : plain;
       return {
         table,
-        lines: isRepeated ? [Buffer.from(truncation)] : [],
+        joined: joinedLines(isRepeated ? [truncation] : []),
         transaction,
         isUnordered: true,
       };
@@ -68,9 +68,7 @@ export class SnapshotSteps {
     const joined = cells ? copiedRecords(table.context, cells, text, lines) : { text, lines };
     const transaction = table.isLoadedWhole ? { hasEnded: false } : undefined;
     const last = offset === end && { snapshotBytes: end };
-    return this.#step([
-      { table, lines: [], joined, types, transaction, isUnordered: true, ...last },
-    ]);
+    return this.#step([{ table, joined, types, transaction, isUnordered: true, ...last }]);
   }
 
   async close(): Promise<void> {
@@ -99,7 +97,7 @@ export class SnapshotSteps {
       ending = this.#tables.filter((table) => table.isLoadedWhole);
     }
     const ends = ending.map((table): Share => {
-      const share = shares.find((taken) => taken.table === table) ?? { table, lines: [] };
+      const share = shares.find((taken) => taken.table === table) ?? { table };
       const transaction = table.isLoadedWhole
         ? { ...share.transaction, hasEnded: true }
         : undefined;

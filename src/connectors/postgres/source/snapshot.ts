@@ -284,14 +284,15 @@ async function copyTables(
       `COPY (SELECT ${names} FROM ${quoteTable(context.checked)}) TO STDOUT`,
     );
     for (let batch = await rows.take(); batch !== null; batch = await rows.take()) {
-      const text = Buffer.concat(batch);
-      const bytes = table.cells ? text : snapshotLines(context, columns, text);
+      const parts = table.cells
+        ? batch
+        : batch.map((text) => snapshotLines(context, columns, text));
       seq += 1;
-      end += bytes.length;
+      for (const part of parts) end += part.length;
       await written;
-      written = writer.append({ seq, parts: [bytes] });
+      written = writer.append({ seq, parts });
       written.catch(() => {}); // awaited once the next batch has been converted
-      onRows(skipLines(text, 0, text.length, text.length).count);
+      for (const text of batch) onRows(skipLines(text, 0, text.length, text.length).count);
     }
     stored.push({ end, ...table });
   }

@@ -18,8 +18,6 @@ import { type CatalogMarks, marksOfTable } from './table-marks.ts';
 export interface Share
   extends Pick<TableRecords, 'transaction' | 'isUnordered' | 'snapshotBytes' | 'isComplete'> {
   readonly table: SourceTable;
-  readonly lines: readonly Buffer[];
-  /** In place of `lines`. */
   readonly joined?: JoinedLines;
   readonly rejected?: readonly Omit<RejectedRecord, 'id'>[];
   /** Of the columns; by default, those that were declared at submission. */
@@ -116,8 +114,7 @@ export class SourceTable {
     const { context } = this;
     const {
       table: _,
-      lines,
-      joined,
+      joined = joinedLines([]),
       rejected: known = [],
       types: present,
       transaction,
@@ -128,10 +125,10 @@ export class SourceTable {
     const types = present && recordTypes({ ...context.spec, types: present });
     const task = { ...this.#task, types };
     const records =
-      joined !== undefined && joined.text.length <= LINE_BYTES_MAX
+      joined.text.length <= LINE_BYTES_MAX
         ? await routeText(task, first, joined)
         : await routeOrReject(task, first, {
-            lines: joined ? split(joined) : lines,
+            lines: split(joined),
             idOf: () => id,
           });
     const rejected = [...known.map((letter) => ({ id, ...letter })), ...(records.rejected ?? [])];
@@ -148,6 +145,10 @@ export class SourceTable {
     const added = Object.entries(present).filter(([name, type]) => spec.types?.[name] !== type);
     return added.length > 0 && isMirrored ? Object.fromEntries(added) : undefined;
   }
+}
+
+export function joinedLines(lines: readonly string[]): JoinedLines {
+  return { text: Buffer.from([...lines, ''].join('\n')), lines: lines.length };
 }
 
 /** Without their line feeds. */
