@@ -93,6 +93,11 @@ testUnless(
     const computed = `SELECT * EXCLUDE (a_timestamp, a_timestamptz), to_json([escapes])->0 AS doc, a_int8::HUGEINT * 10000000000000 AS huge,
     greatest(a_timestamptz, '0001-01-01 00:00:00+00') AS instant FROM t`;
     const queries = {
+      // The query cannot take these from the text, so Python converts it.
+      declared: [
+        'FROM t',
+        `jsonl(url('plain')), types={'a_bool': 'VARCHAR', 'a_timestamp': 'VARCHAR'}`,
+      ],
       read: ['FROM t', `jsonl(url('scalars'))`],
       written: ['FROM t', `jsonl(url('plain'))`],
       computed: [computed, `changes(url('plain'))`],

@@ -107,8 +107,10 @@ class QueryTables(ViewFeeder):
 
     def take_copy(self, side: int, data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
         """The same for a snapshot in the text of COPY."""
-        copy_text = CopyText(layout['columns'])
-        if self.state.binding.plan is None or not copy_text.can_read(data, self._spec(side), layout['envelope']):
+        binding, copy_text = self.state.binding, CopyText(layout['columns'])
+        schema = binding.schemas[side]
+        reads_columns = layout['envelope'] == (schema.form != ROWS) and not self.node.tables[side].has_lines
+        if binding.plan is None or not reads_columns or not copy_text.can_read(data, self._spec(side)):
             return False
 
         def open_records() -> Callable[[int], Any]:

@@ -124,9 +124,9 @@ class CopyText:
     def types(self) -> dict[str, str]:
         return {column[0]: column[1] for column in self.columns}
 
-    def can_read(self, data: bytes, spec: Input, has_envelope: bool) -> bool:
+    def can_read(self, data: bytes, spec: Input) -> bool:
         """Whether the query gets the values that it would get from JSON."""
-        if spec.has_commits or spec.other_changes or spec.known_fields or has_envelope != spec.changing:
+        if spec.has_commits or spec.other_changes or spec.known_fields:
             return False
         for name, wanted in spec.columns.items():
             given = self.types.get(name, '')

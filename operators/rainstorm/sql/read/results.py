@@ -11,7 +11,7 @@ from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
 from ..duckdb.text import commas, consolidated, expanded, literal
 from ..duckdb.types import INTEGERS, DuckType, parse_duck
-from ..plan import RESULT, Plan
+from ..plan import Plan
 from .long_numbers import has_fragile_number, minified
 from .postgres_values import number_json
 

@@ -1,7 +1,7 @@
 /**
  * Chooses the values of a column that the copy kernel converts. For each of them, `column-input.ts` would write the same
  * text and `own-table.ts` would change nothing, unless PostgreSQL refuses it, as it does a number that is out of range.
- * `test/connectors/postgres/postgres-load.test.ts` compares the two routes.
+ * `test/connectors/postgres/cell-rules.test.ts` compares the two routes.
  */
 import { type DataType, formatType } from '../../../job/index.ts';
 import { CELL, type CellRule } from '../../../kernels/index.ts';
