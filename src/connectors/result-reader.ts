@@ -12,7 +12,7 @@
  */
 import { assert } from '../core/index.ts';
 import type { LogFormat } from '../job/index.ts';
-import { CONTROL, controlAt, isResult, markOf } from '../kernels/index.ts';
+import { bytesOf, CONTROL, controlAt, isResult, markOf } from '../kernels/index.ts';
 import type { BatchLimits } from './destination.ts';
 import { ResultBlock } from './result-block.ts';
 
@@ -254,9 +254,11 @@ export async function* resultBlocks(
 ): AsyncGenerator<ResultBlock> {
   const reader = new ResultReader(format, { offset: 0 });
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; at += BLOCK_BYTES) {
+    for (let at = 0, end = 0; at < chunk.length; at = end) {
+      // A long line stays in one piece, which saves joining it.
+      end = bytesOf(chunk).bytes.indexOf(LINE_FEED, at + BLOCK_BYTES) + 1 || chunk.length;
       // A copy, because the chunk may be a view of the file's cache.
-      reader.add(Buffer.from(chunk.subarray(at, at + BLOCK_BYTES)));
+      reader.add(Buffer.from(chunk.subarray(at, end)));
       const to = reader.cut();
       if (to === null) continue;
       yield reader.before(to);

@@ -6,12 +6,14 @@
  *   copy        : a put is one row in the text format of PostgreSQL's COPY
  *   parquet     : a put is `rows SP base64`, a whole Parquet file, and counts as that many results
  */
-import { assert } from '../core/index.ts';
 import type { ResultEncoding } from '../job/index.ts';
 
 const ENCODINGS: readonly ResultEncoding[] = ['copy', 'parquet'];
 const NAME_BYTES_MAX = 8;
-const SPACE = 32;
+const [LF, SPACE] = Buffer.from('\n ');
+const [ROW_GROUPS, NO_TYPES] = ['\xffTparquet', '\xffT\n'];
+/** A multiple of four. A longer string would be external memory, which only a full collection frees. */
+const DECODED_CHARS_MAX = 64 * 1024;
 
 /** The encoding that a declaration names; undefined for JSON. */
 export function encodingIn(declaration: string | Buffer): ResultEncoding | undefined {
@@ -28,13 +30,35 @@ export function resultsIn(bytes: Buffer, at: number, encoding: ResultEncoding | 
   return Number(bytes.toString('latin1', at, bytes.indexOf(SPACE, at)));
 }
 
+/**
+ * An answer that has only row groups needs neither formatting nor compression. Each put becomes an append of its own,
+ * because a reader of the log gets whole appends. Empty for any other answer.
+ */
+export function rowGroupAppends(answers: Uint8Array): { count: number; bytes: Uint8Array }[] {
+  const text = Buffer.from(answers.buffer, answers.byteOffset, answers.length);
+  const has = (part: string, at: number) => text.toString('latin1', at, at + part.length) === part;
+  const appends = [];
+  for (let start = 0, end = 0; start < text.length; start = end) {
+    if (!has(ROW_GROUPS, start)) return [];
+    const put = text.indexOf(LF, start) + 1;
+    const afterPut = text.indexOf(LF, put) + 1;
+    if (!has(NO_TYPES, afterPut)) return [];
+    end = afterPut + NO_TYPES.length;
+    const bytes = Buffer.from(text.subarray(start, end)); // a copy, because the answer's memory is reused
+    appends.push({ count: resultsIn(text, put, 'parquet'), bytes });
+  }
+  return appends;
+}
+
 /** Splice kernel: a put in the encoding `parquet` -> its file. */
 export function loggedFile({ put }: { readonly put: Uint8Array }): {
   readonly bytes: Uint8Array<ArrayBuffer>;
 } {
   const line = Buffer.from(put.buffer, put.byteOffset, put.length);
-  const text = line.toString('latin1', line.indexOf(SPACE) + 1);
-  const bytes = Buffer.allocUnsafeSlow(Buffer.byteLength(text, 'base64'));
-  assert(bytes.write(text, 'base64') === bytes.length, 'a logged file is valid base64');
-  return { bytes };
+  const bytes = Buffer.allocUnsafeSlow(Math.ceil((3 * line.length) / 4));
+  let length = 0;
+  for (let at = line.indexOf(SPACE) + 1; at < line.length; at += DECODED_CHARS_MAX) {
+    length += bytes.write(line.toString('latin1', at, at + DECODED_CHARS_MAX), length, 'base64');
+  }
+  return { bytes: bytes.subarray(0, length) };
 }

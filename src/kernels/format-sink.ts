@@ -109,14 +109,8 @@ const out = new ByteSink(64 * 1024);
 export function formatSink(args: FormatSinkArgs): SinkLines | AnswerFault {
   const result = formatAnswers(args);
   if (result.kind !== 'ok' || args.compressesCopy !== true) return result;
-  if (startsWithRowGroups(result.bytes)) return result; // they are compressed already
   const compressed = compressedCopy(result.bytes);
   return compressed === null ? result : { ...result, compressed };
-}
-
-function startsWithRowGroups(lines: Uint8Array): boolean {
-  const hasTypes = controlAt(lines, 0, MARK) === CONTROL.types;
-  return hasTypes && encodingIn(bytesOf(lines).bytes.subarray(2)) === 'parquet';
 }
 
 function formatAnswers(args: FormatSinkArgs): SinkLines | AnswerFault {

@@ -16,6 +16,7 @@ import {
   ingest,
   type KernelPool,
   mergeBlocks,
+  rowGroupAppends,
   type TupleRoutes,
 } from '../../kernels/index.ts';
 import {
@@ -317,6 +318,12 @@ export class BatchWork {
   /** Gives every output to every consumer stage, or to the sink. */
   async #shapeAll({ shape, block, from, position, ...answered }: Answered): Promise<Shaped> {
     const input = { ...answered, form: this.#form, skip: from };
+    const groups = shape.kind === 'lines' && shape.controls ? rowGroupAppends(input.answers) : [];
+    if (groups.length > 0) {
+      const outputs = groups.map((append) => ({ port: 0, ...append }));
+      const out = groups.reduce((sum, { count }) => sum + count, 0);
+      return { outputs, out, filtered: Math.max(0, input.count - out), missing: [] };
+    }
     if (shape.kind === 'lines') {
       const result = await this.#kernels.run('sink', { ...input, ...shape });
       if (result.kind === 'mismatch') throw await this.#mismatch(block, result);

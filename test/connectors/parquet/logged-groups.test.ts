@@ -6,8 +6,9 @@ import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { asJsonLog, resultBlocks } from '../../../src/connectors/index.ts';
 import { ParquetEncoder } from '../../../src/connectors/parquet/parquet-encoder.ts';
+import { silentLog } from '../../../src/core/index.ts';
 import type { SinkSpec } from '../../../src/job/index.ts';
-import { countResults, loggedFile, putLine } from '../../../src/kernels/index.ts';
+import { countResults, KernelPool, loggedFile, putLine } from '../../../src/kernels/index.ts';
 import { Place } from '../../e2e/helpers/place.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { PYTHONPATH } from '../../sdk/python-modules.ts';
@@ -84,6 +85,13 @@ testUnless(
       t.true((await fileOf(t, log)).bytes.includes(Buffer.from(firstPage)), `${name} is spliced`);
       await compare(name, []);
     }
+    const kernels = new KernelPool({ threads: 1, log: silentLog, offloadBytes: 0 });
+    t.teardown(() => kernels.close());
+    await kernels.warm();
+    const flat = place.bytes('flat.parquet');
+    const inPool = new ParquetEncoder(SINK, kernels).file(() => resultBlocks([flat], 'controlled'));
+    t.true((await buffer(inPool)).equals((await fileOf(t, flat)).bytes));
+    t.true(kernels.stats.offloaded > 0);
     const names = Object.keys(JSON.parse((await putsOf(place.bytes('flat.json')))[0]));
     await compare('flat', [widening(names, 'string', 'text')]);
     const doubles = widening(['INTEGER', 'BIGINT', '1', 'new'], 'double', 0.5);
