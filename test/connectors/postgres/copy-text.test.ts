@@ -19,7 +19,14 @@ const TABLES = {
   direct: `${PLAIN}(_list)?$|^(a_(jsonb|bytea|inet|numeric)|extremes|padded|priority)$`,
   scalars: '^(?!id$|a_json|.*_list)',
   plain: `${PLAIN}$`,
+  retyped: '^a_(bool|timestamp|float8)$',
 };
+/** Fails a job whose Python process converts the text of any table but `retyped`. */
+const WITHOUT_CONVERSION = `from rainstorm.formats import copy_text
+def convert(data, layout, is_queried, json_lines=copy_text.json_lines):
+    assert len(layout['columns']) == 4
+    return json_lines(data, layout, is_queried)
+copy_text.json_lines = convert`;
 
 test.before(async () => {
   if (postgresMissing !== null) return;
@@ -80,7 +87,7 @@ testUnless(postgresMissing, 'a mirror gets the same values of all types @long', 
   const mirrors = tables.map(
     (name) => `rainstorm.changes(url('${name}')).to(url('${name}_mirror'), apply=True)`,
   );
-  await runBoth(t, mirrors.join('\n'));
+  await runBoth(t, [WITHOUT_CONVERSION, ...mirrors].join('\n'));
   for (const name of tables) await compare(t, `${name}_mirror`);
   const rowsOf = (table: string) => server.sql(`SELECT * FROM ${table} ORDER BY id`);
   t.deepEqual(await rowsOf('direct_mirror_many'), await rowsOf('direct_many'));
@@ -96,7 +103,7 @@ testUnless(
       // The query cannot take these from the text, so Python converts it.
       declared: [
         'FROM t',
-        `jsonl(url('plain')), types={'a_bool': 'VARCHAR', 'a_timestamp': 'VARCHAR'}`,
+        `jsonl(url('retyped')), types={'a_bool': 'VARCHAR', 'a_timestamp': 'VARCHAR'}`,
       ],
       read: ['FROM t', `jsonl(url('scalars'))`],
       written: ['FROM t', `jsonl(url('plain'))`],
@@ -106,7 +113,7 @@ testUnless(
       ([name, [query, table]]) =>
         `rainstorm.sql("""${query}""", t=rainstorm.${table}).to(url('${name}'))`,
     );
-    await runBoth(t, lines.join('\n'));
+    await runBoth(t, [WITHOUT_CONVERSION, ...lines].join('\n'));
     for (const name of Object.keys(queries)) await compare(t, name);
   },
 );

@@ -126,7 +126,7 @@ class CopyText:
 
     def can_read(self, data: bytes, spec: Input) -> bool:
         """Whether the query gets the values that it would get from JSON."""
-        if spec.has_commits or spec.other_changes or spec.known_fields:
+        if spec.has_commits or spec.other_changes:
             return False
         for name, wanted in spec.columns.items():
             given = self.types.get(name, '')

@@ -12,7 +12,7 @@ from ..duckdb.text import commas, json_pointer, literal
 from ..duckdb.types import DataType
 from ..plan import Input, Table
 from .conversion import Path, is_struct, naming, pointers, tree_of
-from .input_formats import Changes, Csv, Format, JsonLines
+from .input_formats import Changes, CopyText, Csv, Format, JsonLines
 from .members import object_names
 
 # Bounds the warnings about objects whose keys are data.
@@ -74,6 +74,8 @@ def new_fields(database: Database, spec: Input, input_format: Format, limit: int
     known = {name: parse_type(kind) for name, kind in spec.known_fields.items()}
     if isinstance(input_format, Csv):
         return [[name] for name in [*input_format.columns, *dict(input_format.constants)] if name not in known]
+    if isinstance(input_format, CopyText):
+        return [[name] for name in input_format.types if name not in known]
     if not isinstance(input_format, JsonLines):
         return []
     lines = f'read_ndjson_objects({database.lines}, ignore_errors = true)'
