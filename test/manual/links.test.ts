@@ -13,7 +13,6 @@ const FURTHER_READING = [
   '../../bench/README.md',
   '../../operators/examples/',
   '../../native-proto/job.schema.json',
-  '../job-manager/savepoints/README.md',
 ];
 
 /** The anchors that GitHub gives the headings of a file. */
