@@ -5,26 +5,30 @@
  *
  *   the sum over the words of: the word's rarity in the manual × the weight of the place where it occurs
  *
- * so that `late` ranks the section "Late records" above a passing mention, and "the" counts for next to nothing.
+ * so that `late` ranks the section "Late records" above a passing mention. The title of the page and the rest of
+ * the section count too, since a passage seldom repeats its subject.
  */
 import { isErrorCode } from './error-list.ts';
 import { type Block, parseBlocks } from './markdown.ts';
-import { readPage, type Topic, topics } from './topics.ts';
+import { patternsOf } from './search-terms.ts';
+import { groups, readPage, type Topic, topics } from './topics.ts';
 
 const SHOWN_MAX = 8;
 /** Up to this many characters, the section of the best match is shown whole. */
 const SHORT_SECTION_MAX = 1500;
 /** A heading, the first cell of a row and a term in italics say what the passage is about. */
-const WEIGHTS = { headingAndText: 1.5, subject: 1.3, heading: 1.2, text: 1, example: 0.7 } as const;
-/** These are rare in a manual, but say nothing about the subject of a question. */
-const QUESTION_WORDS = new Set('how what why can do does i my this happens'.split(' '));
+const WEIGHTS = { headingAndText: 1.8, subject: 1.5, heading: 1.5, text: 1, example: 0.7 } as const;
+/** Added for a word in the title of the page, and for one that is only elsewhere in the section. */
+const CONTEXT = { title: 0.5, section: 0.4 } as const;
+/** These pages list rare cases, so an equal match in a guide comes first. */
+const RARE_CASES = new Set([...Object.keys(groups.Reference), 'upgrading']);
+const RARE_CASE_FACTOR = 0.85;
 const ITALIC = /(?<!\*)\*([\w -]+)\*(?!\*)/g;
 const LINK_TARGET = /\]\([^)]*\)/g;
-/** So that "retries" finds "retry" and "retried". */
-const ENDING = /(?<=[a-z]{4})(ies|ing|ion|ed|es|[sey])$/;
 
 interface Section {
   readonly topic: Topic;
+  readonly pageTitle: string;
   readonly heading: string;
   /** Without the heading, and without subsections. */
   readonly markdown: string;
@@ -81,7 +85,13 @@ function sectionsOf(topic: Topic): Section[] {
     if (heading === undefined) sections.at(-1)?.lines.push(line);
     else sections.push({ heading, lines: [] });
   }
-  return sections.map(({ heading, lines }) => ({ topic, heading, markdown: lines.join('\n') }));
+  const pageTitle = sections[0].heading;
+  return sections.map(({ heading, lines }) => ({
+    topic,
+    pageTitle,
+    heading,
+    markdown: lines.join('\n'),
+  }));
 }
 
 function passagesOf(section: Section): Passage[] {
@@ -115,22 +125,24 @@ function rowAsText(header: readonly string[], [first, ...others]: readonly strin
 /** The passages that have any of the words, best first. Equal ones stay in reading order. */
 function rank(passages: readonly Passage[], query: string): Passage[] {
   const scores = new Map<Passage, number>();
-  for (const word of query.toLowerCase().match(/[\w.$-]*\w/g) ?? []) {
-    if (QUESTION_WORDS.has(word)) continue;
-    const pattern = patternOf(word);
+  const found = new Set<Passage>();
+  for (const pattern of patternsOf(query)) {
     const matching = passages.filter((passage) => weightIn(passage, pattern) > 0);
+    if (matching.length === 0) continue;
+    for (const passage of matching) found.add(passage);
+    const sections = new Set(matching.map(({ section }) => section));
     const rarity = Math.log(1 + passages.length / matching.length);
-    for (const passage of matching) {
-      scores.set(passage, (scores.get(passage) ?? 0) + rarity * weightIn(passage, pattern));
+    for (const passage of passages) {
+      const { section } = passage;
+      let weight = weightIn(passage, pattern);
+      if (weight === 0 && sections.has(section)) weight = CONTEXT.section;
+      if (pattern.test(section.pageTitle)) weight += CONTEXT.title;
+      if (RARE_CASES.has(section.topic)) weight *= RARE_CASE_FACTOR;
+      scores.set(passage, (scores.get(passage) ?? 0) + rarity * weight);
     }
   }
-  return [...scores].sort(([, a], [, b]) => b - a).map(([passage]) => passage);
-}
-
-/** Matches the word with any of its usual endings. */
-function patternOf(word: string): RegExp {
-  const stem = word.replace(ENDING, '').replace(/[.$]/g, '\\$&');
-  return new RegExp(`(?<![a-z0-9])${stem}(i?e[sd]|ing|ions?|[sdey])?(?![a-z0-9])`, 'i');
+  const scored = [...scores].filter(([passage]) => found.has(passage));
+  return scored.sort(([, a], [, b]) => b - a).map(([passage]) => passage);
 }
 
 function weightIn({ section, subject, text, isExample }: Passage, pattern: RegExp): number {

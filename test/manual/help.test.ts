@@ -67,6 +67,24 @@ test('help finds an option, a term, a setting and the answer to a question', asy
   }
 });
 
+test("a question in a newcomer's words leads to the guide that answers it", async (t) => {
+  const dir = tmpDir(t);
+  const guides = {
+    'what happens to my table if I run this again?': 'running-again',
+    'is it exactly once': 'concepts',
+    'join two files': 'sql',
+    'unit test': 'notebooks',
+    'how do I pause a job': 'operations',
+    nightly: 'nightly-loads',
+    rollback: 'edit-queries',
+    udf: 'sql-python',
+  };
+  for (const [query, guide] of Object.entries(guides)) {
+    const { stdout } = await command(dir, ['help', ...query.split(' ')]);
+    t.is(/`rainstorm help ([\w-]+)`/.exec(stdout)?.[1], guide, query);
+  }
+});
+
 test('help errors lists every code, and a search finds an error only by its code', async (t) => {
   const dir = tmpDir(t);
   const { stdout } = await command(dir, ['help', 'errors']);
