@@ -11,7 +11,7 @@ const SYNONYMS: readonly (readonly [typed: string, term: string])[] = [
   ['backup', 'back up'],
   ['cores|cpu|threads', 'parallelism'],
   ['daemon', 'service'],
-  ['docker|kubernetes', 'container'],
+  ['data', 'rows'],
   ['duplicates|dedup|dedupe', 'deduplication'],
   ['evolution', 'changes'],
   ['exactly|exactly-once', 'guarantee'],

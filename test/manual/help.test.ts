@@ -72,7 +72,7 @@ test("a question in a newcomer's words leads to the guide that answers it", asyn
   const guides = {
     'what happens to my table if I run this again?': 'running-again',
     'is it exactly once': 'concepts',
-    'join two files': 'sql',
+    'late data': 'sql-time',
     'unit test': 'notebooks',
     'how do I pause a job': 'operations',
     nightly: 'nightly-loads',
