@@ -70,6 +70,12 @@ class MovedRows(unittest.TestCase):
                 self.assertEqual(found, ([("{'r': 6.0}", 1)], 0), (shape, sampled))
 
     @long
+    def test_what_a_cast_skips_in_a_fraction_makes_it_text(self) -> None:
+        for value in ('1_000', '5\t', '5\n'):
+            with self.subTest(value), self.assertRaisesRegex(NarrowTypesError, 'VARCHAR'):
+                RebuildingCsv('SELECT v FROM t', rows('2.5'), (), ',').send(rows(value))
+
+    @long
     def test_small_batches_are_checked_too(self) -> None:
         task = Task('SELECT v FROM t', rows(7))
         for _ in range(BATCHES_BEFORE_PLANNING + 1):

@@ -34,6 +34,8 @@ TEXT_PATTERNS = {
     **dict.fromkeys(map(format_type, EXACT_FRACTIONS), _NUMBER),
     **TIME_PATTERNS,
 }
+# The characters that DuckDB's cast skips in or after a number, unlike the patterns.
+SKIPPED = '_\t\n\v\f\r'
 # By length, how the usual timestamps end after their seconds.
 _ENDINGS = {19: '', 23: '.' + '[0-9]' * 3, 26: '.' + '[0-9]' * 6}
 _OFFSET = '[-+]??:?[0-9]'
@@ -56,16 +58,19 @@ def is_plain_text(text: str, data_type: DataType) -> bool:
     return pattern is None or re.fullmatch(pattern, text, re.ASCII) is not None
 
 
-def is_plain(raw: str, value: str, data_type: DataType, is_exact: str = 'true') -> str:
-    """`is_plain_text` as a condition, for text that DuckDB has cast to `value`. `is_exact` must hold too."""
+def is_plain(raw: str, value: str, data_type: DataType, is_exact: str = 'true', skipped: str = SKIPPED) -> str:
+    """`is_plain_text` as a condition, for text that DuckDB has cast to `value`. `is_exact` must hold too.
+
+    `skipped` has those of `SKIPPED` that the text may contain.
+    """
     pattern = pattern_of(data_type)
     if pattern is None:
         return is_exact
     matches = f'regexp_full_match({raw}, {literal(pattern)})'
-    return f'CASE WHEN {_is_usual(raw, value, data_type)} THEN true ELSE {matches} AND {is_exact} END'
+    return f'CASE WHEN {_is_usual(raw, value, data_type, skipped)} THEN true ELSE {matches} AND {is_exact} END'
 
 
-def _is_usual(raw: str, value: str, data_type: DataType) -> str:
+def _is_usual(raw: str, value: str, data_type: DataType, skipped: str) -> str:
     """A quick condition for most values that are plain and exact. The cast has checked the other characters."""
     kind = data_type[0]
     if kind == 'boolean':
@@ -74,8 +79,12 @@ def _is_usual(raw: str, value: str, data_type: DataType) -> str:
         return f'{value}::VARCHAR = {raw}'
     if kind == 'double':
         begins_well = f"{raw} >= '1' OR prefix({raw}, '0.') OR prefix({raw}, '-0.') OR {raw} BETWEEN '-1' AND '-:'"
-        is_small = f'abs({value}) < 1e15'
-        return f"({begins_well}) AND {is_small} AND NOT contains({raw}, '_') AND {raw}[-1] > ' '"
+        tests = [f'({begins_well})', f'abs({value}) < 1e15']
+        if '_' in skipped:
+            tests.append(f"NOT contains({raw}, '_')")
+        if skipped.strip('_'):
+            tests.append(f"{raw}[-1] > ' '")
+        return ' AND '.join(tests)
     if kind == 'date':
         return f"{raw} GLOB '{_USUAL_DAY}'"
     if not kind.startswith('timestamp'):
@@ -83,4 +92,9 @@ def _is_usual(raw: str, value: str, data_type: DataType) -> str:
     endings = _ZONED_ENDINGS if 'tz' in kind else _ENDINGS
     start = f'{_USUAL_DAY}[T ][0-2]?:[0-5][0-9]:[0-5][0-9]'
     shapes = ' '.join(f"WHEN {size} THEN {raw} GLOB '{start}{ending}'" for size, ending in endings.items())
-    return f'CASE strlen({raw}) {shapes} END'
+    by_length = f'CASE strlen({raw}) {shapes} END'
+    if 'tz' not in kind:
+        return by_length
+    # Classes of characters double the time of a GLOB.
+    is_utc = f"{raw} GLOB '20??-??-??T[0-2]?:??:?[0-9]Z' AND NOT contains({raw}, ' ')"
+    return f'CASE WHEN {is_utc} THEN true ELSE {by_length} END'

@@ -15,10 +15,10 @@ from ..duckdb.text import columns, commas, identifier, literal
 from ..duckdb.types import INTEGERS, DataType, to_duck
 from ..plan import COMMIT, Input
 from .conversion import MISSING, checked_cast, converted, is_nested, scalars_of
-from .input_formats import JSON_LINES, Blocks, Changes, CommittedChanges, Format, JsonLines, Raw
+from .input_formats import JSON_LINES, Blocks, Changes, CommittedChanges, Csv, Format, JsonLines, Raw
 from .long_numbers import may_be_rounded_text, shown_value, written_json
 from .members import any_member, paths_to
-from .plain_values import is_bare, is_plain, pattern_of
+from .plain_values import SKIPPED, is_bare, is_plain, pattern_of
 from .postgres_values import misfit_of, typed_value
 from .spellings import as_digits, is_ambiguous, is_calendar, is_number, respelled, without_comma
 
@@ -61,6 +61,16 @@ def misfit_value(problem: str, column: str) -> str:
     return problem.removeprefix(f'column {column}: ').partition(_MISFIT)[0].strip('"')
 
 
+def _skipped_in(blocks: Blocks, layout: Csv) -> str:
+    """Those of `SKIPPED` that a field may contain. Searching the whole batch is quicker than checking each value."""
+    characters = SKIPPED if layout.has_line_breaks else SKIPPED.replace('\n', '')
+    found = ''
+    for character in characters:
+        if any(ord(character) in block for block in blocks):
+            found += character
+    return found
+
+
 @dataclass
 class _Parts:
     """The select lists of a query, from the inside out, and the WHEN clauses of its problems."""
@@ -95,6 +105,7 @@ class TypedRows:
         self._has_odd_members = has_odd_members
         self._has_bare_values = input_format == JSON_LINES
         self._format = JsonLines(plain=self._plain) if self._has_bare_values else input_format
+        self._skipped = SKIPPED
         self.odd_columns: dict[str, str] = {}  # by the name of a column, once the query has been built
         self.types = {name: parse_type(kind) for name, kind in spec.columns.items()}
 
@@ -108,6 +119,8 @@ class TypedRows:
             raw = self._format.read(database, blocks, self.types, is_strict=True)
         else:
             raw = self._format.read(database, blocks, self.types)
+        if isinstance(self._format, Csv) and ('double',) in self.types.values() and self._plain:
+            self._skipped = _skipped_in(blocks, self._format)
         return self.query(raw, unusual)
 
     def inline(self, blocks: Blocks) -> tuple[int, Raw] | None:
@@ -199,7 +212,7 @@ class TypedRows:
             is_checked = self._has_odd_members if is_nested(data_type) else pattern_of(data_type) is not None
             if name not in self._plain or n in raw.typed or not is_checked:
                 continue
-            is_odd = f'NOT {is_plain(f"r{n}", f"c{n}", data_type)}'
+            is_odd = f'NOT {is_plain(f"r{n}", f"c{n}", data_type, skipped=self._skipped)}'
             written = f'to_json(r{n})::VARCHAR'
             if is_nested(data_type):
                 is_odd = f'{converted(f"r{n}", data_type, is_inferred=True, only_plain=True)} IS NULL'
@@ -236,7 +249,7 @@ class TypedRows:
         # The check of an integer allows only one spelling, and JSON has no odd one for a fraction.
         is_plain_anyway = to_duck(data_type) in INTEGERS or (self._has_bare_values and is_number(data_type))
         if name in self._plain and not is_plain_anyway:
-            is_exact = is_plain(raw, value, data_type, is_exact)
+            is_exact = is_plain(raw, value, data_type, is_exact, self._skipped)
         fits = f'{value} IS NOT NULL AND {is_exact}'
         texts = [any_member(value, data_type, path, may_be_rounded_text) for path in paths_to(data_type, 'string')]
         unusual = [f'{raw} IS NOT NULL AND ({fits}) IS NOT TRUE', *(texts if is_json else ())]
