@@ -24,6 +24,8 @@ INVALID = 65
 UNAVAILABLE = 69
 # Lists the variables whose values are stored with the job. Any other may hold a secret.
 DECLARED_VARIABLES = 'RAINSTORM_SQL_VARIABLES'
+# Has the arguments under --spark, where the command line is that of the driver.
+SPARK_QUERY = 'RAINSTORM_SPARK_QUERY'
 
 
 def _read(path: str) -> str:
@@ -51,7 +53,7 @@ def _stream(words: list[str]) -> Stream | None:
 if __name__ == '__main__':
     OPTIONS.update(follow='--follow', types='--types', keys='--key', changes='--changes', emit='--emit')
     try:
-        stream = _stream(sys.argv[1:])
+        stream = _stream(json.loads(os.environ[SPARK_QUERY]) if SPARK_QUERY in os.environ else sys.argv[1:])
     except (SqlError, GraphError) as error:
         print(error, file=sys.stderr)
         sys.exit(UNAVAILABLE if isinstance(error.__context__ or error, LibraryError) else INVALID)

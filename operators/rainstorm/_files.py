@@ -88,7 +88,7 @@ class Format:
         return TableReader(self.dialect, source, self.skip + 1)
 
 
-def pieces_of(file: Any, source: str, form: Format) -> Iterator[Piece]:
+def pieces_of(file: Any, source: str, form: Format, reader: LineReader | TableReader | None = None) -> Iterator[Piece]:
     """The records of an open file, which people call `source`."""
     if form.typed or form.columns is not None:
         option = 'typed=True: a text file declares no types' if form.typed else 'columns=: only Parquet is stored by column'
@@ -97,7 +97,7 @@ def pieces_of(file: Any, source: str, form: Format) -> Iterator[Piece]:
 
     read = text_bytes(io.BufferedReader(file, PIECE_BYTES).read1, source)
     decoder = Decoder(source, form.encoding)
-    reader = form.reader(source)
+    reader = reader or form.reader(source)
     skip, rest, final = form.skip, '', False
     is_open = form.kind == 'jsonl'  # whether its values stand one to a line
     wants_sample = form.dialect is not None and file.seekable()

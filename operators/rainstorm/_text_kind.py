@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Sequence
+from io import BufferedReader
 from itertools import accumulate
 
 from ._dialect import delimiter_of, find_header, told_delimiter
@@ -29,18 +30,22 @@ _REGULAR_SHARE_MIN = 0.95
 _FIELD_CHARS_MAX = 200
 
 
-def _first_bytes(path: str) -> bytes:
+def _first_bytes(file: BufferedReader, name: str) -> bytes:
     data = b''
-    with open(path, 'rb') as file:
-        read = text_bytes(file.read1, path)
-        while len(data) < _SAMPLE_BYTES and (more := read(_SAMPLE_BYTES - len(data))):
-            data += more
+    read = text_bytes(file.read1, name)
+    while len(data) < _SAMPLE_BYTES and (more := read(_SAMPLE_BYTES - len(data))):
+        data += more
     return data
 
 
 def beginning_of(path: str) -> tuple[str, bool]:
+    with open(path, 'rb') as file:
+        return beginning_in(file, path)
+
+
+def beginning_in(file: BufferedReader, name: str) -> tuple[str, bool]:
     """The first text of a file, and whether that is all."""
-    data = _first_bytes(path)
+    data = _first_bytes(file, name)
     text = data.decode('utf-16' if data[:2] in (b'\xff\xfe', b'\xfe\xff') else 'utf-8-sig', 'replace')
     whole_lines = text[: text.rfind('\n') + 1] if len(data) >= _SAMPLE_BYTES else text
     return (whole_lines or text).replace('\0', ' '), len(data) < _SAMPLE_BYTES
@@ -60,7 +65,8 @@ def ignores_encoding(path: str, queried: Collection[str]) -> bool:
     """Whether a table's code page is unknown, and the query reads none of its accents (`unread-accents.ts`)."""
     if any(name == '*' or not name.isascii() for name in queried):
         return False
-    data = _first_bytes(path)
+    with open(path, 'rb') as file:
+        data = _first_bytes(file, path)
     try:
         Decoder(path, None).decode(data)
     except Unreadable:

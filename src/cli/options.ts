@@ -99,7 +99,7 @@ export const options = {
   timeZone: text('--time-zone NAME', 'in SQL, the zone of dates and local times (default: UTC)'),
   follow: flag('--follow', 'keep reading the input files of a Python file as they grow'),
   strict: flag('--strict', 'fail if any record was late or went to the dead-letter queue'),
-  spark: text('--spark MASTER', 'run a Python file on Apache Spark, as in spark://HOST:7077'),
+  spark: text('--spark MASTER', 'run the job on Apache Spark, as in spark://HOST:7077'),
   sparkConf: texts('--spark-conf NAME=VALUE', 'set a Spark property; may be repeated'),
   files: text('--files LIST', 'further files or folders that the executors of Spark need'),
   name: text('--name NAME', 'job name (default: the name of its file)'),

@@ -62,7 +62,7 @@ export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec 
 }
 
 /** The keyword arguments of `rainstorm.sql`. */
-function queryOptions(flags: QueryFlags): object {
+export function queryOptions(flags: QueryFlags): object {
   const { follow, followed, types, key = [], changes = [], timeZone, emit } = flags;
   return {
     ...(follow && { follow: followed ?? follow }),

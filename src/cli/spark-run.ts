@@ -1,23 +1,30 @@
-/** `rainstorm run --spark`: starts the Python file as a Spark driver. `operators/rainstorm/spark` does the rest. */
+/** `--spark`: starts a Python file or a query as a Spark driver. `operators/rainstorm/spark` does the rest. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { constants, tmpdir } from 'node:os';
-import { delimiter, join, resolve } from 'node:path';
-import { fault } from '../core/index.ts';
+import { delimiter, join, relative, resolve } from 'node:path';
+import { fault, present } from '../core/index.ts';
+import { isQuery } from '../job/index.ts';
 import {
   bundledOperators,
   findPython,
   projectRoot,
   pythonOf,
+  QUERY_SCRIPT,
+  queryExitCode,
+  queryVariables,
+  sqlEnvironment,
   startsStream,
   withStartup,
 } from '../operator/index.ts';
 import type { ExitCode } from './command.ts';
 import { type CommandLine, kebabCase } from './command-line.ts';
 import type { Io } from './io.ts';
+import { settingsOf } from './job-settings.ts';
 import type { FlagName } from './options.ts';
+import { queryOptions } from './query-job.ts';
 
 /** The options that the driver takes; it has the same ones under `spark-submit`. */
 const PASSED: readonly FlagName[] = [
@@ -32,26 +39,40 @@ const PASSED: readonly FlagName[] = [
   'files',
   'sparkConf',
 ];
+/** Those that are part of a query. */
+const OF_QUERIES: readonly FlagName[] = ['types', 'key', 'changes', 'timeZone', 'env'];
 
 export async function runOnSpark(line: CommandLine, io: Io): Promise<ExitCode> {
   const { spark: master = '' } = line.flags;
-  const [, script, ...inputs] = line.words;
-  const path = resolve(io.cwd, script);
-  const options = driverOptions(line);
+  const [command, job, ...inputs] = line.words;
+  const path = resolve(io.cwd, job);
+  const isSql = !line.positional && (command === 'sql' || isQuery(job));
+  const isFile = command !== 'sql' || (isQuery(job) && existsSync(path)) || /^\S+\.sql$/.test(job);
+  const options = driverOptions(line, isSql ? OF_QUERIES : []);
   if (master === '') throw usage('--spark needs a master URL, such as spark://HOST:7077');
-  if (!existsSync(path)) throw usage(`there is no file ${script}`);
-  if (line.positional || !script.endsWith('.py') || !(await startsStream(path))) {
-    throw usage(`--spark needs a Python file that uses the rainstorm package, not ${script}`);
+  if (isFile && !existsSync(path)) throw usage(`there is no file ${job}`);
+  if (!isSql && (line.positional || !job.endsWith('.py') || !(await startsStream(path)))) {
+    throw usage(
+      `--spark needs a Python file that uses the rainstorm package, or a query, not ${job}`,
+    );
   }
-  const python = await findPython(script, io.env, pythonOf(path));
+  const query = isSql && queryEnvironment(line, isFile ? relative(io.cwd, path) : null);
   const folder = await mkdtemp(join(tmpdir(), 'rainstorm-spark-'));
   try {
-    const packages = bundledOperators(folder).packages();
-    const own = { PYTHONPATH: [packages, io.env.PYTHONPATH ?? []].flat().join(delimiter) };
-    const startup = { script: path, root: projectRoot(path), unpassed: [], packages };
-    const child = spawn(python.path, ['-B', path, ...options, '--', ...inputs], {
+    const bundled = bundledOperators(folder);
+    const script = isSql
+      ? present(bundled.path(QUERY_SCRIPT), 'the script of queries is bundled')
+      : path;
+    const python = await findPython(isFile ? job : 'the query', io.env, pythonOf(script));
+    const packages = bundled.packages();
+    const own = {
+      PYTHONPATH: [packages, io.env.PYTHONPATH ?? []].flat().join(delimiter),
+      ...sqlEnvironment(folder, io.env),
+    };
+    const startup = { script, root: isFile ? projectRoot(path) : null, unpassed: [], packages };
+    const child = spawn(python.path, ['-B', script, ...options, '--', ...inputs], {
       cwd: io.cwd,
-      env: { ...io.env, ...(await withStartup(own, startup)), RAINSTORM_SPARK: master },
+      env: { ...io.env, ...query, ...(await withStartup(own, startup)), RAINSTORM_SPARK: master },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     child.stdout.pipe(io.stdout, { end: false });
@@ -59,15 +80,27 @@ export async function runOnSpark(line: CommandLine, io: Io): Promise<ExitCode> {
     io.closed.addEventListener('abort', () => child.stdout.destroy());
     const off = io.onInterrupt((signal) => child.kill(signal));
     await once(child, 'close').finally(off);
-    return child.exitCode ?? 128 + constants.signals[child.signalCode ?? 'SIGKILL'];
+    const code = child.exitCode ?? 128 + constants.signals[child.signalCode ?? 'SIGKILL'];
+    return isSql ? queryExitCode(code) : code;
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
 }
 
-function driverOptions({ flags, given }: CommandLine): string[] {
+/** `file` is relative, so that the executors find their copy. Without it, the query is on the command line. */
+function queryEnvironment(
+  { flags, words }: CommandLine,
+  file: string | null,
+): Record<string, string> {
+  const options = JSON.stringify(queryOptions(flags));
+  const query = file === null ? ['--text', options, words[1]] : ['--file', file, options];
+  const env = settingsOf(flags)?.env ?? {};
+  return { ...env, ...queryVariables({ env }), RAINSTORM_SPARK_QUERY: JSON.stringify(query) };
+}
+
+function driverOptions({ flags, given }: CommandLine, skipped: readonly FlagName[]): string[] {
   return [...new Set(given)].flatMap((name) => {
-    if (name === 'spark') return [];
+    if (name === 'spark' || skipped.includes(name)) return [];
     const option = `--${kebabCase(name)}`;
     if (!PASSED.includes(name)) throw usage(`${option} does not apply to --spark; leave it out`);
     return [flags[name]].flat().map((value) => (value === true ? option : `${option}=${value}`));

@@ -53,7 +53,8 @@ export const groups = {
     savepoints: 'back up, restore and move a job',
     production: 'what to decide before a job runs unattended',
     upgrading: 'new releases, and programs that they read differently',
-    clusters: 'deployment, fault tolerance, security and upgrades; Spark',
+    clusters: 'deployment, fault tolerance, security and upgrades',
+    spark: 'run a query or a Python job on Apache Spark',
     monitoring: 'the web UI, Prometheus metrics and alerts',
     debugging: 'finding bugs, crash tests, verification and troubleshooting',
   },
@@ -88,7 +89,6 @@ const aliases = {
   'python-io': ['python', 'Calling other systems'],
   sinks: ['files', 'Sinks'],
   sources: ['files', 'Sources'],
-  spark: ['clusters', 'Apache Spark'],
   troubleshooting: ['debugging', 'Troubleshooting'],
   types: ['formats', 'Types'],
 } as const satisfies Record<string, readonly [page: Topic, section: string]>;

@@ -91,10 +91,11 @@ export {
 } from './command/project.ts';
 export { findPython, findPythonAhead, type Python } from './command/python.ts';
 export { pythonPackage } from './command/python-package.ts';
+export { QUERY_SCRIPT, queryExitCode, queryVariables } from './command/query.ts';
 export { PythonEnvironments, type Requirements } from './command/requirements.ts';
 export { operatorName, type ResolveOptions, resolveOperator } from './command/resolve-operator.ts';
 export { pythonOf } from './command/shebang.ts';
-export { sqlLibrary } from './command/sql-library.ts';
+export { sqlEnvironment, sqlLibrary } from './command/sql-library.ts';
 export { isStream, runsPythonStream, startsStream } from './command/streams.ts';
 export { type NamedEntry, namedEntries } from './command/surroundings.ts';
 export { checkSyntax } from './command/syntax.ts';

@@ -12,6 +12,15 @@ test('run --spark hands its options to the driver, and passes on its refusal', a
   t.is(code, 2);
 });
 
+test('a query reaches the driver with its variables', async (t) => {
+  const place = new Place(t);
+  place.write('job.sql', `FROM source('\${NAME}')`);
+  const words = ['run', 'job.sql', '--spark', 'local', '--env', 'NAME=a/**'];
+  const { code, stderr } = await place.run(words);
+  t.regex(stderr, /^rainstorm: cannot run job\.sql on Spark: .* each level of a\/\*\*/);
+  t.is(code, 2);
+});
+
 test('options of the engine and of Spark cannot be mixed', async (t) => {
   const place = new Place(t);
   place.write('job.py', JOB);

@@ -1,6 +1,6 @@
 """Jobs give the same rows on the engine and on real Spark, with two executor processes on loopback.
 
-    against_spark.py RAINSTORM          three Nexmark queries, one of them with an executor killed, and a CSV job
+    against_spark.py RAINSTORM          three Nexmark queries, a CSV job and two SQL files; two have an executor killed
     against_spark.py RAINSTORM --all    all queries and cookbook recipes, more formats, and both ways to start a job
 
 Names after --all select single jobs.
@@ -8,6 +8,7 @@ Names after --all select single jobs.
 
 import gzip
 import io
+import json
 import os
 import re
 import runpy
@@ -74,6 +75,24 @@ select id, id % 7 as k, cast(id / 8 as decimal(9, 2)) as price, timestamp_micros
   named_struct('x', cast(id / 10 as float)) as inner, if(id % 2 = 0, null, true) as flag
 from range(0, 20000, 1, 1)
 """
+# Three outputs, a Python function, a rejected row, and a column that must widen in the last segment.
+REPORT = """
+LOAD 'labels.py';
+CREATE VIEW orders AS FROM source('orders.csv', types := {day: 'DATE'});
+COPY (SELECT shop, day, sum(price) AS total, sum(id) AS ids FROM orders GROUP BY ALL) TO 'totals.parquet';
+COPY (SELECT id, price FROM orders ORDER BY price DESC, id LIMIT 5) TO 'top.csv';
+COPY (SELECT id, label_of(shop) AS label FROM orders WHERE id % 1000 = 0) TO 'labels';
+"""
+BIDS = """
+SELECT a.id, count(*) AS bids, list(b.price ORDER BY b.price) AS prices
+FROM 'auction.jsonl' a JOIN 'bid.jsonl' b ON b.auction = a.id GROUP BY 1
+"""
+EDGES = """
+SELECT 'nan'::DOUBLE AS nan, '-inf'::FLOAT AS low, 1e-300 AS tiny, -0.0::DOUBLE AS zero, 0.1::FLOAT AS tenth,
+  DATE '1500-02-28' AS day, TIMESTAMP '1500-02-28 01:02:03.000004' AS old, '' AS empty, 'a' || chr(10) AS "a.`b",
+  -id::TINYINT AS small, 1234567890123456789012345678.0123456789 AS exact, MAP {'k': [id]} AS map, ''::BLOB AS bytes
+FROM 'typed' WHERE id < 2
+"""
 
 
 class Comparison:
@@ -81,7 +100,7 @@ class Comparison:
         self.rainstorm, self.spark, self.failures, self.jobs = rainstorm, spark, 0, 0
         self.only = sys.argv[3:]
 
-    def check(self, name, script, *words, outputs=('out',), run=None, failed=0):
+    def check(self, name, script, *words, outputs=('out',), run=None, failed=0, cause=b'Traceback'):
         if self.only and name not in self.only:
             return
         began = time.monotonic()
@@ -90,7 +109,7 @@ class Comparison:
         engine = [self.rainstorm, 'run', str(script), *words, '--quiet', '--name', f'job-{self.jobs}']
         ended = subprocess.run(engine, capture_output=True, text=True, errors='replace')
         assert ended.returncode == 0, ended.stderr
-        expected = [take_rows(Path(output)) for output in outputs]
+        expected = [self.take_rows(Path(output)) for output in outputs]
         try:
             (run or self.in_session)(str(script), words)
         except (Exception, SystemExit):
@@ -98,18 +117,41 @@ class Comparison:
             self.failures += 1
             return
         letters = [line for part in Path(outputs[0]).glob('_dead-letters/part-*') for line in lines_of(part)]
-        found = [take_rows(Path(output)) for output in outputs]
+        found = [self.take_rows(Path(output)) for output in outputs]
         rows = sum(sum(one.values()) for one in expected)
         is_same = found == expected and rows > 0 and len(letters) == failed
-        is_same = is_same and all(b'Traceback' in letter for letter in letters)
+        is_same = is_same and all(cause in letter for letter in letters)
         verdict = 'same' if is_same else 'DIFFERENT'
         print(f'{name}: {rows} rows, {len(letters)} failed, {verdict} ({time.monotonic() - began:.0f} s)', flush=True)
         for wanted, got in zip(expected, found) if not is_same else ():
             print(f'  missing {list(wanted - got)[:2]}\n  unexpected {list(got - wanted)[:2]}')
         self.failures += not is_same
 
+    def take_rows(self, path):
+        """The engine reads Parquet back, with its types."""
+        if path.suffix != '.parquet':
+            return take_rows(path)
+        query = f"SELECT typeof(t) AS types, * FROM '{path}' t"
+        command = [self.rainstorm, 'sql', query, '--restart', '--quiet']
+        rows = subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout.splitlines()
+        shutil.rmtree(path) if path.is_dir() else path.unlink()
+        return Counter(rows)
+
+    def fails(self, query, message):
+        if self.only and 'SQL errors' not in self.only:
+            return
+        Path('failing.sql').write_text(query)
+        with unittest.TestCase().assertRaises(SystemExit), redirect_stderr(io.StringIO()) as said:
+            self.in_session('failing.sql', ['--to', 'failed.parquet'])
+        assert message in said.getvalue() and not Path('failed.parquet/_SUCCESS').exists(), said.getvalue()
+        shutil.rmtree('failed.parquet', ignore_errors=True)
+
     def in_session(self, script, words):
-        with mock.patch.object(sys, 'argv', [script, *words]):
+        variables = {}
+        if script.endswith('.sql'):
+            variables['RAINSTORM_SPARK_QUERY'] = json.dumps(['--file', script])
+            script = str(ROOT / 'operators/rainstorm_sql.py')
+        with mock.patch.object(sys, 'argv', [script, *words]), mock.patch.dict(os.environ, variables):
             runpy.run_path(script, run_name='__main__')
 
     def with_kill(self, script, words):
@@ -137,8 +179,9 @@ class Comparison:
         return next(pid for pid in children if wanted in Path(f'/proc/{pid}/cmdline').read_bytes())
 
     def by_command(self, script, words):
+        job = ['sql', Path(script).read_text()] if script.endswith('.sql') else ['run', script]
         settings = [f'--spark-conf={name}={value}' for name, value in SETTINGS.items()]
-        command = [self.rainstorm, 'run', script, *words[:-2], '--spark', 'local[2]', *settings]
+        command = [self.rainstorm, *job, *words[:-2], '--spark', 'local[2]', *settings]
         with open('out', 'wb') as stdout:
             subprocess.run(command, stdout=stdout, check=True, env=own_environment())
 
@@ -178,6 +221,41 @@ def check_csv(comparison, **options):
     Path('prices.py').write_text("def parse(text):\n    return float(text.replace(',', '.'))\n")
     Path('fold.py').write_text(FOLD)
     comparison.check(options.pop('name'), 'fold.py', 'sales', **options)
+
+
+def check_query(comparison, name, query, *words, **options):
+    Path('queries').mkdir(exist_ok=True)
+    Path('queries/labels.py').write_text("def label_of(shop: str) -> str:\n    return shop.upper()\n")
+    Path('queries/query.sql').write_text(query)
+    comparison.check(name, 'queries/query.sql', *words, **options)
+
+
+def check_queries(comparison):
+    """The executors have DuckDB only if the driver ships it."""
+    rows = [f'{n},shop {n % 13},2026-01-{n % 28 + 1:02},{n * 7919 % 10007}\n' for n in range(25000)]
+    Path('orders.csv').write_text(f'id,shop,day,price\n{"".join(rows)}1,x,never,1\n2,y,2026-02-01,0.5\n')
+    outputs = 'totals.parquet', 'top.csv', 'labels'
+    check_query(comparison, 'SQL script', REPORT, outputs=outputs, failed=1, cause=b'never')
+    check_query(comparison, 'SQL with an executor killed', BIDS, run=comparison.with_kill)
+
+
+def check_more_queries(comparison):
+    for kind, folder in (('INT96', 'old'), ('TIMESTAMP_MICROS', 'typed')):
+        comparison.spark.conf.set('spark.sql.parquet.outputTimestampType', kind)
+        comparison.spark.sql(PARQUET).write.partitionBy('k').parquet(folder)
+        check_query(comparison, 'SQL over Parquet', f"SELECT typeof(t), * FROM '{folder}' t WHERE id % 9 = 0")
+    for query in ("SELECT * EXCLUDE (map) FROM 'typed'", EDGES):
+        check_query(comparison, 'SQL into Parquet', f"COPY ({query}) TO 'copy.parquet'", outputs=('copy.parquet',))
+    check_query(comparison, 'SQL over Parquet', "SELECT k, count(*) FROM 'typed' GROUP BY k ORDER BY k")
+    query = "SELECT day, count(*) FROM timed(source('orders.csv', types := {day: 'DATE'}), 'day') GROUP BY 1"
+    check_query(comparison, 'SQL with late rows', query, failed=1, cause=b'never')
+    query = "SELECT shop, sum(price) FROM source('${NAME}.csv') GROUP BY 1"
+    options = '--types', 'price=DECIMAL(9,2)', '--env', 'NAME=orders'
+    check_query(comparison, 'rainstorm sql --spark', query, *options, run=comparison.by_command)
+    for value in ("'infinity'::DATE", "DATE '0044-03-15 (BC)'", "['-infinity'::TIMESTAMPTZ]", f'{2**127 - 1}'):
+        comparison.fails(f"SELECT {value} AS v FROM 'orders.csv' WHERE id = 7", 'cannot write failed.parquet')
+    subprocess.run([comparison.rainstorm, 'sql', "SELECT '[1]'::JSON AS j", '--to', 'json.parquet'], check=True)
+    comparison.fails("FROM 'json.parquet'", 'which Spark reads differently')
 
 
 def check_formats(comparison):
@@ -260,8 +338,10 @@ def check_all(comparison, is_complete):
     assert len(queries) in (2, 16)
     for query in queries:
         comparison.check(query.stem, query)
+    check_queries(comparison)
     comparison.check('q4 with an executor killed', NEXMARK / 'q4.py', run=comparison.with_kill)
     if is_complete:
+        check_more_queries(comparison)
         comparison.check('rainstorm run --spark', NEXMARK / 'q11.py', run=comparison.by_command)
         check_csv(comparison, name='spark-submit', failed=3, run=comparison.by_submit)
         check_cookbook(comparison)

@@ -1,16 +1,21 @@
 """Lists in place of RDDs, so that the parts, tasks and shuffle of `rainstorm.spark` run without a JVM."""
 
+import io
 import json
+import os
 import pickle
 import zlib
 from collections import defaultdict
 from fnmatch import filter as matching
 from types import SimpleNamespace
+from unittest import mock
 
 from rainstorm.api import running
 from rainstorm.graph.graph import Graph
 from rainstorm.graph.nodes import Sink
+from rainstorm.hosts.tables import with_partitions
 from rainstorm.spark.dataflow import Dataflow
+from rainstorm.spark.driver import list_inputs
 from rainstorm.spark.reading import File, head_of
 from rainstorm.spark.tasks import Job
 from rainstorm.variables.watch import Watch
@@ -36,47 +41,63 @@ class Rdd:
     def persist(self, level):
         return self
 
+    def unpersist(self):
+        self.partitions = None
+
     def collect(self):
         return [row for rows in self.partitions for row in rows]
 
 
 def graph_of(script):
     running.declared.clear()
-    exec(script, {'__name__': 'job', '__file__': 'job.py'})
+    with mock.patch.dict(os.environ, RAINSTORM_SPARK='fake'):
+        exec(script, {'__name__': 'job', '__file__': 'job.py'})
     return Graph([node for node in running.declared if isinstance(node, Sink)])
 
 
+class Storage:
+    """`contents` maps the names of files to bytes. They are cut into segments of `segment_lines` lines."""
+
+    def __init__(self, contents, random, segment_lines):
+        self.contents, self.random, self.segment_lines = contents, random, segment_lines
+
+    def files(self, pattern, form):
+        found = [(path, ()) for path in matching(self.contents, pattern)]
+        found = found or [(path, path.split('/')[1:-1]) for path in matching(self.contents, f'{pattern}/*')]
+        return [File(path, str(path), len(self.contents[path])) for path in with_partitions(sorted(found))]
+
+    def cut(self, files, form):
+        for file in files:
+            data = self.contents[file.name]
+            is_tiny_json = form.kind == 'jsonl' and data.startswith(b'{"')
+            file.head = zlib.compress(data[: data.find(b'\n') + 1]) if is_tiny_json else head_of(data, form)
+            file.is_split = file.head is not None
+
+    def opened(self, file):
+        return io.BytesIO(self.contents[file.name])
+
+    def lines(self, files):
+        segments = []
+        for file in files:
+            own = self.contents[file.name].removesuffix(b'\n').split(b'\n') if file.size else []
+            size = self.segment_lines if file.is_split else len(own) + 1
+            segments += [[(file.uri, at, line) for line in own[at : at + size]] for at in range(0, len(own), size)]
+        self.random.shuffle(segments)
+        return Rdd([[row for rows in segments[first::2] for row in rows] for first in range(2)], self.random)
+
+
 def run_job(script, files, random, segment_lines, partitions=3, is_short=True):
-    """Run a script on `files`, which maps names to bytes. They are cut into segments of `segment_lines` lines."""
+    """Run a script on `files`, as `Storage` takes them."""
     graph = graph_of(script)
     watch = Watch(fn for node in graph.nodes for fn in node.functions())
-    job = Job(lambda: (graph, watch), partitions)
+    job, storage = Job(lambda: (graph, watch), partitions), Storage(files, random, segment_lines)
     job.is_short = is_short
-    for source in graph.sources:
-        name = graph.names[source]
-        job.files[name], job.columns[name] = [], ()
-        for path in sorted(matching(files, source.path)):
-            file, data = File(path, path, len(files[path])), files[path]
-            is_tiny_json = source.form.kind == 'jsonl' and data.startswith(b'{"')
-            file.head = zlib.compress(data[: data.find(b'\n') + 1]) if is_tiny_json else head_of(data, source.form)
-            file.is_split = file.head is not None
-            job.files[name].append(file)
-    job.list_files(graph, list(job.files.values()))
-
-    def lines(wanted):
-        segments = []
-        for file in wanted:
-            own = files[file.name].removesuffix(b'\n').split(b'\n') if file.size else []
-            size = segment_lines if file.is_split else len(own) + 1
-            segments += [[(file.uri, at, line) for line in own[at : at + size]] for at in range(0, len(own), size)]
-        random.shuffle(segments)
-        return Rdd([[row for rows in segments[first::2] for row in rows] for first in range(2)], random)
-
+    list_inputs(graph, job, storage, {graph.names[source]: [source.path] for source in graph.sources})
     context = SimpleNamespace(
         broadcast=lambda value: SimpleNamespace(value=value),
         union=lambda rdds: Rdd([rows for rdd in rdds for rows in rdd.partitions], random),
     )
-    flow = Dataflow(graph, job, context, lines, None)
+    flow = Dataflow(graph, job, context, storage, None)
     flow.run()
     sinks = {sink.path: records_in(flow.results(sink)) for sink in graph.sinks}
     return SimpleNamespace(sinks=sinks, letters=records_in(flow.dead_letters()), counts=flow.summary.counts, job=job)

@@ -301,9 +301,7 @@ def _format_of(path: str, columns: Sequence[str]) -> Format:
     if scheme in (*POSTGRES, 'sqlite', 'kafka') or _is_listener(path):
         return Format('jsonl')
     kind, has_values = 'jsonl' if is_json else 'csv', False
-    if is_on_spark():  # its executors must decide alike, and may not see the file
-        kind = 'jsonl' if extensions[-1:] == ['parquet'] else kind
-    elif not IS_STARTED:
+    if not (IS_STARTED or is_on_spark()):  # Spark's driver looks at the file later
         kind, has_values = _detected_kind(path, kind, columns)
     form = Format(kind, dialect=Dialect(decimal='auto') if kind == 'csv' else None)
     if kind == 'csv' and not (IS_STARTED or is_on_spark()) and _ignores_encoding(path, columns):

@@ -8,7 +8,7 @@ from operator import itemgetter
 from ..graph.nodes import Sink
 from ..runtime.chunk import NEVER
 from . import SparkError
-from .planning import plan_for_spark, sources_of
+from .planning import BY_KEY, MERGED, ONE_TASK, plan_for_spark, sources_of
 from .tasks import DEAD, SUMMARY, Summary, Task, run_task
 
 TYPE_CHECKING = False
@@ -18,27 +18,61 @@ if TYPE_CHECKING:
 
     from ..graph.graph import Graph
     from ..graph.planner import Part
+    from .query_plans import QueryPlans
     from .reading import File
+    from .storage import Storage
     from .tasks import Job, Row
 
     Rdd = Any
 
 
-class Dataflow:
-    """`lines` makes an RDD of the lines of some files, and `level` is the storage level of the parts' rows."""
+class _StoppedError(Exception):
+    def __init__(self, summary: Summary) -> None:
+        self.summary = summary
 
-    def __init__(self, graph: Graph, job: Job, context: Any, lines: Callable[[list[File]], Rdd], level: Any) -> None:
-        self._graph, self._job, self._context, self._lines, self._level = graph, job, context, lines, level
-        self._shared = context.broadcast(job)
-        self._parts = plan_for_spark(graph, job.is_short)
-        self.rows: dict[Part, Rdd] = {}
-        self.summary = Summary()
+
+class Dataflow:
+    """`level` is the storage level of the parts' rows. Raises RefusedError if a query is invalid."""
+
+    def __init__(self, graph: Graph, job: Job, context: Any, storage: Storage, level: Any) -> None:
+        self._graph, self._job, self._context, self._lines, self._level = graph, job, context, storage.lines, level
+        self._kept: list[Rdd] = []
+        self._queries: QueryPlans | None = None
+        if any(node.kind == 'sql' for node in graph.nodes):
+            from . import query_plans
+
+            self._queries = query_plans.QueryPlans(graph, job, storage)
 
     def run(self) -> None:
+        while True:
+            try:
+                self._run_parts()
+                return
+            except _StoppedError as stopped:
+                summary = stopped.summary
+            self.release()
+            assert summary.stop is not None
+            if self._queries is None:
+                raise SparkError(summary.stop.message)
+            self._queries.widen(summary)
+
+    def _run_parts(self) -> None:
+        self._shared = self._context.broadcast(self._job)
+        self._parts = plan_for_spark(self._graph, self._job.is_short, self._job.sharing)
+        self.rows: dict[Part, Rdd] = {}
+        self.summary = Summary()
+        self.summary.result_types.update(self._job.result_types)
         for place, part in enumerate(self._parts):
-            rows = self._shuffle(place, part) if part.inputs else self._read(place, part)
-            self.rows[part] = rows.persist(self._level)
-            self.summary.add(_summary_of(self.rows[part]))
+            self.rows[part] = self._computed(self._shuffle(place, part) if part.inputs else self._read(place, part))
+
+    def _computed(self, rows: Rdd) -> Rdd:
+        self._kept.append(rows.persist(self._level))
+        self.summary.add(_summary_of(rows))
+        return rows
+
+    def release(self) -> None:
+        while self._kept:
+            self._kept.pop().unpersist()
 
     def results(self, sink: Sink) -> Rdd:
         """Blocks of lines."""
@@ -69,11 +103,19 @@ class Dataflow:
 
     def _shuffle(self, place: int, part: Part) -> Rdd:
         blocks = self._context.union([self._output(producer, part) for producer in part.inputs])
-        partitions = self._job.partitions if part.mode == 'keyed' else 1
+
+        def shuffled(rows: Rdd, is_keyed: bool, work: Callable[..., Iterator[Row]], *arguments: Any) -> Rdd:
+            ordered = rows.repartitionAndSortWithinPartitions(self._job.partitions if is_keyed else 1, itemgetter(0))
+            return ordered.mapPartitionsWithIndex(partial(run_task, self._shared, work, place, *arguments))
+
+        sharing = self._job.sharing.get(self._graph.names[part.nodes[0]], ONE_TASK)
+        if sharing == MERGED:
+            blocks = self._computed(shuffled(blocks, True, Task.flush_for_merge)).mapPartitions(partial(_tagged, 0))
+        if sharing != ONE_TASK:
+            return shuffled(blocks, sharing == BY_KEY, Task.flush)
         sides = range(len(part.nodes[0].inputs))
         watermarks = [self.summary.highest.get(('watermark', part.name, side), NEVER) for side in sides]
-        ordered = blocks.repartitionAndSortWithinPartitions(partitions, itemgetter(0))
-        return ordered.mapPartitionsWithIndex(partial(run_task, self._shared, Task.shuffled, place, watermarks))
+        return shuffled(blocks, part.mode == 'keyed', Task.shuffled, watermarks)
 
 
 def _tagged(tag: int, rows: Iterable[Row]) -> Iterator[Any]:
@@ -83,9 +125,9 @@ def _tagged(tag: int, rows: Iterable[Row]) -> Iterator[Any]:
 def _summary_of(rows: Rdd) -> Summary:
     total = Summary()
     for summary in rows.mapPartitions(partial(_tagged, SUMMARY)).collect():
-        if summary.error is not None:
-            raise SparkError(summary.error)
         total.add(summary)
+    if total.stop:
+        raise _StoppedError(total)
     return total
 
 

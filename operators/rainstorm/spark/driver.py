@@ -11,6 +11,7 @@ from functools import partial
 from importlib.util import find_spec
 
 from .._encoding import Unreadable
+from .._files import pieces_of
 from .._report import Report, counters, say
 from ..formats.csv_rows import all_columns, csv_line
 from ..graph.short_input import is_short
@@ -18,15 +19,17 @@ from ..hosts.standalone import INTERRUPTED, PIPE_CLOSED, dropped_late, take_stdo
 from ..state.slots import SLOTS
 from . import RefusedError, SparkError
 from .dataflow import Dataflow
-from .planning import check_sink, check_source, check_steps, plan_for_spark
-from .shipping import LOADING, MASTER, Loaded, Shipment
+from .parquet import spark_schema, wide_columns
+from .planning import EXTENSIONS, check_sink, check_source, check_steps, plan_for_spark
+from .reading import with_fields
+from .shipping import LOADING, MASTER, Loaded, Shipment, job_name
 from .tasks import Job
 from .writing import column_names, csv_blocks
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from argparse import Namespace
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
     from typing import Any, BinaryIO
 
     from ..graph.graph import Graph
@@ -35,6 +38,8 @@ if TYPE_CHECKING:
     from .storage import Storage
 
 PARTITION_BYTES = 32 << 20
+# A query spills, and its rows take a statement for each partition.
+QUERY_PARTITION_BYTES = 256 << 20
 DEAD_LETTERS = '_dead-letters'
 
 
@@ -50,12 +55,13 @@ def start(graph: Graph, files: Sequence[str]) -> None:
         plan_for_spark(graph, True)
         shipment = Shipment(sys.argv[0], options.files.split(',') if options.files else ())
         _check_installation()
-        _share_sql_library(graph)
+        if any(node.kind == 'sql' for node in graph.nodes):
+            shipment.add_sql_library()
         with take_stdout() as out:
             _run_in_session(graph, options, paths, shipment, out)
     except (SparkError, Unreadable) as error:
         verb = 'cannot run' if isinstance(error, RefusedError) else 'failed to run'
-        say(f'rainstorm: {verb} {os.path.basename(sys.argv[0])} on Spark: {error}')
+        say(f'rainstorm: {verb} {job_name()} on Spark: {error}')
         sys.exit(getattr(error, 'exit_code', 1))
     except KeyboardInterrupt:
         sys.exit(INTERRUPTED)
@@ -104,7 +110,11 @@ def _prepare_sinks(graph: Graph, options: Namespace) -> None:
     unnamed = next((sink for sink in graph.sinks if sink.path is None), None)
     if unnamed is not None:
         unnamed.path = None if options.to == '-' else options.to
-        unnamed.options = {'format': options.format or ('csv' if options.columns else 'json')}
+        named = EXTENSIONS.get(os.path.splitext(options.to or '')[1].lower())
+        default = 'parquet' if named == 'parquet' else 'csv' if options.columns else 'json'
+        if named not in (None, default) and not options.format:
+            say(f'warning: {options.to} will contain JSON Lines; pass --format csv to write CSV')
+        unnamed.options = {'format': options.format or default}
         if options.columns:
             unnamed.options['columns'] = [name.strip() for name in options.columns.split(',')]
     elif options.to or options.format or options.columns:
@@ -128,21 +138,12 @@ def _check_installation() -> None:
         )
 
 
-def _share_sql_library(graph: Graph) -> None:
-    """Local executors inherit the variable. Those of a cluster need the `duckdb` module or the `rainstorm` command."""
-    if any(node.kind == 'sql' for node in graph.nodes):
-        from ..sql.api import LIBRARY_VARIABLE, LIBRARY_VERSION
-        from ..sql.duckdb.locate import find_library
-
-        os.environ[LIBRARY_VARIABLE] = find_library(LIBRARY_VERSION) or ''
-
-
 def _run_in_session(
     graph: Graph, options: Namespace, paths: dict[str, Sequence[str]], shipment: Shipment, out: BinaryIO
 ) -> None:
     from pyspark.sql import SparkSession
 
-    builder = SparkSession.builder.appName(options.name or os.path.basename(sys.argv[0]))
+    builder = SparkSession.builder.appName(options.name or job_name())
     if master := os.environ.get(MASTER):
         builder = builder.master(master)
         if master.startswith('local'):
@@ -167,41 +168,70 @@ def _run(
     from .storage import Storage
 
     storage, job = Storage(spark), Job(shipment.load, 0)
-    given = [(source.form, paths[graph.names[source]]) for source in graph.sources]
-    job.list_files(graph, [[file for path in own for file in storage.files(path, form)] for form, own in given])
-    for source in graph.sources:
-        name = graph.names[source]
-        for uri, number in Counter(file.uri for file in job.files[name]).most_common(1):
-            if number > 1:
-                raise RefusedError(f'{uri} is listed twice; list each input file once')
-        job.columns[name] = storage.columns(job.files[name], source.form)
+    list_inputs(graph, job, storage, paths)
     files = [file for own in job.files.values() for file in own]
     size = sum(file.size for file in files)
     job.is_short = is_short(file.size for file in files)
-    job.partitions = options.tasks or min(SLOTS, max(spark.sparkContext.defaultParallelism, size // PARTITION_BYTES))
+    wanted = size // (PARTITION_BYTES if any(node.is_keyed for node in graph.nodes) else QUERY_PARTITION_BYTES)
+    job.partitions = options.tasks or min(SLOTS, max(spark.sparkContext.defaultParallelism, wanted))
+    job.memory = storage.size_setting('spark.python.worker.memory', '0') or None
     folders = [sink.path for sink in graph.sinks if sink.path is not None]
     for path in folders:
         storage.check_output(path, files, options.overwrite)
-    flow = Dataflow(graph, job, spark.sparkContext, storage.lines, StorageLevel.DISK_ONLY)
+    flow = Dataflow(graph, job, spark.sparkContext, storage, StorageLevel.DISK_ONLY)
+    tables = [sink for sink in graph.sinks if sink.options['format'] == 'parquet']
+    for sink in tables:  # so that a type is refused before the work is done
+        spark_schema(job.result_types.get(graph.names[sink], {}), sink.path or '')
     try:
         flow.run()
-        results = {sink: _formatted(flow.results(sink), sink) for sink in graph.sinks}
+        types = flow.summary.result_types
+        schemas = {sink: _parquet_schema(flow.results(sink), sink, types[graph.names[sink]]) for sink in tables}
+        results = {sink: _formatted(flow.results(sink), sink, types.get(graph.names[sink], {})) for sink in graph.sinks}
         for sink, (header, blocks) in results.items():
             if sink.path is None:
                 _print(header, blocks, out)
+            elif sink in tables:
+                storage.write_parquet(blocks, schemas[sink], sink.path, options.overwrite)
             else:
                 storage.write(blocks, sink.path, options.overwrite)
         _conclude(graph, flow, storage, folders, options.strict)
     finally:
-        for rows in flow.rows.values():
-            rows.unpersist()
+        flow.release()
 
 
-def _formatted(blocks: Rdd, sink: Sink) -> tuple[bytes, Rdd]:
-    """The header for stdout, and the blocks. In a folder, each CSV file has a header."""
+def list_inputs(graph: Graph, job: Job, storage: Storage, paths: Mapping[str, Sequence[str]]) -> None:
+    """Gives the job the format and the files of each source."""
+    for source in graph.sources:
+        form = source.form
+        files = [file for path in paths[graph.names[source]] for file in storage.files(path, form)]
+        for uri, number in Counter(file.uri for file in files).most_common(1):
+            if number > 1:
+                raise RefusedError(f'{uri} is listed twice; list each input file once')
+        if form.takes_values:
+            from .samples import detected_format
+
+            form = detected_format(source, files, storage)
+        storage.cut(files, form)
+        first = next((file for file in files if file.size), None)
+        if form.dialect is not None and first is not None and not first.is_parquet:
+            with storage.opened(first) as stream:  # the dialect notes the names, which files without a header take
+                next(with_fields(pieces_of(stream, first.name, form), first, form), None)
+        job.inputs.append((form, files))
+    job.configure(graph)
+
+
+def _parquet_schema(blocks: Rdd, sink: Sink, columns: Mapping[str, str]) -> str:
+    """As on the engine, an integer of any size, such as a sum, has 64 bits if all its values fit."""
+    names = [name for name, kind in columns.items() if 'integer' in kind]
+    wide = blocks.mapPartitions(partial(wide_columns, names)).collect() if names else ()
+    return spark_schema(columns, sink.path or '', wide)
+
+
+def _formatted(blocks: Rdd, sink: Sink, declared: Mapping[str, str]) -> tuple[bytes, Rdd]:
+    """The header for stdout, and the blocks. In a folder, each CSV file has a header. A query declares its columns."""
     if sink.options['format'] != 'csv':
         return b'', blocks
-    found = blocks.mapPartitions(column_names).collect()
+    found = [list(declared)] if declared else blocks.mapPartitions(column_names).collect()
     for line in (one for one in found if isinstance(one, bytes)):
         raise SparkError(f'a CSV row needs a dictionary, but a result is {line.decode("utf-8", "replace")[:200]}')
     selected = sink.options.get('columns')
@@ -229,7 +259,8 @@ def _conclude(graph: Graph, flow: Dataflow, storage: Storage, folders: Sequence[
     elif report.causes:
         _print(b'', flow.dead_letters(), sys.stderr.buffer)
     counters.update({name: number for (name,), number in counted('counted').items()})
-    dropped = dropped_late(graph, {node: late[name,] for node, name in graph.names.items() if (name,) in late})
+    steps = [node for node in graph.nodes if node.kind != 'sink' and not node.handles_late]
+    dropped = dropped_late(graph, {node: late[graph.names[node],] for node in steps if (graph.names[node],) in late})
     report.end(flow.summary.counts['read',], dropped)
     for sink in graph.sinks:
         say(f'{sink.path or "stdout"}: {results.get((graph.names[sink],), 0):,} results')

@@ -12,16 +12,26 @@ from . import RefusedError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from ..graph.graph import Graph
     from ..graph.nodes import Node, Sink, Source
 
 # Any other scheme is left to Hadoop's file systems.
 CONNECTORS = ('http', 'https', 'hydfs', 'kafka', 'postgres', 'postgresql', 'python', 'sqlite')
-OTHER_FORMATS = ('.bz2', '.gz', '.parquet', '.tsv', '.xlsx', '.xz', '.zip', '.zst')
+OTHER_FORMATS = ('.bz2', '.gz', '.tsv', '.xlsx', '.xz', '.zip', '.zst')
+EXTENSIONS = {'.csv': 'csv', '.parq': 'parquet', '.parquet': 'parquet', '.pq': 'parquet'}
 STATE_ADVICE = 'keep the state in aggregate() or process(), or wrap a cache in rainstorm.unwatched()'
 
+# How tasks share a query. Except in the last case, those that read the files also absorb their rows.
+BY_ROW = 'by row'  # and that gives the results
+BY_KEY = 'by key'  # several tasks flush, each with the rows of some keys
+MERGED = 'merged'  # likewise, and one task puts their results in order
+GATHERED = 'gathered'  # one task flushes
+ONE_TASK = 'one task'  # it gets the records
 
-def plan_for_spark(graph: Graph, is_short: bool) -> list[Part]:
+
+def plan_for_spark(graph: Graph, is_short: bool, sharing: Mapping[str, str] | None = None) -> list[Part]:
     """The engine's plan, except that a clock which follows files runs in the tasks that read them.
 
     A file's watermark depends on that file alone, and the shuffle merges the files by time. If other parts must come
@@ -36,6 +46,10 @@ def plan_for_spark(graph: Graph, is_short: bool) -> list[Part]:
             placed.update(dict.fromkeys(upstream, placed[sources[0]]))
         else:
             placed[clock] = Part(graph.state_names[clock], 'ordered')
+    for query in graph.nodes:
+        if query.kind == 'sql' and sharing and sharing[graph.names[query]] == BY_ROW:
+            upstream = graph.upstream(query)
+            placed.update(dict.fromkeys(upstream, placed[upstream[0]]))
     return connect(graph, place_steps(graph, placed))
 
 
@@ -73,10 +87,16 @@ def check_sink(sink: Sink) -> None:
         raise RefusedError(f'the sink {sink.label} has keep=, types= or spreadsheet=, which Spark lacks; remove it')
     if 'partitionBy' in options:
         raise RefusedError(f'the sink {sink.label} has partition_by=, which --spark lacks; remove it')
-    is_csv = extension == '.csv' or 'columns' in options
-    options.setdefault('format', extension[1:] if extension in OTHER_FORMATS else 'csv' if is_csv else 'json')
-    if options['format'] not in ('csv', 'json', 'jsonl') or extension in OTHER_FORMATS:
-        raise RefusedError(f'Spark cannot write {path or "stdout"} in this format; write JSON Lines or CSV')
+    options.setdefault('format', EXTENSIONS.get(extension, 'csv' if 'columns' in options else 'json'))
+    if options['format'] not in ('csv', 'json', 'jsonl', 'parquet') or extension in OTHER_FORMATS:
+        raise RefusedError(f'Spark cannot write {path or "stdout"} in this format; write JSON Lines, CSV or Parquet')
+    if options['format'] != 'parquet':
+        return
+    if not path or 'columns' in options:
+        raise RefusedError('Parquet needs a folder, and gets all columns; pass --to, and select them in the query')
+    if sink.inputs[0].kind not in ('sql', 'output'):
+        remedy = "write the results of one, such as rainstorm.sql('FROM rows', rows=STREAM)"
+        raise RefusedError(f'Spark cannot write {path} in this format without the types of a query; {remedy}')
 
 
 def _is_connector(path: str) -> bool:

@@ -40,6 +40,7 @@ class File:
         # Of Parquet: the types for `typed=True`, the columns to read, and the pandas indexes.
         self.layout: dict[str, Any] = {}
         self.columns: Sequence[str] | None = None
+        self.projection: Sequence[str] | None = None  # those that its only reader, a query, needs
         self.indexes: list[tuple[str, int, int]] = []
 
 
@@ -55,7 +56,9 @@ def head_of(start: bytes, form: Format) -> bytes | None:
     if form.kind == 'csv' and any(line.count(b'"') % 2 for line in lines):
         return None
     text = b'\n'.join(lines[form.skip :]).decode('utf-8-sig', 'replace')
-    return None if form.kind == 'jsonl' and is_spread(text, False) is not False else zlib.compress(head)
+    if form.kind == 'jsonl' and is_spread(text, False, form.has_values) is not False:
+        return None
+    return zlib.compress(head)
 
 
 def with_fields(pieces: Iterator[Piece], file: File, form: Format) -> Iterator[Piece]:

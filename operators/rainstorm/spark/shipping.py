@@ -5,7 +5,9 @@ Functions are never pickled: each Python worker runs the file again, up to its c
 
 from __future__ import annotations
 
+import json
 import os
+import platform
 import sys
 from types import ModuleType
 
@@ -22,6 +24,8 @@ if TYPE_CHECKING:
 
 MASTER = 'RAINSTORM_SPARK'
 LOADING = 'executor'  # in place of a master
+# The arguments of `rainstorm_sql.py` as JSON, because its command line is the driver's; and the variables for its URLs.
+QUERY, QUERY_VARIABLES = 'RAINSTORM_SPARK_QUERY', 'RAINSTORM_SQL_VARIABLES'
 PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 opened: set[str] = set()
@@ -43,12 +47,25 @@ def note_opened(event: str, arguments: tuple[Any, ...]) -> None:
         opened.add(os.path.abspath(arguments[0]))
 
 
+def _job_file(script: str) -> str | None:
+    """The file that the user has written. None for a query on the command line."""
+    if QUERY not in os.environ:
+        return script
+    kind, path, *_ = json.loads(os.environ[QUERY])
+    return os.path.abspath(path) if kind == '--file' else None
+
+
+def job_name() -> str:
+    return os.path.basename(_job_file(sys.argv[0]) or 'the query')
+
+
 class Shipment:
     """Paths are relative to the folder that holds both the script and the working directory."""
 
     def __init__(self, script: str, extra: Sequence[str]) -> None:
         script, cwd = os.path.abspath(script), os.getcwd()
-        home = os.path.dirname(script)
+        own = _job_file(script) or script
+        home = os.path.dirname(own)
         modules = [vars(one).get('__file__') or '' for one in list(sys.modules.values()) if is_user_module(one)]
         files = set(map(os.path.abspath, filter(os.path.isfile, modules)))
         folders = [one for one in map(os.path.abspath, sys.path) if any(_is_in(path, one) for path in files)]
@@ -58,12 +75,22 @@ class Shipment:
             if not os.path.exists(path):
                 raise RefusedError(f'cannot ship {path}: there is no such file; check --files')
             files.update(_files_in(path) if os.path.isdir(path) else [path])
-        root = os.path.commonpath([cwd, home, *folders, *files])
-        self.files = {os.path.relpath(path, root): path for path in {*files, script}}
+        root = os.path.commonpath([cwd, home, script, *folders, *files])
+        self.files = {os.path.relpath(path, root): path for path in {*files, script, own}}
         self.script, self.cwd = os.path.relpath(script, root), os.path.relpath(cwd, root)
         self.folders = [os.path.relpath(folder, root) for folder in (home, *folders)]
         self.arguments = sys.argv[1:]
         self.name = f'rainstorm-job-{os.urandom(8).hex()}.zip'
+        names = [QUERY, QUERY_VARIABLES, *os.environ.get(QUERY_VARIABLES, '').split()]
+        self.variables = {name: os.environ[name] for name in names if name in os.environ}
+        self.library: str | None = None
+        self.platform = sys.platform, platform.machine()
+
+    def add_sql_library(self) -> None:
+        from ..sql.api import LIBRARY_VERSION
+        from ..sql.duckdb.locate import find_library
+
+        self.library = find_library(LIBRARY_VERSION)
 
     def send(self, context: Any) -> None:
         from pyspark import SparkFiles
@@ -71,6 +98,8 @@ class Shipment:
         folder = os.path.join(SparkFiles.getRootDirectory(), f'{self.name}.sent')  # it lasts as long as the session
         os.mkdir(folder)
         context.addArchive(_zip(os.path.join(folder, self.name), self.files))
+        if self.library:
+            context.addFile(self.library)
         if os.path.isdir(PACKAGE):  # otherwise it came as a zip file, with --py-files
             modules = {os.path.relpath(path, os.path.dirname(PACKAGE)): path for path in _files_in(PACKAGE, '.py')}
             context.addPyFile(_zip(os.path.join(folder, f'package-{self.name}'), modules))
@@ -79,6 +108,11 @@ class Shipment:
         """On an executor. The working directory becomes the copy of the driver's."""
         from pyspark import SparkFiles
 
+        if self.library and self.platform == (sys.platform, platform.machine()):  # any other needs its own
+            from ..sql.duckdb.locate import LIBRARY_VARIABLE
+
+            os.environ.setdefault(LIBRARY_VARIABLE, SparkFiles.get(os.path.basename(self.library)))
+        os.environ.update(self.variables)
         root = SparkFiles.get(self.name)
         script, cwd, *folders = (os.path.normpath(f'{root}/{one}') for one in (self.script, self.cwd, *self.folders))
         sys.path[:] = dict.fromkeys([*folders, *map(os.path.abspath, sys.path)])
@@ -103,7 +137,7 @@ class Shipment:
         else:
             problem = 'it did not call run()'
         raise SparkError(
-            f'cannot load {os.path.basename(script)} on an executor: {problem}; '
+            f'cannot load {job_name()} on an executor: {problem}; '
             'install its libraries on every executor, and list its data files with --files'
         )
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from itertools import groupby, repeat
 from operator import itemgetter
+from typing import cast
 
 from .._pickled import dumps, loads
 from ..graph.time import Timed
@@ -20,6 +21,7 @@ from ..runtime.chunk import CHUNK_RECORDS, FOREVER, NEVER, Chunk
 from ..runtime.context import Failure
 from ..runtime.operator import Operator
 from ..state.slots import slot_of
+from .planning import ONE_TASK
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -28,7 +30,10 @@ if TYPE_CHECKING:
 
     from ..graph.nodes import Node, Sink
     from ..graph.planner import Part
+    from ..graph.query import Query
     from ..runtime.context import Context
+    from .query_tasks import Absorber, QueryShare
+    from .tasks import Job
 
     # Phase, time, side and rank, which are unique and give the order; then key, event time and record.
     Entry = tuple[Any, ...]
@@ -136,10 +141,10 @@ class SparkBuilder(Builder):
     """`task` orders the tasks of one part. Only the first node of a part has inputs from other parts."""
 
     def __init__(
-        self, context: Context, parts: list[Part], part: Part, sink: Callable[[Sink], Operator], task: int
+        self, context: Context, parts: list[Part], part: Part, sink: Callable[[Sink], Operator], task: int, job: Job
     ) -> None:
         super().__init__(context, parts, part, sink)
-        self._task = task
+        self._task, self._job = task, job
         self.lane: Lane = ()  # of the records that are being processed
         self._route_edges = {
             edge
@@ -150,12 +155,38 @@ class SparkBuilder(Builder):
         }
         self.senders: list[tuple[Part, Sender]] = []
         self.receivers: list[Receiver] = []  # by side
+        self.shares: list[QueryShare] = []
+        self.absorbers: list[tuple[Part, Absorber]] = []
+
+    def _is_shared(self, node: Node) -> bool:
+        return node.kind == 'sql' and self._job.sharing[self.graph.names[node]] != ONE_TASK
+
+    def _operator(self, node: Node) -> Operator:
+        if not self._is_shared(node):
+            return super()._operator(node)
+        from .query_tasks import QueryShare
+
+        share = QueryShare(self.context, cast('Query', node), self._job.filled)
+        self.shares.append(share)
+        self.queries.append(share)
+        return share
+
+    def _absorber(self, node: Node, side: int) -> Operator:
+        from .query_tasks import Absorber
+
+        absorber = Absorber(self.context, cast('Query', node), self._job.filled)
+        absorber.side = side
+        self.shares.append(absorber)
+        self.absorbers.append((self._part_of[node], absorber))
+        return absorber
 
     def _needs_times(self, node: Node) -> bool:
         """Files are merged by time in the shuffle, even if no later step reads the times."""
         return (node.is_timed and self._leaves(node)) or super()._needs_times(node)
 
     def outlet(self, upstream: Node, node: Node, side: int) -> Operator:
+        if self._is_shared(node):
+            return self._absorber(node, side)
         sender = Sender(self.context, upstream, node, side, self._task << COUNTER_BITS)
         sender.is_ranked, sender.has_times = self.part.mode == 'keyed', self._needs_times(upstream)
         if (upstream, node) in self._route_edges:

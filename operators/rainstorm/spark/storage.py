@@ -7,25 +7,27 @@ import json
 import os
 import re
 from base64 import b64decode
+from contextlib import contextmanager
 from datetime import timezone
 from functools import partial
 from posixpath import dirname
 
 from py4j.protocol import Py4JJavaError
+from pyspark.errors import PySparkException
 from pyspark.sql import functions
 
-from .._files import PIECE_BYTES, pieces_of
+from .._files import PIECE_BYTES
 from ..hosts.inputs import natural_order
 from ..hosts.table_formats import is_partition, uncommitted_files
 from ..hosts.tables import BOOKKEEPING, with_partitions
-from . import RefusedError
-from .parquet import duration_units, json_line, layout_of, range_indexes
-from .reading import HEAD_BYTES, File, head_of, with_fields
+from . import RefusedError, SparkError
+from .parquet import FOREIGN_TYPES, duration_units, json_line, layout_of, query_types, quoted, range_indexes
+from .reading import HEAD_BYTES, File, head_of
 from .tasks import normal_uri
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
     from typing import Any
 
     from .._files import Format
@@ -44,8 +46,7 @@ class Storage:
     def __init__(self, spark: Any) -> None:
         self._spark = spark
         self._apache = spark.sparkContext._jvm.org.apache
-        size = spark.conf.get(f'{SETTING}maxPartitionBytes', SEGMENT_DEFAULT)
-        self._segment_bytes = max(2 * HEAD_BYTES, self._apache.spark.network.util.JavaUtils.byteStringAsBytes(size))
+        self._segment_bytes = max(2 * HEAD_BYTES, self.size_setting(f'{SETTING}maxPartitionBytes', SEGMENT_DEFAULT))
 
     def files(self, pattern: str, form: Format) -> list[File]:
         """The files of a source, in the engine's order. The first one decides whether they are Parquet."""
@@ -70,15 +71,45 @@ class Storage:
         files.sort(key=lambda file: natural_order(file.name))
         is_parquet = self._start_of(next((file for file in files if file.size), files[0]), 4) == b'PAR1'
         for file in files:
-            file.is_parquet, is_large = is_parquet, file.size > self._segment_bytes
-            if is_large and not is_parquet and not file.name.endswith(COMPRESSED):
-                file.head = head_of(self._start_of(file, HEAD_BYTES + PIECE_BYTES), form)
-            file.is_split = is_large and (is_parquet or file.head is not None)
+            file.is_parquet = is_parquet
         if is_parquet:
             self._describe_parquet(pattern, files, form)
         elif form.typed or form.columns is not None:
             raise RefusedError(f'cannot read {pattern} with typed= or columns=: it is not Parquet; remove the option')
         return files
+
+    def cut(self, files: Sequence[File], form: Format) -> None:
+        """Decides which files are read in segments."""
+        for file in (file for file in files if file.size > self._segment_bytes):
+            if not file.is_parquet and not file.name.endswith(COMPRESSED):
+                file.head = head_of(self._start_of(file, HEAD_BYTES + PIECE_BYTES), form)
+            file.is_split = file.is_parquet or file.head is not None
+
+    def parquet_types(self, files: Sequence[File], form: Format) -> tuple[dict[str, str], dict[str, str]]:
+        """The columns that a query has on the engine, and Parquet's type of those that Spark reads differently."""
+        files = [file for file in files if file.size]
+        by_schema = {self._footer(file).getFileMetaData().getSchema().toString(): file for file in reversed(files)}
+        foreign: dict[str, str] = {}
+        for file in by_schema.values():
+            foreign.update(dict.fromkeys(duration_units(self._arrow_fields(file)), 'duration'))
+            for leaf in self._footer(file).getFileMetaData().getSchema().getColumns():
+                annotation = str(leaf.getPrimitiveType().getLogicalTypeAnnotation())
+                if FOREIGN_TYPES.search(annotation):
+                    foreign[leaf.getPath()[0]] = annotation
+                elif 'MILLIS,true' in annotation or 'MICROS,true' in annotation:
+                    if any(self._has_int96([other]) for other in by_schema.values()):
+                        foreign[leaf.getPath()[0]] = f'{annotation} beside INT96'
+        types = query_types(self._schema(files), self._has_int96(files))
+        for name, _, _ in files[0].indexes:
+            types.setdefault(name, 'int64')
+        return {name: types[name] for name in form.columns or types if name in types}, foreign
+
+    def _schema(self, files: Sequence[File]) -> Any:
+        try:
+            return self._spark.read.option('mergeSchema', 'true').parquet(*map(_literal_path, files)).schema
+        except (Py4JJavaError, PySparkException) as error:
+            problem = f'Spark cannot read the schema of {files[0].name}, or of a file beside it: {_cause(error)}'
+            raise RefusedError(f'{problem}; run the job without --spark') from None
 
     def _describe_parquet(self, pattern: str, files: Sequence[File], form: Format) -> None:
         """The largest file stands for all, except that each has its own pandas index."""
@@ -88,7 +119,7 @@ class Storage:
         self._check_units(pattern, files, [files[0], largest], form)
         if not form.typed and form.columns is None:
             return
-        schema = self._spark.read.option('mergeSchema', 'true').parquet(*map(_literal_path, files)).schema
+        schema = self._schema(files)
         known = {*schema.names, *getattr(largest.name, 'values', ()), *(index[0] for index in largest.indexes)}
         for name in set(form.columns or ()) - known:
             raise RefusedError(f'cannot read {pattern} with the column {name!r}, which it does not have')
@@ -136,14 +167,8 @@ class Storage:
         with _Input(system.open(located)) as stream:
             return stream.readall()
 
-    def columns(self, files: Sequence[File], form: Format) -> tuple[str, ...]:
-        """The names in the first CSV file, which files without a header take."""
-        first = next((file for file in files if file.size), None)
-        if form.dialect is None or first is None or first.is_parquet:
-            return ()
-        with _Input(self._open(first, True)) as file:
-            next(with_fields(pieces_of(file, first.name, form), first, form), None)
-        return form.dialect.found
+    def opened(self, file: File) -> io.RawIOBase:
+        return _Input(self._open(file, True))
 
     def lines(self, files: Sequence[File]) -> Rdd:
         whole = [file for file in files if file.size > self._segment_bytes and not file.is_split]
@@ -153,26 +178,22 @@ class Storage:
 
     def _read(self, files: Sequence[File], segment_bytes: int) -> Rdd:
         """Spark splits exactly the files that are larger than `segment_bytes`."""
-        conf, reader = self._spark.conf, self._spark.read
-        settings = {f'{SETTING}maxPartitionBytes': segment_bytes, f'{SETTING}minPartitionNum': 1}
-        before = {name: conf.get(name, None) for name in settings}
+        reader = self._spark.read
         paths = list(map(_literal_path, files))
         place = '_metadata.file_path', '_metadata.file_block_start'
-        try:
-            for name, value in settings.items():
-                conf.set(name, str(value))
+        with self._settings({f'{SETTING}maxPartitionBytes': segment_bytes, f'{SETTING}minPartitionNum': 1}):
             if not files[0].is_parquet:
                 return reader.text(paths, lineSep='\n').select(*place, functions.col('value').cast('binary')).rdd
             table = reader.option('mergeSchema', 'true').parquet(*paths)
             wanted = {name for file in files for name in file.columns or table.columns}
-            record = functions.struct(*(_quoted(name) for name in table.columns if name in wanted))
+            if files[0].projection is not None:
+                needed = {name.lower() for name in files[0].projection}
+                wanted = {name for name in wanted if name.lower() in needed}
+            record = functions.struct(*(quoted(name) for name in table.columns if name in wanted))
             indexes = {file.uri: file.indexes for file in files if file.indexes}
             rows = table.select(*place, '_metadata.row_index' if indexes else functions.lit(0), record)
             zone = None if self._has_int96(files) else timezone.utc
             return rows.rdd.map(partial(_json_line, rows.schema.fields[-1].dataType, zone, indexes))
-        finally:
-            for name, old in before.items():
-                conf.unset(name) if old is None else conf.set(name, old)
 
     def _has_int96(self, files: Sequence[File]) -> bool:
         """Spark takes these old timestamps for instants, but the files give them no time zone."""
@@ -192,10 +213,38 @@ class Storage:
             raise RefusedError(f'{folder} holds the results of an earlier run; pass --overwrite to replace them')
 
     def write(self, blocks: Rdd, folder: str, may_replace: bool) -> None:
+        self._texts(blocks).write.mode('overwrite' if may_replace else 'error').text(folder)
+
+    def write_parquet(self, blocks: Rdd, schema: str, folder: str, may_replace: bool) -> None:
+        """Spark parses the lines, and fails at a value that it has no form for, such as an infinite date."""
+        options = {'mode': 'FAILFAST', 'dateFormat': 'yyyy-MM-dd', 'enableDateTimeParsingFallback': 'false'}
+        lines = self._texts(blocks).select(functions.explode(functions.split('value', '\n')).alias('line'))
+        try:
+            rows = lines.select(functions.inline(functions.array(functions.from_json('line', schema, options))))
+            with self._settings({'spark.sql.parquet.outputTimestampType': 'TIMESTAMP_MICROS'}):
+                rows.write.mode('overwrite' if may_replace else 'error').parquet(folder)
+        except (Py4JJavaError, PySparkException) as error:
+            raise SparkError(f'cannot write {folder} as Parquet: {_cause(error)}') from None
+
+    def _texts(self, blocks: Rdd) -> Any:
         """Binary values keep bytes that are not UTF-8. Spark adds the last line feed of each block."""
         table = self._spark.createDataFrame(blocks.map(_without_line_feed), 'value binary', verifySchema=False)
-        writer = table.select(functions.col('value').cast('string')).write
-        writer.mode('overwrite' if may_replace else 'error').text(folder)
+        return table.select(functions.col('value').cast('string'))
+
+    @contextmanager
+    def _settings(self, settings: Mapping[str, object]) -> Iterator[None]:
+        conf = self._spark.conf
+        before = {name: conf.get(name, None) for name in settings}
+        try:
+            for name, value in settings.items():
+                conf.set(name, str(value))
+            yield
+        finally:
+            for name, old in before.items():
+                conf.unset(name) if old is None else conf.set(name, old)
+
+    def size_setting(self, name: str, default: str) -> int:
+        return int(self._apache.spark.network.util.JavaUtils.byteStringAsBytes(self._spark.conf.get(name, default)))
 
     def _locate(self, text: str) -> tuple[Any, Any]:
         path = self._apache.hadoop.fs.Path(text)
@@ -242,6 +291,12 @@ class _Input(io.RawIOBase):
         super().close()
 
 
+def _cause(error: Any) -> str:
+    """The first line of the innermost error that Java reports."""
+    causes = re.findall(r'^(?:Caused by)?: [\w.$]+: (.+)', str(error), re.MULTILINE)
+    return str(causes[-1] if causes else error).partition('\n')[0][:500]
+
+
 def _walk(system: Any, path: Any, folders: tuple[str, ...]) -> Iterator[tuple[Any, tuple[str, ...]]]:
     """The status of each file in a folder and below its partitions, with the folders on the way."""
     for one in system.listStatus(path):
@@ -277,10 +332,6 @@ def _path(name: str) -> str:
 
 def _literal_path(file: File) -> str:
     return ''.join(f'\\{char}' if char in '\\*?[]{}' else char for char in _path(file.name))
-
-
-def _quoted(column: str) -> str:
-    return '`' + column.replace('`', '``') + '`'
 
 
 def _without_line_feed(block: bytes) -> tuple[bytes]:

@@ -10,20 +10,25 @@ import gc
 import json
 import os
 from collections import Counter
-from itertools import compress, groupby
+from copy import deepcopy
+from functools import partial
+from itertools import groupby
 from operator import itemgetter
+from time import time_ns
+from typing import NamedTuple
 
 from .._encoding import Unreadable
 from .._inlined import Inliner
 from .._report import Place, cause_of, counters
 from .._results import text_of
+from ..graph.query import Query
 from ..hosts import YOUNG_OBJECTS
 from ..runtime.chunk import FOREVER, NEVER
 from ..runtime.context import Context, Input, RetryUnsafeError, UnsupportedError
 from ..runtime.runner import MANY_RECORDS, Runner
 from ..runtime.sinks import LineSink
 from . import SparkError
-from .planning import STATE_ADVICE, plan_for_spark, sources_of
+from .planning import ONE_TASK, STATE_ADVICE, plan_for_spark, sources_of
 from .reading import segment_pieces
 from .shuffle import SparkBuilder, by_lane, receive
 
@@ -32,11 +37,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
     from typing import Any
 
+    from .._files import Format
     from ..graph.graph import Graph
-    from ..graph.nodes import Sink
+    from ..graph.nodes import Sink, Source
     from ..runtime.context import Failure
     from ..runtime.operator import Operator
     from ..variables.watch import Watch
+    from .query_tasks import Column, StoreBlock
     from .reading import File
     from .shuffle import Block
 
@@ -49,6 +56,8 @@ WAITING_RECORDS = 32_768
 WAITING_PIECES = 128
 # A segment's task number is the number of its file followed by this many bits of its start.
 START_BITS = 48
+# Every attempt would repeat these, so a task reports them instead of failing.
+LASTING_ERRORS = (SparkError, Unreadable, UnsupportedError, RetryUnsafeError)
 
 
 class Job:
@@ -57,20 +66,35 @@ class Job:
     def __init__(self, load: Callable[[], tuple[Graph, Watch]], partitions: int) -> None:
         self.load = load
         self.partitions = partitions
-        self.files: dict[str, list[File]] = {}  # by source
-        self._is_split: list[bool] = []  # by the number of a source
-        self.columns: dict[str, tuple[str, ...]] = {}  # by source, for CSV files without a header
+        self.inputs: list[tuple[Format, list[File]]] = []  # by the number of a source
+        self.files: dict[str, list[File]] = {}  # by its name
         self.is_short = False
+        self.started_at = time_ns() // 1000
+        self.memory: int | None = None  # the bytes beyond which a query spills
+        # By query (`query_plans.py`).
+        self.bindings: dict[str, str] = {}
+        self.sharing: dict[str, str] = {}
+        self.filled: set[Column] = set()  # as in `QueryShare`
+        self.result_types: dict[str, dict[str, str]] = {}  # by sink, as far as they are known before the run
 
-    def list_files(self, graph: Graph, files: Sequence[list[File]]) -> None:
-        """`files` has those of each source of the graph."""
-        self._is_split = [len(own) > 1 for own in files]
-        self.choose_clocks(graph)
-        self.files = {graph.names[source]: own for source, own in zip(graph.sources, files)}
+    def configure(self, graph: Graph) -> None:
+        """Gives the sources their formats. A timed table needs its clock only if one view gets several files."""
+        files = {}
+        for source, (form, own) in zip(graph.sources, self.inputs):
+            source.form, files[source] = deepcopy(form), own
+        for query, side in graph.timed_tables():
+            has_several = any(source is query.tables[side].origin and len(files[source]) > 1 for source in files)
+            query.use_clock(side, has_several and self.sharing.get(graph.names[query]) == ONE_TASK)
+        graph.reconnect()
+        self.files = {graph.names[source]: own for source, own in files.items()}
 
-    def choose_clocks(self, graph: Graph) -> None:
-        split = list(compress(graph.sources, self._is_split))
-        graph.use_clocks(lambda query, side: query.tables[side].origin in split)
+
+class Stop(NamedTuple):
+    """Why the run cannot continue. `request` has the wider types that a query needs, if that is the cause."""
+
+    task: int
+    message: str
+    request: Any
 
 
 class Summary:
@@ -79,19 +103,28 @@ class Summary:
     def __init__(self) -> None:
         self.counts: Counter[tuple[Any, ...]] = Counter()
         self.highest: dict[tuple[Any, ...], int] = {}
-        self.error: str | None = None
+        self.stop: Stop | None = None  # the earliest in the input
+        self.filled: set[tuple[int, Column]] = set()  # each with the number of a task
+        self.result_types: dict[str, dict[str, str]] = {}
 
     def raise_to(self, key: tuple[Any, ...], value: int) -> None:
         self.highest[key] = max(value, self.highest.get(key, value))
+
+    def fail(self, task: int, error: BaseException) -> None:
+        self.stop = Stop(task, str(error), getattr(error, 'request', None))
 
     def add(self, other: Summary) -> None:
         self.counts.update(other.counts)
         for key, value in other.highest.items():
             self.raise_to(key, value)
+        if other.stop and (self.stop is None or other.stop.task < self.stop.task):
+            self.stop = other.stop
+        self.filled |= other.filled
+        self.result_types.update(other.result_types)
 
 
 def run_task(job: Any, work: Callable[..., Iterator[Row]], place: int, *arguments: Any) -> Iterator[Row]:
-    """`job` is a broadcast Job. An error that every attempt would repeat is reported instead of raised."""
+    """`job` is a broadcast Job."""
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
     counters.clear()
     summary, cwd = Summary(), os.getcwd()
@@ -102,8 +135,8 @@ def run_task(job: Any, work: Callable[..., Iterator[Row]], place: int, *argument
         if task.watch.changed:
             name = task.watch.changed[0].name
             raise SparkError(f'a step changes {name}, which Spark splits among tasks; {STATE_ADVICE}')
-    except (SparkError, Unreadable, UnsupportedError, RetryUnsafeError) as error:
-        summary.error = str(error)
+    except LASTING_ERRORS as error:
+        summary.fail(0, error)
     finally:
         os.chdir(cwd)  # loading the job has changed it, and Spark uses relative paths
     summary.counts.update({('counted', name): number for name, number in counters.items()})
@@ -114,11 +147,16 @@ class Task:
     def __init__(self, job: Job, place: int, summary: Summary) -> None:
         self.job, self.summary = job, summary
         self.graph, self.watch = job.load()
-        job.choose_clocks(self.graph)
-        self.parts = plan_for_spark(self.graph, job.is_short)
+        job.configure(self.graph)
+        self.parts = plan_for_spark(self.graph, job.is_short, job.sharing)
         self.part = self.parts[place]
+        self._queries = {
+            name: {'binding': job.bindings[name], 'digest': node.digest}
+            for node, name in self.graph.names.items()
+            if isinstance(node, Query)
+        }
         self._rows: list[Row] = []
-        self._steps = 0
+        self._number = self._steps = 0
         self._file: str | None = None
         self._has_lines = False  # line numbers are known
 
@@ -128,25 +166,64 @@ class Task:
         source = next(one for one in sources if self.graph.names[one] == name)
         first = sum(len(self.job.files[self.graph.names[one]]) for one in sources[: sources.index(source)])
         files = {file.uri: (number, file) for number, file in enumerate(self.job.files[name], first)}
+        form = source.form
         for (uri, start), segment in groupby(lines, itemgetter(0, 1)):
             number, file = files[normal_uri(uri)]
-            self._file, self._has_lines = file.name, not start and not file.is_parquet
-            if source.form.dialect is not None:
-                source.form.dialect.found = self.job.columns[name]
-            runner = self._open([Input(file.name, source)], (number << START_BITS) + start)
-            self.built.lane = name, number
-            clocks = {('newest', self.graph.names[one.node], number, start): one for one in runner.built.clocks}
-            for key in clocks.keys() & newest.keys():
-                clocks[key].resume(0, newest[key])
-            for piece in segment_pieces(source, file, start, map(itemgetter(2), segment)):
-                runner.context.detach = lambda at, line_of=piece.line_of: None if at < 0 else (line_of(at),)  # type: ignore[misc]
+            task = (number << START_BITS) + start
+            if self.summary.stop and self.summary.stop.task < task:  # the segments come in any order
+                continue
+            source.form = deepcopy(form)  # reading notes the names and the layout of a file there
+            try:
+                runner = self._open([Input(file.name, source)], task)
+                yield from self._read_segment(runner, source, (number, start), file, segment, newest)
+            except LASTING_ERRORS as error:
+                self.summary.fail(task, error)
+
+    def _read_segment(
+        self,
+        runner: Runner,
+        source: Source,
+        place: tuple[int, int],
+        file: File,
+        lines: Iterable[Line],
+        newest: dict[Any, int],
+    ) -> Iterator[Row]:
+        number, start = place
+        self._file, self._has_lines = file.name, not start and not file.is_parquet
+        self.built.lane = self.graph.names[source], number
+        if source.form.dialect is not None:
+            source.form.dialect.layout = {}
+        clocks = {('newest', self.graph.names[clock.node], number, start): clock for clock in runner.built.clocks}
+        for key in clocks.keys() & newest.keys():
+            clocks[key].resume(0, newest[key])
+        query = next((share for share in self.built.shares if share.node is self.graph.sole_consumer(source)), None)
+        for piece in segment_pieces(source, file, start, map(itemgetter(2), lines)):
+            runner.context.detach = lambda at, line_of=piece.line_of: None if at < 0 else (line_of(at),)  # type: ignore[misc]
+            if query is None or not query.take_piece(source, file, piece):
                 runner.take(0, piece)
-                self.summary.counts['read',] += piece.size - len(piece.blanks)
-                yield from self._output()
-            for key, clock in clocks.items() if file.is_split else ():
-                self.summary.raise_to(key, max(clock.changed.values(), default=NEVER))
-            runner.finish()
-            yield from self._close()
+            for share in self.built.shares:
+                share.end_piece()
+            self.summary.counts['read',] += piece.size - len(piece.blanks)
+            yield from self._output()
+        for key, clock in clocks.items() if file.is_split else ():
+            self.summary.raise_to(key, max(clock.changed.values(), default=NEVER))
+        runner.finish()
+        yield from self._close()
+
+    def flush(self, index: int, blocks: Iterable[StoreBlock]) -> Iterator[Row]:
+        """Run a part that starts with a query, on what other tasks have absorbed for one partition."""
+        self._open([], index).refresh()
+        self.built.shares[0].take_blocks(blocks)
+        for receiver in self.built.receivers:
+            receiver.forward(FOREVER)
+        yield from self._close()
+
+    def flush_for_merge(self, index: int, blocks: Iterable[StoreBlock]) -> Iterator[Row]:
+        """The same for the query alone, whose results are the only output."""
+        self._open([], index).refresh()
+        self.built.shares[0].take_blocks(blocks)
+        for block in self.built.shares[0].result_blocks(index):
+            yield 0, block
 
     def shuffled(self, watermarks: Sequence[int], index: int, blocks: Iterable[Block]) -> Iterator[Row]:
         """Run a part on the sorted blocks of one partition. `watermarks` has the last one of each input."""
@@ -175,8 +252,12 @@ class Task:
     def _open(self, inputs: Sequence[Input], number: int) -> Runner:
         context = Context(self.graph, inputs, self._failed, is_short=self.job.is_short)
         context.watch = self.watch
-        self.built = SparkBuilder(context, self.parts, self.part, lambda sink: self._sink(context, sink), number)
-        return Runner(self.built)
+        context.followed, context.started_at, context.can_rebuild = (), self.job.started_at, True
+        context.commits_parts = bool(self.part.inputs)  # so that the results of a flush need not fit in memory
+        context.store.memory, context.queries = self.job.memory, self._queries
+        self.built = SparkBuilder(context, self.parts, self.part, partial(self._sink, context), number, self.job)
+        self._runner, self._number = Runner(self.built), number
+        return self._runner
 
     def _sink(self, context: Context, sink: Sink) -> Operator:
         def write(number: int, lines: bytes) -> None:
@@ -196,11 +277,31 @@ class Task:
         rows, self._rows = self._rows, []
         return rows
 
-    def _close(self) -> list[Row]:
+    def _close_queries(self) -> Iterator[Row]:
+        from .query_tasks import result_types
+
+        while self._runner.has_parts:
+            for query in self.built.queries:
+                if query.has_parts:
+                    query.state.view.stop_logging_flush()
+            self._runner.settle()
+            yield from self._output()
+        for query in self.built.queries:
+            if plan := query.state.binding.plan:
+                self.summary.result_types.update(result_types(self.graph, query.node, plan))
+        for share in self.built.shares:
+            self.summary.filled.update((self._number, column) for column in share.filled())
+        for part, absorber in self.built.absorbers:
+            for block in absorber.blocks(self.job.partitions, self._number):
+                yield self.part.outputs.index(part), block
+
+    def _close(self) -> Iterator[Row]:
+        if self._queries:
+            yield from self._close_queries()
         for part, sender in self.built.senders:
             self.summary.raise_to(('watermark', part.name, sender.side), sender.watermark)
         self.summary.counts.update({('late', self.graph.names[n]): k for n, k in self.built.context.late.items()})
-        return self._output(True)
+        yield from self._output(True)
 
     def _failed(self, failure: Failure) -> None:
         place = Place(failure)

@@ -2,7 +2,7 @@
 import type { Command } from '../command.ts';
 import type { FlagName } from '../options.ts';
 
-const NOT_FOR_QUERIES: readonly FlagName[] = ['spark', 'sparkConf', 'files', 'args'];
+const NOT_FOR_QUERIES: readonly FlagName[] = ['args'];
 
 /** `run` with a query in place of a file. */
 export function sqlCommand(run: Command): Command {

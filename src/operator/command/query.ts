@@ -25,6 +25,11 @@ export const QUERY_ALLOCATORS = {
   GLIBC_TUNABLES: 'glibc.malloc.tcache_count=2000',
 };
 
+/** The exit code of a command that has run the script in the foreground. */
+export function queryExitCode(code: number): number {
+  return { [INVALID]: 2, [UNAVAILABLE]: 1 }[code] ?? code;
+}
+
 /** A file NAME.sql that names its interpreter is a program like any other. */
 export function isQueryPath(path: string): boolean {
   return path === INLINE_QUERY || (isQuery(path) && shebangOf(path).length === 0);

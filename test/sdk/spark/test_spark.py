@@ -155,6 +155,10 @@ class Driver(unittest.TestCase):
                 self.assertRegex(ended.stderr, f'^rainstorm: cannot run job.py on Spark: .*{reason}')
                 self.assertEqual(ended.returncode, 2)
 
+    def test_the_name_of_the_output_asks_for_parquet(self):
+        ended = self.start("rainstorm.jsonl('in').run()", '--to', 'out.parquet')
+        self.assertRegex(ended.stderr, 'cannot write out.parquet in this format without the types of a query')
+
     def test_without_java_the_error_says_how_to_install_it(self):
         ended = self.start("rainstorm.jsonl('in').run()", files={'pyspark.py': ''}, JAVA_HOME='none')
         self.assertRegex(ended.stderr, 'Java was not found; install Java 17')

@@ -41,6 +41,7 @@ class ViewState(StepState):
         self.newest_revision = 0  # that of the job's binding
         self.functions: Sequence[PythonFunction] = ()
         self.writes_lines = True
+        self.may_convert = True  # False if other views must have the same types
         self.skips_rows = False  # the log is read only to find the present plan
         self._view: PartView | None = None
         self._unrestored = bytearray()  # entries that the view gets before its next use
@@ -86,7 +87,7 @@ class ViewState(StepState):
     def convert(self, wider: Binding) -> bool:
         """Continue with a plan of which `can_convert` approves. False if a stored value would not survive that."""
         assert wider.plan is not None
-        if not self.view.can_become(wider.plan):
+        if not (self.may_convert and self.view.can_become(wider.plan)):
             return False
         if self.store.is_logged:
             self._conversions.append(ViewChange({**self._view_changes(), 'widened': wider.encode()}))

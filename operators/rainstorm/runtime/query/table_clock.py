@@ -66,6 +66,11 @@ class QueryClock(Clock):
         return consumer if isinstance(consumer, QueryOperator) else None
 
     @cached_property
+    def _time_reader(self) -> QueryOperator:
+        """The query, or on Spark a copy of it that absorbs nothing (1)."""
+        return self._query or QueryOperator(self.context, self._reader[0])
+
+    @cached_property
     def _reader(self) -> tuple[Query, int]:
         ((node, side),) = self.context.graph.consumers[self.node]
         assert isinstance(node, Query)
@@ -236,12 +241,12 @@ class QueryClock(Clock):
 
     def _times(self, chunk: Chunk) -> dict[int, int]:
         """By ascending index, the time of each record that has one (1)."""
-        query = self._query
+        query = self._time_reader
         node, side = self._reader
         table = node.tables[side]
-        is_csv = query is not None and query.state.binding.schemas[side].is_csv
+        is_csv = query.state.binding.schemas[side].is_csv
         with refusing():
-            if query is None or query.state.binding.plan is None:
+            if query.state.binding.plan is None:
                 rows = rows_of(chunk.values, table, ROWS, is_csv, (self.node.time,))
                 times = undeclared_times(rows.data, self.node.time)
             else:
@@ -261,7 +266,7 @@ class QueryClock(Clock):
         if self._query is not None:
             self._give(chunk)
             return
-        error = RowError(f'the event time {self.node.time} is missing, or is not a finite timestamp')
+        error = RowError(f'the row does not fit its table, or has no finite event time in {self.node.time}')
         failures = []
         for index, record in enumerate(chunk.values):
             is_blank = isinstance(record, str) and not record.strip()

@@ -144,6 +144,22 @@ class PartView(SwitchingView):
                 self._added(name, self._state.stores[name].insert(query, self._state.progress.step))
             self._state.compact()
 
+    def absorbed(self, owners: Sequence[int]) -> Iterator[tuple[str, Block]]:
+        """The rows of each store of a view that has never flushed. Without a shared key, all go to target 0."""
+        slots = self._whole.partitioning.slots if self._whole.partitioning else {}
+        with reported():
+            for name, layout in self._layouts.items():
+                shares = _conditions(slots[name], owners) if name in slots else {0: 'true'}
+                for blocks in self._exported(layout, 'true', shares):
+                    for block in blocks:
+                        yield name, block
+
+    def take_absorbed(self, store: str, data: bytes) -> None:
+        """Takes a block of `absorbed`, as if this view had absorbed its input."""
+        with reported():
+            self._insert(store, self._opened(data))
+            self._state.compact()
+
     def _opened(self, data: bytes) -> str:
         self._database.file.write(data)
         return f'FROM read_parquet({literal(self._database.file.path)})'

@@ -1,0 +1,116 @@
+"""Finds out what the compiler of a query needs to know about a source, as `resolve/query-facts.ts` does for a job."""
+
+from __future__ import annotations
+
+import io
+from copy import deepcopy
+
+from .._files import Format, pieces_of
+from .._table import TableReader
+from .._text_kind import beginning_in, holds_values, kind_of_text
+from ..hosts.tables import PartitionFile
+from ..runtime.query.schema import SAMPLE_BYTES
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from ..graph.nodes import Source
+    from .reading import File
+    from .storage import Storage
+
+    Facts = dict[str, Any]
+
+SAMPLED_FILES_MAX = 100
+
+
+def detected_format(source: Source, files: Sequence[File], storage: Storage) -> Format:
+    """For a source that a query names without a format. So far, only its name has been looked at."""
+    first = next((file for file in files if file.size), files[0])
+    if first.is_parquet:
+        return Format('jsonl')
+    with storage.opened(first) as stream:
+        text, is_all = beginning_in(io.BufferedReader(stream), first.name)
+    kind = kind_of_text(first.name, text, is_all, source.queried_columns) if source.form.is_detected else 'jsonl'
+    if kind.endswith('csv'):
+        return source.form
+    form = Format(kind)
+    form.takes_values, form.is_log = True, kind == 'lines'
+    form.has_values = kind == 'jsonl' and holds_values(text, is_all)
+    return form
+
+
+class Samples:
+    """The `sources` of a `compile` frame, and its `data` (`hosts/compiling.py`)."""
+
+    def __init__(self, storage: Storage) -> None:
+        self._storage = storage
+        self.sources: dict[Source, Facts] = {}
+        self.data = b''
+
+    def add(self, source: Source, files: Sequence[File]) -> None:
+        facts = {'follow': False, 'envelope': False, 'hasValues': source.form.has_values, **_partitions(files)}
+        if files[0].is_parquet:
+            facts['types'], facts['foreign'] = self._storage.parquet_types(files, source.form)
+        elif source.form.kind != 'lines':
+            facts.update(self._beginnings(source.form, files))
+        self.sources[source] = facts
+
+    def _beginnings(self, form: Format, files: Sequence[File]) -> Facts:
+        """Those of the first files, until there is as much text as one large file would give."""
+        samples = []
+        limit = len(self.data) + SAMPLE_BYTES
+        for file in [file for file in files if file.size][:SAMPLED_FILES_MAX]:
+            if len(self.data) >= limit:
+                break
+            with self._storage.opened(file) as stream:
+                text, layout = _beginning(stream, file, form)
+            if form.dialect is not None and not layout:  # it has no row
+                continue
+            place = len(self.data), len(self.data) + len(text)
+            self.data += text
+            samples.append({'file': file.name, 'sample': place, 'isAll': len(text) < SAMPLE_BYTES, **layout})
+        return {**samples[0], 'further': samples[1:]} if samples else {}
+
+
+def _partitions(files: Sequence[File]) -> Facts:
+    is_integer: dict[str, bool] = {}
+    pairs: dict[tuple[str, str | None], None] = {}
+    for path in (file.name for file in files if isinstance(file.name, PartitionFile)):
+        for name, value in path.values.items():
+            is_integer[name] = name in path.integers
+            pairs[name, value] = None
+    partitions = [{'name': name, 'isInteger': is_integer[name]} for name in is_integer]
+    return {'partitions': partitions, 'partitionSample': list(pairs)}
+
+
+def _beginning(stream: io.RawIOBase, file: File, form: Format) -> tuple[bytes, Facts]:
+    """The text of the first records as UTF-8, and for CSV its layout."""
+    reader = None
+    if form.dialect is not None:
+        dialect = deepcopy(form.dialect)
+        dialect.needed = {}  # the tasks check these, once they have added the partitions
+        reader = _RecordingReader(dialect, file.name, form.skip + 1)
+    text = ''
+    for piece in pieces_of(stream, file.name, form, reader):
+        text = reader.text if reader else text + '\n'.join([*piece.origins, ''])
+        if len(text) >= SAMPLE_BYTES:
+            break
+    data = text.encode('utf-8', 'surrogateescape')[:SAMPLE_BYTES]
+    if reader is None or not reader.names:
+        return data, {}
+    layout = {'delimiter': reader.delimiter, 'names': reader.names, 'decimals': reader.decimals}
+    return data, {'csv': {**layout, 'repeated': reader.header}}
+
+
+class _RecordingReader(TableReader):
+    text = ''  # that it has read after the header
+
+    def take(self, text: str, final: bool) -> Any:
+        self.text += text
+        return super().take(text, final)
+
+    def settle(self, text: str, final: bool) -> str:
+        self.text = super().settle(text, final)
+        return self.text
