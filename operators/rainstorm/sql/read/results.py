@@ -212,6 +212,15 @@ def _escaped(text: str) -> str:
     return rf"replace(replace(replace(replace({text}, '\', '\\'), chr(9), '\t'), chr(10), '\n'), chr(13), '\r')"
 
 
+def check_form(plan: Plan, form: str) -> None:
+    if form not in ('rows', 'changes', 'upserts'):
+        raise ValueError(f'unknown form of results: {form!r}')
+    if form == 'rows' and not plan.append_only:
+        raise SqlError('the results of this query change, so they cannot be written as plain rows')
+    if form == 'upserts' and plan.key is None:
+        raise SqlError('the results of this query have no key, so they cannot be written as upserts')
+
+
 def lines_query(
     plan: Plan, form: str, condition: str, times: Sequence[str], is_repeatable: bool, table: str, row: str | None
 ) -> str:
@@ -222,12 +231,6 @@ def lines_query(
     rows = f'FROM {table} WHERE {condition}'
     fields = written_fields(plan)
     row = row or json_object(fields)
-    if form not in ('rows', 'changes', 'upserts'):
-        raise ValueError(f'unknown form of results: {form!r}')
-    if form == 'rows' and not plan.append_only:
-        raise SqlError('the results of this query change, so they cannot be written as plain rows')
-    if form == 'upserts' and plan.key is None:
-        raise SqlError('the results of this query have no key, so they cannot be written as upserts')
     if plan.append_only:
         line = f"""'{{"op":"insert","before":null,"after":' || {row} || '}}'""" if form == 'changes' else row
         return f'SELECT {line} AS line {rows}{order_clause(plan, times, is_repeatable)}'

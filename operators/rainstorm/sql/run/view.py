@@ -19,6 +19,7 @@ from ..read.results import (
     ROWS_AT_ONCE,
     Lines,
     NumberedLines,
+    check_form,
     copy_row,
     lines_query,
     null_keys_query,
@@ -258,14 +259,8 @@ class View(ViewInput):
         An encoding is an offer: any piece may be JSON instead.
         """
         progress = self._state.progress
-        rows = self._next_results
-        are_many = progress.unreleased > ROWS_MAX  # a table parses a few rows anyway
-        offered = [n for n, (_, _, encoding) in enumerate(forms) if encoding == 'copy' and are_many]
-        copied = {n: row for n in offered if (row := copy_row(self._outputs[n]))}
-        queries = [
-            lines_query(plan, form, rows, times, progress.sent is not None, self._plan.rows_of_output(n), copied.get(n))
-            for n, (plan, (form, times, _)) in enumerate(zip(self._outputs, forms))
-        ]
+        for plan, (form, _, _) in zip(self._outputs, forms):
+            check_form(plan, form)
         if not self._has_results:
             progress.sent = None
             return
@@ -278,17 +273,10 @@ class View(ViewInput):
                 yield from groups.parts(PART_BYTES)
                 groups.close()
             elif progress.sent is None:
-                is_small = progress.unreleased <= ROWS_AT_ONCE or self._small_flush == progress.flushed
                 for output in self._changed_outputs():
-                    plan, form = self._outputs[output], forms[output][0]
-                    if progress.released and are_few(plan, form, progress.unreleased):
-                        with self._state.keeping_plans():
-                            found = read_few(self._database, plan, form, rows, self._plan.rows_of_output(output))
-                    else:
-                        found = read_lines(self._database, queries[output], is_small)
-                    yield from (lines.of(output, output in copied) for lines in found)
+                    yield from self._lines_of(output, *forms[output])
             else:
-                numbered = self._lines = self._lines or groups or NumberedLines(self._database, queries, copied)
+                numbered = self._lines = self._lines or groups or self._numbered_lines(forms)
                 if previews and progress.previewed < numbered.count:
                     for lines in numbered.part(progress.previewed, PART_BYTES):
                         progress.previewed += lines.count
@@ -305,6 +293,37 @@ class View(ViewInput):
             if RESULT not in progress.causes:
                 progress.unreleased = 0
                 self._state.compact()
+
+    def _lines_of(self, output: int, form: str, times: Sequence[str], encoding: str) -> Iterator[Lines]:
+        """All the next results of an output."""
+        progress, plan = self._state.progress, self._outputs[output]
+        row = self._copy_row(output, encoding)
+        if progress.released and are_few(plan, form, progress.unreleased):
+            with self._state.keeping_plans():
+                found = read_few(self._database, plan, form, self._next_results, self._plan.rows_of_output(output))
+        else:
+            is_small = progress.unreleased <= ROWS_AT_ONCE or self._small_flush == progress.flushed
+            found = read_lines(self._database, self._lines_query(output, form, times, row), is_small)
+        for lines in found:
+            yield lines.of(output, bool(row))
+
+    def _numbered_lines(self, forms: Sequence[tuple[str, Sequence[str], str]]) -> NumberedLines:
+        queries, copied = [], []
+        for output, (form, times, encoding) in enumerate(forms):
+            row = self._copy_row(output, encoding)
+            queries.append(self._lines_query(output, form, times, row))
+            if row:
+                copied.append(output)
+        return NumberedLines(self._database, queries, copied)
+
+    def _copy_row(self, output: int, encoding: str) -> str | None:
+        """An expression for a result as COPY's text. None if it goes as JSON."""
+        are_many = self._state.progress.unreleased > ROWS_MAX  # a table parses a few rows anyway
+        return copy_row(self._outputs[output]) if encoding == 'copy' and are_many else None
+
+    def _lines_query(self, output: int, form: str, times: Sequence[str], row: str | None) -> str:
+        is_repeatable, table = self._state.progress.sent is not None, self._plan.rows_of_output(output)
+        return lines_query(self._outputs[output], form, self._next_results, times, is_repeatable, table, row)
 
     def _numbered_rows(self, form: str, times: Sequence[str], encoding: str) -> NumberedRows | None:
         """The next results for reading as row groups. None if they go as lines."""
