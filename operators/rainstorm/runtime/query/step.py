@@ -56,11 +56,10 @@ class QueryOperator(QueryTables):
         self._results: Results | None = None
         self.applied: list[AppliedResults] = []
         self._sources = set(context.graph.upstream(node))
-        snapshots = (one for one in context.inputs if one.has_snapshot or one.is_relayed)
-        self._snapshots = frozenset(self._name_of(one) for one in snapshots if one.source in self._sources)
+        own = [origin for origin in context.inputs if origin.source in self._sources]
+        self._snapshots = frozenset(self._name_of(origin) for origin in own if origin.has_snapshot or origin.is_relayed)
         self._versions = Versions(context, node, self.state)
-        own = (one for one in context.inputs if one.source in self._sources and one.source not in context.reloaded)
-        names = {one: self._name_of(one) for one in own}
+        names = {origin: self._name_of(origin) for origin in own if origin.source not in context.reloaded}
         self.clock = JobClock(self.state, names, node.reads_clock, context)
         self.backlogs = TableBacklogs(self.state, names)
         self._pending_since: float | None = None
@@ -89,14 +88,19 @@ class QueryOperator(QueryTables):
         from .empty_columns import EmptyColumns
 
         self.forget_results()
-        consumers = (one for output in output_operators(self).values() for one, _ in output.outputs)
-        has_upserts = any(isinstance(one, LineSink) and not isinstance(one.key, str) for one in consumers)
-        return EmptyColumns(self.context, self.node, self.state, has_upserts or bool(self.applied))
+        return EmptyColumns(self.context, self.node, self.state, self._has_upserts() or bool(self.applied))
+
+    def _has_upserts(self) -> bool:
+        for output in output_operators(self).values():
+            for consumer, _ in output.outputs:
+                if isinstance(consumer, LineSink) and not isinstance(consumer.key, str):
+                    return True
+        return False
 
     def spelled(self, side: int, data: bytes, guesses: Guesses) -> bytes:
         """It also checks the arrays that the query only copies, because the view does not know where those go."""
         spec = self._spec(side)
-        if any(one.is_copied for one in spec.meanings.values()) and keeps_arrays(self):
+        if any(meaning.is_copied for meaning in spec.meanings.values()) and keeps_arrays(self):
             with refusing():
                 read_marks(spec, [data], keeps_arrays=True)
         return super().spelled(side, data, guesses)
@@ -155,6 +159,7 @@ class QueryOperator(QueryTables):
         if is_after and version.get('complete'):
             self.absorb_queues()
             self._versions.complete(side, version)
+
     def _name_of(self, origin: Input) -> str:
         """A source may have several inputs, and several sources may read the same file."""
         assert origin.source is not None
@@ -221,8 +226,12 @@ class QueryOperator(QueryTables):
     @property
     def has_final_rows(self) -> bool:
         """Whether the end of its input may release any number of results."""
-        plan, schemas = self.state.binding.plan, self.state.binding.schemas
-        return plan is not None and bool(plan.statements or plan.order) and not any(one.followed for one in schemas)
+        plan = self.state.binding.plan
+        return plan is not None and bool(plan.statements or plan.order) and not self._has_followed_table
+
+    @property
+    def _has_followed_table(self) -> bool:
+        return any(schema.followed for schema in self.state.binding.schemas)
 
     @property
     def is_current(self) -> bool:
@@ -265,11 +274,18 @@ class QueryOperator(QueryTables):
             if self.edits and not self._has_ended:
                 self.edits.retire()
                 self.edits.apply()
-        own, plan = self._input_time() - began, self.state.binding.plan
-        self.context.flush_seconds += own
-        now, seconds = began, own * sum(isinstance(one, Query) for one in self.context.graph.nodes)
-        longer = min(BACKLOG_REST_FACTOR * seconds, BACKLOG_REST_SECONDS_MAX) if plan and not plan.append_only else 0
-        self._pending_since, self._rests_until, self._yields_until = None, now + seconds, now + max(seconds, longer)
+        self._schedule_next_flush(began)
+
+    def _schedule_next_flush(self, began: float) -> None:
+        """After a flush that `began` at this input time, which is then the present one again (3)."""
+        seconds, plan = self._input_time() - began, self.state.binding.plan
+        self.context.flush_seconds += seconds
+        queries = sum(isinstance(node, Query) for node in self.context.graph.nodes)
+        rest = backlog_rest = seconds * queries
+        if plan and not plan.append_only:
+            backlog_rest = max(rest, min(BACKLOG_REST_FACTOR * rest, BACKLOG_REST_SECONDS_MAX))
+        self._pending_since = None
+        self._rests_until, self._yields_until = began + rest, began + backlog_rest
 
     def _flush_view(self, in_parts: bool = True) -> None:
         try:
@@ -298,7 +314,7 @@ class QueryOperator(QueryTables):
     def _current_results(self) -> Results:
         binding = self.state.binding
         assert binding.plan is not None
-        self._results = self._results or Results(self, binding.plan, any(one.followed for one in binding.schemas))
+        self._results = self._results or Results(self, binding.plan, self._has_followed_table)
         return self._results
 
     def _drain(self) -> None:

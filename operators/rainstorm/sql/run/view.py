@@ -82,7 +82,8 @@ class View(ViewInput):
         self._late_changes = 0
         with reported():
             database = Database(threads, memory_limit, spill_directory, plan.time_zone or UTC)
-            self._calls = PythonCalls(database, [one for one in functions if one.name in plan.functions])
+            called = [function for function in functions if function.name in plan.functions]
+            self._calls = PythonCalls(database, called)
             state = State(database, plan, SLACK_ROWS if slack is None else slack, writes_lines)
             allow_optimizers(database, FOR_CHANGES)
             # A statement that compiled within DuckDB's 1,000 levels gets deeper once it reads a batch.
@@ -108,7 +109,7 @@ class View(ViewInput):
         if self._plan.has_clock and self._state.progress.clock is None:
             return False
         return bool(self._state.progress.causes) and all(
-            tables[self._indexes[one]].has_ended for one in self._plan.waits_for
+            tables[self._indexes[name]].has_ended for name in self._plan.waits_for
         )
 
     @property
@@ -372,8 +373,10 @@ class View(ViewInput):
         """Whether `can_become` may be asked about a plan with another arithmetic for `numeric`."""
         if needs_recomputing(self._plan, plan) or computes_alike(self._plan, plan):
             return True
-        ours, theirs = ([(one.name, len(one.types)) for one in each.stores] for each in (self._plan, plan))
-        return ours == theirs and not any(one.count for name, one in self._state.stores.items() if name != RESULT)
+        ours = [(store.name, len(store.types)) for store in self._plan.stores]
+        theirs = [(store.name, len(store.types)) for store in plan.stores]
+        has_rows = any(store.count for name, store in self._state.stores.items() if name != RESULT)
+        return ours == theirs and not has_rows
 
     def can_become(self, plan: Plan) -> bool:
         """Whether the stored values can be cast for a plan of which `can_convert` approves."""
