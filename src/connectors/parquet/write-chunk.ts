@@ -8,7 +8,8 @@ import type { SchemaElement } from './scalar-types.ts';
 
 export type IndexedChunk = ParquetWriter['pendingIndexes'][number];
 type Writer = ParquetWriter['writer'];
-type Statistics = NonNullable<NonNullable<IndexedChunk['chunk']['meta_data']>['statistics']>;
+type ChunkMetadata = NonNullable<IndexedChunk['chunk']['meta_data']>;
+type Statistics = NonNullable<ChunkMetadata['statistics']>;
 
 export interface LeafPlace {
   readonly path: string[];
@@ -74,7 +75,7 @@ export function spliceChunk(
   const hasBounds = hasStatistics && (count === 0 || bounds.length > 0);
   const meta_data = {
     type: about.type,
-    encodings: about.encodings,
+    encodings: about.encodings as ChunkMetadata['encodings'], // the writer has the types of an older reader
     path_in_schema: path,
     codec: about.codec,
     num_values: about.num_values,

@@ -1,4 +1,4 @@
-"""Writes the output log of each query twice into a folder: as NAME.json, and as NAME.parquet with row groups on offer."""
+"""Writes the output log of each query into a folder: NAME.json, and NAME.parquet with row groups on offer."""
 
 import json
 import sys

@@ -117,6 +117,7 @@ class NumberedRows:
     def _read(self, start: int, end: int) -> Lines:
         query, file = f'{self._query} AND rowid >= {start} AND rowid < {end}', self._database.file
         count = self._database.run(f'COPY ({query}) TO {literal(file.path)} ({_OPTIONS})')
+        assert count == end - start, 'the rows have not moved'
         return Lines('put', count, b'%d %s' % (count, b2a_base64(file.read())), encoding=PARQUET)
 
     def close(self) -> None:
