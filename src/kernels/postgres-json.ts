@@ -11,9 +11,11 @@ export type ValueEncoder = (text: string) => string;
 
 export const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 const JSON_STRINGS = /"(?:[^"\\]|\\.)*"/g;
+const MAY_NEED_ESCAPE = /[^ !#-[\]-\ud7ff]/;
 const TIMESTAMP = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)(?:\.(\d+))?(\+00)?$/;
 
-export const asString: ValueEncoder = (text) => JSON.stringify(text);
+export const asString: ValueEncoder = (text) =>
+  MAY_NEED_ESCAPE.test(text) ? JSON.stringify(text) : `"${text}"`;
 export const asBoolean: ValueEncoder = (text) => String(text === 't');
 /** JSON has no NaN or infinity, so they become strings. */
 export const asNumber: ValueEncoder = (text) => (JSON_NUMBER.test(text) ? text : asString(text));

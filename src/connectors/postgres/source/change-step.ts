@@ -5,7 +5,7 @@
 import type { FieldTypes } from '../../../job/index.ts';
 import { wellFormedJson } from '../../../kernels/index.ts';
 import { LINE_BYTES_MAX } from '../../../tuples/index.ts';
-import { joinedLines, type Share, type SourceTable } from './source-table.ts';
+import type { Share, SourceTable } from './source-table.ts';
 
 /** A step ends after this many characters, since a small change can stand for a large row. */
 const STEP_LENGTH_MAX = 8 * 1024 * 1024;
@@ -17,7 +17,7 @@ export interface ChangeRecord {
 }
 
 interface Collected {
-  readonly lines: string[];
+  readonly lines: Buffer[];
   readonly rejected: { value: string; reason: string }[];
   readonly types: FieldTypes | undefined;
 }
@@ -44,7 +44,7 @@ export class ChangeStep {
     this.#collected.set(table, collected);
     const line = record.line.isWellFormed() ? record.line : wellFormedJson(record.line);
     if (record.rejection === undefined || line.length > LINE_BYTES_MAX) {
-      collected.lines.push(line);
+      collected.lines.push(Buffer.from(`${line}\n`)); // the many pieces of a string would burden the collector
     } else collected.rejected.push({ value: line, reason: record.rejection });
     this.count += 1;
     this.#length += line.length;
@@ -59,7 +59,8 @@ export class ChangeStep {
     for (const table of this.#collected.keys()) this.#open.add(table);
     const shares = [...(hasEnded ? this.#open : this.#collected.keys())].map((table) => {
       const { lines = [], ...collected } = this.#collected.get(table) ?? {};
-      return { table, joined: joinedLines(lines), ...collected, transaction: { hasEnded } };
+      const joined = { text: Buffer.concat(lines), lines: lines.length };
+      return { table, joined, ...collected, transaction: { hasEnded } };
     });
     if (hasEnded) this.#open.clear();
     this.#collected.clear();

@@ -58,8 +58,6 @@ const TICKS_PER_CHECK = 2;
 const TICKS_PER_REPLY = 5;
 /** (6) */
 const UNFINISHED_FRAMES_MAX = 64;
-/** Each statement of a sink waits for a turn of the event loop, so a backlog must not keep one for long. */
-const FRAMES_PER_TURN = 256;
 
 interface Checked {
   readonly serverLsn: Lsn;
@@ -182,7 +180,6 @@ export class ChangeStream {
       this.#commitTimes.decoded(frame);
       this.#decodedBytes += frame.length;
       this.#next += 1;
-      if (this.#next % FRAMES_PER_TURN === 0) await new Promise((resolve) => setImmediate(resolve));
       hasCommitted = continues && (!this.#decoder.isInTransaction || this.#decoder.isCopyDue); // (3)
     }
     const stop = this.#gate?.stopAt(this.#decoder.position); // (5)

@@ -11,7 +11,7 @@ import { changeJson } from './json-encoder.ts';
 import { parseLsn } from './pgoutput.ts';
 import { copiedRecords } from './snapshot-lines.ts';
 import type { SnapshotPosition } from './source-options.ts';
-import { joinedLines, type Share, type SourceTable, type Taken } from './source-table.ts';
+import type { Share, SourceTable, Taken } from './source-table.ts';
 
 /** Where the rows of the last table end in the file. */
 export function snapshotEnd({ end, rest }: SnapshotPosition): number {
@@ -49,7 +49,7 @@ export class SnapshotSteps {
       const truncation = copied && lsn ? table.withCommit(plain, parseLsn(lsn)) : plain;
       return {
         table,
-        joined: joinedLines(isRepeated ? [truncation] : []),
+        ...(isRepeated && { joined: { text: Buffer.from(`${truncation}\n`), lines: 1 } }),
         transaction,
         isUnordered: true,
       };

@@ -114,7 +114,7 @@ export class SourceTable {
     const { context } = this;
     const {
       table: _,
-      joined = joinedLines([]),
+      joined = { text: Buffer.alloc(0), lines: 0 },
       rejected: known = [],
       types: present,
       transaction,
@@ -145,10 +145,6 @@ export class SourceTable {
     const added = Object.entries(present).filter(([name, type]) => spec.types?.[name] !== type);
     return added.length > 0 && isMirrored ? Object.fromEntries(added) : undefined;
   }
-}
-
-export function joinedLines(lines: readonly string[]): JoinedLines {
-  return { text: Buffer.from([...lines, ''].join('\n')), lines: lines.length };
 }
 
 /** Without their line feeds. */
