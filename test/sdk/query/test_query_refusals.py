@@ -151,6 +151,7 @@ class Positions(unittest.TestCase):
         ranked = f"SELECT t.s FROM '{url}' JOIN 'postgres://db/shop/t' USING (k)\nORDER BY →t.s DESC LIMIT 1"
         for views in ([], [view]):
             self.check_script(ranked, 'puts nulls last', views)
+        self.check_script("FROM 'postgres://db/shop/t' ORDER BY →s DESC LIMIT 3", 'puts nulls last')
 
     @long
     def test_once_the_first_rows_have_shown_the_columns(self):

@@ -44,7 +44,7 @@ def dialect_warnings(
     generated = {id(node) for node in walk(views)}
     written = [node for node in walk(query) if id(node) not in generated]
     suspects = [node for node in written if _is_suspect(node, nullability)]
-    if all(node['type'] == 'SELECT_NODE' for node in suspects):  # these only serve to resolve ORDER BY
+    if not suspects:
         return []
     traced = _TracedQuery(trees, query, inputs)
     # Whole hours, for example, are the same in both dialects.
@@ -79,7 +79,7 @@ def _is_suspect(node: Tree, nullability: Nullability) -> bool:
         return node['null_order'] == 'ORDER_DEFAULT' and nullability.may_sort_nulls(node)
     if node.get('class') == 'CAST':
         return _cast_type(node) in (('DECIMAL', False), ('VARCHAR', True))
-    return function_name(node) in _SUSPECTS or node.get('type') == 'SELECT_NODE'
+    return function_name(node) in _SUSPECTS
 
 
 def _cast_type(cast: Tree) -> tuple[str, bool]:
@@ -95,8 +95,6 @@ class _TracedQuery:
         self._trees = trees
         self._values: dict[int, Tree] = {}
         self._postgres: set[int] = set()
-        # By an item of ORDER BY, the result column that it names.
-        self._selected: dict[int, Tree] = {}
         columns = {alias: list(self._columns(table)) for alias, table in inputs.items()}
         # What has been traced before an obstacle is still judged.
         with suppress(Untranslatable, DuckError, SqlError, UnreadablePlan):
@@ -110,30 +108,14 @@ class _TracedQuery:
             yield Column('', spelled, Value(defined(reference(spelled), definition)))
 
     def difference(self, node: Tree) -> str | None:
-        if node['type'] == 'SELECT_NODE':
-            self._note_selected(node)
-            return None
         if node['type'] == 'DESCENDING':
             return self._of_order(node)
         if not self._is_of_postgres(node):
             return None
         return self._of_cast(node) if node['class'] == 'CAST' else self._of_call(node)
 
-    def _note_selected(self, select: Tree) -> None:
-        items = select['select_list']
-        by_name = {str(position): item for position, item in enumerate(items, 1)}
-        by_name.update((item['column_names'][-1].lower(), item) for item in items if 'column_names' in item)
-        by_name.update((item['alias'].lower(), item) for item in items if item.get('alias'))
-        for modifier in select['modifiers']:
-            for order in modifier.get('orders', ()):
-                sorted_by = order['expression']
-                name = '.'.join(sorted_by.get('column_names', ())).lower() or literal_of(sorted_by)[1]
-                if name in by_name:
-                    self._selected[id(order)] = by_name[name]
-
     def _of_order(self, order: Tree) -> str | None:
-        sorted_by: Tree = self._selected.get(id(order)) or order['expression']
-        if not self._is_of_postgres(sorted_by):
+        if not self._is_of_postgres(order['expression']):
             return None
         return 'DESC, which puts nulls last here (add NULLS FIRST or NULLS LAST)'
 

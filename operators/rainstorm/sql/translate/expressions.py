@@ -53,11 +53,14 @@ class Expressions:
             'SUBQUERY': self._subquery,
         }
         value = rules.get(node['class'], self._other)(node, scope)
-        if self._traced is not None:
-            self._traced[id(node)] = value.tree
+        self.trace(node, value)
         if scope.grouped and value.kind == 'citext' and identity(value.tree) in scope.grouped:
             return value.of(self._trees.expression('min(c0)', value.tree))  # one spelling stands for the group
         return value
+
+    def trace(self, node: Tree, value: Value) -> None:
+        if self._traced is not None:
+            self._traced[id(node)] = value.tree
 
     def values(self, nodes: Sequence[Tree], scope: Scope) -> list[Value]:
         return [self.value(node, scope) for node in nodes]

@@ -148,6 +148,7 @@ class Selects:
         item = selected.find(node)
         if item is None:
             return key_of(self._expressions.value(node, scope))
+        self._expressions.trace(node, item)
         key = key_of(item)
         return node if key is item.tree else key
 
