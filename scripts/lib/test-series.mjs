@@ -25,7 +25,7 @@ const NAMES = {
     planted random-kills results rotation split-kills stream-kills table-kills`,
   e2e: `after-run container csv-output deletions destinations earlier-warnings elastic failed-calls failures folders
     follow format-1-long format-2-long format-3-long format-4-fcae8d84 format-4-long format-4-plans full-disk graphs
-    grouped held-queries limits lookup-tables new-files operators own-state pipes python-graphs query-over query-parts
+    grouped held-queries limits lookup-tables new-files nightly-loads operators own-state pipes python-graphs query-over query-parts
     query-columns query-from-now query-loads query-lookups query-rebuild query-rollbacks query-script query-sinks query-step query-step-edits query-tables query-versions random-graphs
     replicas requirements reruns same-result savepoint-retries slow-operators sources stream-files streams summary text topologies two-jobs
     two-machines update`,

@@ -134,6 +134,7 @@ export { type Chunks, wholeLines } from './results/whole-lines.ts';
 export {
   filesRead,
   firstLocation,
+  lookAt,
   placeInList,
   readInputList,
   resolveInputLists,

@@ -52,6 +52,11 @@ export const connectorFaults = {
     exit: 2,
     says: 'an earlier run of {name} has sent results to {url}, and a new run would add its own to them; add again=append to the URL to keep them, or pass --replace-rows to delete them first',
   },
+  FILE_LOADED_TWICE: {
+    domain: 'user',
+    exit: 2,
+    says: 'an earlier run of {name} has read {file}, and this run would add its rows to {url} a second time; {remedy}',
+  },
   OVERWRITE_AMBIGUOUS: {
     domain: 'user',
     exit: 2,

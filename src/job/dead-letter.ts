@@ -30,6 +30,8 @@ export interface DeadLetterLine {
   readonly step?: string;
   /** For the engine only; never shown. */
   readonly resend?: Resend;
+  /** Of an inherited letter: `inputOf` in the run where it failed, whose sources may have been others. */
+  readonly input?: string;
 }
 
 /** How a letter of a Python part is retried. Without `line` and `payload`, its value is sent. */

@@ -103,6 +103,7 @@ export {
   deadLettersFileName,
   deliveryFileName,
   earlierFileName,
+  earlierLettersFileName,
   earlierRowsFileName,
   earlierTableFileName,
   exportedFileName,

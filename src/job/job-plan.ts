@@ -232,6 +232,11 @@ export function deadLettersFileName(job: string): string {
   return `jobs/${job}/dead-letters`;
 }
 
+/** The HyDFS name of the dead letters that a job has inherited from runs with `again: new-files`. */
+export function earlierLettersFileName(job: string): string {
+  return `jobs/${job}/earlier-dead-letters`;
+}
+
 /** The HyDFS name of the list of dead letters that were taken in again (G5). */
 export function retriesFileName(job: string): string {
   return `jobs/${job}/retries`;

@@ -6,11 +6,13 @@ import {
   causeOf,
   type DeadLetterLine,
   deadLettersFileName,
+  earlierLettersFileName,
   inputOf,
   isRetried,
   type JobSpec,
   type RetryEntry,
   readableTrace,
+  readDeadLetters,
   readRetries,
   resultNameOf,
   retriesFileName,
@@ -30,7 +32,7 @@ async function list(line: CommandLine, io: Io): Promise<ExitCode> {
     line,
     io,
     async (service) => {
-      const rows = listed(service, line.words[2]);
+      const rows = listed(service, line);
       if (line.flags.json) return printJsonRows(io, rows);
       let none = true;
       for await (const { number, stage, input, cause, retried } of rows) {
@@ -46,15 +48,15 @@ async function list(line: CommandLine, io: Io): Promise<ExitCode> {
 }
 
 /** The rows of `dlq ls`. */
-async function* listed(service: Service, job: string) {
-  const spec = await service.spec(job);
-  for await (const { number, retried, letter } of numbered(service, job, spec)) {
+async function* listed(service: Service, line: CommandLine) {
+  const spec = await service.spec(line.words[2]);
+  for await (const { number, retried, letter } of chosen(service, line, spec)) {
     const { stage, task } = letter;
     yield {
       number,
       stage,
       task,
-      input: inputOf(letter, spec),
+      input: letter.input ?? inputOf(letter, spec),
       cause: causeOf(letter),
       retried,
     };
@@ -68,7 +70,7 @@ async function show(line: CommandLine, io: Io): Promise<ExitCode> {
     line,
     io,
     async (service) => {
-      const rows = whole(service, job, wanted);
+      const rows = whole(service, line, wanted);
       if (line.flags.json) return printJsonRows(io, rows);
       const { stages } = await service.spec(job);
       let count = 0;
@@ -100,11 +102,11 @@ interface WholeLetter extends DeadLetterLine {
 /** The letters of a job, or the one with the number `wanted`. */
 async function* whole(
   service: Service,
-  job: string,
+  line: CommandLine,
   wanted: string | undefined,
 ): AsyncGenerator<WholeLetter> {
-  const spec = await service.spec(job);
-  for await (const { number, retried, letter } of numbered(service, job, spec)) {
+  const spec = await service.spec(line.words[2]);
+  for await (const { number, retried, letter } of chosen(service, line, spec)) {
     if (wanted !== undefined && number !== Number(wanted)) continue;
     const { resend: _, ...shown } = letter;
     yield { number, input: inputOf(shown, spec), ...shown, retried };
@@ -157,6 +159,21 @@ function checkNumber(wanted: string): void {
   });
 }
 
+function chosen(service: Service, { words, flags }: CommandLine, spec: JobSpec) {
+  return flags.earlier ? inherited(service, words[2]) : numbered(service, words[2], spec);
+}
+
+/** The dead letters that earlier runs have left to a job, oldest first. */
+async function* inherited(service: Service, job: string) {
+  const [found] = await service.list(earlierLettersFileName((await service.job(job)).job));
+  if (found === undefined) return;
+  let number = 0;
+  for await (const letter of readDeadLetters(service.read(found.name))) {
+    number += 1;
+    yield { number, retried: false, letter };
+  }
+}
+
 /** The dead letters of a job with their numbers, from 1, and whether they were taken in again. */
 async function* numbered(service: Service, job: string, { stages }: JobSpec) {
   const retries = await retriesOf(service, job);
@@ -186,7 +203,7 @@ export const dlqCommands: Readonly<Record<string, Command>> = {
   'dlq ls': {
     usage: 'dlq ls JOB',
     summary: "list the failed records in a job's dead-letter queue",
-    flags: [...REACH_FLAGS, 'json'],
+    flags: [...REACH_FLAGS, 'earlier', 'json'],
     words: [1, 1],
     run: list,
   },
@@ -196,7 +213,7 @@ export const dlqCommands: Readonly<Record<string, Command>> = {
     help: `A record that fails in its operator three times goes to the dead-letter queue, and the job continues
 without it. N is a number from \`rainstorm dlq ls\`. To print the queue as JSON Lines, run
 \`rainstorm fs cat jobs/ID/dead-letters\` with the job's full id.`,
-    flags: [...REACH_FLAGS, 'json'],
+    flags: [...REACH_FLAGS, 'earlier', 'json'],
     words: [1, 2],
     run: show,
   },

@@ -1,23 +1,39 @@
-/** What a run with `again: new-files` inherits from earlier runs: the files that they have read, but not their state. */
-import type { SeenFile } from '../../connectors/index.ts';
+/** What a run with `again: new-files` inherits from earlier runs: the files that they have read and their dead letters, but not their state. */
+import { SeenFiles, storeSeen } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { isUpsert, type JobSpec, readsNewFiles, sinkSpecs } from '../../job/index.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
+import { inheritLetters } from './earlier-letters.ts';
 import { seenBy } from './seen-by.ts';
 
-/** What earlier runs have read, when this one is to read only other inputs; null if it reads all. */
-export async function seenBefore(
+interface Inherited {
+  /** What the job skips; null if it reads all input. */
+  readonly seen: SeenFiles | null;
+  readonly warnings: readonly string[];
+}
+
+/** Stores the history for the new job `id`. A run without `again: new-files` only passes it on to the next one. */
+export async function inheritHistory(
   { fs, known }: { readonly fs: FileSystem; readonly known: KnownJobs },
-  spec: JobSpec,
-  overwrite: boolean,
-): Promise<readonly SeenFile[] | null> {
-  if (!readsNewFiles(spec)) return null;
+  { id, spec }: { readonly id: string; readonly spec: JobSpec },
+  isReset: boolean,
+): Promise<Inherited> {
+  const isIncremental = readsNewFiles(spec);
   const newest = known.named(spec.name).at(0);
-  if (newest === undefined || overwrite) return [];
-  const plan = known.planOf(newest.job);
-  const isWhole = await known.isComplete(newest, plan); // otherwise its work is given up
-  return seenBy(fs, plan, isWhole ? newest.state : null);
+  if (newest === undefined || isReset)
+    return { seen: isIncremental ? new SeenFiles([]) : null, warnings: [] };
+
+  const previous = known.planOf(newest.job);
+  // The work of an incomplete run is given up, so its input is new again.
+  const withOwn = readsNewFiles(previous.spec) && (await known.isComplete(newest, previous));
+  const files = await seenBy(fs, previous, withOwn ? newest.state : null);
+  if (files.length > 0) await storeSeen(fs, id, files);
+  const letters = await inheritLetters(fs, id, { previous, withOwn });
+  if (!isIncremental) return { seen: null, warnings: [] };
+  const records = letters === 1 ? '1 record' : `${letters} records`;
+  const warning = `warning: ${records} failed in earlier runs and will not be read again; see \`rainstorm dlq ls ${spec.name} --earlier\``;
+  return { seen: new SeenFiles(files), warnings: letters === 0 ? [] : [warning] };
 }
 
 /** A total per run is what such a job is usually for, unless each replaces the one before. */

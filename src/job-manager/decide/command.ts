@@ -39,6 +39,11 @@ export function isRestore({ savepoint }: Permissions, { rebuilt }: Role): boolea
   return savepoint !== undefined && rebuilt === null;
 }
 
+/** Whether the files that earlier runs with `again: new-files` have read count as new again. */
+export function resetsHistory({ overwrite, replaceRows }: Permissions, { rebuilt }: Role): boolean {
+  return overwrite === true || (replaceRows === true && rebuilt === null);
+}
+
 /** A command, and what is known about it so far. */
 export interface Context {
   readonly command: Command;

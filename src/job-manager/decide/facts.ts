@@ -135,6 +135,8 @@ export interface PreviousRun {
   readonly gone: string | null;
   /** For each sink of the new job, its own sink there, if that has results. */
   readonly sinks: readonly (JobSink | null)[];
+  /** A file that the new job would read again despite `again: new-files`, and send to a URL. */
+  readonly reloaded: string | null;
 }
 
 export interface EarlierLoad {

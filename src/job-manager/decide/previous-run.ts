@@ -5,11 +5,20 @@
  *    replaces it.
  * 2. A run that reads the same input again and appends adds the same results again. Nothing can be taken back from a
  *    URL, so `--restart` alone does not start such a run there.
+ * 3. `again: new-files` never adds a file to a table twice. A run that has no record of a loaded file is refused.
  */
 import { type Fault, fault } from '../../core/index.ts';
-import { isPipe, isUpsert, type JobSpec, readsNewFiles, sinkSpecs } from '../../job/index.ts';
+import {
+  isPipe,
+  isUpsert,
+  type JobSpec,
+  namesTable,
+  ownsRows,
+  readsNewFiles,
+  sinkSpecs,
+} from '../../job/index.ts';
 import { isListener } from '../runs/consumed-input.ts';
-import { isAppendedTo } from '../runs/row-holders.ts';
+import { findingsOf, isAppendedTo, isReloadable } from '../runs/row-holders.ts';
 import type { Permissions } from './command.ts';
 import type { PreviousRun } from './facts.ts';
 import type { StartPlan } from './plan.ts';
@@ -33,6 +42,18 @@ export function judgePreviousRun(
   const reread = rereadSource(previous, spec, role.discardsWork);
   for (const [index, sink] of sinkSpecs(spec).entries()) {
     const { file, connector, again } = sink;
+    const isAddedTo = delivered.includes(file) && !isUpsert(sink) && !ownsRows(sink);
+    if (previous.reloaded !== null && isAddedTo && role.rebuilt === null) {
+      if (findingsOf(sink).hasRows) {
+        verdict.obstacles.push(refusedReload(spec, previous.reloaded, file)); // (3)
+        continue;
+      }
+      if (!namesTable(file)) {
+        verdict.warnings.push(
+          `warning: this run reads ${previous.reloaded} again, so its results are sent to ${file} a second time`,
+        );
+      }
+    }
     const before = previous.sinks[index];
     if (before === null || sink.replacesRows !== undefined) continue;
     const stays = connector
@@ -57,6 +78,13 @@ export function judgePreviousRun(
     );
   }
   return verdict;
+}
+
+function refusedReload(spec: JobSpec, file: string, url: string): Fault {
+  const remedy = isReloadable(spec)
+    ? 'keep again=new-files and pass --replace-rows once, which deletes the rows of the table and loads all files'
+    : 'to load all files again, empty the table and pass --overwrite';
+  return fault('FILE_LOADED_TWICE', { name: spec.name, file, url, remedy });
 }
 
 /** A source whose records the new run processes a second time. */

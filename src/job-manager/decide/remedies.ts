@@ -3,7 +3,7 @@ import { type Fault, fault } from '../../core/index.ts';
 import { isUpsert, ownsRows, sinksOf } from '../../job/index.ts';
 import { isResting, type JobView } from '../../leader/index.ts';
 import { listed } from '../runs/obstacles.ts';
-import { isAppendedTo, isQueryTable, maintainsRows } from '../runs/row-holders.ts';
+import { isAppendedTo, isQueryTable, isReloadable, maintainsRows } from '../runs/row-holders.ts';
 import type { EarlierJob, Facts } from './facts.ts';
 
 export const RUN_AGAIN = ' run its command again to build a new version,';
@@ -55,7 +55,8 @@ export function restartNeeds({ plan, written }: Job): string {
     const { sink } = output;
     if (sink.connector === undefined || !written[index] || maintainsRows(sink)) continue;
     if (isUpsert(sink) && !ownsRows(sink)) continue;
-    if (isAppendedTo(sink)) needs.push(`--overwrite, which repeats the results in ${sink.file}`);
+    if (isAppendedTo(sink) && !isReloadable(plan.spec))
+      needs.push(`--overwrite, which repeats the results in ${sink.file}`);
     else if (isQueryTable(output))
       needs.push(`--replace-rows, which deletes the rows of ${sink.file}`);
     else needs.push(`a new sink instead of ${sink.file}`);

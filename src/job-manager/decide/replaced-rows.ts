@@ -16,12 +16,19 @@ import {
   type JobSpec,
   namesTable,
   ownsRows,
+  readsNewFiles,
   type SinkSpec,
   sinkSpecs,
   sinksOf,
   withSinks,
 } from '../../job/index.ts';
-import { addsToTable, findingsOf, maintainsRows, withSwitchedFiles } from '../runs/row-holders.ts';
+import {
+  addsToTable,
+  findingsOf,
+  isReloadable,
+  maintainsRows,
+  withSwitchedFiles,
+} from '../runs/row-holders.ts';
 import type { Permissions } from './command.ts';
 import type { History, Role } from './facts.ts';
 
@@ -40,7 +47,8 @@ export function replacingSinks(
     const { rows, owners } = rebuilt?.sinks.find(({ file }) => file === sink.file) ?? {};
     const isOverwritten = overwrite && (verb === 'update' || !isUpsert(sink));
     const isAsked = isVersion ? replaceRows || isOverwritten : replaceRows && rebuilt === null; // (2, 3)
-    const replacesAll = addsToTable(output) && (isAsked || (isVersion && owners !== undefined));
+    const isAdding = addsToTable(output) || isReloadable(spec);
+    const replacesAll = isAdding && (isAsked || (isVersion && owners !== undefined));
     const replacesRows = replacesAll ? ALL_ROWS : rows;
     return {
       ...sink,
@@ -70,6 +78,11 @@ export function obstaclesToReplacing(
 ): Fault[] {
   const outputs = sinksOf({ id: '', spec });
   const canReplace = (output: JobSink): boolean => ownsRows(output.sink) || addsToTable(output);
+  if (replaceRows && readsNewFiles(spec) && !isReloadable(spec)) {
+    const problem =
+      'with again=new-files, --replace-rows reads all files again, so every output must be a table that a query writes directly; empty the tables yourself, and pass --overwrite instead';
+    return [fault('USAGE', { problem })];
+  }
   if (replaceRows && !outputs.some(canReplace)) {
     const problem =
       '--replace-rows applies only to a table that a query writes directly, and without again=append; leave it out, or use --overwrite to replace an output file';

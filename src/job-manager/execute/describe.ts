@@ -20,7 +20,7 @@ import {
 } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
 import { readDelivery } from '../../worker/index.ts';
-import type { Context } from '../decide/command.ts';
+import { type Context, resetsHistory } from '../decide/command.ts';
 import type { Plan, Refusal, StartPlan } from '../decide/plan.ts';
 import type { InspectOptions } from '../inspect/options.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
@@ -142,7 +142,8 @@ async function effectsOfStart(
   const saved = isRebuild ? undefined : facts.accepted?.restore?.saved;
   const sources = spec.sources.map((source, index) => {
     if (saved !== undefined) return sourceEffect(source, 'restore');
-    if (readsNewFiles(spec) && !command.overwrite) return sourceEffect(source, 'read-new');
+    if (readsNewFiles(spec) && !resetsHistory(command, role))
+      return sourceEffect(source, 'read-new');
     const isSnapshot = startsWithSnapshot(source) && (isRebuild || !canRebuildFrom(job, index));
     if (isSnapshot && source.follow) return sourceEffect(source, 'snapshot');
     return sourceEffect(source, isRebuild ? 'read-again' : 'read');

@@ -18,6 +18,7 @@ import { consumedInput, isListener, positionOf } from '../runs/consumed-input.ts
 import { goneInput } from '../runs/gone-input.ts';
 import { addsToTable, findingsOf, withoutOptions } from '../runs/row-holders.ts';
 import type { InspectOptions } from './options.ts';
+import { reloadedFile } from './reloaded-file.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
 
@@ -49,7 +50,9 @@ async function previousRun({ fs, known }: InspectOptions, job: Job): Promise<Pre
   }
   // A version and a restored job continue the input, so nothing of it is lost to them.
   const startsOver = job.spec.replaces === undefined && job.spec.savepoint === undefined;
-  return { view, plan, sinks, gone: startsOver ? await goneInput(fs, plan) : null };
+  const hasUrls = sinksOf(job).some(({ sink }) => sink.connector !== undefined);
+  const reloaded = hasUrls ? await reloadedFile(fs, job, { view, plan, sinks }) : null;
+  return { view, plan, sinks, reloaded, gone: startsOver ? await goneInput(fs, plan) : null };
 }
 
 async function earlierLoads({ fs, known }: InspectOptions, job: Job): Promise<EarlierLoad[]> {

@@ -1,10 +1,10 @@
 /** Prepares a new job in its own files: it is opened, and then accepted. Nothing runs yet. */
-import { makePipedFiles, resolveInputLists, SeenFiles, storeSeen } from '../../connectors/index.ts';
+import { makePipedFiles, resolveInputLists } from '../../connectors/index.ts';
 import { fault, present } from '../../core/index.ts';
 import { isPipe, type JobSpec, nextCode, withPythonApi } from '../../job/index.ts';
-import { seenBefore, warningsOfNewFiles } from '../accept/new-files.ts';
+import { inheritHistory, warningsOfNewFiles } from '../accept/new-files.ts';
 import { checkUploads, copyUploads, requireInputs } from '../accept/uploaded-inputs.ts';
-import { type Command, type Context, isRestore } from '../decide/command.ts';
+import { type Command, type Context, isRestore, resetsHistory } from '../decide/command.ts';
 import type { AcceptedFacts, OpenedFacts, Role } from '../decide/facts.ts';
 import { checkOperators } from '../package/check-operators.ts';
 import { checkClient, withDataFormat } from '../package/client-versions.ts';
@@ -133,21 +133,21 @@ async function acceptFresh(
   opened: OpenedFacts,
 ): Promise<Accepted> {
   const { fs } = options;
-  const { id, overwrite = false } = command;
+  const { id } = command;
   const client = role.kind === 'version' ? undefined : command.client;
   const job = await withCompleteFiles(opened.job, fs);
   const spec = role.rebuilt
     ? await withFirstFiles(fs, { id, spec: job.spec }, role.rebuilt)
     : job.spec;
   await makePipedFiles(fs, id, spec);
-  const seen = await seenBefore(options, facts.definition ?? spec, overwrite);
-  if (seen !== null) await storeSeen(fs, id, seen);
-  const listed = await resolveInputLists(fs, id, spec, seen && new SeenFiles(seen));
+  const written = { id, spec: facts.definition ?? spec };
+  const { seen, warnings } = await inheritHistory(options, written, resetsHistory(command, role));
+  const listed = await resolveInputLists(fs, id, spec, seen);
   if (seen !== null) await refusePartialTables({ id, spec: listed.spec }, job.streams, fs);
   const stdinBytes = client?.stdinBytes;
   const resolved = await resolveJob(id, { ...job, stdinBytes }, listed.spec.sources, options);
   checkClient(client, resolved.spec);
-  const notes = [...warningsOfNewFiles(job), ...listed.notes, ...resolved.notes];
+  const notes = [...warnings, ...warningsOfNewFiles(job), ...listed.notes, ...resolved.notes];
   return { ...(await fitSinks(fs, { id, spec: resolved.spec }, opened.destinations)), notes };
 }
 
@@ -185,9 +185,9 @@ async function acceptRepeat(
 ): Promise<Accepted> {
   const { fs, operators } = options;
   const { id, manifest } = command;
-  const { view, plan } = present(facts.earlier, 'a rerun has a job to repeat');
+  const { plan } = present(facts.earlier, 'a rerun has a job to repeat');
   await checkSources(plan.spec, fs);
-  const destinations = await acceptRerun({ fs, view, plan });
+  const destinations = await acceptRerun(fs, plan);
   await copyInputs(fs, plan, id);
   const spec = await copyUploads(fs, withoutPredecessors(plan.spec), id);
   if (manifest !== undefined) {

@@ -46,7 +46,7 @@ import {
 import { isResting, type Leader } from '../../leader/index.ts';
 import { modifiedOutput } from '../results/own-output.ts';
 import { hasEnded, removeFile } from '../stored/job-disk.ts';
-import { hasWholeStream, reasonToRerun } from './rerun.ts';
+import { hasWholeStream, reasonToRerun, refusedRetry } from './rerun.ts';
 import { resendRejected } from './resend-rejected.ts';
 
 /** Of the letters that are open, so many ranges are named. */
@@ -197,13 +197,13 @@ export class LetterRetry {
   }
 
   /** Of a cancelled job nothing goes on, nor of one whose logs are gone. */
-  async #checkKept({ job, name, state }: JobRecord): Promise<void> {
+  async #checkKept(record: JobRecord): Promise<void> {
+    const { job, name, state } = record;
     if (state === 'cancelled') {
       throw fault('JOB_STATE_REFUSED', { job: name, state, wish: 'resumed' });
     }
     if ((await lengthOf(this.#options.fs, cleanedFileName(job))) === null) return;
-    const reason = 'its logs have been removed';
-    throw fault('RETRY_REFUSED', { name, job: job.slice(0, 8), reason });
+    throw refusedRetry(planOf(record), 'its logs have been removed');
   }
 
   /** Refuses the retry if the sink was modified after the job ended (N5). */
@@ -211,7 +211,7 @@ export class LetterRetry {
     const { fs } = this.#options;
     const reason = hasEnded(record) ? await modifiedOutput(fs, plan) : null;
     if (reason === null) return;
-    throw fault('RETRY_REFUSED', { name: record.name, job: record.job.slice(0, 8), reason });
+    throw refusedRetry(plan, reason);
   }
 
   /** The letters that are wanted and were not taken in (N2), all that were not, and how many there are. */

@@ -4,10 +4,11 @@
  */
 
 import { destinationFileName, isFollowedLog, readEarlier } from '../../connectors/index.ts';
-import { fault } from '../../core/index.ts';
+import { type Fault, fault } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   type DeadLetterLine,
+  earlierLettersFileName,
   hasGoneOn,
   inputLogFileName,
   inputsFileName,
@@ -32,7 +33,6 @@ import {
   writtenFileName,
 } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
-import type { JobView } from '../../leader/index.ts';
 import { replaysSource } from '../../old-formats/index.ts';
 import { sourceLines } from '../../verify/index.ts';
 import { decodeSinkMeta, recordState } from '../../worker/index.ts';
@@ -41,6 +41,7 @@ import { readLeft } from '../results/left-results.ts';
 import { modifiedOutput } from '../results/own-output.ts';
 import { type AcceptedDestination, acceptDestination } from '../runs/accept-destination.ts';
 import { lastState } from '../runs/resume-points.ts';
+import { isAppendedTo, isQueryTable, isReloadable, maintainsRows } from '../runs/row-holders.ts';
 
 /** Of the destination, so much is looked at first for the last appends of the tasks; then more. */
 const TAIL_BYTES = 4 * 1024 * 1024;
@@ -144,29 +145,34 @@ async function hasAppendedLast(fs: FileSystem, plan: JobPlan, stage: number): Pr
   }
 }
 
-export interface RerunQuestion {
-  readonly fs: FileSystem;
-  readonly view: JobView;
-  readonly plan: JobPlan;
+/** It recommends `--overwrite` only if that would add no result a second time. */
+export function refusedRetry(plan: JobPlan, reason: string): Fault {
+  const { id, spec } = plan;
+  const added = sinksOf(plan).filter(
+    ({ sink }) => sink.connector && !isUpsert(sink) && !maintainsRows(sink),
+  );
+  const isReplaceable =
+    isReloadable(spec) ||
+    added.every((output) => isQueryTable(output) && !isAppendedTo(output.sink));
+  let remedy = 'load the corrected records as new input';
+  if (added.length === 0) remedy = 'run the job again with --overwrite to reprocess all input';
+  else if (isReplaceable)
+    remedy += ', or run the job with --replace-rows to delete all rows and reprocess all input';
+  return fault('RETRY_REFUSED', { name: spec.name, job: id.slice(0, 8), reason, remedy });
 }
 
 /**
  * What becomes of the results of each sink of a job when another run over the same inputs takes its place.
  * @throws RETRY_REFUSED when that would not give the same results, or would take those of others
  */
-export async function acceptRerun({
-  fs,
-  view,
-  plan,
-}: RerunQuestion): Promise<AcceptedDestination[]> {
-  const about = { name: view.name, job: view.job.slice(0, 8) };
+export async function acceptRerun(fs: FileSystem, plan: JobPlan): Promise<AcceptedDestination[]> {
   const changed = (await whatChanged(fs, plan)) ?? (await modifiedOutput(fs, plan));
-  if (changed !== null) throw fault('RETRY_REFUSED', { ...about, reason: changed });
+  if (changed !== null) throw refusedRetry(plan, changed);
   const delivered = await deliveredUrls(fs, plan);
   const added = sinksOf(plan).find(({ sink }) => !isUpsert(sink) && delivered.includes(sink.file));
   if (added !== undefined) {
     const reason = `it would have to start over and send its results to ${added.sink.file} a second time`;
-    throw fault('RETRY_REFUSED', { ...about, reason });
+    throw refusedRetry(plan, reason);
   }
   const left = await readLeft(fs, plan.id);
   const accepted: AcceptedDestination[] = [];
@@ -210,6 +216,7 @@ export async function copyInputs(fs: FileSystem, { id, spec }: JobPlan, to: stri
   const named = [inputsFileName, pipedInputFileName, pipedEndFileName];
   const names = (job: string): string[] => [
     seenFileName(job),
+    earlierLettersFileName(job),
     writtenFileName(job),
     ...spec.sources.flatMap((_, i) => named.map((nameOf) => nameOf(job, i))),
   ];

@@ -8,6 +8,7 @@ import {
   namesTable,
   ownsRows,
   queryBefore,
+  readsNewFiles,
   type SinkSpec,
   type StoredQuery,
   sinksOf,
@@ -83,6 +84,11 @@ export function isQueryTable(output: JobSink): boolean {
 /** Whether a query adds its rows to a table, and the user has not said that it should. */
 export function addsToTable(output: JobSink): boolean {
   return isQueryTable(output) && !ownsRows(output.sink) && !isAppendedTo(output.sink);
+}
+
+/** Whether `--replace-rows` can reload a job with `again: new-files`. Every sink gets all files again, so each must be emptied. */
+export function isReloadable(spec: JobSpec): boolean {
+  return readsNewFiles(spec) && sinksOf({ id: '', spec }).every(isQueryTable);
 }
 
 /** Whether the user has said that each run adds its results to the earlier ones. */

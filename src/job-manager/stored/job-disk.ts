@@ -24,6 +24,7 @@ import {
   decodeJobSpec,
   deliveryFileName,
   earlierFileName,
+  earlierLettersFileName,
   earlierRowsFileName,
   earlierTableFileName,
   exportedFileName,
@@ -209,11 +210,13 @@ function neededFiles(plan: JobPlan): ReadonlySet<string> {
   const names = [
     cleanedFileName(id),
     deadLettersFileName(id),
+    earlierLettersFileName(id),
+    seenFileName(id),
     leftFileName(id),
     retriesFileName(id),
     jobLogName(id),
   ];
-  if (readsNewFiles(spec)) names.push(seenFileName(id), ...filesOfSources(plan));
+  if (readsNewFiles(spec)) names.push(...filesOfSources(plan));
   for (const output of sinksOf(plan)) {
     const kept = [earlierFileName, earlierTableFileName, exportedFileName, replacedFileName];
     names.push(...kept.map((nameOf) => nameOf(output)), earlierRowsFileName(output));

@@ -1,0 +1,79 @@
+/** With `again=new-files`, a table gets each row once, and no failed row is forgotten. */
+import { renameSync, rmSync } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
+import test, { type ExecutionContext } from 'ava';
+import { Place } from './helpers/place.ts';
+
+const QUERY = "SELECT day, CAST(amount AS INTEGER) AS amount FROM 'in'";
+const PLAIN = ['run', 'load.sql', '--to', 'sqlite:shop.db/days'];
+const NIGHTLY = ['run', 'load.sql', '--to', 'sqlite:shop.db/days?again=new-files'];
+
+async function afterFirstNight(t: ExecutionContext, rows = 'mon,1\n'): Promise<Place> {
+  const place = new Place(t);
+  place.write('load.sql', QUERY);
+  place.write('in/1.csv', `day,amount\n${rows}`);
+  await place.done(t, NIGHTLY);
+  return place;
+}
+
+function days(place: Place, statement = 'SELECT day FROM days ORDER BY amount'): unknown[] {
+  const database = new DatabaseSync(place.path('shop.db'));
+  const rows = database.prepare(statement).all();
+  database.close();
+  return rows.map(({ day }) => day);
+}
+
+async function checkRefused(t: ExecutionContext, place: Place, words: string[]): Promise<void> {
+  const { code, stderr } = await place.run(words);
+  t.is(code, 2, stderr);
+  t.regex(stderr, /a second time; .*--replace-rows/);
+  t.notRegex(stderr, /--overwrite/);
+}
+
+test.serial('--overwrite is refused only if it would duplicate rows', async (t) => {
+  const place = await afterFirstNight(t);
+  const overwrite = [...NIGHTLY, '--overwrite'];
+  renameSync(place.path('in/1.csv'), place.path('in/renamed.csv'));
+  await checkRefused(t, place, overwrite);
+  rmSync(place.path('in/renamed.csv'));
+  place.write('in/1.csv', 'day,amount\ntue,2\n');
+  await place.done(t, overwrite);
+  t.deepEqual(days(place), ['mon', 'tue']);
+  days(place, 'DELETE FROM days');
+  await place.done(t, overwrite);
+  t.deepEqual(days(place), ['tue']);
+});
+
+test.serial('no load duplicates the rows after --replace-rows', async (t) => {
+  const place = await afterFirstNight(t);
+  await place.done(t, [...PLAIN, '--replace-rows']);
+  await checkRefused(t, place, NIGHTLY);
+  await place.done(t, [...NIGHTLY, '--replace-rows']);
+  place.write('in/2.csv', 'day,amount\ntue,2\n');
+  await place.done(t, NIGHTLY);
+  t.deepEqual(days(place), ['mon', 'tue']);
+
+  place.write('load.sql', QUERY.replace('CAST(amount', 'CAST(day'));
+  t.is((await place.run([...NIGHTLY, '--replace-rows'])).code, 1);
+  place.write('load.sql', QUERY);
+  await checkRefused(t, place, NIGHTLY);
+  t.deepEqual(days(place), ['mon', 'tue']);
+});
+
+test.serial('dead letters stay for as long as their files count as read', async (t) => {
+  const place = await afterFirstNight(t, 'mon,1\nbad,x\n');
+  const earlier = async (): Promise<string[]> => {
+    const letters = await place.list<{ input: string }[]>('dlq', 'show', 'load', '--earlier');
+    return letters.map(({ input }) => input.split(':')[0]);
+  };
+  await checkRefused(t, place, ['dlq', 'retry', 'load']);
+  place.write('in/2.csv', 'day,amount\nbad,y\ntue,2\n');
+  t.regex(await place.done(t, NIGHTLY), /1 record failed in earlier runs/);
+  await place.done(t, ['run', 'load.sql']); // a trial that only prints its results
+  await place.done(t, ['clean', 'load', '--yes']);
+  t.regex(await place.done(t, NIGHTLY), /2 records failed in earlier runs/);
+  t.deepEqual(await earlier(), ['record 2 of in/1.csv', 'record 1 of in/2.csv']);
+  t.deepEqual(days(place), ['mon', 'tue']);
+  await place.done(t, [...NIGHTLY, '--replace-rows']);
+  t.deepEqual(await earlier(), []);
+});
