@@ -55,7 +55,7 @@ export const connectorFaults = {
   FILE_LOADED_TWICE: {
     domain: 'user',
     exit: 2,
-    says: 'an earlier run of {name} has read {file}, and this run would add its rows to {url} a second time; {remedy}',
+    says: 'an earlier run of {name} has read {file}, and this run would add its rows to {url} a second time; to load all files again, pass {option}',
   },
   OVERWRITE_AMBIGUOUS: {
     domain: 'user',

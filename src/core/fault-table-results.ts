@@ -131,7 +131,7 @@ export const resultFaults = {
   RETRY_REFUSED: {
     domain: 'user',
     exit: 2,
-    says: 'cannot retry the dead letters of job {name} ({job}), because {reason}; {remedy}',
+    says: 'cannot retry the dead letters of job {name} ({job}), because {reason}; run the job again with {remedy}',
   },
   RETRY_NEEDS_STREAM: {
     domain: 'user',

@@ -77,3 +77,13 @@ test.serial('dead letters stay for as long as their files count as read', async 
   await place.done(t, [...NIGHTLY, '--replace-rows']);
   t.deepEqual(await earlier(), []);
 });
+
+test.serial('again=new-files also applies in COPY', async (t) => {
+  const place = new Place(t);
+  place.write('load.sql', `COPY (${QUERY}) TO 'sqlite:shop.db/days?again=new-files'`);
+  for (const [index, day] of ['mon', 'tue'].entries()) {
+    place.write(`in/${day}.csv`, `day,amount\n${day},${index}\n`);
+    await place.done(t, ['run', 'load.sql']);
+  }
+  t.deepEqual(days(place), ['mon', 'tue']);
+});

@@ -5,7 +5,14 @@ import { isUpsert, type JobSpec, readsNewFiles, sinkSpecs } from '../../job/inde
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { inheritLetters } from './earlier-letters.ts';
-import { seenBy } from './seen-by.ts';
+import { recordsFiles, seenBy } from './seen-by.ts';
+
+interface NewRun {
+  readonly id: string;
+  readonly spec: JobSpec;
+  /** Without the sinks that its SQL or Python files declare. */
+  readonly written: JobSpec;
+}
 
 interface Inherited {
   /** What the job skips; null if it reads all input. */
@@ -16,19 +23,23 @@ interface Inherited {
 /** Stores the history for the new job `id`. A run without `again: new-files` only passes it on to the next one. */
 export async function inheritHistory(
   { fs, known }: { readonly fs: FileSystem; readonly known: KnownJobs },
-  { id, spec }: { readonly id: string; readonly spec: JobSpec },
+  { id, spec, written }: NewRun,
   isReset: boolean,
 ): Promise<Inherited> {
-  const isIncremental = readsNewFiles(spec);
+  // A declared sink that upserts or is replaced has always got all input, and would lose results without it.
+  const isDeclared = sinkSpecs(spec).every((sink) => sink.again === 'new-files' && !isUpsert(sink));
+  const isIncremental = readsNewFiles(written) || isDeclared;
   const newest = known.named(spec.name).at(0);
-  if (newest === undefined || isReset)
+  if (newest === undefined || isReset) {
+    if (isIncremental) await storeSeen(fs, id, []);
     return { seen: isIncremental ? new SeenFiles([]) : null, warnings: [] };
+  }
 
   const previous = known.planOf(newest.job);
   // The work of an incomplete run is given up, so its input is new again.
-  const withOwn = readsNewFiles(previous.spec) && (await known.isComplete(newest, previous));
+  const withOwn = (await recordsFiles(fs, previous)) && (await known.isComplete(newest, previous));
   const files = await seenBy(fs, previous, withOwn ? newest.state : null);
-  if (files.length > 0) await storeSeen(fs, id, files);
+  if (isIncremental || files.length > 0) await storeSeen(fs, id, files);
   const letters = await inheritLetters(fs, id, { previous, withOwn });
   if (!isIncremental) return { seen: null, warnings: [] };
   const records = letters === 1 ? '1 record' : `${letters} records`;

@@ -1,9 +1,20 @@
 import { filesRead, readSeen, type SeenFile } from '../../connectors/index.ts';
 import type { JobState } from '../../control/index.ts';
-import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobPlan, tasksOf, walFileName } from '../../job/index.ts';
+import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
+import {
+  type JobPlan,
+  readsNewFiles,
+  seenFileName,
+  tasksOf,
+  walFileName,
+} from '../../job/index.ts';
 import { readSourceLog } from '../../worker/index.ts';
 import { lastState } from '../runs/resume-points.ts';
+
+/** Whether the run adds its files to the history. Earlier releases ignored `again=new-files` in a sink that a script declares. */
+export async function recordsFiles(fs: FileSystem, { id, spec }: JobPlan): Promise<boolean> {
+  return readsNewFiles(spec) && (await lengthOf(fs, seenFileName(id))) !== null;
+}
 
 /**
  * What a run and those before it have read.

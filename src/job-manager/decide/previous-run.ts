@@ -81,10 +81,10 @@ export function judgePreviousRun(
 }
 
 function refusedReload(spec: JobSpec, file: string, url: string): Fault {
-  const remedy = isReloadable(spec)
-    ? 'keep again=new-files and pass --replace-rows once, which deletes the rows of the table and loads all files'
-    : 'to load all files again, empty the table and pass --overwrite';
-  return fault('FILE_LOADED_TWICE', { name: spec.name, file, url, remedy });
+  const option = isReloadable(spec)
+    ? '--replace-rows once, which first deletes the rows of the table, and keep again=new-files'
+    : '--overwrite after emptying the table';
+  return fault('FILE_LOADED_TWICE', { name: spec.name, file, url, option });
 }
 
 /** A source whose records the new run processes a second time. */

@@ -140,8 +140,8 @@ async function acceptFresh(
     ? await withFirstFiles(fs, { id, spec: job.spec }, role.rebuilt)
     : job.spec;
   await makePipedFiles(fs, id, spec);
-  const written = { id, spec: facts.definition ?? spec };
-  const { seen, warnings } = await inheritHistory(options, written, resetsHistory(command, role));
+  const run = { id, spec, written: facts.definition ?? spec };
+  const { seen, warnings } = await inheritHistory(options, run, resetsHistory(command, role));
   const listed = await resolveInputLists(fs, id, spec, seen);
   if (seen !== null) await refusePartialTables({ id, spec: listed.spec }, job.streams, fs);
   const stdinBytes = client?.stdinBytes;

@@ -2,7 +2,7 @@
 import { lookAt, readInputList, readSeen, SeenFiles } from '../../connectors/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import { inputsFileName, type JobPlan, readsNewFiles } from '../../job/index.ts';
-import { seenBy } from '../accept/seen-by.ts';
+import { recordsFiles, seenBy } from '../accept/seen-by.ts';
 import type { PreviousRun } from '../decide/facts.ts';
 import { consumedInput, positionOf } from '../runs/consumed-input.ts';
 import { hasUnusedOverwrite } from '../runs/rebuild.ts';
@@ -18,10 +18,11 @@ export async function reloadedFile(
   if (!readsNewFiles(spec)) return null;
   const hasEnded = view.state === 'finished' || view.state === 'stopped';
   const hasHistory = (await readSeen(fs, job.id)).length > 0;
-  const counted = hasEnded && readsNewFiles(plan.spec) ? view.state : null;
+  const isRecorded = await recordsFiles(fs, plan);
+  const counted = hasEnded && isRecorded ? view.state : null;
   const forgotten = hasHistory ? [] : await seenBy(fs, plan, counted);
   // A reload that has failed has reset the history, but has left the old rows.
-  const isUnrecorded = readsNewFiles(plan.spec)
+  const isUnrecorded = isRecorded
     ? !hasEnded && (await hasUnusedOverwrite(fs, plan))
     : !hasHistory || sinks.some((sink) => sink !== null);
 

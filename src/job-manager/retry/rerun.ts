@@ -154,10 +154,10 @@ export function refusedRetry(plan: JobPlan, reason: string): Fault {
   const isReplaceable =
     isReloadable(spec) ||
     added.every((output) => isQueryTable(output) && !isAppendedTo(output.sink));
-  let remedy = 'load the corrected records as new input';
-  if (added.length === 0) remedy = 'run the job again with --overwrite to reprocess all input';
+  let remedy = 'only the corrected records as new input';
+  if (added.length === 0) remedy = '--overwrite to reprocess all input';
   else if (isReplaceable)
-    remedy += ', or run the job with --replace-rows to delete all rows and reprocess all input';
+    remedy += ', or with --replace-rows to delete all rows and reprocess all input';
   return fault('RETRY_REFUSED', { name: spec.name, job: id.slice(0, 8), reason, remedy });
 }
 
