@@ -15,6 +15,7 @@ from time import time_ns
 
 from .._warnings import warn
 from ..graph.time import AHEAD_MICROSECONDS
+from .chunk import NEVER
 from .stamps import shown_time
 
 TYPE_CHECKING = False
@@ -25,6 +26,12 @@ if TYPE_CHECKING:
     from .context import Context
 
 _UNCONFIRMED = 'unconfirmed times'
+_HIGHEST = 'highest outlier'
+
+
+def highest_outlier(state: StepState) -> int:
+    """The highest time that has moved no watermark of a step. An edit needs it, because its window is open."""
+    return int(state.task.data.get(_HIGHEST, NEVER))
 
 
 class WrongClocks:
@@ -80,6 +87,9 @@ class WrongClocks:
             elif newest is None or time > newest:
                 newest = time
         self.set_unconfirmed(split, first)
+        highest = max((times[index] for index in outliers), default=NEVER)
+        if highest > highest_outlier(self._state):
+            self._state.task.put(_HIGHEST, highest)
         return outliers, confirmed
 
     def set_unconfirmed(self, split: Hashable, time: int | None) -> None:

@@ -52,6 +52,8 @@ export interface FromNowEdit {
 
 type Change = Pick<CodeChange, 'id' | 'manifest' | 'dropState' | 'keepState' | 'spec' | 'settings'>;
 
+/** A name after --drop-state that stands for the rows from wrong clocks (`runtime/query/edits.py`). */
+const FUTURE_ROWS = 'future-rows';
 const AS_NEW_JOB = 'undo that part of the edit, or run the edited file as a job of its own';
 const WITHOUT_FLAG = 'run `rainstorm update` without --from-now';
 
@@ -96,7 +98,10 @@ export async function inspectFromNow(
     ...misfits,
     ...edits.flatMap((query) => query.obstacles),
     ...(await obstaclesInSinks({ id: job, spec, fs }, host, edits)),
-    ...unknownNames(dropped, [...parts.map(({ name }) => name), ...steps]),
+    ...unknownNames(
+      dropped.filter((name) => name !== FUTURE_ROWS),
+      [...parts.map(({ name }) => name), ...steps],
+    ),
   ];
   const notes = [
     ...droppedSteps.map((step) => `the state of ${step} is dropped`),

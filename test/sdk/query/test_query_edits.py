@@ -58,6 +58,20 @@ class Windows(unittest.TestCase):
     def test_the_old_query_finishes_its_windows_with_its_own_columns(self):
         self.assertEqual(self.renamed(), [{'n': 6}] * 2 + [{'m': None, 'n': 6}] + [{'m': 6}] * 7)
 
+    @long
+    def test_rows_from_a_wrong_clock_are_given_up_only_on_request(self):
+        for timed in (EVENTS, EVENTS.replace("'ts')", "'ts', skip_idle := '1h')")):
+            job = EditedJob(script(timed, out=windows('count(*) AS n')))
+            job.send([*rows(0, 14), *rows(0, 1, ts='2096-01-01T00:00:00'), *rows(14, 15)])
+            job.edit(script(timed, out=windows('2 * count(*) AS n')))  # it keeps the windows
+            job.send(rows(15, 16))
+            summed = script(timed, out=windows('sum(3 * u)::BIGINT AS n'))
+            with self.assertRaisesRegex(Refused, 'wrong clocks .* up to 2096.*--drop-state future-rows'):
+                job.edit(summed)
+            job.edit(summed, ['future-rows'])
+            job.send(rows(16, 30))
+            self.assertEqual(values(job.end()['out']), [(6,), (6,), (12,), (18,), (18,)])
+
     def test_a_planted_early_switch_loses_a_window(self):
         with mock.patch.object(WindowEnds, 'common_end', lambda _, stores, start: start - 60_000_000):
             self.assertEqual(self.renamed(), [{'n': 6}] * 2 + [{'m': 6}] * 7)

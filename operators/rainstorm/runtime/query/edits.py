@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from dataclasses import asdict, replace
 
+from ..._warnings import warn
 from ...graph.fusion import FusedQuery
 from ...graph.graph import reachable
 from ...graph.query import Query
@@ -30,6 +31,8 @@ from ..chunk import END, NEVER
 from ..clock import Clock
 from ..context import UnsupportedError
 from ..split_times import newest_in
+from ..stamps import shown_time
+from ..wrong_clocks import highest_outlier
 from .planning import compile_final, tables_of
 from .results import output_names, output_operators
 from .sink_keys import TABLE_PREFIX
@@ -44,6 +47,9 @@ if TYPE_CHECKING:
     from ..operator import Operator
     from .binding import Binding
     from .step import QueryOperator
+
+# After --drop-state, it gives up the windows that rows from wrong clocks have opened.
+FUTURE_ROWS = 'future-rows'
 
 
 class Edits:
@@ -89,6 +95,9 @@ class Edits:
             transition = self._decide(binding, views)
         written = [view for view in views if view.kind == 'view' and not isinstance(query.node, FusedQuery)]
         obstacles = [*transition.obstacles, *self._obstacles_around(transition)]
+        if loss := self._lost_future_rows(binding, transition):
+            remedy = f'pass --drop-state {FUTURE_ROWS} to give up only those rows'
+            obstacles.append(Obstacle(f'the edited windows would lack {loss}', remedy))
         return {
             'step': query.name,
             'views': [_view_change(view, views, transition) for view in written],
@@ -118,6 +127,8 @@ class Edits:
                 elif transition.reloads:
                     _refuse(query.name, [_WAITING_FOR_TABLE])
                 return
+            if loss := self._lost_future_rows(binding, transition):  # they have arrived since the report
+                warn(f'future rows of {query.name}', f'the edited windows of {query.name} lack {loss}')
             self._switch(binding, transition)
 
     def _revised(self) -> Binding:
@@ -188,6 +199,23 @@ class Edits:
                 times += map(newest_in, operator.splits.data.values())
         newest = max(times)
         return newest if newest > -END // 2 else None
+
+    def _lost_future_rows(self, binding: Binding, transition: Transition) -> str | None:
+        """Describes the rows beyond the switch that only the old windows hold. Waiting for them could take years."""
+        assert binding.plan is not None
+        if FUTURE_ROWS in self._dropped:
+            return None
+        for table, side in enumerate(self._sides(binding.plan)):
+            spec = binding.plan.inputs[table]
+            if table not in transition.rewindowed or not spec.is_timed:
+                continue
+            times = [highest_outlier(self._state)]
+            for operator in _operators_before(self._query.upstream.get(side)):
+                if isinstance(operator, Clock):
+                    times.append(highest_outlier(operator.state))
+            if max(times) > (self._newest(table, side) or NEVER):
+                return f'the rows from wrong clocks that the job has read so far, up to {shown_time(max(times))}'
+        return None
 
     def _obstacles_around(self, transition: Transition) -> list[Obstacle]:
         """Those that lie in the steps after the query, and in how its tables arrive."""

@@ -77,6 +77,7 @@ class Transition:
         origins: For each store of the combined plan that starts with rows, its name in the running plan.
         needs_flush: The stores of the running plan whose new rows would be lost.
         reloads: Whether the files in `lookup()` must arrive again.
+        rewindowed: The tables whose later windows start empty, although the user has dropped no state.
     """
 
     handover: Handover
@@ -85,6 +86,7 @@ class Transition:
     origins: dict[str, str] = field(default_factory=dict)
     needs_flush: set[str] = field(default_factory=set)
     reloads: bool = False
+    rewindowed: set[int] = field(default_factory=set)
 
 
 @deep_recursion()
@@ -114,6 +116,7 @@ class _Decision:
         self._stores = KeptStores(syntax, edit.running, edit.plan)
         self._versions = OldVersions(syntax, edit.running, edit.plan, self._stores, edit.newest)
         self._obstacles: list[Obstacle] = []
+        self._rewindowed: set[int] = set()
         self._described = list(zip(edit.running.plan.each_output(), edit.plan.each_output()))
 
     def transition(self) -> Transition:
@@ -132,7 +135,8 @@ class _Decision:
             reloaded = {store for store in stores.old.stores if stores.is_reloaded(stores.old, store)}
             origins = {store: origin for store, origin in origins.items() if origin not in reloaded}
         obstacles = list(dict.fromkeys(self._obstacles))
-        return Transition(handover, outputs, obstacles, origins, needs_flush=transient - shared, reloads=stores.reloads)
+        needs_flush = transient - shared
+        return Transition(handover, outputs, obstacles, origins, needs_flush, stores.reloads, self._rewindowed)
 
     def _drop_state(self) -> None:
         edit, stores = self._edit, self._stores
@@ -230,6 +234,7 @@ class _Decision:
             pending = self._versions.keep(number)
             return (BY_WINDOWS, pending) if pending else (AT_POSITION, 'the new query takes over at the next row')
         pending = self._versions.finish(number)
+        self._rewindowed.update(self._stores.new.tables(output_store(number), only_followed=True))
         return (BY_WINDOWS, pending) if pending else (AT_POSITION, 'no window is open, so the new query takes over')
 
     def _can_restart(self, number: int) -> bool:
