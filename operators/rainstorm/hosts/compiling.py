@@ -9,6 +9,7 @@ from ..graph.query import Query
 from ..graph.refusals import locating
 from ..runtime.query.binding import Binding
 from ..runtime.query.declarations import types_of_unguessed
+from ..runtime.query.later_queries import LaterQueries
 from ..runtime.query.planning import compile_known
 from ..runtime.query.result_form import ResultReaders
 from ..runtime.query.schema import Schema
@@ -91,7 +92,8 @@ def _bind(
         return stored, node.digest
 
     lateness = {table.name: table.clock.late for table in node.tables if table.clock and table.has_own_clock}
-    binding = Binding(schemas, _compile(node, schemas, new_tables), node.untyped_digest, lateness=lateness)
+    later = LaterQueries(graph, node, lambda reader: _schemas(graph, reader, None, head, samples)[0])
+    binding = Binding(schemas, _compile(node, schemas, new_tables, later), node.untyped_digest, lateness=lateness)
     if stored:
         binding.edition = stored.stored_edition
     if binding.plan is None and not keeps_rows:
@@ -144,8 +146,8 @@ def _add_later_fields(graph: Graph, node: Query, schemas: list[Schema], sources:
             schema.widen({name: found[name] for name in named})
 
 
-def _compile(node: Query, schemas: list[Schema], tables: list[NewTable]) -> Plan | None:
-    plan = compile_choosing(node, schemas, lambda: _compile_with_filename(node, schemas, tables))
+def _compile(node: Query, schemas: list[Schema], tables: list[NewTable], later: LaterQueries) -> Plan | None:
+    plan = compile_choosing(node, schemas, lambda: _compile_with_filename(node, schemas, tables), later)
     for new in tables:
         if plan is not None and len(new.fields) > 1:
             virtual = {FILENAME, *(partition['name'] for partition in new.facts['partitions'])}

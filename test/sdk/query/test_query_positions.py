@@ -8,12 +8,12 @@ import unittest
 from contextlib import closing
 from typing import Any
 
-from test_query_sample import RebuildingCsv, rebuilt, rows
-from test_query_widening import Task
+from test_query_sample import Rebuilding, RebuildingCsv, rebuilt, rows
+from test_query_widening import Task, lines
 
 import rainstorm
 from halves import long, scaled
-from rainstorm._errors import NarrowTypesError
+from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.sql.api import JSON_LINES
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.read.conversion import converted
@@ -24,26 +24,59 @@ NUMBERS = ['+4915112345', '007', '1e5', '0x1F', '1_000', ' 5', '5\t', '5.0', '.5
 DAY = '2026-03-01'
 TIMES = [f'{DAY} or so', f'{DAY}x', f' {DAY}', '2026-3-1', '2026/03/01', 'epoch', 'infinity', f'{DAY} 00:00:00']
 TIMES += [f'{DAY}T10:00:00Z', f'{DAY} 10:00:00 UTC', f'{DAY} 9:00:00', f'{DAY}T10:00:00+00:00', f'{DAY} 10:00:00 x']
+NANOSECONDS = '10:00:00.123456789'
 # A usual value, and others that a cast to its type may accept.
 FAMILIES: list[tuple[Any, list[Any]]] = [
-    (7, [*NUMBERS, '8', 1e5, True, 2**70]),
+    (7, [*NUMBERS, '8', 1e5, True, 2**70, {'a': 1}, [1]]),
     (2.5, [*NUMBERS, '3.5', 3, True]),
     (True, ['no', 'y', 'T', 'TRUE', 'false', 0, 1]),
     (DAY, TIMES),
     (f'{DAY} 08:00:00', TIMES),
     (f'{DAY}T08:00:00Z', TIMES),
-    ('08:00:00', ['10:00', '9:00:00', '10:00:00Z', '10:00:00 x', '10:00:00.5']),
+    ('08:00:00', ['10:00', '9:00:00', '10:00:00Z', '10:00:00 x', '10:00:00.5', NANOSECONDS]),
 ]
 SHAPES = {
     'csv': str,
     'json': lambda value: value,
     'struct': lambda value: {'x': value},
     'list': lambda value: [{'x': value, 'all': [value]}],
+    'changes': lambda value: value,
+    'messages': lambda value: value,
 }
+COPY = 'SELECT g, v, typeof(v) AS kind FROM t'
+
+
+class ChangeStream(Rebuilding):
+    """A row with only its key stands for a delete."""
+
+    def script(self, types: dict[str, str]) -> str:
+        return super().script(types).replace('types=', 'changes=["t"], keys={"t": ["g"]}, types=')
+
+    def text_of(self, rows: list[dict[str, Any]]) -> bytes:
+        return lines([{'op': 'c', 'after': row} if 'v' in row else {'op': 'd', 'before': row} for row in rows])
+
+
+class KeyedTopic(Rebuilding):
+    def script(self, types: dict[str, str]) -> str:
+        query = self.query.replace('FROM t', "FROM source('kafka://127.0.0.1:1/t', key := 'g')")
+        return f'import rainstorm\nrainstorm.sql({query!r}, follow=True).to("out")'
+
+    def text_of(self, rows: list[dict[str, Any]]) -> bytes:
+        return lines([{'key': str(row['g']), 'value': row if 'v' in row else None} for row in rows])
+
+
+class ThirdQuery(Rebuilding):
+    def script(self, types: dict[str, str]) -> str:
+        copied = 'rainstorm.sql("FROM b", b=rainstorm.sql("FROM a", a=rainstorm.jsonl("in")))'
+        return f'import rainstorm\nrainstorm.sql({self.query!r}, t={copied}).to("out")'
+
+
+JOBS: dict[str, type[Rebuilding]] = {'changes': ChangeStream, 'messages': KeyedTopic, 'chain': ThirdQuery}
 
 
 def outcome(query: str, shape: str, table: list[dict[str, Any]], sampled: int) -> tuple[Any, int]:
-    task = rebuilt(query, table[:sampled], *filter(None, [table[sampled:]]), delimiter=',' * (shape == 'csv'))
+    batches = filter(None, [table[:sampled], table[sampled:]])
+    task = rebuilt(query, *batches, delimiter=',' * (shape == 'csv'), job=JOBS.get(shape, Rebuilding))
     return task.results, task.failed
 
 
@@ -58,8 +91,49 @@ class MovedRows(unittest.TestCase):
                 row['v'] = SHAPES[shape](value)
             moved = dice.sample(table, len(table))
             with self.subTest(seed=seed, table=table):
-                query = 'SELECT g, v, typeof(v) AS kind FROM t'
-                self.assertEqual(outcome(query, shape, table, 1), outcome(query, shape, moved, len(moved)))
+                self.assertEqual(outcome(COPY, shape, table, 1), outcome(COPY, shape, moved, len(moved)))
+
+    @long
+    def test_changes_nanoseconds_and_objects_have_the_type_of_the_sample(self) -> None:
+        for shape, usual, other, kind in (
+            ('changes', 7, '+49151', 'VARCHAR'),
+            ('changes', 7, '8', 'VARCHAR'),
+            ('messages', True, 'no', 'VARCHAR'),
+            ('csv', '08:00:00', NANOSECONDS, 'VARCHAR'),
+            ('struct', '08:00:00', NANOSECONDS, 'VARCHAR'),
+            ('json', 7, {'a': 1}, 'JSON'),
+            ('json', 7, '{"a": 1}', 'VARCHAR'),
+            ('changes', DAY, [1], 'JSON'),
+        ):
+            with self.subTest(shape, other=other):
+                table = rows(*map(SHAPES[shape], (usual, other)))
+                late = outcome(COPY, shape, table, 1)
+                self.assertEqual(late, outcome(COPY, shape, table, 2))
+                self.assertIn(kind, str(late))
+
+    @long
+    def test_a_query_that_needs_a_time_reads_nanoseconds_anywhere(self) -> None:
+        for sampled in (1, 2):
+            found = outcome('SELECT sum(hour(v)) AS r FROM t', 'json', rows('08:00:00', NANOSECONDS), sampled)
+            self.assertEqual(found, ([("{'r': 18.0}", 1)], 0), sampled)
+
+    @long
+    def test_a_tombstone_deletes_only_the_key_that_it_spells(self) -> None:
+        for key, deleted, left in ((49, '49', [7.0]), (49, '+49', ['49', '7']), (2.5, '+2.5', ['2.5', '7'])):
+            table: list[dict[str, Any]] = [{'g': key, 'v': 1}, {'g': 7, 'v': 1}, {'g': deleted}]
+            expected = [(repr({'g': value}), 1) for value in left]
+            self.assertEqual(outcome('SELECT g FROM t', 'messages', table, 2), (expected, 0))
+
+    @long
+    def test_a_value_that_only_a_later_query_cannot_use_is_a_dead_letter_anywhere(self) -> None:
+        query, table = 'SELECT sum(v) AS r FROM t', rows(1, 'ERR', '+2', {'code': 5})
+        expected = [("{'r': 3.0}", 1)], 2
+        for sampled in (1, 4):
+            self.assertEqual(outcome(query, 'chain', table, sampled), expected, sampled)
+        empty_at_first = ThirdQuery(query, [], ()).send(table)
+        self.assertEqual((empty_at_first.results, empty_at_first.failed), expected)
+        with self.assertRaisesRegex(UnsupportedError, 'column "typo" not found'):
+            ThirdQuery('SELECT max(typo), sum(v) FROM t', table, ())
 
     @long
     def test_a_query_that_needs_a_number_reads_a_sign_or_quotes_anywhere(self) -> None:

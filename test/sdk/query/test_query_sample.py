@@ -60,12 +60,18 @@ class RebuildingCsv(Rebuilding):
         return text.getvalue().encode()
 
 
-def rebuilt(query: str, sample: list[dict[str, Any]], *batches: list[dict[str, Any]], delimiter: str = '') -> Task:
+def rebuilt(
+    query: str,
+    sample: list[dict[str, Any]],
+    *batches: list[dict[str, Any]],
+    delimiter: str = '',
+    job: type[Rebuilding] = Rebuilding,
+) -> Task:
     """A job that has read the sample and the batches, after as many rebuilds as it has asked for."""
     requests: list[Any] = []
     while True:
         wider = tuple(requests)
-        task = RebuildingCsv(query, sample, wider, delimiter) if delimiter else Rebuilding(query, sample, wider)
+        task = RebuildingCsv(query, sample, wider, delimiter) if delimiter else job(query, sample, wider)
         try:
             for batch in (sample, *batches):
                 task.send(batch)

@@ -172,7 +172,7 @@ class Schema:
         self.columns = {**inferred, **declared}
         self.empty = _empty_paths(self.doubts)
         self.is_inferred = True
-        self.plain = list(inferred) if self.form == ROWS and not declared else []
+        self.plain = [] if declared else list(inferred)
         self.sampled_lines = '' if declared else data.decode(errors='replace')
         # Declared types count too: SQLite does not enforce its types, and a later message may have another schema.
         self.guessed = list(self.columns)

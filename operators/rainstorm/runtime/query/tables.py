@@ -32,6 +32,7 @@ from .csv_checks import may_have_stray_quote, retried_row
 from .empty_strings import mark_empty_strings
 from .held_batches import joined
 from .held_sample import sample_held
+from .later_queries import LaterQueries
 from .marked_records import marked_records
 from .queue import Queue, QueuedBatch
 from .rows import csv_format, is_plain_json, plain_csv, rows_of, values_of
@@ -278,7 +279,7 @@ class QueryTables(ViewFeeder):
             for side, held in samples.items():
                 if not sample_held(self.node, side, binding.schemas[side], held, side in ended):
                     return
-            binding.plan = compile_sampled(self.node, binding.schemas)
+            binding.plan = compile_sampled(self.node, binding.schemas, LaterQueries.running(self.context, self.node))
         for side in range(len(self.node.tables)):
             self._check_schemas(side, [])
         for number, message in enumerate(binding.plan.warnings):

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
     from ...graph.query import Query
     from ...sql.api import Plan
+    from .later_queries import LaterQueries
     from .schema import Schema
 
     # The number of a table, and the name of a column.
@@ -36,9 +37,11 @@ _MIXTURES_MAX = 32
 _TYPE_CHARS_MAX = 400
 
 
-def compile_choosing(node: Query, schemas: Sequence[Schema], compile_plan: Callable[[], Plan | None]) -> Plan | None:
+def compile_choosing(
+    node: Query, schemas: Sequence[Schema], compile_plan: Callable[[], Plan | None], later: LaterQueries
+) -> Plan | None:
     """Leaves the chosen types in `schemas`, which `compile_plan` reads. Raises SqlError."""
-    return SampleNarrowing(node, schemas, lambda: _choose(node, schemas, compile_plan)).compile()
+    return SampleNarrowing(node, schemas, lambda: _choose(node, schemas, compile_plan)).compile(later)
 
 
 def _choose(node: Query, schemas: Sequence[Schema], compile_plan: Callable[[], Plan | None]) -> Plan | None:
@@ -59,9 +62,9 @@ def _choose(node: Query, schemas: Sequence[Schema], compile_plan: Callable[[], P
     return plan
 
 
-def compile_sampled(node: Query, schemas: Sequence[Schema]) -> Plan:
+def compile_sampled(node: Query, schemas: Sequence[Schema], later: LaterQueries) -> Plan:
     """For tables that were sampled while the job ran (3). Raises SqlError."""
-    plan = compile_choosing(node, schemas, lambda: compile_final(node, schemas))
+    plan = compile_choosing(node, schemas, lambda: compile_final(node, schemas), later)
     assert plan is not None
     decimals = [
         (schema, name)

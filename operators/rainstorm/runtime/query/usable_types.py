@@ -4,10 +4,12 @@
 2. A place that the sample has made text or JSON gets a narrower type only if the query is invalid without that.
 3. Only a followed query rejects rows for it. A bounded one fails, because its user can correct it and run it again.
 4. DuckDB rounds JSON to compare it with 30. So numbers beside an object stay JSON only if the query accepts text too.
+5. The queries that read its results must accept the type as well, unless they are invalid anyway.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 
 from ...formats.data_types import format_type, parse_type
@@ -26,6 +28,7 @@ from ...sql.api import (
     with_type_at,
 )
 from .declarations import guessed_columns
+from .later_queries import LaterQueries
 from .planning import compile_final
 
 TYPE_CHECKING = False
@@ -64,10 +67,12 @@ class AcceptedTypes:
         schemas = [replace(schema) for schema in self.binding.schemas]
         schemas[side].widen({column: kind})
         try:
-            compile_final(self._node, schemas, self.binding.plan)
+            plan = compile_final(self._node, schemas, self.binding.plan)
         except SqlError:
             return False
-        return True
+        assert self.binding.plan is not None
+        later = LaterQueries.running(self._context, self._node)
+        return later.accept(plan) or not later.accept(self.binding.plan)  # (5)
 
 
 class SampleNarrowing:
@@ -77,11 +82,29 @@ class SampleNarrowing:
         self._node = node
         self._schemas = schemas
         self._sampled = [_copy_of(schema) for schema in schemas]
-        self._compile_plan = compile_plan
+        self._compile_alone = compile_plan
+        self._later: LaterQueries | None = None
+        self._later_text = ''
         self._is_followed = any(schema.followed for schema in schemas)
 
-    def compile(self) -> Plan | None:
+    def compile(self, later: LaterQueries) -> Plan | None:
         """Raises SqlError."""
+        self._later_text = ' '.join(reader.text for reader in later.readers)
+        if later.readers and self._candidates():  # (5)
+            self._later = later
+            with suppress(SqlError):  # the query that is at fault reports it, with its own position
+                return self._compile_narrowed()
+            self._later = None
+            self._apply([])
+        return self._compile_narrowed()
+
+    def _compile_plan(self) -> Plan | None:
+        plan = self._compile_alone()
+        if plan is not None and self._later is not None:
+            self._later.check(plan)
+        return plan
+
+    def _compile_narrowed(self) -> Plan | None:
         chosen: list[Candidate] = []
         try:
             plan = self._compile_plan()
@@ -103,7 +126,7 @@ class SampleNarrowing:
         table, schema = self._node.tables[side], self._sampled[side]
         if schema.sampled_lines and schema.is_inferred:
             guessed = guessed_columns(self._node, table, schema).difference(schema.wider)
-            text = self._node.text.lower()
+            text = f'{self._node.text} {self._later_text}'.lower()
             if 'columns' not in text:  # COLUMNS(*) computes with those that the query does not name
                 guessed = {name for name in guessed if name.lower() in text or name == table.time}
             columns = {name: kind for name, kind in (schema.columns or {}).items() if name in guessed}

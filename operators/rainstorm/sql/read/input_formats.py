@@ -283,8 +283,16 @@ class Changes(JsonLines):
     further_fields: ClassVar[Mapping[str, str]] = {}
 
     def _columns(self, wanted: Columns) -> dict[str, str]:
-        row = f'STRUCT({commas(f"{identifier(name)} {kind}" for name, kind in _fields(wanted).items())})'
+        fields = super()._columns(wanted)
+        row = f'STRUCT({commas(f"{identifier(name)} {kind}" for name, kind in fields.items())})'
         return {'op': 'VARCHAR', 'before': row, 'after': row, 'unchanged': 'VARCHAR[]', **self.further_fields}
+
+    def old_field(self, name: str) -> str:
+        return f'raw."before".{identifier(name)}'
+
+    def old_value(self, name: str, data_type: DataType, is_marked: bool) -> str:
+        """It never keeps its quotes, because the key of a tombstone is text even if its column has numbers."""
+        return self._column(name, self.old_field(name), data_type, is_marked, is_strict=False)
 
     def _layout(self, wanted: Columns) -> tuple[str, list[str]]:
         return _columns_argument(self._columns(wanted)), [f'raw."after".{identifier(name)}' for name in wanted]
@@ -334,6 +342,11 @@ JSON_LINES = JsonLines()
 CSV_OBJECTS = JsonLines(is_empty_null=True)
 CHANGES, RELAYED_CHANGES = Changes(), RelayedChanges()
 PARQUET = Parquet()
+
+
+def has_bare_values(input_format: Format) -> bool:
+    """Whether its numbers, booleans and objects differ from the same in quotes."""
+    return input_format == JSON_LINES or isinstance(input_format, Changes)
 
 
 def size_of(blocks: Blocks) -> int:
@@ -409,7 +422,3 @@ def _texts(field: str, data_type: DataType, is_marked: bool, keeps_quotes: bool 
     elif _stays_json(data_type):
         field = f"CASE WHEN starts_with({field}, '\"') THEN {field}->>'$' ELSE {field}::VARCHAR END"
     return unmarked(field) if is_marked else field
-
-
-def _fields(wanted: Columns) -> dict[str, str]:
-    return {name: 'JSON' if _stays_json(kind) else 'VARCHAR' for name, kind in wanted.items()}

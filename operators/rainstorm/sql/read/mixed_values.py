@@ -35,6 +35,8 @@ _SHAPES = {'struct': dict, 'map': dict, 'list': list}
 _LIKE_NUMBER = re.compile(r'(?i)(\s|\\[tnr])*[+-]?([\d.]|nan|inf)')
 _LIKE_TIME = re.compile(r'\d[-/: ]\d')
 _EXAMPLE_CHARS_MAX = 40
+# A time of day with nanoseconds is text, unless the query needs a time.
+_TIMES = {**TIME_PATTERNS, 'time_ns': TIME_PATTERNS['time']}
 
 
 class Narrowing(NamedTuple):
@@ -128,7 +130,7 @@ class _SampledColumn:
         for kind in self._shown_types(table):
             data_type = parse_type(kind)
             misfits = _misfits(self._database, table, data_type, self._spelling)
-            family = 'number' if is_number(data_type) else 'time' if kind in TIME_PATTERNS else kind
+            family = 'number' if is_number(data_type) else 'time' if kind in _TIMES else kind
             if family not in best or len(misfits) < best[family][0]:
                 example = _example(misfits[0]) if misfits else ''
                 best[family] = len(misfits), Narrowing(self._name, place, kind, example)
@@ -140,14 +142,15 @@ class _SampledColumn:
 
     def _shown_types(self, table: str) -> list[str]:
         """Those in which some value is plain, the ones with the most such values first."""
+        patterns = {**TEXT_PATTERNS, **_TIMES}
         tests = []
-        for kind, pattern in TEXT_PATTERNS.items():
+        for kind, pattern in patterns.items():
             text = respelled('text', parse_type(kind), self._spelling)
-            counts = 'true' if self._is_csv or kind in TIME_PATTERNS else 'NOT is_quoted'
+            counts = 'true' if self._is_csv or kind in _TIMES else 'NOT is_quoted'
             fits = f'TRY_CAST({text} AS {to_duck(parse_type(kind))}) IS NOT NULL'
             tests.append(f'count(*) FILTER ({counts} AND regexp_full_match({text}, {literal(pattern)}) AND {fits})')
         (found,) = self._database.rows(f'SELECT {commas(tests)} FROM {table}')
-        plain_counts = {kind: count for kind, count in zip(TEXT_PATTERNS, found) if count}
+        plain_counts = {kind: count for kind, count in zip(patterns, found) if count}
         return sorted(plain_counts, key=lambda kind: -plain_counts[kind])
 
 
@@ -209,6 +212,8 @@ class UsableTypes:
             left = _misfits(self._database, table, candidate, {})
             if len(left) < len(misfits):
                 best, misfits = candidate, left
+        if best == ('time_ns',) and self._accepts_at(place, _TEXT):
+            best = _TEXT
         has_nested = any(isinstance(value, (dict, list)) for value in values)
         return _JSON if best == _TEXT and has_nested and self._accepts_at(place, _JSON) else best
 

@@ -58,19 +58,23 @@ def is_plain_text(text: str, data_type: DataType) -> bool:
     return pattern is None or re.fullmatch(pattern, text, re.ASCII) is not None
 
 
+def matches_pattern(raw: str, data_type: DataType) -> str:
+    pattern = pattern_of(data_type)
+    return 'true' if pattern is None else f'regexp_full_match({raw}, {literal(pattern)})'
+
+
 def is_plain(raw: str, value: str, data_type: DataType, is_exact: str = 'true', skipped: str = SKIPPED) -> str:
     """`is_plain_text` as a condition, for text that DuckDB has cast to `value`. `is_exact` must hold too.
 
     `skipped` has those of `SKIPPED` that the text may contain.
     """
-    pattern = pattern_of(data_type)
-    if pattern is None:
+    if pattern_of(data_type) is None:
         return is_exact
-    matches = f'regexp_full_match({raw}, {literal(pattern)})'
-    return f'CASE WHEN {_is_usual(raw, value, data_type, skipped)} THEN true ELSE {matches} AND {is_exact} END'
+    matches = matches_pattern(raw, data_type)
+    return f'CASE WHEN {is_usual(raw, value, data_type, skipped)} THEN true ELSE {matches} AND {is_exact} END'
 
 
-def _is_usual(raw: str, value: str, data_type: DataType, skipped: str) -> str:
+def is_usual(raw: str, value: str, data_type: DataType, skipped: str) -> str:
     """A quick condition for most values that are plain and exact. The cast has checked the other characters."""
     kind = data_type[0]
     if kind == 'boolean':

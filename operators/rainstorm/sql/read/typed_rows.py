@@ -5,20 +5,20 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Collection, Container, Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.optimizers import keeping_order
-from ..duckdb.text import columns, commas, identifier, literal
+from ..duckdb.text import columns, commas, literal
 from ..duckdb.types import INTEGERS, DataType, to_duck
 from ..plan import COMMIT, Input
 from .conversion import MISSING, checked_cast, converted, is_nested, scalars_of
-from .input_formats import JSON_LINES, Blocks, Changes, CommittedChanges, Csv, Format, JsonLines, Raw
+from .input_formats import Blocks, Changes, CommittedChanges, Csv, Format, JsonLines, Raw, has_bare_values
 from .long_numbers import may_be_rounded_text, shown_value, written_json
 from .members import any_member, paths_to
-from .plain_values import SKIPPED, is_bare, is_plain, pattern_of
+from .plain_values import SKIPPED, is_bare, is_plain, is_usual, matches_pattern, pattern_of
 from .postgres_values import misfit_of, typed_value
 from .spellings import as_digits, is_ambiguous, is_calendar, is_number, respelled, without_comma
 
@@ -71,11 +71,16 @@ def _skipped_in(blocks: Blocks, layout: Csv) -> str:
     return found
 
 
+def _has_odd_key(n: int, data_type: DataType) -> str:
+    return f'k{n} IS NOT NULL AND NOT {is_plain(f"old{n}", f"k{n}", data_type)}'
+
+
 @dataclass
 class _Parts:
     """The select lists of a query, from the inside out, and the WHEN clauses of its problems."""
 
     raws: list[str] = field(default_factory=list)
+    usual: list[str] = field(default_factory=list)
     values: list[str] = field(default_factory=list)
     kept: list[str] = field(default_factory=list)
     problems: list[str] = field(default_factory=list)
@@ -103,8 +108,10 @@ class TypedRows:
         self._is_strict = is_strict
         self._plain = frozenset(plain)
         self._has_odd_members = has_odd_members
-        self._has_bare_values = input_format == JSON_LINES
-        self._format = JsonLines(plain=self._plain) if self._has_bare_values else input_format
+        self._has_bare_values = has_bare_values(input_format)
+        self._format = input_format
+        if self._has_bare_values and isinstance(input_format, JsonLines):
+            self._format = replace(input_format, plain=self._plain)
         self._skipped = SKIPPED
         self.odd_columns: dict[str, str] = {}  # by the name of a column, once the query has been built
         self.types = {name: parse_type(kind) for name, kind in spec.columns.items()}
@@ -165,6 +172,8 @@ class TypedRows:
             parts.raws.append(f'{raw.problem} AS unreadable')
             parts.problems.insert(0, 'WHEN unreadable IS NOT NULL THEN unreadable')
         raw_rows = f'SELECT {commas(parts.raws, "true")} FROM {raw.table}'
+        if parts.usual:
+            raw_rows = f'SELECT *, {commas(parts.usual)} FROM ({raw_rows})'
         return parts.kept, parts.problems, f'SELECT {commas("*", parts.values)} FROM ({raw_rows})'
 
     def _add_column(self, parts: _Parts, raw: Raw, n: int, name: str) -> None:
@@ -187,10 +196,25 @@ class TypedRows:
         elif n in raw.typed:
             parts.values.append(f'r{n} AS c{n}')
         else:
-            parts.values.append(f'{self._typed(name, f"r{n}")} AS c{n}')
+            value = self._typed(name, f'r{n}')
+            if not self._is_strict and self._has_pattern(name):
+                # A usual value is both exact and plain, so only the others need those two checks.
+                parts.raws.append(f'TRY_CAST({text} AS {to_duck(data_type)}) AS cast{n}')
+                condition = is_usual(f'r{n}', f'cast{n}', data_type, self._skipped)
+                parts.usual.append(f'CASE WHEN {condition} THEN cast{n} END AS usual{n}')
+                value = f'coalesce(usual{n}, {value})'
+            parts.values.append(f'{value} AS c{n}')
             parts.problems.append(self._ambiguity(name, written))
             parts.problems.append(self._misfit(name, f'r{n}', f'c{n}'))
             parts.problems.append(self._beyond_meaning(name, f'r{n}', f'c{n}'))
+
+    def _has_pattern(self, name: str) -> bool:
+        return name in self._plain and pattern_of(self.types[name]) is not None
+
+    def _checks_old_key(self, n: int, name: str) -> bool:
+        """Whether an old key must be plain too. Otherwise the delete of +49 would remove the row 49."""
+        has_old_keys = isinstance(self._format, Changes) and not self._spec.other_changes
+        return has_old_keys and n in self._spec.key and self._has_pattern(name)
 
     def _missing_values(self) -> list[str]:
         """The WHEN clauses for a row without its key or event time."""
@@ -212,7 +236,7 @@ class TypedRows:
             is_checked = self._has_odd_members if is_nested(data_type) else pattern_of(data_type) is not None
             if name not in self._plain or n in raw.typed or not is_checked:
                 continue
-            is_odd = f'NOT {is_plain(f"r{n}", f"c{n}", data_type, skipped=self._skipped)}'
+            is_odd = f'CASE WHEN usual{n} IS NULL THEN NOT {matches_pattern(f"r{n}", data_type)} END'
             written = f'to_json(r{n})::VARCHAR'
             if is_nested(data_type):
                 is_odd = f'{converted(f"r{n}", data_type, is_inferred=True, only_plain=True)} IS NULL'
@@ -222,7 +246,10 @@ class TypedRows:
                 is_odd = f"""(prefix(field{n}, '"') OR {is_odd})"""
                 written = written_json(f'field{n}')
             self.odd_columns[name] = f'odd{n}'
-            parts.kept.append(f'CASE WHEN c{n} IS NOT NULL AND {is_odd} THEN {written} END AS odd{n}')
+            clauses = f'WHEN c{n} IS NOT NULL AND {is_odd} THEN {written}'
+            if self._checks_old_key(n, name):
+                clauses += f' WHEN {_has_odd_key(n, data_type)} THEN {written_json(f"to_json(old_field{n})")}'
+            parts.kept.append(f'CASE {clauses} END AS odd{n}')
 
     def _first_of(self, problems: list[str]) -> str:
         if not any(problems):
@@ -303,10 +330,16 @@ class TypedRows:
         parts.raws += ['lower(raw.op) AS op', 'raw.unchanged']
         misfits = []
         for n in key:
-            old = self._format.value(f'raw."before".{identifier(names[n])}', self.types[names[n]], is_marked)
+            old = self._format.old_value(names[n], self.types[names[n]], is_marked)
             parts.raws.append(f'{old} AS old{n}')
             parts.values.append(f'{self._typed(names[n], f"old{n}")} AS k{n}')
             misfits.append(self._misfit(names[n], f'old{n}', f'k{n}'))
+            if self._checks_old_key(n, names[n]):
+                key_type = self.types[names[n]]
+                if not self._is_strict:
+                    parts.raws.append(f'{self._format.old_field(names[n])} AS old_field{n}')
+                elif to_duck(key_type) not in INTEGERS:  # their check allows only one spelling
+                    misfits.append(f"WHEN {_has_odd_key(n, key_type)} THEN ''")
         if isinstance(self._format, CommittedChanges):
             parts.raws.append(f'coalesce(raw."commit", 0) AS {COMMIT}')
             parts.kept.append(COMMIT)

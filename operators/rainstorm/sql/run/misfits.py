@@ -33,7 +33,7 @@ from ..read.empty_columns import (
 from ..read.empty_objects import respelled_members
 from ..read.given_types import NOT_GIVEN, given_member, given_replacement
 from ..read.inference import infer_columns
-from ..read.input_formats import CSV_OBJECTS, JSON_LINES, Blocks, Csv, Format, JsonLines
+from ..read.input_formats import CSV_OBJECTS, JSON_LINES, Blocks, Csv, Format, JsonLines, has_bare_values
 from ..read.long_numbers import written_json
 from ..read.maps import MANY_KEYS
 from ..read.members import PATH_SEPARATOR, column_of_path
@@ -161,7 +161,7 @@ class Misfits:
             values = self._parsed(f'SELECT {odd} {rows} AND {odd} IS NOT NULL GROUP BY 1 ORDER BY min(rowid)')
             kind = self._spec.columns[name]
             known = with_nulls(parse_type(kind), name, self._guesses.empty)
-            wider = self._usable_types(name, known).for_odd_values(values, self._format == JSON_LINES)
+            wider = self._usable_types(name, known).for_odd_values(values, has_bare_values(self._format))
             if wider != known:
                 columns[name] = format_type(wider)
                 problem = problem or misfit_of_guess(name, values[0], kind)
@@ -261,10 +261,25 @@ class Misfits:
             kinds = replacements(kind, values, is_sampled)[: -1 if self._is_event_time(name) else None]
             if is_sampled and (exact := given_replacement(kind, given_member(self._guesses.given, name))):
                 kinds.insert(0, exact)
+            if name in self._guesses.plain and ('string',) in kinds:
+                kinds = self._as_in_sample(name, kinds, values)
             return [one for one in kinds if format_type(one) not in self._guesses.tried.get(name, ())]
         if name not in self._nested_types:
             self._nested_types[name] = self._nested_candidates(name, kind)
         return list(self._nested_types[name])
+
+    def _as_in_sample(self, name: str, kinds: list[DataType], values: Sequence[str]) -> list[DataType]:
+        """A sample makes JSON of scalars beside an object, and text of a time of day with nanoseconds."""
+        may_be_nested = has_bare_values(self._format) and any(value.startswith(('{', '[')) for value in values)
+        if not (may_be_nested or ('time_ns',) in kinds) or not self._guesses.accepts(name, 'string'):
+            return kinds
+        if may_be_nested and self._guesses.accepts(name, 'json') and self._has_nested_value(name):
+            return [('json',), ('string',)]
+        return [kind for kind in kinds if kind != ('time_ns',)]
+
+    def _has_nested_value(self, name: str) -> bool:
+        nested = self._values(name, "json_type(value) IN ('OBJECT', 'ARRAY')")
+        return bool(self._database.rows(f'{nested} LIMIT 1'))
 
     def _nested_candidates(self, name: str, kind: DataType) -> list[DataType]:
         is_unfit = f'{converted("value", kind, name in self._spec.inferred)} IS NULL'

@@ -1,0 +1,64 @@
+"""Compiles the queries that read the results of another, to learn whether they accept its types."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...graph.query import Query
+from ...sql.api import SqlError
+from .binding import Binding
+from .planning import compile_known
+from .schema import Schema
+from .state import ViewState
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from ...graph.graph import Graph
+    from ...sql.api import Plan
+    from ..context import Context
+
+
+class LaterQueries:
+    """A Python step ends the chain, because the query after it infers its own types."""
+
+    def __init__(self, graph: Graph, node: Query, schemas_of: Callable[[Query], Sequence[Schema]]) -> None:
+        self._node = node
+        self._schemas_of = schemas_of
+        self._schemas: dict[Query, Sequence[Schema]] = {}
+        self.readers: list[Query] = []
+        for other in graph.nodes:
+            if isinstance(other, Query) and any(table.origin in (node, *self.readers) for table in other.tables):
+                self.readers.append(other)
+
+    @staticmethod
+    def running(context: Context, node: Query) -> LaterQueries:
+        def schemas_of(reader: Query) -> Sequence[Schema]:
+            state = context.store.steps.get(context.graph.state_names.get(reader, ''))
+            if isinstance(state, ViewState):
+                return state.binding.schemas
+            if stored := context.queries.get(context.graph.names[reader]):  # it runs in another process
+                return Binding.decode(stored['binding']).schemas
+            return [Schema(table.form, followed=False) for table in reader.tables]
+
+        return LaterQueries(context.graph, node, schemas_of)
+
+    def check(self, plan: Plan) -> None:
+        """Raises SqlError if one of them is invalid after this plan."""
+        plans: dict[object, Plan | None] = {self._node: plan}
+        for reader in self.readers:
+            if reader not in self._schemas:
+                self._schemas[reader] = self._schemas_of(reader)
+            schemas = [replace(schema) for schema in self._schemas[reader]]
+            for table, schema in zip(reader.tables, schemas):
+                if earlier := plans.get(table.origin):
+                    schema.follow(earlier)
+            plans[reader] = compile_known(reader, schemas)
+
+    def accept(self, plan: Plan) -> bool:
+        try:
+            self.check(plan)
+        except SqlError:
+            return False
+        return True
