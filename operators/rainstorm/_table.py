@@ -95,6 +95,11 @@ class TableReader:
         self.delimiter = ''
         self.given_delimiter = ''  # the one with which its text was rewritten
         self.decimals: Sequence[int] = ()
+        self.mixed_decimals = None
+        if dialect.decimal == ',':
+            from .formats.mixed_decimals import MixedDecimals
+
+            self.mixed_decimals = MixedDecimals()
         self.header: list[str] = []  # as it may stand again further down
         self.rest = ''
         self.is_in_quotes = False  # whether `rest` ends inside a quoted field
@@ -146,6 +151,8 @@ class TableReader:
             from .formats.late_thousands import warn_of_thousands
 
             self.integers = warn_of_thousands(self.integers, self.names, rows, text)
+        if self.mixed_decimals:
+            self.mixed_decimals.check(self.names, self.decimals, rows)
         for place in self.decimals:
             with_points(rows, place)
         made: Callable[[Iterator[Any]], Iterator[Any]] = partial(map, partial(tuple.__new__, row_type(self.names)))
@@ -163,7 +170,7 @@ class TableReader:
         """Rows that need no attention are split as they are read, which takes half the time."""
         delimiter = self.delimiter
         watches_thousands = self.integers != () and delimiter == ';' and self.dialect.decimal is None
-        if self.decimals or watches_thousands or self.header and delimiter.join(self.header) in text:
+        if self.decimals or self.mixed_decimals or watches_thousands or self.header and delimiter.join(self.header) in text:
             return None
         lines = regular_lines(text, delimiter, len(self.names))
         if lines is None:

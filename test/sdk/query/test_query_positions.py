@@ -7,6 +7,7 @@ import random
 import unittest
 from contextlib import closing
 from typing import Any
+from unittest import mock
 
 from test_query_sample import Rebuilding, RebuildingCsv, rebuilt, rows
 from test_query_widening import Task, lines
@@ -14,10 +15,12 @@ from test_query_widening import Task, lines
 import rainstorm
 from halves import long, scaled
 from rainstorm._errors import NarrowTypesError, UnsupportedError
+from rainstorm.formats import mixed_decimals
 from rainstorm.sql.api import JSON_LINES
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.read.conversion import converted
 from rainstorm.sql.read.plain_values import is_plain_text
+from rainstorm.sql.run import misfits
 from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
 
 NUMBERS = ['+4915112345', '007', '1e5', '0x1F', '1_000', ' 5', '5\t', '5.0', '.5', '-0', 'inf', 'nan', 'NaN', 'NA']
@@ -150,6 +153,15 @@ class MovedRows(unittest.TestCase):
                 RebuildingCsv('SELECT v FROM t', rows('2.5'), (), ',').send(rows(value))
 
     @long
+    def test_an_object_after_text_stays_text_with_a_warning(self) -> None:
+        with mock.patch.object(misfits, 'warn') as warn:
+            task = Task('SELECT v FROM t', rows('ann')).send(rows('[1]'))
+            warn.assert_not_called()
+            task.send(rows([1]))
+        self.assertIn('in the column v is read as text', warn.call_args.args[1])
+        self.assertEqual(task.results, [("{'v': '[1]'}", 2)])
+
+    @long
     def test_small_batches_are_checked_too(self) -> None:
         task = Task('SELECT v FROM t', rows(7))
         for _ in range(BATCHES_BEFORE_PLANNING + 1):
@@ -174,6 +186,21 @@ class PythonReaders(unittest.TestCase):
                 self.assertEqual([repr(row['v']) for row in from_json], list(map(repr, values)))
                 from_csv = rainstorm.csv().test('id,v', *(f'{row["id"]},{row["v"]}' for row in table))
                 self.assertEqual([row['v'] for row in from_csv], list(map(str, values)))
+
+    def test_a_decimal_comma_is_read_alike_anywhere_or_gets_a_warning(self) -> None:
+        for usual, others, is_alike in (
+            ('7', ['1.234', '2,5', 'n/a'], True),
+            ('7', ['1.234', '52.5'], False),
+            ('word', ['1.234'], False),
+            ('52.5', ['1.234', '2,5'], False),
+        ):
+            filler = [usual] * 2_100
+            readings = []
+            for values in (others + filler, filler + others):
+                with mock.patch.object(mixed_decimals, 'warn') as warn:
+                    found = rainstorm.csv(decimal=',').test('id;v', *(f'{"x" * 40};{value}' for value in values))
+                readings.append(sorted(row['v'] for row in found))
+            self.assertEqual((readings[0] == readings[1], warn.called), (is_alike, not is_alike), others)
 
 
 class Shortcuts(unittest.TestCase):

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from itertools import compress
 from typing import Any
 
+from ..._warnings import warn
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
@@ -167,6 +168,22 @@ class Misfits:
                 problem = problem or misfit_of_guess(name, values[0], kind)
         if columns:
             raise NarrowTypes(columns, problem)
+
+    def warn_of_nested_values(self) -> None:
+        """Text does not widen to JSON, whose quotes would change what LIKE and = make of all other rows."""
+        counts = {}
+        for n, (name, kind) in enumerate(self._spec.columns.items()):
+            if kind == 'string' and name in self._guesses.plain:
+                counts[name] = f"count(*) FILTER ((prefix(c{n}, '{{') OR prefix(c{n}, '[')) AND json_valid(c{n}))"
+        if not (counts and has_bare_values(self._format)):
+            return
+        (found,) = self._database.rows(f'SELECT {commas(counts.values())} FROM staged')
+        for name in filter(self._has_nested_value, compress(counts, found)):
+            warn(
+                f'{self._spec.name} {name} nested',
+                f'{self._spec.name}: an object or array in the column {name} is read as text, like the values before '
+                'it; declare the column as VARCHAR to confirm that, or as JSON',
+            )
 
     def _is_event_time(self, name: str) -> bool:
         time = self._spec.computed_time.column if self._spec.computed_time else self._spec.time
