@@ -16,7 +16,7 @@ import rainstorm
 from halves import long, scaled
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.formats import mixed_decimals
-from rainstorm.sql.api import JSON_LINES
+from rainstorm.sql.api import JSON_LINES, Csv
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.read.conversion import converted
 from rainstorm.sql.read.plain_values import is_plain_text
@@ -204,6 +204,15 @@ class PythonReaders(unittest.TestCase):
 
 
 class Shortcuts(unittest.TestCase):
+    @long
+    def test_a_missing_value_needs_no_second_read_and_is_still_remembered(self) -> None:
+        task = RebuildingCsv('SELECT DISTINCT v FROM t', rows('7'), (), ',').send(rows('7', 'NA'))
+        with mock.patch.object(Csv, 'read', autospec=True, side_effect=Csv.read) as read:
+            task.send(rows('7', 'NA'))
+        self.assertEqual((read.call_count, task.results), (1, [("{'v': 7.0}", 1), ("{'v': None}", 1)]))
+        with self.assertRaisesRegex(NarrowTypesError, 'state cannot be converted'):  # as text, NA is not null
+            task.send(rows('word'))
+
     def test_the_quick_check_agrees_with_the_pattern_of_the_sample(self) -> None:
         dice = random.Random(0)
         usual = {

@@ -32,6 +32,8 @@ _MICROSECONDS = {'timestamp_ns': 'TIMESTAMP', 'timestamptz_ns': 'TIMESTAMPTZ'}
 _MISFIT = ' does not fit the type '
 _GUESSED = ', which was guessed from the first rows'
 _AMBIGUITY = 'could have thousands or decimals'
+# An IN list would become a join, and list_contains() slows down even a batch without such values.
+_MISSING_PATTERN = literal('|'.join(map(re.escape, MISSING)))
 
 
 def misfit_of_guess(column: str, value: object, kind: str) -> str:
@@ -278,6 +280,10 @@ class TypedRows:
         is_plain_anyway = to_duck(data_type) in INTEGERS or (self._has_bare_values and is_number(data_type))
         if name in self._plain and not is_plain_anyway:
             is_exact = is_plain(raw, value, data_type, is_exact, self._skipped)
+        if isinstance(self._format, Csv) and self._has_pattern(name):  # one NA would double the time of its batch
+            is_missing = f'regexp_full_match({raw}, {_MISSING_PATTERN})'
+            is_unusual = f'CASE WHEN {value} IS NULL THEN NOT {is_missing} WHEN {is_exact} THEN false ELSE true END'
+            return f"WHEN {is_unusual} THEN ''"
         fits = f'{value} IS NOT NULL AND {is_exact}'
         texts = [any_member(value, data_type, path, may_be_rounded_text) for path in paths_to(data_type, 'string')]
         unusual = [f'{raw} IS NOT NULL AND ({fits}) IS NOT TRUE', *(texts if is_json else ())]

@@ -53,8 +53,14 @@ def watches(spec: Input, columns: Collection[str]) -> list[Watch]:
 
 
 def strict_conditions(spec: Input, watched: Collection[Watch]) -> list[str]:
-    """The strict query fails at an integer in another spelling anyway."""
-    return [one.condition for one in watched if to_duck(parse_type(spec.columns[one.column])) not in INTEGERS]
+    """The strict query fails at an integer in another spelling anyway, but it may accept `NA`."""
+    conditions = []
+    positions = {name: n for n, name in enumerate(spec.columns)}
+    for watch in watched:
+        n = positions[watch.column]
+        is_integer = to_duck(parse_type(spec.columns[watch.column])) in INTEGERS
+        conditions.append(f'c{n} IS NULL AND r{n} IS NOT NULL' if is_integer else watch.condition)
+    return conditions
 
 
 def _unconverted_texts(spec: Input) -> set[str]:
