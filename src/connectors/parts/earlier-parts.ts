@@ -35,7 +35,7 @@ export async function checkEarlierParts(
   const latest = new Map<string, StoredFile>();
   for await (const file of store.list(listing)) {
     if (!appends) {
-      const problem = `it already has results, such as ${file.shown}, and RainStorm never deletes ${noun}s; delete them, choose another folder, or add to them with the option again=append`;
+      const problem = `it already has results, such as ${file.shown}; add to them with the option again=append, or choose another folder; to replace them, delete them yourself, because RainStorm never deletes ${noun}s`;
       throw failed(context, problem);
     }
     checkPartitions(context, file);

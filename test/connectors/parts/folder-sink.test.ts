@@ -64,6 +64,31 @@ test('a result without a possible partition is a dead letter @long', async (t) =
     t.regex(stdout, reason);
 });
 
+test('a job that is restored elsewhere continues its archive with again=append @long', async (t) => {
+  const place = new Place(t);
+  const script = "COPY (FROM 'in.jsonl') TO 'archive/?roll.every=1s' (format 'jsonl');";
+  const untilParts = (count: number) =>
+    until(() => existsSync(place.path('archive')) && contents(place).length >= count, {
+      what: `${count} parts`,
+    });
+  place.write('in.jsonl', '{"id":1}\n');
+  place.write('q.sql', script);
+  const first = place.start(['run', 'q.sql', '--follow']);
+  t.teardown(() => first.interrupt());
+  await untilParts(1);
+  await place.done(t, ['savepoint', 'q', 'saved', '--stop']);
+  await first.ended;
+
+  appendFileSync(place.path('in.jsonl'), '{"id":2}\n');
+  place.write('q.sql', script.replace('?', '?again=append&'));
+  const second = place.start(['run', 'q.sql', '--follow', '--data', 'other', '--from', 'saved']);
+  t.teardown(() => second.interrupt());
+  await untilParts(2);
+  second.interrupt();
+  await second.ended;
+  t.deepEqual(contents(place), ['. {"id":1}', '. {"id":2}']);
+});
+
 test('no command deletes the parts of an earlier run', async (t) => {
   const place = new Place(t);
   place.write('in.jsonl', '{"k":"a","id":1}\n');
@@ -76,6 +101,7 @@ test('no command deletes the parts of an earlier run', async (t) => {
     const { code, stdout, stderr } = await place.run([...run, ...flags]);
     t.not(code, 0);
     t.regex(stdout + stderr, /already has results, such as archive\/k=a\/part-/);
+    t.regex(stdout + stderr, /part-\S+; add to them with the option again=append/);
   }
   const other = await place.run(archiving(place, { partitionBy: ['id'], again: 'append' }));
   t.regex(other.stderr, /are partitioned by k; write the new ones in the same way/);
