@@ -13,6 +13,9 @@ export type FaultParameters<C extends FaultCode> = {
   readonly [K in ParameterNames<(typeof faultTable)[C]['says']>]: string | number;
 };
 
+/** Ends a parameter that is a sentence of its own, but not an ellipsis or a path such as `.` or `out/.`. */
+const FULL_STOP = /(?<=[^\s./])\.$/;
+
 /** A fault with a code from `faultTable`; `message` is the finished sentence. */
 export class Fault extends Error {
   override readonly name = 'Fault';
@@ -80,5 +83,8 @@ export function lacksOpenFiles(error: unknown): boolean {
  */
 function sentence(code: FaultCode, parameters: Readonly<Record<string, string | number>>): string {
   const says = `${faultTable[code].says}{position}{releases}{also}`;
-  return says.replace(/\{(\w+)\}/g, (_, name: string) => String(parameters[name] ?? ''));
+  return says.replace(/\{(\w+)\}(;?)/g, (_, name: string, semicolon: string) => {
+    const value = String(parameters[name] ?? '');
+    return semicolon ? `${value.replace(FULL_STOP, '')};` : value;
+  });
 }

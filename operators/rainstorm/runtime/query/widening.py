@@ -81,7 +81,8 @@ class Widening:
         }
         if not changed or 'has flushed' not in self._state.task.data:
             return ''
-        example = ' (so 2.50 may be 2.5, and NA null)' if any(new == 'string' for _, new in changed.values()) else ''
+        becomes_text = any(new == 'string' for _, new in changed.values())
+        example = ' (which may have lost the original spelling, such as a trailing zero)' if becomes_text else ''
         sent = f'the results that were already sent, with {", ".join(changed)} in the earlier type{example}'
         # Starting over gains nothing for exact numbers, and a lookup would join old rows with today's table.
         is_exact = all(kind.startswith(('int', 'decimal')) for kinds in changed.values() for kind in kinds)
