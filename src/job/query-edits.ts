@@ -22,6 +22,8 @@ export const queryEdit = z.strictObject({
     .array(change.extend({ added: names, removed: names, retyped: names, nulled: names }))
     .readonly(),
   obstacles: z.array(editObstacle).readonly(),
+  /** Whether its state depends on earlier results of its Python functions. */
+  holdsCalls: z.boolean().optional(),
 });
 
 export type QueryEdit = z.output<typeof queryEdit>;

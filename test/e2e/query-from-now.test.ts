@@ -273,3 +273,58 @@ test('a kill before, during or after the switch neither loses nor repeats a resu
     range(0, 9).map((minute) => 615 + 36 * minute + 6 * Math.floor(minute / 2)),
   );
 });
+
+test('a loaded function that no state depends on takes each kind of edit @long', async (t) => {
+  const place = new Place(t);
+  const tariff = `import decimal
+decimal.getcontext().rounding = decimal.ROUND_UP
+def fee(n: int) -> int:
+    return int(decimal.Decimal(open('rate.txt').read()).quantize(1))
+`;
+  const fees = PLAIN.replace('id', 'fee(id) AS fee');
+  const counts = minutes('count(*) AS n', 'minutes.jsonl');
+  place.write('tariff.py', tariff);
+  place.write('rate.txt', '1.5');
+  place.write('q.sql', ["LOAD 'tariff.py';", READINGS, fees, counts].join('\n'));
+  addReadings(place, 0, 1);
+  follow(t, place, 'q.sql', '--follow');
+  await place.untilLines(1, 'plain.jsonl');
+  const edits = [
+    ['tariff.py', tariff.replace('ROUND_UP', 'ROUND_DOWN')],
+    ['tariff.py', tariff.replace('return', 'return 10 *')],
+    ['rate.txt', '2.5', '--keep-state'],
+  ];
+  for (const [index, [file, text, ...flags]] of edits.entries()) {
+    place.write(file, text);
+    await place.done(t, ['update', 'q', '--from-now', ...flags]);
+    addReadings(place, index + 1, index + 2);
+    await place.untilLines(index + 2, 'plain.jsonl');
+  }
+  await place.done(t, ['stop', 'q']);
+  t.deepEqual(
+    rowsIn(place, 'plain.jsonl').map(({ fee }) => fee),
+    [2, 1, 20, 30],
+  );
+  t.like(rowsIn(place, 'minutes.jsonl'), [{ n: 4 }]);
+});
+
+test('try() repairs a job whose function has failed after a lookup @long', async (t) => {
+  const place = new Place(t);
+  const script = (fee: string): string => `LOAD 'tariff.py'; ${READINGS}
+    COPY (SELECT id, ${fee} AS fee FROM readings JOIN lookup('rates.csv') USING (room)) TO 'plain.jsonl';`;
+  place.write('tariff.py', 'def fee(n: int, rate: int) -> int: return rate // (n - 1)');
+  place.write('rates.csv', 'room,rate\nlab,10\nhall,20\n');
+  place.write('q.sql', script('fee(id, rate)'));
+  addReadings(place, 0, 3);
+  const { stderr } = await follow(t, place, 'q.sql', '--follow').ended;
+  t.regex(stderr, /fee\(1, 20\) raised ZeroDivisionError.*try\(.*--from-now/);
+  place.write('q.sql', script('try(fee(id, rate))'));
+  await place.done(t, ['update', 'q', '--from-now']);
+  follow(t, place, 'q.sql', '--follow');
+  await place.untilLines(3, 'plain.jsonl');
+  t.deepEqual(place.lines('plain.jsonl').sort(), [
+    '{"id":0,"fee":-10}',
+    '{"id":1,"fee":null}',
+    '{"id":2,"fee":10}',
+  ]);
+});

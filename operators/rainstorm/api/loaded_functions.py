@@ -6,12 +6,14 @@ import inspect
 import os
 import sys
 import traceback
+from dataclasses import replace
 from importlib.util import module_from_spec, spec_from_file_location
 from types import FunctionType, ModuleType
 from typing import Any
 
 from ..graph.nodes import GraphError
 from ..sql.api import Load, Outline, PythonFunction, SqlError, at_place, check_function_names
+from ..variables.code_digest import setup_digest
 from .sql_functions import declared_functions
 
 # A loaded file may list the packages whose upgrades do not affect its functions under this name.
@@ -28,6 +30,7 @@ def loaded_functions(text: str, outline: Outline, folder: str | None) -> list[Py
         unpinned = getattr(module, UNPINNED, ())
         if not isinstance(unpinned, (list, tuple)):
             raise at_place(f'{UNPINNED} in {load.path} must be a list of names of packages', text, load.place)
+        setup = setup_digest(inspect.getfile(module))
         for name, function in _own_functions(module):
             place = outline.calls.get(name.lower())
             if place is None:
@@ -40,8 +43,13 @@ def loaded_functions(text: str, outline: Outline, folder: str | None) -> list[Py
                 check_function_names(declared)
             except (GraphError, SqlError) as error:
                 raise at_place(str(error), text, place) from None
-            functions += declared
+            functions.append(_with_setup(declared[0], setup))
     return functions
+
+
+def _with_setup(function: PythonFunction, setup: str) -> PythonFunction:
+    """What a file sets up when it is imported may change the results of each of its functions."""
+    return replace(function, digest=lambda: function.digest() + setup)
 
 
 def _own_functions(module: ModuleType) -> list[tuple[str, Any]]:

@@ -30,10 +30,11 @@ from .duckdb.errors import DataError, LibraryError, MalformedError, Place, SqlEr
 from .duckdb.libc import contains
 from .duckdb.library import LIBRARY_VERSION
 from .duckdb.locate import LIBRARY_VARIABLE
-from .duckdb.python_calls import Declared, PythonFunction, check_function_names
+from .duckdb.python_calls import Declared, Probes, PythonFunction, check_function_names
 from .duckdb.text import default_alias
 from .duckdb.types import DECIMAL_DIGITS_MAX
 from .edit.handover import Handover
+from .edit.held_calls import holds_calls
 from .edit.transition import AT_POSITION, DROPPED, KEEP_STATE, UNDO, Edit, Obstacle, Transition, plan_transition
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
 from .parts.part_plans import KEYED, MERGE, READ
@@ -135,6 +136,7 @@ __all__ = [
     'PartView',
     'Place',
     'Plan',
+    'Probes',
     'PythonFunction',
     'Reference',
     'RowGroups',
@@ -169,6 +171,7 @@ __all__ = [
     'infer_columns',
     'FIELDS_MAX',
     'has_known_keys',
+    'holds_calls',
     'reads_only_members',
     'text_uses',
     'is_number',

@@ -32,6 +32,39 @@ def code_digest(function: Any) -> str:
     return sha256(ascii(CodeDescriber(function, folder).value(function)).encode()).hexdigest()[:32]
 
 
+def setup_digest(path: str) -> str:
+    """Identifies the statements that a file runs for their effects, such as setting the rounding of decimals.
+
+    Its imports, definitions and variables count only if those statements name them, directly or through others.
+    """
+    with open(path, 'rb') as file:
+        statements = [statement for statement in ast.parse(file.read()).body if not _is_main_block(statement)]
+    counted = [statement for statement in statements if not _bound_names(statement)]
+    for statement in counted:  # which grows meanwhile
+        named = {node.id for node in ast.walk(statement) if isinstance(node, ast.Name)}
+        counted += [other for other in statements if other not in counted and named & _bound_names(other)]
+    return sha256(ascii(_syntax(counted)).encode()).hexdigest()[:32]
+
+
+def _is_main_block(statement: ast.stmt) -> bool:
+    is_plain_if = isinstance(statement, ast.If) and not statement.orelse
+    return is_plain_if and ast.unparse(statement).startswith("if __name__ == '__main__':")
+
+
+def _bound_names(statement: ast.stmt) -> set[str]:
+    """Empty unless it is an import, a definition, or an assignment to a variable."""
+    if isinstance(statement, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
+        return {statement.name}
+    if isinstance(statement, (ast.Import, ast.ImportFrom)):
+        return {alias.asname or alias.name.partition('.')[0] for alias in statement.names}
+    if isinstance(statement, ast.AnnAssign) and isinstance(statement.target, ast.Name):
+        return {statement.target.id}
+    if isinstance(statement, ast.Assign) and len(statement.targets) == 1:
+        (target,) = statement.targets
+        return {target.id} if isinstance(target, ast.Name) else set()
+    return set()
+
+
 class CodeDescriber:
     """A job runs a copy of its files, so paths in their `folder` are made relative."""
 

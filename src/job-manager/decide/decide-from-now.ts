@@ -18,7 +18,7 @@ export function decideFromNow(
   const { job, name } = earlier.view;
   if (earlier.building !== null && !facts.isSuperseded) return { kind: 'supersede', job };
   if (scripts === undefined) return { kind: 'inspect', topic: 'scripts' };
-  const known = obstaclesInScripts(scripts, permissions, earlier);
+  const known = obstaclesInScripts(scripts, permissions, earlier, fromNow?.independent);
   if (fromNow === undefined) {
     const obstacles = known.length > 0 ? [refusal(name, known)] : [];
     return { kind: 'inspect', topic: 'fromNow', obstacles };
@@ -55,6 +55,7 @@ function obstaclesInScripts(
   { mayHaveLostTable, isHalfSwitched, isOutdated, edited }: ScriptFacts,
   { keepState }: Permissions,
   { plan }: EarlierJob,
+  independent?: readonly string[],
 ): EditObstacle[] {
   const obstacles: EditObstacle[] = [];
   if (mayHaveLostTable || isHalfSwitched) {
@@ -66,9 +67,9 @@ function obstaclesInScripts(
     const remedy = 'resume it first, or add --keep-state to keep its rows as they are';
     obstacles.push({ problem: 'it is waiting to be rebuilt after an earlier edit', remedy });
   }
-  const caller = callerIn([plan.spec, plan.spec], edited);
+  const caller = callerIn([plan.spec, plan.spec], edited, independent);
   if (caller !== undefined) {
-    const problem = `the Python functions of ${caller} may depend on an edited file, and its state holds their old results`;
+    const problem = `the Python functions of ${caller} may depend on an edited file, and its state may hold their old results`;
     obstacles.push({ problem, remedy: 'if they give the same results, add --keep-state' });
   }
   return obstacles;

@@ -87,12 +87,15 @@ function passesChanges(spec: JobSpec): boolean {
   return sinksAfterSteps(spec).length > 0 || queries.some((query) => query.hasChangesFromSteps);
 }
 
-/** The query whose functions may depend on an edited file (4). */
+/** The query whose functions may depend on an edited file (4), apart from those whose state is `independent` of them. */
 export function callerIn(
   [, { stages, queries }]: Edit['specs'],
   edited: readonly string[],
+  independent: readonly string[] = [],
 ): string | undefined {
   if (edited.every((name) => stages.some(({ run }) => normalize(run) === name))) return undefined;
-  const caller = queries?.find((query) => query.callsFunctions && keepsRows(query));
+  const caller = queries?.find(
+    (query) => query.callsFunctions && keepsRows(query) && !independent.includes(query.step),
+  );
   return caller && `the query ${caller.step}`;
 }

@@ -46,6 +46,8 @@ export interface EditedPart extends EditChange {
 export interface FromNowEdit {
   readonly parts: readonly EditedPart[];
   readonly obstacles: readonly EditObstacle[];
+  /** The edited queries whose state is known not to depend on their Python functions. */
+  readonly independent?: readonly string[];
   /** Null if there are obstacles, or if the job has taken this very request already. */
   readonly code: CheckedCode | null;
 }
@@ -117,7 +119,10 @@ export async function inspectFromNow(
     notes,
     isChecked: true,
   };
-  return { parts, obstacles, code: obstacles.length === 0 ? code : null };
+  const independent = edits
+    .filter(({ holdsCalls }) => holdsCalls === false)
+    .map(({ step }) => step);
+  return { parts, obstacles, independent, code: obstacles.length === 0 ? code : null };
 }
 
 /** Those that no edit of the files could avoid. */

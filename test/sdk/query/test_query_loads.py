@@ -16,9 +16,10 @@ from rainstorm.api import running
 from rainstorm.api.script import declare_script
 from rainstorm.api.sql_functions import declared_functions
 from rainstorm.graph.nodes import GraphError
-from rainstorm.sql.api import JSON_LINES, SqlError, Table, View, compile_query
+from rainstorm.sql.api import JSON_LINES, Handover, SqlError, Table, View, compile_query, holds_calls
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.duckdb.python_calls import PythonCalls
+from rainstorm.variables.code_digest import setup_digest
 
 NAMES = """from functools import cache
 from statistics import median
@@ -59,6 +60,34 @@ class Loads(unittest.TestCase):
             SELECT greeting('ann') AS a, median(twice(n)) AS b FROM range(3) AS t(n)"""
         self.assertEqual(self.declare(script).collect(), [{'a': 'Hi Ann!', 'b': 2}])
         self.assertIs(sys.modules['json'], json)
+
+    def test_only_statements_with_effects_and_what_they_name_are_the_setup(self):
+        def digest(text):
+            self.write('tariff.py', text)
+            return setup_digest(str(self.folder / 'tariff.py'))
+
+        text = 'DIGITS = 5\ndef prepare(): getcontext().prec = DIGITS\nprepare()\n'
+        for old, new in ('5', '6'), ('prec', 'Emax'), ('\nprepare()', ''):
+            self.assertNotEqual(digest(text.replace(old, new)), digest(text), old)
+        for added in '# why', 'import re', 'RATE = 2', 'def fee(): pass', 'if __name__ == "__main__": prepare()':
+            self.assertEqual(digest(text + added), digest(text), added)
+
+    def test_state_depends_on_a_function_unless_its_results_leave_at_once(self):
+        def fee(n: int) -> int:
+            return n
+
+        for query, changing, is_held in (
+            ('SELECT fee(n) FROM t', False, False),
+            ('SELECT sum(n) AS fee FROM t', False, False),
+            ('SELECT fee(n) FROM t', True, True),
+            ('SELECT DISTINCT FEE(n) FROM t', False, True),
+            ('SELECT count(*) FROM t WHERE n.fee() > 0', False, True),
+            ('SELECT fee(max(n)) FROM t', False, True),
+            ('SELECT a.n FROM t a JOIN t b ON fee(a.n) = b.n', False, True),
+        ):
+            tables = {'t': Table({'n': 'int64'}, followed=True, changing=changing)}
+            plan = compile_query(query, tables, functions=declared_functions([fee], ()))
+            self.assertEqual(holds_calls(Handover(plan)), is_held, query)
 
     def test_each_refusal_points_at_its_place(self):
         self.write('other.py', 'def tidy(name: str) -> str: return name\ndef lower(name: str) -> str: return name')

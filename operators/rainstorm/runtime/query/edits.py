@@ -103,6 +103,7 @@ class Edits:
             'views': [_view_change(view, views, transition) for view in written],
             'obstacles': [asdict(obstacle) for obstacle in obstacles],
             'outputs': [asdict(output) for output in transition.outputs],
+            'holdsCalls': self._state.holds_calls,
         }
 
     def apply(self) -> None:

@@ -6,7 +6,7 @@ import os
 import weakref
 from time import monotonic
 
-from ...sql.api import PartView, column_of_path, watchable_columns
+from ...sql.api import Handover, PartView, column_of_path, holds_calls, watchable_columns
 from ...state.store import IncompatibleJobError, IncompatibleStateError, StepState
 from ..query_state import ViewChange
 from .binding import Binding
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
     from typing import Any
 
-    from ...sql.api import PythonFunction
+    from ...sql.api import Plan, Probes, PythonFunction
     from ...state.store import Changes, Store, TableChanges
     from .pinned_packages import PinnedPackages
 
@@ -46,6 +46,9 @@ class ViewState(StepState):
         self._view: PartView | None = None
         self._unrestored = bytearray()  # entries that the view gets before its next use
         self._packages: PinnedPackages | None = None
+        self._unlogged_probes: Probes = {}
+        self._judged_plan: Plan | None = None  # the one that `_holds_calls` is about
+        self._holds_calls = False
         self._removed: list[int] = []  # since the last changes
         self._last_moved: tuple[bytes, int] | None = None
         self._is_binding_logged = binding.plan is not None  # the job has stored it
@@ -115,9 +118,24 @@ class ViewState(StepState):
         if narrower is not self._snapshot_view:
             close()
 
+    @property
+    def holds_calls(self) -> bool:
+        """Whether it depends on earlier results of the query's Python functions."""
+        plan = self.binding.plan
+        if plan is not None and plan is not self._judged_plan:
+            self._judged_plan = plan
+            self._holds_calls = holds_calls(self.binding.handover or Handover(plan))
+        return self._holds_calls
+
     def flush(self, in_parts: bool) -> None:
-        """As `View.flush`. It also fails if a function has changed its results, even in an earlier process."""
+        """As `View.flush`. It also fails if a function has changed its results."""
         self.view.flush(in_parts=in_parts)
+        if not self.holds_calls:
+            # The next process may run edited files, and nothing here needs the old results.
+            self._unlogged_probes = self.view.repeat_probes(self._unlogged_probes)
+            if 'probes' in self.task.data:
+                self.task.delete('probes')
+            return
         stored = self.task.data.get('probes', {})
         if (probes := self.view.repeat_probes(stored)) != stored:
             self.task.put('probes', probes)

@@ -7,7 +7,6 @@ if both versions find the same ones.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, replace
 
@@ -15,6 +14,7 @@ from ..._time import iso
 from ..duckdb.syntax import Syntax
 from ..plan import Closing, Plan
 from .handover import Handover, OldColumn, Span, Version
+from .held_calls import calls
 from .kept_stores import KeptStores
 from .partial_windows import PartialWindows
 from .store_graph import Session, StoreGraph, Writer, output_store
@@ -214,7 +214,7 @@ class OldVersions:
         functions = {**self._running.functions, **self._running.plan.functions}
         called = {}
         for name, code in functions.items():
-            if any(_calls(writer.query, name) for writer in writers):
+            if any(calls(writer.query, name) for writer in writers):
                 called[name] = code
         return called
 
@@ -237,10 +237,6 @@ class OldVersions:
                 read.append(OldColumn(name, spec.columns[name], meaning, name in spec.inferred))
             reads.append(read)
         return reads
-
-
-def _calls(query: str, function: str) -> bool:
-    return re.search(rf'\b{re.escape(function)}"?\(', query, re.IGNORECASE) is not None
 
 
 def _is_one_session(sessions: Sequence[Session], stores: Collection[str]) -> bool:

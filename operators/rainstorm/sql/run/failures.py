@@ -9,6 +9,11 @@ from contextlib import contextmanager
 from ..duckdb.errors import DataError, DuckError, SqlError
 
 _SUM_OVERFLOW = re.compile('Overflow in (HUGEINT addition|SUM of DECIMAL)')
+_USE_TRY = (
+    ' After a join or an aggregate, a row cannot become a dead letter. Wrap the expression in try(...) to get null '
+    'instead. A followed job can take that edit with `rainstorm update JOB --from-now`; if its open windows use the '
+    'expression, add --drop-state OUTPUT to give them up.'
+)
 
 
 @contextmanager
@@ -20,7 +25,7 @@ def reported() -> Iterator[None]:
         if _SUM_OVERFLOW.search(error.summary):
             remedy = ' A sum has too many digits. Cast its operand to DOUBLE, or to a DECIMAL with fewer places.'
         elif error.is_about_data:
-            remedy = ' No single input row is to blame. Wrap the expression in try(...) to get null instead.'
+            remedy = _USE_TRY
         elif str(error).startswith('Out of Memory'):
             remedy = ' Allow the job more memory.'
         message = f'the query failed: {error.summary.rstrip(".")}.{remedy}'

@@ -1,0 +1,39 @@
+"""Finds out whether a query's state depends on what its Python functions have returned."""
+
+from __future__ import annotations
+
+import re
+
+from .handover import Handover
+from .store_graph import output_store
+
+
+def calls(query: str, function: str) -> bool:
+    return re.search(rf'\b{re.escape(function)}"?\(', query, re.IGNORECASE) is not None
+
+
+def holds_calls(running: Handover) -> bool:
+    """False only if each call is on a path without state, from a new row to an output that never retracts."""
+    plan = running.plan
+    names = [*plan.functions, *running.functions]
+    if not names:
+        return False
+
+    def may_call(query: str) -> bool:
+        return any(calls(query, name) for name in names)
+
+    if plan.is_whole or any(spec.computed_time and may_call(spec.computed_time.query) for spec in plan.inputs):
+        return True
+    graph = running.graph()
+    holders = {store for store in graph.stores if not graph.is_transient(store)}
+    for number, output in enumerate(plan.each_output()):
+        if not output.append_only:
+            holders.add(output_store(number))
+    feeds_state = holders.union(*map(graph.upstream, holders))
+    for writer in graph.writers:
+        if not may_call(writer.query):
+            continue
+        follows_state = not holders.isdisjoint(graph.upstream(writer.store, only_followed=True))
+        if follows_state or writer.store in feeds_state:
+            return True
+    return False
