@@ -73,6 +73,9 @@ export function spliceChunk(
   const start = BigInt(writer.offset);
   writer.appendBytes(bytes);
   const hasBounds = hasStatistics && (count === 0 || bounds.length > 0);
+  const statistics = statisticsOf(leaf, element, Number(about.num_values));
+  // DuckDB rounds a long value up, at times to one so short that the library takes it for exact.
+  if (about.statistics?.is_max_value_exact === false) statistics.is_max_value_exact = false;
   const meta_data = {
     type: about.type,
     encodings: about.encodings as ChunkMetadata['encodings'], // the writer has the types of an older reader
@@ -83,7 +86,7 @@ export function spliceChunk(
     total_uncompressed_size: about.total_uncompressed_size,
     data_page_offset: start + about.data_page_offset - BigInt(leaf.start),
     ...(about.dictionary_page_offset !== undefined && { dictionary_page_offset: start }),
-    ...(hasBounds && { statistics: statisticsOf(leaf, element, Number(about.num_values)) }),
+    ...(hasBounds && { statistics }),
   };
   return { chunk: { meta_data, file_offset: start } };
 }

@@ -5,6 +5,7 @@ import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { asJsonLog, resultBlocks } from '../../../src/connectors/index.ts';
+import { hyparquet } from '../../../src/connectors/parquet/hyparquet.ts';
 import { ParquetEncoder } from '../../../src/connectors/parquet/parquet-encoder.ts';
 import { silentLog } from '../../../src/core/index.ts';
 import type { SinkSpec } from '../../../src/job/index.ts';
@@ -85,6 +86,9 @@ testUnless(
       t.true((await fileOf(t, log)).bytes.includes(Buffer.from(firstPage)), `${name} is spliced`);
       await compare(name, []);
     }
+    const long = new Uint8Array((await fileOf(t, place.bytes('long.parquet'))).bytes);
+    const [chunk] = hyparquet().parquetMetadata(long).row_groups[0].columns;
+    t.like(chunk.meta_data?.statistics, { max_value: 'b', is_max_value_exact: false });
     const kernels = new KernelPool({ threads: 1, log: silentLog, offloadBytes: 0 });
     t.teardown(() => kernels.close());
     await kernels.warm();

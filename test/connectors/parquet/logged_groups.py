@@ -54,6 +54,7 @@ QUERIES = {
     'empty': f'SELECT {each_type("if(n < 0, {0}, NULL)")}, if(n < 0, n::HUGEINT, NULL) AS total FROM t',
     'sorted': "SELECT n AS c1, repeat(md5(n::VARCHAR), n % 3) AS c0 FROM t ORDER BY 2 DESC, 1",
     'skewed': "SELECT [md5((n * i)::VARCHAR) FOR i IN range(if(n < 30, 500, 0))] AS hashes FROM t",
+    'long': "SELECT 'a' || repeat('é', n % 2 * 200) AS text FROM t",
     'huge': 'SELECT n::HUGEINT << 60 AS total FROM t',
     'rare': 'SELECT n, to_days(n::INTEGER) AS span FROM t',
 }
