@@ -1,0 +1,67 @@
+"""Sampling withdraws the offer of an encoding at any time, so the parts of one flush may have different ones."""
+
+from __future__ import annotations
+
+import json
+import unittest
+from base64 import b64decode
+from itertools import cycle
+from unittest import mock
+
+from rainstorm.sql import api as sql
+from rainstorm.sql.duckdb.text import literal
+from rainstorm.sql.run import view as views
+
+ROWS = 3000
+ROW = 'SELECT n, md5(n::VARCHAR) AS text FROM t'
+
+
+def numbers_in(lines: sql.Lines, view: sql.View) -> list[int]:
+    if lines.encoding == 'parquet':
+        database = view._database
+        database.file.write(b64decode(lines.data.split()[1]))
+        return [n for (n,) in database.rows(f'SELECT #1 FROM read_parquet({literal(database.file.path)})')]
+    if lines.encoding == 'copy':
+        return [int(line.split(b'\t')[0]) for line in lines.data.splitlines()]
+    return [json.loads(line)['n'] for line in lines.data.splitlines()]
+
+
+@mock.patch.multiple(views, PART_BYTES=16 << 10, GROUP_ROWS_MIN=1, ROWS_MAX=1)
+class ChangingOffers(unittest.TestCase):
+    def check(self, query: str, form: str, encoding: str) -> None:
+        """The offer changes after each part, and a restored view takes over after every third."""
+        plan = sql.compile_query(query, {'t': sql.Table({'n': 'int64'}, followed=form == 'upserts')})
+        view = sql.View(plan)
+        self.addCleanup(lambda: view.close())
+        view.absorb('t', b''.join(b'{"n":%d}\n' % n for n in range(ROWS)), sql.JSON_LINES)
+        view.end('t')
+        view.flush(in_parts=True)
+        log = view.checkpoint()
+        while view.is_logging_flush:
+            log += view.checkpoint()
+        numbers, encodings = [], set()
+        offers, crashes = cycle([encoding, '']), cycle([False, False, True])
+        while view.has_parts:
+            for lines in list(view.results_in([(form, (), next(offers))], False)):
+                numbers += numbers_in(lines, view)
+                encodings.add(lines.encoding)
+            log += view.checkpoint()
+            if next(crashes):
+                view.close()
+                view = sql.View(plan)
+                view.restore(log)
+        self.assertEqual(encodings, {encoding, ''})
+        self.assertTrue(sorted(numbers) == list(range(ROWS)), 'each row comes once')
+
+    def test_row_groups_in_the_order_of_the_store(self) -> None:
+        self.check(ROW, 'rows', 'parquet')
+
+    def test_row_groups_in_an_order_with_ties(self) -> None:
+        self.check(f'{ROW} ORDER BY n % 3', 'rows', 'parquet')
+
+    def test_upserts_in_the_text_of_copy(self) -> None:
+        self.check('SELECT n, max(md5(n::VARCHAR)) AS text FROM t GROUP BY n', 'upserts', 'copy')
+
+
+if __name__ == '__main__':
+    unittest.main()
