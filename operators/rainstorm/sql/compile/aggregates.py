@@ -59,15 +59,15 @@ def _grouping_set_keys(
     builder: Builder, groups: list[Tree], sets: list[list[int]], calls: list[Tree], grouped: Relation
 ) -> tuple[frozenset[int], ...]:
     """The groups are a key together with GROUPING() of each column whose null may come from the data or the set."""
-    if len({frozenset(one) for one in sets}) < len(sets):
+    if len({frozenset(grouping_set) for grouping_set in sets}) < len(sets):
         return ()
-    flags = {len(groups) + n: one for n, one in enumerate(calls) if one['type'] == 'GROUPING_FUNCTION'}
-    flagged = {builder.syntax.text(child) for one in flags.values() for child in one['children']}
+    flags = {len(groups) + n: call for n, call in enumerate(calls) if call['type'] == 'GROUPING_FUNCTION'}
+    flagged = {builder.syntax.text(child) for call in flags.values() for child in call['children']}
     for n, group in enumerate(groups):
         if (
             n not in grouped.not_null
             and builder.syntax.text(group) not in flagged
-            and any(n not in one for one in sets)
+            and any(n not in grouping_set for grouping_set in sets)
         ):
             return ()
     return (frozenset([*range(len(groups)), *flags]),)
@@ -133,22 +133,22 @@ def _from_rows(
                  SELECT k, median, -w FROM all(O)[new(T)])
     """
     text, used = builder.syntax.text, columns_in(calls)
-    group_texts = [text(one) for one in groups]
+    group_texts = [text(group) for group in groups]
 
     def moved(call: Tree) -> Tree:
         if call['type'] == 'GROUPING_FUNCTION':
-            return {**call, 'children': [column(group_texts.index(text(one))) for one in call['children']]}
+            return {**call, 'children': [column(group_texts.index(text(child))) for child in call['children']]}
         found: Tree = substituted(call, lambda n: column(len(groups) + used.index(n)))
         return found
 
-    selected = commas(columns(len(groups)), [text(moved(one)) for one in calls])
-    grouping = commas(f'({commas(f"c{n}" for n in one)})' for one in sets)
+    selected = commas(columns(len(groups)), [text(moved(call)) for call in calls])
+    grouping = commas(f'({commas(f"c{n}" for n in grouping_set)})' for grouping_set in sets)
 
     def body(rows: str) -> str:
         query = f'SELECT {selected} FROM ({rows}) GROUP BY GROUPING SETS ({grouping})'
         return f'SELECT * FROM ({query}) AS t({commas(columns(len(labels)))})'
 
-    key = [n for n in range(len(groups)) if all(n in one for one in sets)]
+    key = [n for n in range(len(groups)) if all(n in grouping_set for grouping_set in sets)]
     stored = builder.project(relation, [*groups, *map(column, used)])
     return builder.recompute(Recomputation('aggregate', body, labels, key), stored)
 
@@ -244,8 +244,8 @@ def _with_extremes(
 ) -> Relation:
     """The general rule over the head H of `extremes.py`, and over the partial results P of any other calls.
 
-        changed  = new(H) + new(P)
-        new(out) = net(final(all(H)[changed] + all(P)[changed]) - old(out)[changed])
+    changed  = new(H) + new(P)
+    new(out) = net(final(all(H)[changed] + all(P)[changed]) - old(out)[changed])
     """
     key = columns(len(labels) - len(finals))
 
@@ -296,7 +296,7 @@ def _combine(
         if panes is None or not all(map(_EXACT.fullmatch, builder.types_of(panes.rows)[:groups])):
             return None
         names = [f'pane{n}' for n in range(len(by + stored))]
-        totals = [f'{one}::{kind}' for one, kind in zip(split.combined(names[len(by) :]), types)]
+        totals = [f'{total}::{kind}' for total, kind in zip(split.combined(names[len(by) :]), types)]
         source = grouped(firsts, f'({panes.rows})', commas(names, 'w'))
         selected = commas(panes.groups, names[groups : len(by)], totals, 'sum(w)::BIGINT')
         return grouped(selected, f'({source}){panes.joined}')
@@ -326,7 +326,7 @@ def _combining(
         names = commas('h', key, split.names, 'w')
         return f'SELECT {commas(as_columns([*key, *finals]))} FROM ({merged}) t({names}) GROUP BY {commas(key) or "()"}'
 
-    counts_values = any('DISTINCT' in one for one in finals)
+    counts_values = any('DISTINCT' in final for final in finals)
     rule = 'keeps a count for each value' if counts_values else 'keeps partial results'
     operator = Recomputation('aggregate', body, labels, range(groups), merge, rule, is_small=not counts_values)
     grows = 'the distinct values of its key' if split.is_unlimited else ''
@@ -352,7 +352,7 @@ def _difference(rows: str, key: list[str], partials: int, finals: Sequence[str])
     """
     names = commas('h', key, [f'p{n}' for n in range(partials)], 'w')
     news = [*finals, 'sum(w) > 0']
-    olds = [re.sub(r'\((p\d+|w)\)', r'(CASE WHEN is_old THEN \1 END)', one) for one in news]
+    olds = [re.sub(r'\((p\d+|w)\)', r'(CASE WHEN is_old THEN \1 END)', final) for final in news]
     sides = [f'{one} AS {side}{n}' for side, ones in (('old', olds), ('new', news)) for n, one in enumerate(ones)]
     groups = f'SELECT {commas(key, sides)} FROM ({rows}) t({names}) GROUP BY {commas(key)}'
     differs = ' OR '.join(f'old{n} IS DISTINCT FROM new{n}' for n in range(len(news)))

@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ..duckdb.database import Database
-from ..duckdb.errors import DuckError, UnreadablePlan
+from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Syntax, Tree, column_index, columns_in, comparisons, walk
 from ..duckdb.text import (
     as_columns,
@@ -26,6 +26,7 @@ from ..duckdb.text import (
 )
 from ..duckdb.types import variants_of
 from ..plan import GROWS, LATEST_EDITION, LEVEL_COST, START, TIME, Closing, Input, Operator, Statement, StoreLayout
+from .batch_checks import add_checks
 from .cast_keys import keeps_distinct, with_cast_keys
 from .event_time import BEFORE, NOW
 from .labels import label_of
@@ -198,18 +199,23 @@ class Builder:
                       FROM batch(t)
         """
         step = Step(tuple(map(self.syntax.text, expressions)))
-        projected = relation.then(step, [self.label(relation, one) for one in expressions])
+        projected = relation.then(step, [self.label(relation, expression) for expression in expressions])
         projected = self.with_cast_keys(relation, projected, self._cast_sources(relation, expressions))
         floors, domains = projected_bounds(self.syntax, relation, expressions)
         if any(map(is_unnest, walk(list(expressions)))):
             projected = replace(projected, keys=(), joined_key=None)
-        constants = {**projected.constants, **{n: (one,) for n, one in enumerate(expressions) if _is_literal(one)}}
+        constants = {
+            **projected.constants,
+            **{n: (expression,) for n, expression in enumerate(expressions) if _is_literal(expression)},
+        }
         return replace(projected, floors=floors, domains=domains, constants=constants)
 
     def _cast_sources(self, relation: Relation, expressions: Sequence[Tree]) -> dict[int, int]:
         keyed = frozenset[int]().union(*relation.keys)
-        possible = ((n, one) for n, one in enumerate(expressions) if keyed.intersection(columns_in(one)))
-        return {n: old for n, one in possible if (old := self.distinct_column(relation, one)) is not None}
+        possible = (
+            (n, expression) for n, expression in enumerate(expressions) if keyed.intersection(columns_in(expression))
+        )
+        return {n: old for n, expression in possible if (old := self.distinct_column(relation, expression)) is not None}
 
     def distinct_column(self, relation: Relation, expression: Tree) -> int | None:
         """The column that an expression copies, perhaps with casts that keep its values distinct."""
@@ -219,7 +225,7 @@ class Builder:
         index = column_index(chain[0])
         if index is None or len(chain) == 1:
             return index
-        types = self.expression_types(relation, [self.syntax.text(one) for one in chain])
+        types = self.expression_types(relation, [self.syntax.text(expression) for expression in chain])
         return index if all(map(keeps_distinct, types, types[1:])) else None
 
     def with_cast_keys(self, before: Relation, after: Relation, sources: Mapping[int, int]) -> Relation:
@@ -270,41 +276,8 @@ class Builder:
             source = self.inputs[term.table]
             if not term.causes:
                 source.inserts.append((store.name, query))
-            self._add_checks(source, term, [*term.steps, Step((*names, *key))] if term.steps or key else [])
-
-    def _add_checks(self, source: Input, term: Term, steps: list[Step]) -> None:
-        """Lets `absorb` find the rows of a batch that fail one of the steps."""
-        if not any(step.can_fail for step in steps):
-            return
-        # A later filter stays even if it cannot fail, because DuckDB may apply it first.
-        while steps[-1].only_copies:
-            steps.pop()
-        width = len(source.columns)
-        # The further column is that of `numbered`. A join with constants may have one of the same name.
-        number = [] if source.changing else [f'n AS c{width}']
-        selected = commas(columns(width), number, 'n AS w')
-        batch = f'SELECT {selected} FROM {parameter(f"batch{term.table}")}'
-        batch += ' WHERE is_put' * source.changing
-        if source.changing or term.causes:  # otherwise the insertion itself runs them
-            rows = batch
-            for step in steps:
-                rows = step.applied_to(rows)
-            check = f'SELECT max({hashed(columns(len(steps[-1].expressions)))})::VARCHAR FROM ({rows})'
-            if check in source.checks:  # the same rows fill another store
-                return
-            source.checks.append(check)
-        for step in steps:
-            passes = f'({step.condition}) IS TRUE' if step.condition else 'true'
-            outcome = f'try(CASE WHEN {passes} THEN {hashed(step.expressions)} ELSE 0 END)'
-            suspects = f'SELECT w FROM ({batch}){step.joined} WHERE {outcome} IS NULL'
-            if step.can_fail:
-                try:
-                    self.types_of(suspects)
-                except DuckError:  # try() cannot contain unnest() or error(). Halving the batch finds those rows.
-                    return
-                source.suspects.append(suspects)
-            guarded = Step(tuple(f'try({one})' for one in step.expressions), f'try({passes})', step.joined)
-            batch = guarded.applied_to(batch)
+            steps = [*term.steps, Step((*names, *key))] if term.steps or key else []
+            add_checks(source, term, steps, self.types_of)
 
     def shared(self, relation: Relation) -> Relation:
         """A relation that several operators can read. They see the same rows, even if the query has ties."""
@@ -320,7 +293,7 @@ class Builder:
     ) -> Relation:
         """Completes the operator that was described last; see `Partitioner.add`. Each input comes with its key."""
         described = self.operators[-1]
-        own = {name: one for name, one in self._store_keys.items() if len(one) == len(key)}
+        own = {name: store_key for name, store_key in self._store_keys.items() if len(store_key) == len(key)}
         return self.partitioner.add(KeyedOperator(described.name, described.key, inputs, own), output, key)
 
     def once(self, relation: Relation, key: Sequence[str], merge: Merge | None = None, needs_merge: bool = True) -> str:
@@ -345,7 +318,7 @@ class Builder:
                       FROM all(S) GROUP BY k
         """
         term = Term(f'SELECT *, 1::BIGINT AS w FROM ({query})', frozenset({START}), is_costly=True)
-        return Relation((term,), tuple(labels), True, True, all(one.is_constant for one in inputs))
+        return Relation((term,), tuple(labels), True, True, all(relation.is_constant for relation in inputs))
 
     def recompute(self, operator: Recomputation, *inputs: Relation) -> Relation:
         """The general rule: run the operator on the rows of the keys that changed, and subtract its earlier output.
@@ -364,8 +337,8 @@ class Builder:
         self.needs_order |= not operator.is_orderless
         first = len(self.stores)
         output = self._recomputed(operator, key, inputs)
-        _note_results(operator, [self.notes.stores[one.name] for one in self.stores[first:]])
-        return self.keyed([(one, key) for one in inputs], output, [frozenset({n}) for n in operator.key])
+        _note_results(operator, [self.notes.stores[store.name] for store in self.stores[first:]])
+        return self.keyed([(relation, key) for relation in inputs], output, [frozenset({n}) for n in operator.key])
 
     def may_level(self, relation: Relation, key: Collection[int]) -> bool:
         """Whether an operator would keep its rows for later changes, and may use the rules that make those cheap."""
@@ -375,11 +348,13 @@ class Builder:
 
     def _recomputed(self, operator: Recomputation, key: list[str], inputs: Sequence[Relation]) -> Relation:
         shown = [operator.labels[n] for n in operator.key]
-        if all(one.is_static for one in inputs):
+        if all(relation.is_static for relation in inputs):
             self.describe(operator.name, ONCE, shown, 'bounded')
-            query = operator.body(*(self.once(one, key, operator.merge, operator.needs_merge) for one in inputs))
+            query = operator.body(
+                *(self.once(relation, key, operator.merge, operator.needs_merge) for relation in inputs)
+            )
             return self.static(query, operator.labels, *inputs)
-        if len(inputs) == 1 and any(one.issubset(operator.key) for one in inputs[0].complete):
+        if len(inputs) == 1 and any(whole_key.issubset(operator.key) for whole_key in inputs[0].complete):
             self.describe(operator.name, 'emits each key once, with its session', shown, 'none')
             return self._at_once(operator, key, inputs[0])
         if len(inputs) == 1 and any(n in inputs[0].floors for n in operator.key):
@@ -393,7 +368,7 @@ class Builder:
             reading = operator.read()
             rows = reading.rows
         else:
-            reading = Reading.of([self.store(one, key, merge=operator.merge) for one in inputs], key)
+            reading = Reading.of([self.store(relation, key, merge=operator.merge) for relation in inputs], key)
             rows = [_body_rows(operator, *stored) for stored in zip(inputs, reading.stores, reading.rows)]
         stores, changed = reading.stores, reading.changed
 
@@ -439,7 +414,7 @@ class Builder:
         """
         store = self.store(relation, key, merge=operator.merge, dead='true', is_hashed=False)
         query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(_body_rows(operator, relation, store, store.new))})'
-        complete = tuple(one for one in relation.complete if one.issubset(operator.key))
+        complete = tuple(whole_key for whole_key in relation.complete if whole_key.issubset(operator.key))
         floors = {n: relation.floors[n] for n in operator.key if n in relation.floors}
         term = Term(query, frozenset({store.name}), is_costly=True, complete=complete)
         return Relation((term,), tuple(operator.labels), True, floors=floors)

@@ -45,12 +45,13 @@ from .outputs import combined, cte_columns, tagged_query, untagged
 from .partitioning import with_event_time
 from .passed_time import compile_passing_time, result_floors, timed_like
 from .places import repeatable
-from .reader import PlanReader, Sorted, used_columns
+from .reader import PlanReader, used_columns
 from .references import Query, input_name
 from .refused_views import check_each_view
 from .relation import Relation
 from .rules import with_types
 from .sessions import with_session_markers
+from .sorted_rows import Sorted
 from .sources import source
 from .unread_columns import readable_columns, with_unread_columns
 

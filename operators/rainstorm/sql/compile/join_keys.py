@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
+from itertools import product
 
 from ..duckdb.syntax import Tree, column, column_index, columns_in, comparisons, conjuncts, substituted
 from ..duckdb.types import INTEGERS
@@ -26,12 +27,15 @@ class Comparison:
 
 
 def cross_comparisons(condition: Tree | None, left_width: int) -> list[Comparison]:
-    return [
-        Comparison(left, operator, substituted(right, lambda n: column(n - left_width)))
-        for left, operator, right in comparisons(condition)
-        if {n < left_width for n in columns_in(left)} == {True}
-        and {n < left_width for n in columns_in(right)} == {False}
-    ]
+    found = []
+    for left, operator, right in comparisons(condition):
+        ours, theirs = columns_in(left), columns_in(right)
+        if not (ours and theirs):  # a comparison with a constant does not link the sides
+            continue
+        if max(ours) < left_width <= min(theirs):
+            renumbered = substituted(right, lambda n: column(n - left_width))
+            found.append(Comparison(left, operator, renumbered))
+    return found
 
 
 def joined_keys(
@@ -39,55 +43,76 @@ def joined_keys(
 ) -> tuple[frozenset[int], ...]:
     if kind in ('SEMI', 'ANTI', 'MARK', 'SINGLE') or is_asof:
         return left.keys
-    pairs = [
-        (_distinct_column(builder, left, one.left), _distinct_column(builder, right, one.right))
-        for one in compared
-        if one.operator in ('=', 'is')
-    ]
-    theirs = [frozenset(left.width + n for n in key) for key in right.keys]
+    pairs = []
+    for comparison in compared:
+        if comparison.operator in ('=', 'is'):
+            ours = _distinct_column(builder, left, comparison.left)
+            theirs = _distinct_column(builder, right, comparison.right)
+            pairs.append((ours, theirs))
+    right_keys = []
+    for key in right.keys:
+        right_keys.append(frozenset(left.width + n for n in key))
+    # Two rows are paired at most once, so a key of each side together identify the result.
+    keys = [left_key | right_key for left_key, right_key in product(left.keys, right_keys)]
     if kind == 'FULL':
         # An unmatched row of each side would both be all nulls, unless one of the keys cannot be.
         required = left.not_null | {left.width + n for n in right.not_null}
-        return smallest_keys(a | b for a in left.keys for b in theirs if (a | b) & required)
-    keys = [a | b for a in left.keys for b in theirs]
-    if any(key <= {b for _, b in pairs} for key in right.keys):
+        return smallest_keys(key for key in keys if key & required)
+    left_columns = {ours for ours, _ in pairs}
+    right_columns = {theirs for _, theirs in pairs}
+    if any(key <= right_columns for key in right.keys):  # a left row has at most one match
         keys += left.keys
     if kind == 'INNER':
-        if any(key <= {a for a, _ in pairs} for key in left.keys):
-            keys += theirs
-        for a, b in pairs:
-            if a is not None and b is not None:
-                equal = frozenset({a, left.width + b})
-                keys += [key - equal | {n} for key in smallest_keys(keys) if key & equal for n in equal]
+        if any(key <= left_columns for key in left.keys):
+            keys += right_keys
+        for ours, theirs in pairs:
+            if ours is None or theirs is None:
+                continue
+            # These columns agree in every row, so either can replace the other in a key.
+            equal = frozenset({ours, left.width + theirs})
+            for key in smallest_keys(keys):
+                if key & equal:
+                    keys += [key - equal | {n} for n in equal]
     return smallest_keys(keys)
 
 
 def full_join_key(builder: Builder, left: Relation, right: Relation, condition: Tree | None) -> JoinedKey | None:
     """For a join on nothing but the keys of both sides. With another condition, two rows of a key might not match."""
     compared, pairs, may_repeat_nulls = cross_comparisons(condition, left.width), [], False
-    for one in compared:
-        ours, theirs = _distinct_column(builder, left, one.left), _distinct_column(builder, right, one.right)
-        if one.operator not in ('=', 'is') or ours is None or theirs is None:
+    for comparison in compared:
+        ours, theirs = (
+            _distinct_column(builder, left, comparison.left),
+            _distinct_column(builder, right, comparison.right),
+        )
+        if comparison.operator not in ('=', 'is') or ours is None or theirs is None:
             return None
-        if any(side['class'] == side.get('child', {}).get('class') == 'CAST' for side in (one.left, one.right)):
+        if any(
+            side['class'] == side.get('child', {}).get('class') == 'CAST'
+            for side in (comparison.left, comparison.right)
+        ):
             return None  # the result could convert two values that do not match to the same one
         pairs.append((ours, theirs))
-        may_repeat_nulls |= one.operator == '=' and ours not in left.not_null and theirs not in right.not_null
+        may_repeat_nulls |= comparison.operator == '=' and ours not in left.not_null and theirs not in right.not_null
     if not pairs or len(pairs) != len(conjuncts(condition)):
         return None
     sides = (left, {ours for ours, _ in pairs}), (right, {theirs for _, theirs in pairs})
-    if not all(any(key <= joined for key in side.keys) for side, joined in sides):
-        return None
-    types = {kind for side, joined in sides for kind in builder.expression_types(side, [f'c{n}' for n in joined])}
+    for side, joined in sides:
+        if not any(key <= joined for key in side.keys):
+            return None
+    types: set[str] = set()
+    for side, joined in sides:
+        types.update(builder.expression_types(side, [f'c{n}' for n in joined]))
     parts = tuple((ours, left.width + theirs) for ours, theirs in pairs)
-    compared_as = tuple(_compared_type(builder, one) for one in compared)
+    compared_as = tuple(_compared_type(builder, comparison) for comparison in compared)
     return JoinedKey(parts, may_repeat_nulls, types <= INTEGERS, compared_as)
 
 
 def _compared_type(builder: Builder, comparison: Comparison) -> str:
     """As in `JoinedKey.compared_as`."""
-    texts = (builder.syntax.text(one) for one in (comparison.left, comparison.right))
-    return next((found[1] for one in texts if (found := re.fullmatch(r'CAST\(c\d+ AS (.+)\)', one))), '')
+    for operand in (comparison.left, comparison.right):
+        if cast := re.fullmatch(r'CAST\(c\d+ AS (.+)\)', builder.syntax.text(operand)):
+            return cast[1]
+    return ''
 
 
 def is_on_key(builder: Builder, left: Relation, right: Relation, equalities: list[Comparison]) -> bool:
@@ -118,7 +143,7 @@ def _distinct_column(builder: Builder, side: Relation, expression: Tree) -> int 
 def _whole_column(builder: Builder, side: Relation, expression: Tree) -> int | None:
     """The column that an expression equals, perhaps as another integer type."""
     if expression['class'] == 'CAST' and not expression['try_cast'] and column_index(expression['child']) is not None:
-        texts = [builder.syntax.text(one) for one in (expression, expression['child'])]
+        texts = [builder.syntax.text(part) for part in (expression, expression['child'])]
         if set(builder.expression_types(side, texts)) <= INTEGERS:
             return column_index(expression['child'])
     return column_index(expression)

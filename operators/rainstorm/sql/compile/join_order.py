@@ -56,7 +56,9 @@ def join_chain(builder: Builder, table: Tree, read: Callable[[Tree], Side]) -> S
         return {**node, 'column_names': list(aliases[name_of(node)])} if name_of(node) in aliases else None
 
     conditions = replaced(conditions, original)
-    relation, scope = _join_all(builder, list(map(read, tables)), [one for one in conditions if not has_marker(one)])
+    relation, scope = _join_all(
+        builder, list(map(read, tables)), [condition for condition in conditions if not has_marker(condition)]
+    )
     for condition in filter(has_marker, conditions):
         relation = filtered(builder, relation, resolved(condition, scope))
     # The outermost name of a column comes first, because a key keeps only the first copy of its columns.
@@ -88,7 +90,9 @@ def _filtered_join(table: Tree) -> Tree | None:
     if node.get('type') != 'SELECT_NODE' or not is_inner(node['from_table']) or table.get('sample'):
         return None
     clauses = [node[name] for name in ('modifiers', 'group_expressions', 'having', 'qualify', 'sample')]
-    is_plain = all(len(name_of(one)) == 2 for one in node['select_list']) and (MARKER,) not in references(node)
+    is_plain = all(len(name_of(selected)) == 2 for selected in node['select_list']) and (MARKER,) not in references(
+        node
+    )
     return node if is_plain and not any(clauses) and not node['cte_map']['map'] else None
 
 
@@ -96,7 +100,7 @@ def _join_all(builder: Builder, sides: Sequence[Side], conditions: Sequence[Tree
     """Joins two sides at a time, each pair on all conditions whose columns it has."""
     sides, is_timed = list(sides), any(relation.floors for relation, _ in sides)
     known = {name for _, scope in sides for name in scope}
-    pending = [(one, references(one) & known) for one in conditions]
+    pending = [(condition, references(condition) & known) for condition in conditions]
     while len(sides) > 1:
         owners = {name: n for n, (_, scope) in enumerate(sides) for name in scope}
         linking: dict[tuple[int, ...], list[Tree]] = defaultdict(list)
@@ -120,7 +124,11 @@ def _join_of(left: Side, right: Side, conditions: list[Tree]) -> Join:
 
 
 def _rank(builder: Builder, spec: Join) -> _Rank:
-    equalities = [one for one in cross_comparisons(spec.condition, spec.left.width) if one.operator in ('=', 'is')]
+    equalities = [
+        comparison
+        for comparison in cross_comparisons(spec.condition, spec.left.width)
+        if comparison.operator in ('=', 'is')
+    ]
     if not equalities:
         return _Rank.CONDITION
     if spec.left.keys and spec.right.keys and not is_on_key(builder, spec.left, spec.right, equalities):

@@ -80,10 +80,12 @@ class JoinRule:
         self.comparisons = cross_comparisons(spec.condition, spec.left.width)
         # For IN, a null on the right changes the mark of every left row.
         self.equalities = [
-            one for one in self.comparisons if one.operator == 'is' or (one.operator == '=' and spec.kind != 'MARK')
+            comparison
+            for comparison in self.comparisons
+            if comparison.operator == 'is' or (comparison.operator == '=' and spec.kind != 'MARK')
         ]
-        self.left_key = [builder.syntax.text(one.left) for one in self.equalities]
-        self.right_key = [builder.syntax.text(one.right) for one in self.equalities]
+        self.left_key = [builder.syntax.text(equality.left) for equality in self.equalities]
+        self.right_key = [builder.syntax.text(equality.right) for equality in self.equalities]
         if builder.expression_types(spec.left, self.left_key) != builder.expression_types(spec.right, self.right_key):
             raise UnreadablePlan('a join of different types')
         self.on = builder.syntax.text(spec.condition) if spec.condition else 'true'
@@ -113,7 +115,7 @@ class JoinRule:
 
     def _describe(self, rule: str, state: str, is_orderless: bool = False, grows: str = '') -> None:
         name = {'MARK': 'subquery', 'SINGLE': 'subquery'}.get(self.spec.kind, self.spec.kind.lower())
-        key = [self.builder.label(self.spec.left, one.left) for one in self.equalities]
+        key = [self.builder.label(self.spec.left, equality.left) for equality in self.equalities]
         self.builder.needs_order |= (self.spec.is_asof and not is_orderless) or self.spec.kind == 'SINGLE'
         self.builder.describe(f'{"as-of " * self.spec.is_asof}{name} join', rule, key, state, grows)
 
@@ -150,7 +152,7 @@ class JoinRule:
         """Among equal times an as-of join picks any row, but a retraction must pick the same one again."""
         if len(self.comparisons) != len(conjuncts(self.spec.condition)):
             raise UnreadablePlan('an as-of join with a further condition')
-        compared = commas(self.builder.syntax.text(one.right) for one in self.comparisons)
+        compared = commas(self.builder.syntax.text(comparison.right) for comparison in self.comparisons)
         order = commas(self.spec.right.columns, self.builder.variants(self.spec.right))
         return f'SELECT * FROM ({rows}) QUALIFY row_number() OVER (PARTITION BY {compared} ORDER BY {order}) = 1'
 
@@ -268,7 +270,7 @@ class JoinRule:
         """
         spec = self.spec
         ours = self._expiry(spec.left, spec.right.floors, self.comparisons)
-        theirs = self._expiry(spec.right, spec.left.floors, [one.mirrored() for one in self.comparisons])
+        theirs = self._expiry(spec.right, spec.left.floors, [comparison.mirrored() for comparison in self.comparisons])
         if ours.limits and theirs.limits:
             self._describe('joins new rows, and drops rows that the watermark has passed', 'bounded')
         else:
@@ -322,7 +324,7 @@ class JoinRule:
         has_null_marks = spec.kind == 'MARK' and len(self.equalities) != len(conjuncts(spec.condition))
         if not ours.limits or not spec.left.floors or has_null_marks:
             return None
-        theirs = self._expiry(spec.right, ours.floors, [one.mirrored() for one in self.comparisons])
+        theirs = self._expiry(spec.right, ours.floors, [comparison.mirrored() for comparison in self.comparisons])
         may_drop = spec.is_asof and self.builder.allows_final_rows
         versions = versions_of(self.builder, spec.left.floors, spec.right, self.comparisons) if may_drop else None
         rule = 'emits each left row once, when the watermark has passed it'
@@ -373,12 +375,16 @@ class JoinRule:
         syntax, expiry = self.builder.syntax, _Expiry([], {})
         if not (self.spec.left.append_only and self.spec.right.append_only):
             return expiry
-        for one in comparisons:
-            floor = floor_of(syntax, one.right, other_floors) if one.operator in ('=', 'is', '>', '>=') else None
+        for comparison in comparisons:
+            floor = (
+                floor_of(syntax, comparison.right, other_floors)
+                if comparison.operator in ('=', 'is', '>', '>=')
+                else None
+            )
             if floor is None:
                 continue
-            expiry.limits.append((syntax.text(one.left), floor))
-            bound = column_floor(syntax, one.left, floor)
+            expiry.limits.append((syntax.text(comparison.left), floor))
+            bound = column_floor(syntax, comparison.left, floor)
             if bound is not None and bound[0] in side.floors:
                 expiry.floors.setdefault(bound[0], side.floors[bound[0]].lowered_to(bound[1]))
         return expiry

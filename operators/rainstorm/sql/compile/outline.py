@@ -18,8 +18,8 @@ from .clock_calls import clock_calls
 from .column_uses import column_names
 from .limits import deep_recursion
 from .places import repeatable
-from .reader import depends_on_order
 from .references import Query, Reference
+from .select_kinds import depends_on_order
 
 # A process asks about each query of its job several times, and a long one takes a second to parse.
 _OUTLINES_MAX = 64

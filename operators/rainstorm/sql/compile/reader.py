@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import count
 
 from ..duckdb.errors import UnreadablePlan
-from ..duckdb.functions import AGGREGATES, ORDER_SENSITIVE
 from ..duckdb.syntax import (
     Tree,
     arguments,
     column,
     column_index,
     columns_in,
-    function_name,
     replaced,
     walk,
 )
@@ -36,8 +34,10 @@ from .ordered_windows import first_of_each_key, ordered_window
 from .picks import is_pick
 from .relation import Relation, Step
 from .scopes import Scope, name_of, references, resolved, scope_of
+from .select_kinds import depends_on_order, has_window, is_aggregate, is_grouped, is_window, source_of_aggregate
 from .sessions import gap_of, sessions, without_marker_casts
 from .sliding import is_unnest
+from .sorted_rows import Sorted
 from .sources import numbered, with_view_time
 from .spelling_keys import spelling_calls, with_spelling_key
 from .ties import shows_ties, with_tiebreakers
@@ -47,44 +47,14 @@ _MODIFIERS = {'DISTINCT_MODIFIER', 'ORDER_MODIFIER', 'LIMIT_MODIFIER'}
 _TIEBREAKER = '\0'
 
 
-@dataclass(frozen=True)
-class Sorted:
-    """A relation whose last columns are hidden: those that sort it in `directions`, and then `ties` tiebreakers."""
-
-    relation: Relation
-    directions: tuple[str, ...] = ()
-    # Whether ties must stay in the order of their arrival.
-    is_stable: bool = False
-    ties: int = 0
-    # Whether no two rows have equal tiebreakers.
-    is_total: bool = False
-    # With `is_stable`, the tables of the parts of a UNION ALL that have their own ORDER BY.
-    sorted_tables: frozenset[int | None] = frozenset()
-
-    @property
-    def width(self) -> int:
-        return self.relation.width - len(self.directions) - self.ties
-
-    @property
-    def tiebreakers(self) -> range:
-        return range(self.relation.width - self.ties, self.relation.width)
-
-    @property
-    def order(self) -> list[str]:
-        return [f'c{self.width + n} {direction}' for n, direction in enumerate(self.directions)]
-
-    def unsorted(self) -> Relation:
-        return self.relation.pick(range(self.width))
-
-    def without_tiebreakers(self) -> Sorted:
-        return replace(self, relation=self.relation.pick(range(self.tiebreakers.start)), ties=0, is_total=False)
-
-
 def used_columns(plan: Tree, table: str) -> set[int]:
     """The positions of the columns that a plan reads from a table."""
     used = references(plan)
-    scans = [one for one in walk(plan) if one.get('type') == 'BASE_TABLE' and one['table_name'] == table]
-    return {n for scan in scans for n, name in enumerate(scope_of(scan)) if name in used}
+    positions: set[int] = set()
+    for node in walk(plan):
+        if node.get('type') == 'BASE_TABLE' and node['table_name'] == table:
+            positions.update(n for n, name in enumerate(scope_of(node)) if name in used)
+    return positions
 
 
 class PlanReader:
@@ -96,7 +66,7 @@ class PlanReader:
         self._is_static = all(relation.is_static for relation, _ in tables.values())
         self._tables = {name: (Sorted(relation), kept) for name, (relation, kept) in tables.items()}
         self._sources, self._tiebreaker_numbers = list(tables), count()
-        self._aggregated: set[int] = set()  # the ids of the nodes that `_source_of_aggregate` has found
+        self._aggregated: set[int] = set()  # the ids of the nodes that `source_of_aggregate` has found
 
     def query(self, node: Tree, wanted: Tree | None = None, shows_order: bool = False) -> Sorted:
         """The rows of a query. Those that fail `wanted`, a condition on its columns, may be left out.
@@ -107,7 +77,7 @@ class PlanReader:
         outer = dict(self._tables)
         for cte in node['cte_map']['map']:
             self._define(cte, node, shows_order)
-        modifiers = {one['type']: one for one in node['modifiers']}
+        modifiers = {modifier['type']: modifier for modifier in node['modifiers']}
         shows_order = shows_order or (self._is_static and 'LIMIT_MODIFIER' in modifiers)
         is_set_operation = node['type'] == 'SET_OPERATION_NODE' and node['setop_type'] != 'UNION_BY_NAME'
         if is_set_operation and modifiers.keys() <= {'LIMIT_MODIFIER'}:
@@ -151,16 +121,20 @@ class PlanReader:
     def _set_operation(self, node: Tree, shows_order: bool) -> Sorted:
         kind, keeps_duplicates = node['setop_type'], node['setop_all']
         if not (shows_order and kind == 'UNION' and keeps_duplicates):
-            inputs = [self.query(one).unsorted() for one in node['children']]
+            inputs = [self.query(child).unsorted() for child in node['children']]
             return Sorted(rules.set_operation(self._builder, kind, keeps_duplicates, inputs))
-        parts = [self.query(one, shows_order=True) for one in node['children']]
+        parts = [self.query(child, shows_order=True) for child in node['children']]
         if not self._is_static:
             inputs = [self._with_one_tiebreaker(part) for part in parts]
             return Sorted(rules.set_operation(self._builder, kind, keeps_duplicates, inputs), ties=1)
         directions = ('ASC', *(direction for part in parts for direction in part.directions))
         relation = rules.concatenate_in_order(self._builder, [part.relation for part in parts], parts[0].width)
-        tables = {term.table for one in parts if one.directions and not one.is_stable for term in one.relation.terms}
-        tables.update(*(part.sorted_tables for part in parts))
+        tables: set[int | None] = set()
+        for part in parts:
+            has_own_order = part.directions and not part.is_stable
+            if has_own_order:
+                tables.update(term.table for term in part.relation.terms)
+            tables.update(part.sorted_tables)
         return Sorted(relation, directions, is_stable=True, sorted_tables=frozenset(tables))
 
     def _with_one_tiebreaker(self, rows: Sorted) -> Relation:
@@ -176,49 +150,51 @@ class PlanReader:
         return any(map(shows_ties, walk([node['select_list'], node['having']]))) or self._is_distinct_on(node)
 
     def _is_distinct_on(self, node: Tree) -> bool:
-        targets = [target for one in node['modifiers'] for target in one.get('distinct_on_targets', ())]
+        targets = [target for modifier in node['modifiers'] for target in modifier.get('distinct_on_targets', ())]
         if not targets:
             return False
-        aliases: dict[tuple[str, ...], Tree] = {(one['alias'],): one for one in node['select_list']}
-        key = {self._syntax.text(aliases.get(name_of(one), one)) for one in targets}
-        return any(self._syntax.text(one) not in key for one in node['select_list'])
+        aliases: dict[tuple[str, ...], Tree] = {(selected['alias'],): selected for selected in node['select_list']}
+        key = {self._syntax.text(aliases.get(name_of(target), target)) for target in targets}
+        return any(self._syntax.text(selected) not in key for selected in node['select_list'])
 
     def _groups_batches(self, node: Tree) -> bool:
         """Whether a SELECT only groups rows that come straight from their batches. Its store keeps their order."""
 
-        def reorders(one: Tree) -> bool:
-            if one.get('type') == 'BASE_TABLE':
-                name = one['table_name']
+        def reorders(part: Tree) -> bool:
+            if part.get('type') == 'BASE_TABLE':
+                name = part['table_name']
                 return name not in self._sources or not self._tables[name][0].relation.append_only
-            if one.get('type') == 'SET_OPERATION_NODE' and not (one['setop_type'] == 'UNION' and one['setop_all']):
+            if part.get('type') == 'SET_OPERATION_NODE' and not (part['setop_type'] == 'UNION' and part['setop_all']):
                 return True
-            is_join = one.get('type') == 'JOIN' and not is_lateral(one)
-            has_clause = bool(one.get('modifiers') or one.get('group_expressions'))
-            return is_join or has_clause or _is_aggregate(one) or _is_window(one)
+            is_join = part.get('type') == 'JOIN' and not is_lateral(part)
+            has_clause = bool(part.get('modifiers') or part.get('group_expressions'))
+            return is_join or has_clause or is_aggregate(part) or is_window(part)
 
-        is_plain = len(node['group_sets']) <= 1 and _is_grouped(node)
+        is_plain = len(node['group_sets']) <= 1 and is_grouped(node)
         return is_plain and not has_marker(node) and not any(map(reorders, walk(node['from_table'])))
 
     def _input_shows_order(self, node: Tree, modifiers: dict[str, Tree], shows_order: bool) -> bool:
         selected = list(walk(node['select_list']))
         if self._is_static:
-            is_reordered = modifiers.keys() - {'LIMIT_MODIFIER'} or _is_grouped(node) or any(map(_is_window, selected))
+            is_reordered = modifiers.keys() - {'LIMIT_MODIFIER'} or is_grouped(node) or any(map(is_window, selected))
             return (shows_order and not is_reordered) or any(map(depends_on_order, selected))
         if self._has_ties(node):
             calls = filter(shows_ties, walk([node['select_list'], node['having']]))
             has_picks = self._builder.allows_final_rows and all(map(is_pick, calls))  # these keep no rows in order
             return has_picks or not self._groups_batches(node)
-        return shows_order and not _is_grouped(node) and 'DISTINCT_MODIFIER' not in modifiers
+        return shows_order and not is_grouped(node) and 'DISTINCT_MODIFIER' not in modifiers
 
     def _select(self, node: Tree, modifiers: dict[str, Tree], wanted: Tree | None, shows_order: bool) -> Sorted:
         is_ordered = self._input_shows_order(node, modifiers, shows_order)
-        if self._builder.edition >= LEVEL_COST and (aggregated := _source_of_aggregate(node)):
+        if self._builder.edition >= LEVEL_COST and (aggregated := source_of_aggregate(node)):
             self._aggregated.add(id(aggregated))
         source, scope = self._from(node['from_table'], references(node), node['where_clause'], is_ordered)
         orders = modifiers.get('ORDER_MODIFIER', {}).get('orders', [])
         targets = modifiers.get('DISTINCT_MODIFIER', {}).get('distinct_on_targets', [])
-        aliases: dict[tuple[str, ...], Tree] = {(one['alias'],): one for one in node['select_list']}
-        extra = [aliases.get(name_of(one), one) for one in [*(order['expression'] for order in orders), *targets]]
+        aliases: dict[tuple[str, ...], Tree] = {(selected['alias'],): selected for selected in node['select_list']}
+        # ORDER BY and DISTINCT ON may use expressions that are not selected, so these become further columns.
+        sort_keys = [order['expression'] for order in orders]
+        extra = [aliases.get(name_of(expression), expression) for expression in [*sort_keys, *targets]]
         outputs, having, groups = resolved(
             [node['select_list'] + extra, node['having'], node['group_expressions']], scope
         )
@@ -227,8 +203,8 @@ class PlanReader:
         if source.directions and any(map(depends_on_order, walk(outputs))):
             raise UnreadablePlan('a function that depends on the order of a subquery')
         ties, is_total = list(source.tiebreakers), source.is_total
-        if groups or any(map(_is_aggregate, walk([outputs, having]))):
-            values = columns_in([one for one in walk([outputs, having]) if shows_ties(one)])
+        if groups or any(map(is_aggregate, walk([outputs, having]))):
+            values = columns_in([part for part in walk([outputs, having]) if shows_ties(part)])
             order = _total(relation, ties, is_total, values) if is_ordered and not self._is_static else []
             relation, calls, outputs = self._aggregate(relation, groups, node['group_sets'], outputs, having, order)
             if len(node['group_sets']) <= 1:
@@ -238,7 +214,7 @@ class PlanReader:
         elif not orders:
             outputs[shown:shown] = map(column, range(source.width, source.tiebreakers.start))
             directions, is_stable = source.directions, source.is_stable
-        if any(map(_is_window, walk(outputs))):
+        if any(map(is_window, walk(outputs))):
             order = [] if self._is_static else _total(relation, ties, is_total, range(relation.width))
             relation, outputs = self._window(relation, outputs, wanted, order, id(node) in self._aggregated)
         is_kept = self._is_distinct_on(node) if 'DISTINCT_MODIFIER' in modifiers else shows_order
@@ -246,8 +222,8 @@ class PlanReader:
         width = len(outputs) - len(targets)
         outputs[width:width] = hidden
         width += len(hidden)
-        texts = [self._syntax.text(one) for one in outputs]
-        key = [texts.index(one) for one in texts[width:]]
+        texts = [self._syntax.text(output) for output in outputs]
+        key = [texts.index(text) for text in texts[width:]]
         relation, projected = with_outcomes(self._builder, relation, outputs[: max([width, *(n + 1 for n in key)])])
         relation = self._builder.project(relation, projected)
         is_total = bool(hidden) and is_total and not any(map(is_unnest, walk(outputs)))
@@ -258,18 +234,18 @@ class PlanReader:
 
     def _item_numbers(self, outputs: list[Tree]) -> list[Tree]:
         """For each list that `outputs` unnest, the position of the item."""
-        lists = dict.fromkeys(self._syntax.text(arguments(one)[0]) for one in walk(outputs) if is_unnest(one))
-        return [self._syntax.parse(f'SELECT unnest(range(len({one})))')['select_list'][0] for one in lists]
+        lists = dict.fromkeys(self._syntax.text(arguments(part)[0]) for part in walk(outputs) if is_unnest(part))
+        return [self._syntax.parse(f'SELECT unnest(range(len({items})))')['select_list'][0] for items in lists]
 
     def _distinct(self, rows: Sorted, key: list[int], texts: list[str], shown: int) -> Sorted:
-        relation, order = rows.relation, [f'c{shown + n} {one}' for n, one in enumerate(rows.directions)]
+        relation, order = rows.relation, [f'c{shown + n} {direction}' for n, direction in enumerate(rows.directions)]
         order += columns(rows.ties, shown + len(order))
         if set(texts) <= {texts[n] for n in key}:
             relation = rules.distinct(self._builder, relation)
             relation = replace(relation, keys=(*relation.keys, frozenset(key)))
         else:
             keys = {texts[n] for n in key}
-            sorting = [one for one, text in zip(rows.order, texts[shown:]) if text not in keys]
+            sorting = [ordering for ordering, text in zip(rows.order, texts[shown:]) if text not in keys]
             first = first_of_each_key(self._builder, relation, key, sorting, list(rows.tiebreakers))
             relation = first or rules.distinct_on(self._builder, relation, key, order)
         return replace(rows, relation=relation.pick(range(shown + len(order))))
@@ -278,7 +254,7 @@ class PlanReader:
         bounds = [modifier['limit'], modifier['offset']]
         if modifier['limit_type'] != 'ROW_COUNT' or references(bounds):
             raise UnreadablePlan('a LIMIT that is not a constant number of rows')
-        values = [one and self._syntax.evaluate(self._syntax.text(one)) for one in bounds]
+        values = [bound and self._syntax.evaluate(self._syntax.text(bound)) for bound in bounds]
         most, offset, relation = int(values[0]) if values[0] else None, int(values[1] or 0), rows.relation
         if most is not None and rows.is_stable:
             relation = rules.limit_each_table(self._builder, relation, most + offset, rows.sorted_tables)
@@ -295,11 +271,11 @@ class PlanReader:
         ties: list[int],
     ) -> tuple[Relation, list[Tree], list[Tree]]:
         """The groups and aggregates, the calls of the latter, and `outputs` as expressions of these."""
-        texts, calls = [self._syntax.text(one) for one in groups], list[Tree]()
+        texts, calls = [self._syntax.text(group) for group in groups], list[Tree]()
         lift_call = self._lifting(calls, len(groups))
 
         def lifted(node: Tree) -> Tree | None:
-            if _is_aggregate(node):
+            if is_aggregate(node):
                 return lift_call(node)
             may_be_group = texts and node.get('class') not in (None, 'CONSTANT', 'TYPE', 'LAMBDA')
             if may_be_group and self._syntax.text(node) in texts:
@@ -310,7 +286,7 @@ class PlanReader:
 
         outputs, having = replaced([outputs, having], lifted)
         self._builder.needs_order |= any(map(depends_on_order, calls))
-        calls = [with_tiebreakers(one, ties) for one in calls]
+        calls = [with_tiebreakers(call, ties) for call in calls]
         relation, (groups, calls) = with_outcomes(self._builder, relation, [groups, calls])
         grouped = aggregate(self._builder, relation, groups, sets, calls)
         constants = self._builder.project(relation, groups).constants if len(sets) <= 1 else {}
@@ -319,16 +295,16 @@ class PlanReader:
     def _window(
         self, relation: Relation, outputs: list[Tree], wanted: Tree | None, ties: list[int], is_aggregated: bool
     ) -> tuple[Relation, list[Tree]]:
-        relation, outputs = with_outcomes(self._builder, relation, outputs, lambda one: not _has_window(one))
+        relation, outputs = with_outcomes(self._builder, relation, outputs, lambda node: not has_window(node))
         calls: list[Tree] = []
         lift_call = self._lifting(calls, relation.width)
-        lifted = replaced(without_marker_casts(outputs), lambda one: lift_call(one) if _is_window(one) else None)
+        lifted = replaced(without_marker_casts(outputs), lambda node: lift_call(node) if is_window(node) else None)
         if any(map(gap_of, calls)):
             return sessions(self._builder, relation, calls, is_aggregated), lifted
         condition = window_functions.window_condition(self._builder, relation, wanted, lifted, calls)
         if final := ordered_window(self._builder, relation, calls, ties, condition):
             return final, lifted
-        calls = [with_tiebreakers(one, ties) for one in calls]
+        calls = [with_tiebreakers(call, ties) for call in calls]
         return window_functions.window(self._builder, relation, calls, condition), lifted
 
     def _lifting(self, calls: list[Tree], start: int) -> Callable[[Tree], Tree]:
@@ -363,7 +339,7 @@ class PlanReader:
                 rows = _with_tiebreakers(rows.relation, self._builder.inputs[self._sources.index(table['table_name'])])
             names = scope_of(table)
             scope = [names[n] for n in positions]
-        elif table['type'] == 'SUBQUERY' and any(one.get('type') == 'BASE_TABLE' for one in walk(table)):
+        elif table['type'] == 'SUBQUERY' and any(part.get('type') == 'BASE_TABLE' for part in walk(table)):
             scope = scope_of(table)
             rows = self.query(table['subquery']['node'], resolved(where, scope), shows_order)
         else:
@@ -401,7 +377,7 @@ class PlanReader:
 
     def _join(self, table: Tree, used: set[tuple[str, ...]], shows_order: bool) -> Side:
         if is_inner(table):
-            return join_chain(self._builder, table, lambda one: self._side(one, used, shows_order))
+            return join_chain(self._builder, table, lambda side: self._side(side, used, shows_order))
         kind, other = table['join_type'], table['right']
         if table['ref_type'] not in ('REGULAR', 'CROSS', 'ASOF') or table['using_columns']:
             raise UnreadablePlan(f'a {table["ref_type"].lower()} join')
@@ -431,42 +407,3 @@ def _total(relation: Relation, ties: list[int], is_total: bool, values: Sequence
 
 def _quoted(name: tuple[str, ...]) -> str:
     return '.'.join(map(identifier, name))
-
-
-def _is_aggregate(node: Tree) -> bool:
-    return function_name(node) in AGGREGATES or node.get('type') == 'GROUPING_FUNCTION'
-
-
-def _is_window(node: Tree) -> bool:
-    return node.get('class') == 'WINDOW'
-
-
-def _has_window(tree: Tree) -> bool:
-    return any(map(_is_window, walk(tree)))
-
-
-def _is_grouped(node: Tree) -> bool:
-    return bool(node['group_expressions']) or any(map(_is_aggregate, walk([node['select_list'], node['having']])))
-
-
-def _source_of_aggregate(node: Tree) -> Tree | None:
-    """The SELECT with window functions from which only filters and projections lead to this grouped one."""
-    if not _is_grouped(node):
-        return None
-    source = node
-    while source['from_table']['type'] == 'SUBQUERY':
-        source = source['from_table']['subquery']['node']
-        if source['type'] != 'SELECT_NODE' or source['modifiers'] or any(map(is_unnest, walk(source['select_list']))):
-            return None
-        if _has_window(source['select_list']):
-            return None if has_marker(node) else source
-        if _is_grouped(source):
-            return None
-    return None
-
-
-def depends_on_order(node: Tree) -> bool:
-    if node.get('class') == 'WINDOW':
-        is_total = node['function_name'] in AGGREGATES - ORDER_SENSITIVE and 'ROWS' not in node['start'] + node['end']
-        return not node['orders'] and not is_total
-    return function_name(node) in ORDER_SENSITIVE and not node['order_bys']['orders']

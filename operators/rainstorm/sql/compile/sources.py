@@ -42,7 +42,7 @@ def source(builder: Builder, table: int, is_static: bool) -> Relation:
     The floor of a timed table's time column is its watermark.
     """
     spec = builder.inputs[table]
-    types = [to_duck(parse_type(one)) for one in spec.columns.values()]
+    types = [to_duck(parse_type(type_name)) for type_name in spec.columns.values()]
     shape = commas([f'c{n} {kind}' for n, kind in enumerate(types)], 'n BIGINT', 'is_put BOOLEAN', f'{COMMIT} BIGINT')
     builder.database.run(f'CREATE OR REPLACE TABLE shape{table} ({shape})')
     rows = f'SELECT {commas(columns(len(types)), "1::BIGINT AS w")} FROM {parameter(f"batch{table}")}'
@@ -173,7 +173,7 @@ def _counted(builder: Builder, table: int, batch: Relation) -> Relation:
     waiting = f'{pending.new} AND c{batch.width} >= {parameter(f"cut{table}")}'
 
     def present(*parts: str) -> str:
-        rows = union_all(f'SELECT {commas(names, "w")} FROM ({one})' for one in parts)
+        rows = union_all(f'SELECT {commas(names, "w")} FROM ({part})' for part in parts)
         return f'SELECT * FROM ({consolidated(rows, names, variants)}) WHERE w > 0'
 
     def negated(rows: str) -> str:

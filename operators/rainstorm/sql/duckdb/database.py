@@ -114,7 +114,7 @@ class Database:
             self.run(f'SET temp_directory = {literal(spill_directory)}')
         # The files are reused, so DuckDB must not cache them. Results must not depend on the machine's time zone.
         self.run(
-            f'SET allowed_paths = [{commas(literal(one.path) for one in self._files)}];'
+            f'SET allowed_paths = [{commas(literal(file.path) for file in self._files)}];'
             'SET enable_external_access = false;'
             f'SET enable_external_file_cache = false; {self._calendar}'
         )
@@ -240,7 +240,9 @@ class Database:
         library, appender = self._library, c_void_p()
         if any(len(data) != count * _FIXED_TYPES[kind][1] for kind, data in columns.values()):
             raise ValueError(f'a column does not have {count} values')
-        self.run(f'CREATE OR REPLACE TABLE {table} ({commas(f"{name} {one[0]}" for name, one in columns.items())})')
+        self.run(
+            f'CREATE OR REPLACE TABLE {table} ({commas(f"{name} {column[0]}" for name, column in columns.items())})'
+        )
         types = [c_void_p(library.duckdb_create_logical_type(_FIXED_TYPES[kind][0])) for kind, _ in columns.values()]
         chunk = c_void_p(library.duckdb_create_data_chunk((c_void_p * len(types))(*types), len(types)))
         try:

@@ -47,7 +47,7 @@ class PreparedStatements:
             if (has_failed := self.kept.run(sql, result)) is not None:
                 return has_failed
         texts, values = split_variables(sql)
-        if any(isinstance(one, str) for one in values):
+        if any(isinstance(value, str) for value in values):
             statement = self._find_planned(texts)
         else:
             statement = self._find(texts) if sql.startswith(_BEGINNINGS) and len(sql) <= _LENGTH_MAX else None

@@ -41,7 +41,7 @@ class FewRows:
         """A join might not read the rows, and so not check them."""
         if intake.had_problems or not (self._is_possible and isinstance(input_format, JsonLines)):
             return False
-        if size_of(blocks) > _BYTES_MAX or sum(one.count(b'\n') for one in blocks) > LINES_MAX:
+        if size_of(blocks) > _BYTES_MAX or sum(block.count(b'\n') for block in blocks) > LINES_MAX:
             return False
         self._small_batches += 1
         return self._small_batches > BATCHES_BEFORE_PLANNING and not intake.has_join

@@ -35,7 +35,7 @@ def _latest_upserts(plan: Plan, table: int, pending: str) -> str:
     key = [names[n] for n in spec.key]
     waiting = f'FROM {pending} WHERE step > {parameter("flushed")} AND {position} >= {parameter(f"cut{table}")}'
     repeated = f'SELECT {commas(key)}, max({position}) AS latest {waiting} GROUP BY ALL HAVING count(*) > 1'
-    same_key = ' AND '.join(f'waiting.{one} IS NOT DISTINCT FROM repeated.{one}' for one in key)
+    same_key = ' AND '.join(f'waiting.{part} IS NOT DISTINCT FROM repeated.{part}' for part in key)
     return (
         f'SELECT {commas("h", names, "w")} FROM ({waiting} AND w > 0) AS waiting '
         f'ANTI JOIN ({repeated}) AS repeated ON {same_key} AND {position} < latest'

@@ -26,7 +26,7 @@ def _rounded_up(count: int) -> int:
 class GrowthLimit:
     def __init__(self, database: Database, plan: Plan) -> None:
         self._database = database
-        products = [one.name.endswith('join') and not one.key for one in plan.operators]
+        products = [operator.name.endswith('join') and not operator.key for operator in plan.operators]
         self._has_product, self._is_product = plan.is_whole or any(products), all(products)
 
     def insert(self, store: StoredRows, query: str, step: int, stored_rows: int) -> int:

@@ -21,7 +21,7 @@ class Inspector:
         self, database: Database, plan: Plan, stores: Mapping[str, StoredRows], values: Mapping[str, str]
     ) -> None:
         self._database, self._stores, self._values = database, stores, values
-        self._merges = {one.name: one.merge for one in plan.stores}
+        self._merges = {store.name: store.merge for store in plan.stores}
 
     def has_rows(self, store: ShownStore) -> bool:
         """False also if another part of the query has the store."""
@@ -35,12 +35,12 @@ class Inspector:
     def lines(self, store: ShownStore, head: str, key: str | None = None, limit: int | None = None) -> Iterator[bytes]:
         """JSON lines with the members in `head`, which is empty or ends with a comma, and `row` and `copies`."""
         rows = self._rows(store, key)
-        types = {one[0]: one[1] for one in self._database.describe(rows)}
+        types = {column[0]: column[1] for column in self._database.describe(rows)}
         row = json_object([(name, f'c{n}', parse_duck(types[f'c{n}'])) for n, name in store.columns.items()])
         line = f"""concat({literal('{' + head + '"row":')}, {row}, ',"copies":', w, '}}')"""
         order = commas([f'c{n}' for n in store.columns], 'w') + ('' if limit is None else f' LIMIT {limit}')
         query = f'SELECT {line} AS line FROM (FROM ({rows}) ORDER BY {order})'
-        return (one.data for one in read_lines(self._database, query, is_small=limit is not None))
+        return (block.data for block in read_lines(self._database, query, is_small=limit is not None))
 
     def _rows(self, store: ShownStore, key: str | None) -> str:
         """A store has a history of changes, which its merge turns into the present rows."""
@@ -56,8 +56,8 @@ class Inspector:
         if not parts:
             return 'false'
         types = [kind for _, kind in self._database.describe(f'SELECT {commas(as_columns(parts))} FROM ({rows})')]
-        readings = (one for one in ([key], _parts_of(key)) if 0 < len(one) <= len(parts))
-        return ' OR '.join(f'({" AND ".join(map(_equals, parts, types, one))})' for one in readings)
+        readings = (reading for reading in ([key], _parts_of(key)) if 0 < len(reading) <= len(parts))
+        return ' OR '.join(f'({" AND ".join(map(_equals, parts, types, reading))})' for reading in readings)
 
 
 def _parts_of(key: str) -> list[str | None]:
@@ -66,7 +66,7 @@ def _parts_of(key: str) -> list[str | None]:
     except ValueError:
         return []
     parts = value if isinstance(value, list) else [value]
-    return [one if one is None or isinstance(one, str) else json.dumps(one) for one in parts]
+    return [part if part is None or isinstance(part, str) else json.dumps(part) for part in parts]
 
 
 def _equals(expression: str, kind: str, text: str | None) -> str:
@@ -75,4 +75,6 @@ def _equals(expression: str, kind: str, text: str | None) -> str:
     # A cast would round 1.5 to an integer, and cut a timestamp to a date.
     wider = 'DOUBLE' if kind in INTEGERS or kind.startswith('DECIMAL(') else 'TIMESTAMP' if kind == 'DATE' else kind
     value = literal(text)
-    return ' AND '.join(f'TRY_CAST(({expression}) AS {one}) = TRY_CAST({value} AS {one})' for one in (kind, wider))
+    return ' AND '.join(
+        f'TRY_CAST(({expression}) AS {type_name}) = TRY_CAST({value} AS {type_name})' for type_name in (kind, wider)
+    )

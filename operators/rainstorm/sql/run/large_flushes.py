@@ -38,7 +38,7 @@ def divided(
     results = 0 if label_bytes is None else size(RESULT, 0, state.progress.unreleased, label_bytes)
     if max(sum(sizes.values()), results) <= 2 * part_bytes:
         return None
-    per_part = {name: 1 + added[name] * part_bytes // one for name, one in sizes.items() if one}
+    per_part = {name: 1 + added[name] * part_bytes // size for name, size in sizes.items() if size}
     return {
         name: FlushedRows(counts[name], counts[name], store.count, per_part.get(name, 0))
         for name, store in state.stores.items()

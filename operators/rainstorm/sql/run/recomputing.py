@@ -19,9 +19,11 @@ _EARLIER = 'earlier_results'
 
 def _table_stores(plan: Plan) -> list[tuple[str, str]] | None:
     """The stores of each table's pending changes and current rows (`compile/sources.py`). None if one has no such."""
-    if plan.waits_for or not all(one.changing and not one.is_timed and len(one.inserts) == 1 for one in plan.inputs):
+    if plan.waits_for or not all(
+        spec.changing and not spec.is_timed and len(spec.inserts) == 1 for spec in plan.inputs
+    ):
         return None
-    names = [one.name for one in plan.stores]
+    names = [store.name for store in plan.stores]
     return [(names[2 * n], names[2 * n + 1]) for n in range(len(plan.inputs))]
 
 
@@ -35,7 +37,7 @@ def needs_recomputing(old: Plan, new: Plan) -> bool:
 
 def computes_alike(old: Plan, new: Plan) -> bool:
     """Whether the plans differ at most in the values that they accept."""
-    ours, theirs = ([tuple(pair) for one in plan.inputs for pair in one.inserts] for plan in (old, new))
+    ours, theirs = ([tuple(pair) for spec in plan.inputs for pair in spec.inserts] for plan in (old, new))
     return ours == theirs and old.statements == new.statements
 
 
@@ -44,7 +46,7 @@ def can_recompute(database: Database, state: State, old: Plan, new: Plan) -> boo
     values = state.progress.parameters()
     for spec, (pending, current) in zip(new.inputs, _table_stores(old) or ()):
         meanings = ((f'c{n}', spec.meanings.get(name)) for n, name in enumerate(spec.columns))
-        misfits = [found[0] for value, one in meanings if one and (found := misfit_of(value, one))]
+        misfits = [found[0] for value, meaning in meanings if meaning and (found := misfit_of(value, meaning))]
         for rows in (state.stores[pending].live_rows(values), _merged(current, len(spec.columns))):
             if database.value(f'SELECT count(*) FROM ({rows}) WHERE {" OR ".join(misfits) or "false"}'):
                 return False
@@ -80,7 +82,7 @@ def _flush_all(old: State, new: State, plan: Plan, database: Database) -> None:
     tables = [current for _, current in _table_stores(plan) or ()]
     for name in tables:
         copy_rows(old, new, name)
-        merge = next(one.merge for one in plan.stores if one.name == name)
+        merge = next(store.merge for store in plan.stores if store.name == name)
         assert merge is not None
         rows = bind(merge, {'rows': f'SELECT * EXCLUDE (step) FROM {name}'})
         merged = f'CREATE OR REPLACE TABLE {name} AS SELECT *, {step}::BIGINT AS step FROM ({rows})'

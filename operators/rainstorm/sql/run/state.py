@@ -94,13 +94,13 @@ class Progress:
     flushed_clock: int | None = None
 
     def copy(self) -> Progress:
-        tables = [TableProgress(**vars(one)) for one in self.tables]
+        tables = [TableProgress(**vars(table)) for table in self.tables]
         return Progress(**{**vars(self), 'tables': tables, 'causes': list(self.causes)})
 
     def to_json(self) -> dict[str, Any]:
         """Earlier releases refuse an unknown member."""
-        members = {**vars(self), 'tables': [dict(vars(one)) for one in self.tables], 'causes': list(self.causes)}
-        return {name: one for name, one in members.items() if one is not None or not name.endswith('clock')}
+        members = {**vars(self), 'tables': [dict(vars(table)) for table in self.tables], 'causes': list(self.causes)}
+        return {name: value for name, value in members.items() if value is not None or not name.endswith('clock')}
 
     def parameters(self) -> dict[str, str]:
         values = {'flushed': variable(self.flushed), 'released': variable(self.released)}
@@ -193,7 +193,7 @@ class State:
         if not is_in_parts:
             if follows_flush and not 0 < progress.logged < progress.flushed:
                 self._note_expired()
-            is_pinned = any(getattr(one, 'gi_frame', None) for one in self._snapshots)  # (4)
+            is_pinned = any(getattr(snapshot, 'gi_frame', None) for snapshot in self._snapshots)  # (4)
             values, boundaries = progress.parameters(), {progress.flushed, progress.logged, progress.step}
             merges = follows_flush and not is_pinned and progress.logged >= max(progress.flushed, self._next_merge)
             if merges:
@@ -222,8 +222,8 @@ class State:
         if clock is None or clock < self._next_expiry_check:
             return
         self._next_expiry_check, values = clock + _EXPIRY_CHECK_MICROSECONDS, self.progress.parameters()
-        timed = [one for one in self.stores.values() if one.expires_by_clock and one.count > self._slack]
-        if any(2 * one.live_count(values) < one.count for one in timed):
+        timed = [store for store in self.stores.values() if store.expires_by_clock and store.count > self._slack]
+        if any(2 * store.live_count(values) < store.count for store in timed):
             for store in self.stores.values():  # later ones have the retractions of those rows
                 store.expect_shrinking()
 
@@ -394,7 +394,7 @@ class State:
                 unloaded.append((name.startswith(_LINES), files[:size]))
             files = files[size:]
         if progress := header.get('progress'):
-            self.progress = Progress(**{**progress, 'tables': [TableProgress(**one) for one in progress['tables']]})
+            self.progress = Progress(**{**progress, 'tables': [TableProgress(**table) for table in progress['tables']]})
             if self._staged_step == self.progress.flushed:
                 self._load()
                 for store in self.stores.values():

@@ -115,7 +115,11 @@ class StoredRows:
     def size(self, condition: str, values: Mapping[str, str], row_bytes: int = 0) -> int:
         """Estimates the bytes of the rows that meet a condition and are still needed. Each has `row_bytes` more."""
         types = self._layout.types
-        texts = [f'coalesce(strlen(c{n}::VARCHAR), 0)' for n, one in enumerate(types) if not _FIXED_SIZE.fullmatch(one)]
+        texts = [
+            f'coalesce(strlen(c{n}::VARCHAR), 0)'
+            for n, type_name in enumerate(types)
+            if not _FIXED_SIZE.fullmatch(type_name)
+        ]
         size = ' + '.join([f'{row_bytes + 8 * len(types) + 1}::BIGINT', *texts])
         rows = f'FROM {self._layout.name} WHERE {condition} AND {self._is_live}'
         return int(self._database.value(bind(f'SELECT coalesce(sum({size}), 0)::BIGINT {rows}', values)))

@@ -47,7 +47,7 @@ class Absorbed:
 class ViewInput:
     def __init__(self, database: Database, state: State, plan: Plan) -> None:
         self._database, self._state = database, state
-        self._plan, self._indexes = plan, {one.name: n for n, one in enumerate(plan.inputs)}
+        self._plan, self._indexes = plan, {spec.name: n for n, spec in enumerate(plan.inputs)}
         self.timings = Timings(database)
         # By the name of a timed table, the number of the input for its late rows.
         self._late_inputs = {spec.late_of: index for index, spec in enumerate(plan.inputs) if spec.late_of}
@@ -112,7 +112,7 @@ class ViewInput:
             if batch.is_truncating and not spec.history:
                 self.truncate(table)
             may_omit = isinstance(format, Changes) and bool(spec.key)
-            if may_omit and any(b'\\' in one or contains(one, b'unchanged') for one in blocks):
+            if may_omit and any(b'\\' in block or contains(block, b'unchanged') for block in blocks):
                 batch.store_changes()
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
             late, highest, insertion = 0, None, Insertion(self._database, self._state, spec, index, batch)
