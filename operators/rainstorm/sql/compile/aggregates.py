@@ -62,13 +62,13 @@ def _grouping_set_keys(
     if len({frozenset(grouping_set) for grouping_set in sets}) < len(sets):
         return ()
     flags = {len(groups) + n: call for n, call in enumerate(calls) if call['type'] == 'GROUPING_FUNCTION'}
-    flagged = {builder.syntax.text(child) for call in flags.values() for child in call['children']}
+    flagged: set[str] = set()
+    for call in flags.values():
+        flagged.update(map(builder.syntax.text, call['children']))
     for n, group in enumerate(groups):
-        if (
-            n not in grouped.not_null
-            and builder.syntax.text(group) not in flagged
-            and any(n not in grouping_set for grouping_set in sets)
-        ):
+        if n in grouped.not_null or builder.syntax.text(group) in flagged:
+            continue
+        if any(n not in grouping_set for grouping_set in sets):  # a subtotal would look like the group of nulls
             return ()
     return (frozenset([*range(len(groups)), *flags]),)
 
@@ -142,13 +142,18 @@ def _from_rows(
         return found
 
     selected = commas(columns(len(groups)), [text(moved(call)) for call in calls])
-    grouping = commas(f'({commas(f"c{n}" for n in grouping_set)})' for grouping_set in sets)
+    set_texts = []
+    for grouping_set in sets:
+        members = commas(f'c{n}' for n in grouping_set)
+        set_texts.append(f'({members})')
+    grouping = commas(set_texts)
 
     def body(rows: str) -> str:
         query = f'SELECT {selected} FROM ({rows}) GROUP BY GROUPING SETS ({grouping})'
         return f'SELECT * FROM ({query}) AS t({commas(columns(len(labels)))})'
 
-    key = [n for n in range(len(groups)) if all(n in grouping_set for grouping_set in sets)]
+    # A subtotal spans all values of a column that its set omits, so only the columns of every set divide the work.
+    key = sorted(set(range(len(groups))).intersection(*sets))
     stored = builder.project(relation, [*groups, *map(column, used)])
     return builder.recompute(Recomputation('aggregate', body, labels, key), stored)
 
@@ -353,7 +358,8 @@ def _difference(rows: str, key: list[str], partials: int, finals: Sequence[str])
     names = commas('h', key, [f'p{n}' for n in range(partials)], 'w')
     news = [*finals, 'sum(w) > 0']
     olds = [re.sub(r'\((p\d+|w)\)', r'(CASE WHEN is_old THEN \1 END)', final) for final in news]
-    sides = [f'{one} AS {side}{n}' for side, ones in (('old', olds), ('new', news)) for n, one in enumerate(ones)]
+    sides = [f'{final} AS old{n}' for n, final in enumerate(olds)]
+    sides += [f'{final} AS new{n}' for n, final in enumerate(news)]
     groups = f'SELECT {commas(key, sides)} FROM ({rows}) t({names}) GROUP BY {commas(key)}'
     differs = ' OR '.join(f'old{n} IS DISTINCT FROM new{n}' for n in range(len(news)))
     *values, exists = (f'CASE WHEN w < 0 THEN old{n} ELSE new{n} END' for n in range(len(news)))

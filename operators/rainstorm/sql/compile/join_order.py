@@ -99,10 +99,14 @@ def _filtered_join(table: Tree) -> Tree | None:
 def _join_all(builder: Builder, sides: Sequence[Side], conditions: Sequence[Tree]) -> Side:
     """Joins two sides at a time, each pair on all conditions whose columns it has."""
     sides, is_timed = list(sides), any(relation.floors for relation, _ in sides)
-    known = {name for _, scope in sides for name in scope}
+    known: set[Name] = set()
+    for _, scope in sides:
+        known.update(scope)
     pending = [(condition, references(condition) & known) for condition in conditions]
     while len(sides) > 1:
-        owners = {name: n for n, (_, scope) in enumerate(sides) for name in scope}
+        owners: dict[Name, int] = {}  # found anew, because each join renumbers the sides
+        for n, (_, scope) in enumerate(sides):
+            owners.update(dict.fromkeys(scope, n))
         linking: dict[tuple[int, ...], list[Tree]] = defaultdict(list)
         for condition, names in pending:
             linking[tuple(sorted({owners[name] for name in names}))].append(condition)

@@ -133,8 +133,8 @@ class JoinRule:
     def key_columns(self) -> list[frozenset[int]]:
         """For each part of the key, the output columns that equal it. Those of a side without a match are null."""
         spec, found = self.spec, []
-        for one in self.equalities:
-            ours, theirs = column_index(one.left), column_index(one.right)
+        for equality in self.equalities:
+            ours, theirs = column_index(equality.left), column_index(equality.right)
             equal = [ours] if ours is not None and spec.kind != 'FULL' else []
             equal += [spec.left.width + theirs] if theirs is not None and spec.is_inner else []
             found.append(frozenset(equal))
@@ -376,11 +376,8 @@ class JoinRule:
         if not (self.spec.left.append_only and self.spec.right.append_only):
             return expiry
         for comparison in comparisons:
-            floor = (
-                floor_of(syntax, comparison.right, other_floors)
-                if comparison.operator in ('=', 'is', '>', '>=')
-                else None
-            )
+            is_bounded_below = comparison.operator in ('=', 'is', '>', '>=')
+            floor = floor_of(syntax, comparison.right, other_floors) if is_bounded_below else None
             if floor is None:
                 continue
             expiry.limits.append((syntax.text(comparison.left), floor))
@@ -391,7 +388,11 @@ class JoinRule:
 
 
 def _conditions_on_right(spec: Join) -> list[Tree]:
-    return [part for part in conjuncts(spec.condition) if any(n >= spec.left.width for n in columns_in(part))]
+    conditions = []
+    for part in conjuncts(spec.condition):
+        if any(n >= spec.left.width for n in columns_in(part)):
+            conditions.append(part)
+    return conditions
 
 
 def _netted(builder: Builder, side: Relation) -> Relation:

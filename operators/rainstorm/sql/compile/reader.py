@@ -127,7 +127,9 @@ class PlanReader:
         if not self._is_static:
             inputs = [self._with_one_tiebreaker(part) for part in parts]
             return Sorted(rules.set_operation(self._builder, kind, keeps_duplicates, inputs), ties=1)
-        directions = ('ASC', *(direction for part in parts for direction in part.directions))
+        directions: tuple[str, ...] = ('ASC',)  # the number of the part sorts first
+        for part in parts:
+            directions += part.directions
         relation = rules.concatenate_in_order(self._builder, [part.relation for part in parts], parts[0].width)
         tables: set[int | None] = set()
         for part in parts:
@@ -150,7 +152,9 @@ class PlanReader:
         return any(map(shows_ties, walk([node['select_list'], node['having']]))) or self._is_distinct_on(node)
 
     def _is_distinct_on(self, node: Tree) -> bool:
-        targets = [target for modifier in node['modifiers'] for target in modifier.get('distinct_on_targets', ())]
+        targets: list[Tree] = []
+        for modifier in node['modifiers']:
+            targets += modifier.get('distinct_on_targets', ())
         if not targets:
             return False
         aliases: dict[tuple[str, ...], Tree] = {(selected['alias'],): selected for selected in node['select_list']}

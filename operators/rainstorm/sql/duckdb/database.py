@@ -240,9 +240,8 @@ class Database:
         library, appender = self._library, c_void_p()
         if any(len(data) != count * _FIXED_TYPES[kind][1] for kind, data in columns.values()):
             raise ValueError(f'a column does not have {count} values')
-        self.run(
-            f'CREATE OR REPLACE TABLE {table} ({commas(f"{name} {column[0]}" for name, column in columns.items())})'
-        )
+        definitions = commas(f'{name} {column[0]}' for name, column in columns.items())
+        self.run(f'CREATE OR REPLACE TABLE {table} ({definitions})')
         types = [c_void_p(library.duckdb_create_logical_type(_FIXED_TYPES[kind][0])) for kind, _ in columns.values()]
         chunk = c_void_p(library.duckdb_create_data_chunk((c_void_p * len(types))(*types), len(types)))
         try:
@@ -255,8 +254,8 @@ class Database:
         finally:
             library.duckdb_appender_destroy(byref(appender))
             library.duckdb_destroy_data_chunk(byref(chunk))
-            for one in types:
-                library.duckdb_destroy_logical_type(byref(one))
+            for logical_type in types:
+                library.duckdb_destroy_logical_type(byref(logical_type))
 
     def _fill(self, chunk: c_void_p, columns: Mapping[str, tuple[str, bytes]], start: int, end: int) -> None:
         library = self._library

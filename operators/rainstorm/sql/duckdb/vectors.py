@@ -111,7 +111,9 @@ def _cells(vector: int, data: int, count: int, kind: DataType) -> tuple[Sequence
     if number == DECIMAL:
         number, exponent = library.duckdb_decimal_internal_type(given), f'e-{library.duckdb_decimal_scale(given)}'
     library.duckdb_destroy_logical_type(byref(given))
-    return [None] * count if number == NULL else _numbers(data, count, number), lambda one: Decimal(f'{one}{exponent}')
+    return [None] * count if number == NULL else _numbers(data, count, number), lambda digits: Decimal(
+        f'{digits}{exponent}'
+    )
 
 
 def _numbers(data: int, count: int, number: int) -> Sequence[Any]:
@@ -136,7 +138,9 @@ def cell_maker(kind: DataType) -> Callable[[Any], Any]:
     if kind[0] != 'list':
         return _TO_CELL[kind[0]]
     item = cell_maker(kind[1])
-    return lambda value: [None if one is None else item(one) for one in _checked(value, (list, tuple), 'a list')]
+    return lambda value: [
+        None if element is None else item(element) for element in _checked(value, (list, tuple), 'a list')
+    ]
 
 
 def _checked(value: Any, kinds: Any, described: str) -> Any:
@@ -217,9 +221,9 @@ def write_vector(vector: int, cells: Sequence[Any], kind: DataType) -> None:
 def _write_items(vector: int, lists: Sequence[Any], kind: DataType) -> bytes:
     """Returns the offset and length of each list."""
     library, items, entries = load_library(), list[Any](), []
-    for one in lists:
-        entries += [len(items), len(one or ())]
-        items += one or ()
+    for elements in lists:
+        entries += [len(items), len(elements or ())]
+        items += elements or ()
     if library.duckdb_list_vector_reserve(vector, len(items)) or library.duckdb_list_vector_set_size(
         vector, len(items)
     ):

@@ -203,7 +203,7 @@ class Insertion:
                 database.run('ROLLBACK')
             if not error.is_about_data:
                 raise
-            if any(one.is_number for one in self._spec.meanings.values()) and _OVERFLOW.search(error.summary):
+            if any(meaning.is_number for meaning in self._spec.meanings.values()) and _OVERFLOW.search(error.summary):
                 # PostgreSQL has a result for this row, so leaving it out would be wrong.
                 problem = f'a result from {self._spec.name} has too many digits ({error.summary.partition(". ")[0]})'
                 can_repeat = numbers is None and not self._spec.is_timed  # the batch has had no effect yet

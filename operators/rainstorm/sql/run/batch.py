@@ -119,7 +119,7 @@ class Batch:
     def _stage(self, blocks: Blocks, is_strict: bool = False, has_odd_members: bool = False) -> int:
         database, threads = self._database, threads_for(blocks, self._format)
         watched = self._watches
-        unusual = strict_conditions(self._spec, watched) if is_strict else [one.condition for one in watched]
+        unusual = strict_conditions(self._spec, watched) if is_strict else [watch.condition for watch in watched]
         typed = TypedRows(self._spec, self._format, is_strict, self._plain, has_odd_members)
         rows = typed.read(database, blocks, unusual)
         self._odd_columns = typed.odd_columns

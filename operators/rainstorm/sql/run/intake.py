@@ -37,13 +37,11 @@ class Intake:
         nulls = (f'NULL::{to_duck(parse_type(kind))} AS c{n}' for n, kind in enumerate(self._spec.columns.values()))
         others = f'0 AS n, true AS is_put, 0 AS {COMMIT}'
         self._database.run(f'CREATE OR REPLACE TEMP TABLE shape AS SELECT {commas(nulls, others)}')
-        plans = (
-            cell
-            for _, query in self._spec.inserts
-            for row in self._database.texts(f'EXPLAIN (FORMAT json) {bind(query, self._values("shape"))}')
-            for cell in row
-        )
-        return any('_JOIN' in plan or 'CROSS_PRODUCT' in plan for plan in plans)
+        for _, query in self._spec.inserts:
+            for row in self._database.texts(f'EXPLAIN (FORMAT json) {bind(query, self._values("shape"))}'):
+                if any('_JOIN' in plan or 'CROSS_PRODUCT' in plan for plan in row):
+                    return True
+        return False
 
     def prepare(self, blocks: Blocks, threads: int, may_reorder: bool) -> bool:
         """Sets the threads until the next batch. True if one statement can read this batch and insert it."""

@@ -44,6 +44,8 @@ def copy_rows(old: State, new: State, name: str, target: str | None = None) -> N
 
 def _hashes(plan: Plan) -> dict[str, str]:
     """The expression for `h` in each store that has a key, as `Builder.insert` writes it."""
-    inserts = [pair for spec in plan.inputs for pair in spec.inserts]
+    inserts: list[tuple[str, str]] = []
+    for spec in plan.inputs:
+        inserts += spec.inserts
     inserts += [(statement.store, statement.query) for statement in plan.statements]
     return {store: found[1] for store, query in inserts if (found := _HASH.match(query))}

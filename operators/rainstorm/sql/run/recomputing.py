@@ -19,9 +19,8 @@ _EARLIER = 'earlier_results'
 
 def _table_stores(plan: Plan) -> list[tuple[str, str]] | None:
     """The stores of each table's pending changes and current rows (`compile/sources.py`). None if one has no such."""
-    if plan.waits_for or not all(
-        spec.changing and not spec.is_timed and len(spec.inserts) == 1 for spec in plan.inputs
-    ):
+    keeps_rows = all(spec.changing and not spec.is_timed and len(spec.inserts) == 1 for spec in plan.inputs)
+    if plan.waits_for or not keeps_rows:
         return None
     names = [store.name for store in plan.stores]
     return [(names[2 * n], names[2 * n + 1]) for n in range(len(plan.inputs))]
@@ -37,8 +36,15 @@ def needs_recomputing(old: Plan, new: Plan) -> bool:
 
 def computes_alike(old: Plan, new: Plan) -> bool:
     """Whether the plans differ at most in the values that they accept."""
-    ours, theirs = ([tuple(pair) for spec in plan.inputs for pair in spec.inserts] for plan in (old, new))
-    return ours == theirs and old.statements == new.statements
+    return _inserts(old) == _inserts(new) and old.statements == new.statements
+
+
+def _inserts(plan: Plan) -> list[tuple[str, str]]:
+    inserts = []
+    for spec in plan.inputs:
+        for store, query in spec.inserts:
+            inserts.append((store, query))
+    return inserts
 
 
 def can_recompute(database: Database, state: State, old: Plan, new: Plan) -> bool:
