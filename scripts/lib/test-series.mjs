@@ -15,14 +15,14 @@ const NAMES = {
     intruders jobs-cut jobs-killed loss mismatch nexmark points queries start time transfers`,
   'connectors/http': 'proxy sources webhook',
   'connectors/kafka': 'kafka time-recipes',
-  'connectors/parquet': 'jobs query-values stored-groups',
-  'connectors/postgres': `json-nulls postgres-advice postgres-commits postgres-jobs postgres-locks postgres-lookups postgres-migrations
+  'connectors/parquet': 'jobs logged-groups query-values stored-groups',
+  'connectors/postgres': `copy-text json-nulls postgres-advice postgres-commits postgres-jobs postgres-locks postgres-lookups postgres-migrations
     postgres-mirror postgres-rebuild postgres-restores postgres-result-tables
     postgres-switch postgres-time postgres-versions postgres-views`,
   'connectors/s3': 's3-jobs',
   'connectors/sqlite': 'sqlite-sink',
   crash: `csv-kills daily-kills failpoints faults folder-kills followed-folder own-state-kills
-    planted random-kills results rotation split-kills stream-kills table-kills`,
+    planted random-kills results rotation row-group-kills split-kills stream-kills table-kills`,
   e2e: `after-run container csv-output deletions destinations earlier-warnings elastic failed-calls failures folders
     follow format-1-long format-2-long format-3-long format-4-fcae8d84 format-4-long format-4-plans full-disk graphs
     grouped held-queries limits lookup-tables new-files nightly-loads operators own-state pipes python-graphs query-over query-parts

@@ -34,31 +34,28 @@ function expected(ids: readonly number[]): string {
   return ids.flatMap((id) => (id === FAILING_ID ? [] : `${id} ${codeOf(id)}`)).join();
 }
 
-test.serial(
-  'row groups arrive once, despite kills, a dead letter and a wider type @long',
-  async (t) => {
-    const place = placeWith(t, IDS);
-    const run = ['run', 'copy.sql', '--to', 'out.parquet'];
-    for (const point of ['task.logged-not-acked:2', 'export.before-marker:1']) {
-      const killed = startRainstorm(t, run, {
-        cwd: place.dir,
-        env: { RAINSTORM_FAILPOINT: point },
-      });
-      t.is((await killed.ended).signal, 'SIGKILL');
-    }
-    const { stderr } = await place.run(run);
-    t.regex(stderr, /records out +149,999\n/);
-    t.regex(stderr, /\{"id":0,"code":"?0"?,"odd":0\}/);
-    const file = place.bytes('out.parquet');
-    t.true((await rowsIn(file)).join() === expected(IDS));
-    t.true(isSpliced(file));
-    t.regex((await place.run(['verify', 'copy'])).stdout, /PROVED/);
-    t.regex((await place.run(['dlq', 'show', 'copy'])).stdout, /70000/);
-    t.regex((await place.run(['trace', 'copy', 'in.csv:5'])).stdout, /got \d+,\d+ lines/);
-  },
-);
+test.serial('row groups arrive once, despite kills, a dead letter and a wider type', async (t) => {
+  const place = placeWith(t, IDS);
+  const run = ['run', 'copy.sql', '--to', 'out.parquet'];
+  for (const point of ['task.logged-not-acked:2', 'export.before-marker:1']) {
+    const killed = startRainstorm(t, run, {
+      cwd: place.dir,
+      env: { RAINSTORM_FAILPOINT: point },
+    });
+    t.is((await killed.ended).signal, 'SIGKILL');
+  }
+  const { stderr } = await place.run(run);
+  t.regex(stderr, /records out +149,999\n/);
+  t.regex(stderr, /\{"id":0,"code":"?0"?,"odd":0\}/);
+  const file = place.bytes('out.parquet');
+  t.true((await rowsIn(file)).join() === expected(IDS));
+  t.true(isSpliced(file));
+  t.regex((await place.run(['verify', 'copy'])).stdout, /PROVED/);
+  t.regex((await place.run(['dlq', 'show', 'copy'])).stdout, /70000/);
+  t.regex((await place.run(['trace', 'copy', 'in.csv:5'])).stdout, /got \d+,\d+ lines/);
+});
 
-test.serial('a savepoint carries row groups into a folder, as single results @long', async (t) => {
+test.serial('a savepoint carries row groups into a folder, as single results', async (t) => {
   const ids = IDS.slice(0, 20_000);
   const place = placeWith(t, ids);
   const run = ['run', 'copy.sql', '--follow', '--to'];

@@ -44,7 +44,8 @@ testUnless(
       .map((word) => `'${word}'`)
       .join(' ');
     const script = [
-      'mount -t tmpfs -o size=4m tmpfs small',
+      // It holds the Python package, but not the logs.
+      'mount -t tmpfs -o size=6m tmpfs small',
       `${run}; echo "first: $?"`,
       // by both names: with one, mount repeats options that only root may give
       'mount -o remount,size=100m tmpfs small',

@@ -79,7 +79,7 @@ async function compare(t: ExecutionContext, table: string): Promise<void> {
   t.deepEqual(await contents('many', COPIES), await contents('few', 1));
 }
 
-testUnless(postgresMissing, 'a mirror gets the same values of all types @long', async (t) => {
+testUnless(postgresMissing, 'a mirror gets the same values of all types', async (t) => {
   for (const size of SIZES)
     await server.sql(`CREATE TABLE plain_mirror_${size} (LIKE plain_few INCLUDING ALL, extra int);
       ALTER TABLE plain_mirror_${size} ALTER cents TYPE jsonb USING NULL, ALTER a_bool TYPE text, ALTER a_timestamptz TYPE text`);
@@ -93,34 +93,30 @@ testUnless(postgresMissing, 'a mirror gets the same values of all types @long', 
   t.deepEqual(await rowsOf('direct_mirror_many'), await rowsOf('direct_many'));
 });
 
-testUnless(
-  postgresMissing,
-  'a query reads and writes the same values of all types @long',
-  async (t) => {
-    const computed = `SELECT * EXCLUDE (a_timestamp, a_timestamptz), to_json([escapes])->0 AS doc, a_int8::HUGEINT * 10000000000000 AS huge,
+testUnless(postgresMissing, 'a query reads and writes the same values of all types', async (t) => {
+  const computed = `SELECT * EXCLUDE (a_timestamp, a_timestamptz), to_json([escapes])->0 AS doc, a_int8::HUGEINT * 10000000000000 AS huge,
     greatest(a_timestamptz, '0001-01-01 00:00:00+00') AS instant FROM t`;
-    const queries = {
-      // The query cannot take these from the text, so Python converts it.
-      declared: [
-        'FROM t',
-        `jsonl(url('retyped')), types={'a_bool': 'VARCHAR', 'a_timestamp': 'VARCHAR'}`,
-      ],
-      read: ['FROM t', `jsonl(url('scalars'))`],
-      written: ['FROM t', `jsonl(url('plain'))`],
-      computed: [computed, `changes(url('plain'))`],
-    };
-    const lines = Object.entries(queries).map(
-      ([name, [query, table]]) =>
-        `rainstorm.sql("""${query}""", t=rainstorm.${table}).to(url('${name}'))`,
-    );
-    await runBoth(t, [WITHOUT_CONVERSION, ...lines].join('\n'));
-    for (const name of Object.keys(queries)) await compare(t, name);
-  },
-);
+  const queries = {
+    // The query cannot take these from the text, so Python converts it.
+    declared: [
+      'FROM t',
+      `jsonl(url('retyped')), types={'a_bool': 'VARCHAR', 'a_timestamp': 'VARCHAR'}`,
+    ],
+    read: ['FROM t', `jsonl(url('scalars'))`],
+    written: ['FROM t', `jsonl(url('plain'))`],
+    computed: [computed, `changes(url('plain'))`],
+  };
+  const lines = Object.entries(queries).map(
+    ([name, [query, table]]) =>
+      `rainstorm.sql("""${query}""", t=rainstorm.${table}).to(url('${name}'))`,
+  );
+  await runBoth(t, [WITHOUT_CONVERSION, ...lines].join('\n'));
+  for (const name of Object.keys(queries)) await compare(t, name);
+});
 
 testUnless(
   postgresMissing,
-  'a row that the query or the table rejects is the same dead letter @long',
+  'a row that the query or the table rejects is the same dead letter',
   async (t) => {
     for (const size of SIZES)
       await server.sql(`CREATE TABLE checked_${size} (extra int, id int CONSTRAINT odd CHECK (id <> -1),
