@@ -369,6 +369,7 @@ export class OpenFile implements StoredFile {
   async #replay(): Promise<void> {
     for await (const { index, payload } of this.#log.replay()) {
       const { request } = this.#checked([payload], index);
+      this.#offsets.noteReplayed(index, this.state.length);
       this.#core.apply(this.state, request, index);
     }
     this.#inherited = this.#log.nextIndex;

@@ -2,10 +2,15 @@
 import type { SegmentedLog } from '../storage/index.ts';
 import { type Cursor, decodeSnapshot } from './file-entry.ts';
 
+/** A recovery reads only the end of a segment, which may have tens of thousands of small entries. */
+const LANDMARK_ENTRIES = 256;
+
 export class SegmentOffsets {
   readonly #log: SegmentedLog;
   /** The file's length at the start of a segment, by the segment's first index. */
   readonly #offsets: Map<number, number>;
+  /** Places within the segment that was replayed at opening, in their order. */
+  readonly #landmarks: Cursor[] = [];
 
   /** @param offsets The file adds each segment that it begins, because that header may not be on the disk yet. */
   constructor(log: SegmentedLog, offsets: Map<number, number>) {
@@ -13,10 +18,17 @@ export class SegmentOffsets {
     this.#offsets = offsets;
   }
 
-  /** The start of the last segment that begins before byte `from`. */
+  /** Call it for each replayed entry, with the file's length before it. */
+  noteReplayed(index: number, offset: number): void {
+    if (index % LANDMARK_ENTRIES === 0) this.#landmarks.push({ index, offset });
+  }
+
+  /** The last start of a segment, or landmark, that is before byte `from`. */
   async cursorBefore(from: number): Promise<Cursor> {
     const starts = this.#log.segmentStarts;
     const index = starts[await this.#lastStart(starts, (offset) => offset < from)];
+    const landmark = this.#landmarks.findLast(({ offset }) => offset < from);
+    if (landmark !== undefined && landmark.index > index) return { ...landmark };
     return { index, offset: await this.offsetOf(index) };
   }
 

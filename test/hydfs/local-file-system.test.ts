@@ -383,3 +383,21 @@ test("a writer's metadata keeps no larger buffer alive, also after a restart", a
   );
   await second.close();
 });
+
+test('a reopened file of many small appends is read correctly from any offset', async (t) => {
+  const disk = simDisk();
+  const first = await openFiles(disk.mount(), { segmentBytes: 30_000 });
+  await first.create('f');
+  const lines = Array.from({ length: 2000 }, (_, i) => `${i}\n`.padStart(5));
+  await Promise.all(lines.map((line) => first.append('f', bytes(line))));
+  await first.close();
+  const files = await openFiles(disk.mount(), { segmentBytes: 30_000 });
+  const text = lines.join('');
+  for (let entry = 255; entry < lines.length; entry += 256) {
+    for (const from of [5 * entry - 1, 5 * entry, 5 * entry + 1]) {
+      const read = await collect(files.read('f', { from, to: from + 12 }));
+      t.is(Buffer.concat(read).toString(), text.slice(from, from + 12));
+    }
+  }
+  await files.close();
+});

@@ -8,6 +8,7 @@ import { jsonRuns } from '../parquet/row-groups.ts';
 import type { ResultBlock } from '../result-block.ts';
 import { resultBlocks } from '../result-reader.ts';
 import { type EarlierResults, keptLength } from './earlier-results.ts';
+import { joinedChunks } from './joined-chunks.ts';
 import { encodeRows, type ResultEncoder, resultEncoder } from './result-encoder.ts';
 import { tableOf } from './result-table.ts';
 import type { Chunks } from './whole-lines.ts';
@@ -41,7 +42,7 @@ export async function* outputLog(
 export function loggedResults(fs: Files, output: JobSink, to?: number): Results {
   const format = logFormat(output);
   const blocks = (): AsyncIterable<ResultBlock> => resultBlocks(outputLog(fs, output, to), format);
-  if (format === 'plain') return { blocks, lines: () => outputLog(fs, output, to) };
+  if (format === 'plain') return { blocks, lines: () => joinedChunks(outputLog(fs, output, to)) };
   return {
     blocks,
     async *lines() {

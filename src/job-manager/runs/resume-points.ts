@@ -36,8 +36,9 @@ export async function resumePoints(
 export async function lastState(fs: FileSystem, name: string): Promise<SourceState | null> {
   let last: SourceState | null = null;
   try {
-    const { trimmedTo } = await fs.stat(name);
-    for await (const entry of fs.entries(name, { fromOffset: trimmedTo })) {
+    const { trimmedTo, length } = await fs.stat(name);
+    const lastByte = Math.max(trimmedTo, length - 1);
+    for await (const entry of fs.entries(name, { fromOffset: lastByte })) {
       if (entry.kind === 'append') last = decodeRecord(entry.data).state as SourceState;
     }
   } catch (error) {
