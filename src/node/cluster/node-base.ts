@@ -39,7 +39,7 @@ export interface ClusterNodeOptions {
   readonly copies?: number | undefined;
   /** a voter that has been dead for so long is replaced; a minute unless given */
   readonly replaceAfterMs?: number | undefined;
-  /** what this node sends to make copies anew, in bytes a second at most */
+  /** the most that this node sends for re-replication, in bytes per second */
   readonly repairBytesPerSecond?: number | undefined;
   /** for experiments: the share of membership datagrams that is thrown away */
   readonly dropRate: number;

@@ -104,7 +104,7 @@ def _join_all(builder: Builder, sides: Sequence[Side], conditions: Sequence[Tree
         known.update(scope)
     pending = [(condition, references(condition) & known) for condition in conditions]
     while len(sides) > 1:
-        owners: dict[Name, int] = {}  # found anew, because each join renumbers the sides
+        owners: dict[Name, int] = {}  # found again, because each join renumbers the sides
         for n, (_, scope) in enumerate(sides):
             owners.update(dict.fromkeys(scope, n))
         linking: dict[tuple[int, ...], list[Tree]] = defaultdict(list)
