@@ -48,7 +48,9 @@ class ColumnBlocks(Parquet):
         return count.to_bytes(_PREFIX_BYTES, 'little') + block
 
     def read(self, database: Database, framed: Blocks, wanted: Columns) -> Raw:
-        blocks = [(count, [stored[name] for name in wanted]) for count, stored in map(_opened, framed)]
+        blocks = []
+        for count, stored in map(_opened, framed):
+            blocks.append((count, [stored[name] for name in wanted]))
         total = sum(count for count, _ in blocks)
         numbers: dict[str, tuple[str, bytes]] = {}
         texts: list[memoryview] = []

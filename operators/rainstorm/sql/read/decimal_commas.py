@@ -27,8 +27,8 @@ def comma_kind(values: Iterable[str], are_usual: bool) -> str | None:
     """
     from ..._decimals import NO_LIST, is_point, kind_of
 
-    texts = [one for one in map(str.strip, values) if one]
-    others = [one for one in texts if not is_point(one)]
+    texts = [text for text in map(str.strip, values) if text]
+    others = [text for text in texts if not is_point(text)]
     if kind_of(others) != 'sure':
         return None
     if len(others) < len(texts):
@@ -44,8 +44,10 @@ def with_points(sample: bytes, are_usual: bool) -> tuple[bytes, dict[str, str]]:
 
     rows = [json.loads(line) for line in sample.split(b'\n') if line]
     columns: dict[str, list[str]] = {}
-    for name, value in (field for row in rows for field in row.items() if isinstance(field[1], str)):
-        columns.setdefault(name, []).append(value)
+    for row in rows:
+        for name, value in row.items():
+            if isinstance(value, str):
+                columns.setdefault(name, []).append(value)
     kinds = {name: kind for name, values in columns.items() if (kind := comma_kind(values, are_usual))}
     if not kinds:
         return sample, {}

@@ -19,7 +19,7 @@ MARKERS = commas(map(literal, ('', *MISSING)))
 
 def null_paths(data_type: DataType, column: str) -> list[str]:
     """The paths, as in `Table.doubts`, of what has no type in a column."""
-    return [PATH_SEPARATOR.join(one) for one in paths_to(data_type, 'null', (column,))]
+    return [PATH_SEPARATOR.join(path) for path in paths_to(data_type, 'null', (column,))]
 
 
 def with_nulls(data_type: DataType, column: str, paths: Iterable[str]) -> DataType:
@@ -46,14 +46,18 @@ def member_type(data_type: DataType, known: DataType, path: str) -> DataType:
     """The type that `filled` has given to a path of `known`."""
     names = path.split(PATH_SEPARATOR)[1:]
     while known != NULL:
-        place = names.pop(0) if known[0] == 'struct' else None
-        known, data_type = (one[-1] if place is None else one[1][place] for one in (known, data_type))
+        if known[0] == 'struct':
+            name = names.pop(0)
+            known, data_type = known[1][name], data_type[1][name]
+        else:  # a list or a map, which adds nothing to a path
+            known, data_type = known[-1], data_type[-1]
     return data_type
 
 
 def first_value_conditions(spec: Input, empty: Mapping[str, bool]) -> dict[str, str]:
     """For each path in `Guesses.empty` that the query reads, a condition that a typed row has a value there."""
-    conditions, positions = {}, {name: n for n, name in enumerate(spec.columns)}
+    positions = {name: n for n, name in enumerate(spec.columns)}
+    conditions = {}
     for path, has_markers in empty.items():
         if (name := column_of_path(path)) in positions:
             value, kind = f'c{positions[name]}', parse_type(spec.columns[name])
@@ -63,5 +67,8 @@ def first_value_conditions(spec: Input, empty: Mapping[str, bool]) -> dict[str, 
 
 def has_value(value: str, data_type: DataType, paths: Iterable[str]) -> str:
     """A condition that the typed value of a column is not null at one of these paths."""
-    below = (tuple(one.split(PATH_SEPARATOR)[1:]) for one in paths)
-    return ' OR '.join(any_member(value, data_type, one, '{} IS NOT NULL'.format) for one in below)
+    conditions = []
+    for path in paths:
+        below_column = tuple(path.split(PATH_SEPARATOR)[1:])
+        conditions.append(any_member(value, data_type, below_column, '{} IS NOT NULL'.format))
+    return ' OR '.join(conditions)

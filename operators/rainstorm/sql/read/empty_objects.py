@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
+from itertools import chain, product
 from typing import Any
 
 from ...formats.data_types import parse_type
@@ -24,8 +25,10 @@ from .members import PATH_SEPARATOR, paths_to
 
 def named_objects(sample: bytes, columns: Mapping[str, str], empty: Sequence[str], sql: str) -> dict[Path, DataType]:
     """The type at each such path. `columns` are inferred from the JSON Lines in `sample`, which are null at `empty`."""
-    paths = [tuple(one.split(PATH_SEPARATOR)) for one in empty]
-    paths += [path for name, kind in columns.items() for path in paths_to(parse_type(kind), 'json', (name,))]
+    paths = [tuple(joined.split(PATH_SEPARATOR)) for joined in empty]
+    for name, kind in columns.items():
+        paths.extend(paths_to(parse_type(kind), 'json', (name,)))
+    # Most queries mention none of them, and need not be parsed.
     lowered = sql.lower()
     paths = [path for path in paths if path[-1].lower() in lowered]
     if not paths:
@@ -37,7 +40,7 @@ def named_objects(sample: bytes, columns: Mapping[str, str], empty: Sequence[str
     found = {}
     for path in paths:
         values, is_listed = _values_at(rows, ('struct', {path[0]: parse_type(columns[path[0]])}), path)
-        if values is not None and all(one == {} for one in values):
+        if values is not None and all(value == {} for value in values):
             found[path] = names.type_of(path[-1].lower(), may_be_list=not (values or is_listed))
     return found
 
@@ -76,11 +79,15 @@ def _values_at(values: list[Any], kind: DataType, path: Path) -> tuple[list[Any]
     while kind[0] in ('struct', 'list'):
         is_listed = kind[0] == 'list'
         if is_listed:
-            values, kind = [item for one in values if isinstance(one, list) for item in one], kind[1]
+            lists = [value for value in values if isinstance(value, list)]
+            values = list(chain.from_iterable(lists))
+            kind = kind[1]
         else:
-            values = [one.get(path[0]) for one in values if isinstance(one, dict)]
+            values = [value.get(path[0]) for value in values if isinstance(value, dict)]
             kind, path = kind[1][path[0]], path[1:]
-    return None if kind[0] == 'map' else [one for one in values if one is not None], is_listed
+    if kind[0] == 'map':
+        return None, is_listed
+    return [value for value in values if value is not None], is_listed
 
 
 class _Names:
@@ -88,31 +95,52 @@ class _Names:
 
     def __init__(self, query: Tree, columns: Mapping[str, str]) -> None:
         nodes = list(walk(query))
-        tables = {one['alias'].lower() for one in nodes if one.get('alias') and 'class' not in one}
-        qualified = {(table, name.lower()) for table in tables for name in columns}
-        pairs = [pair for one in nodes for pair in _accesses(one) if (pair[0], pair[1].lower()) not in qualified]
-        aliases = {pair for one in nodes for pair in _aliases(one)}
-        while more := {(name, key) for alias, name in aliases for owner, key in pairs if owner == alias} - {*pairs}:
-            pairs += sorted(more)
+        tables = {node['alias'].lower() for node in nodes if node.get('alias') and 'class' not in node}
+        # `t.x` looks like a member of `t`, but is a column if `t` is a table.
+        qualified_columns = set(product(tables, map(str.lower, columns)))
+        accesses = []
+        aliases: set[tuple[str, str]] = set()
+        for node in nodes:
+            for owner, member in _accesses(node):
+                if (owner, member.lower()) not in qualified_columns:
+                    accesses.append((owner, member))
+            aliases.update(_aliases(node))
+        # An alias may stand for another alias.
+        while implied := _implied_accesses(accesses, aliases):
+            accesses += implied
         self.members: dict[str, dict[str, str]] = {}
-        for owner, member in pairs:
+        for owner, member in accesses:
             self.members.setdefault(owner, {}).setdefault(member.lower(), member)
-        self._lists = {member_name(one) for one in nodes if _takes_items(one)}
+        self._lists = {member_name(node) for node in nodes if _takes_items(node)}
 
     def type_of(self, name: str, may_be_list: bool = True, owners: tuple[str, ...] = ()) -> DataType:
         if name not in self.members or name in owners or len(owners) >= NESTING_MAX:
             return NULL
         members = self.members[name].items()
-        struct = 'struct', {spelled: self.type_of(one, owners=(*owners, name)) for one, spelled in members}
+        struct = 'struct', {spelled: self.type_of(member, owners=(*owners, name)) for member, spelled in members}
         return ('list', struct) if may_be_list and name in self._lists else struct
+
+
+def _implied_accesses(accesses: list[tuple[str, str]], aliases: set[tuple[str, str]]) -> list[tuple[str, str]]:
+    """Those that are not yet among `accesses`: with `o AS p`, the access `p.x` implies `o.x`."""
+    implied = set()
+    for alias, name in aliases:
+        for owner, member in accesses:
+            if owner == alias:
+                implied.add((name, member))
+    return sorted(implied.difference(accesses))
 
 
 def _accesses(node: Tree) -> Iterator[tuple[str, str]]:
     """The object and the member in `o.x`, `o[1].x` or `o['x']`."""
     names = node.get('column_names', ())
     yield from zip(map(str.lower, names), names[1:])
-    is_operator = node.get('type') in ('ARRAY_EXTRACT', 'STRUCT_EXTRACT')
-    operands = node['children'] if is_operator else arguments(node) if function_name(node) == 'struct_extract' else []
+    if node.get('type') in ('ARRAY_EXTRACT', 'STRUCT_EXTRACT'):
+        operands = node['children']
+    elif function_name(node) == 'struct_extract':
+        operands = arguments(node)
+    else:
+        return
     key = operands[1].get('literal', {}) if len(operands) == 2 else {}
     if key.get('kind') == 'STRING' and key['text']:
         yield member_name(operands[0]), key['text']
@@ -126,6 +154,7 @@ def _takes_items(node: Tree) -> bool:
 def _aliases(node: Tree) -> Iterator[tuple[str, str]]:
     """The alias and the name in `o AS p`, `unnest(o) AS p` or `FROM unnest(o) u(p)`."""
     if node.get('type') == 'TABLE_FUNCTION':
-        yield from ((one.lower(), member_name(node['function'])) for one in node.get('column_name_alias', ()))
+        for alias in node.get('column_name_alias', ()):
+            yield alias.lower(), member_name(node['function'])
     elif node.get('alias') and (name := member_name(node)):
         yield node['alias'].lower(), name

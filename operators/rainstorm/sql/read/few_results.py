@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from ..duckdb.database import Database
 from ..plan import Plan
-from .results import DELETED, PIECE_BYTES, Lines, json_object, pieces_of, written_fields
+from .results import DELETED, PIECE_BYTES, Lines, json_object, key_fields, pieces_of, written_fields
 
 # For more rows in the result's store, DuckDB is faster.
 ROWS_MAX = 1000
@@ -28,8 +28,8 @@ def are_few(plan: Plan, form: str, rows: int) -> bool:
 
 def read_few(database: Database, plan: Plan, form: str, condition: str, table: str) -> Iterator[Lines]:
     fields = written_fields(plan)
-    key_fields = [field for name in plan.key or () for field in fields if field[0] == name]
-    cells = f"concat_ws('\n', {json_object(key_fields)}, {json_object(fields)}, w::VARCHAR)"
+    key_object = json_object(key_fields(plan, fields))
+    cells = f"concat_ws('\n', {key_object}, {json_object(fields)}, w::VARCHAR)"
     data = database.value(f"SELECT string_agg({cells}, '\n') FROM {table} WHERE {condition}") or b''
     old, new = _sides(data.split(b'\n'))
     deleted = [key for key in old if key not in new]

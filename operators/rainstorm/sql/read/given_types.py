@@ -29,18 +29,18 @@ def given_member(given: DataType, name: str) -> DataType:
     return given[1].get(name, NOT_GIVEN) if given[0] == 'struct' else NOT_GIVEN
 
 
-def merged_given(one: DataType, other: DataType) -> DataType:
+def merged_given(left: DataType, right: DataType) -> DataType:
     """The given type for the values of both."""
-    if NOT_GIVEN in (one, other):
-        return other if one == NOT_GIVEN else one
-    if one[0] == other[0] == 'struct':
-        names = {**one[1], **other[1]}
-        return 'struct', {name: merged_given(given_member(one, name), given_member(other, name)) for name in names}
-    if one[0] == other[0] == 'list':
-        return 'list', merged_given(one[1], other[1])
-    if one[0] == other[0] == 'decimal':
-        return max(one, other)
-    return other if other in (DOUBLE, BYTES) else one
+    if NOT_GIVEN in (left, right):
+        return right if left == NOT_GIVEN else left
+    if left[0] == right[0] == 'struct':
+        names = {**left[1], **right[1]}
+        return 'struct', {name: merged_given(given_member(left, name), given_member(right, name)) for name in names}
+    if left[0] == right[0] == 'list':
+        return 'list', merged_given(left[1], right[1])
+    if left[0] == right[0] == 'decimal':
+        return max(left, right)
+    return right if right in (DOUBLE, BYTES) else left
 
 
 def with_given(inferred: DataType, given: DataType) -> DataType:
@@ -50,8 +50,8 @@ def with_given(inferred: DataType, given: DataType) -> DataType:
 def rounds_given(column: DataType, given: DataType) -> bool:
     """Whether a column of this type holds a `Decimal` as a double."""
 
-    def without_rounded(own: DataType, one: DataType) -> DataType:
-        return NOT_GIVEN if own == DOUBLE and is_number(one) else own
+    def without_rounded(own: DataType, given_type: DataType) -> DataType:
+        return NOT_GIVEN if own == DOUBLE and is_number(given_type) else own
 
     return _combined(column, given, without_rounded) != column
 

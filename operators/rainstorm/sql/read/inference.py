@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
-from itertools import compress
+from itertools import chain, compress
 from typing import Any
 
 from ...formats.data_types import format_type, parse_type
@@ -18,7 +18,7 @@ from ..plan import Spelling
 from .conversion import MISSING, Path, converted
 from .given_types import BYTES, NOT_GIVEN, given_member, with_given
 from .input_formats import JSON_LINES, JsonLines
-from .maps import are_alike, is_map, values_of
+from .maps import are_alike, is_map, keys_of, values_of
 from .members import PATH_SEPARATOR, paths_to, text_members, with_members
 from .plain_values import TEXT_PATTERNS, TIME_PATTERNS
 from .spellings import is_ambiguous, is_number, respelled
@@ -246,14 +246,14 @@ def _json_type(values: list[Any], struct_keys: int, depth: int = 0) -> DataType:
     values = [value for value in values if value is not None]
     kinds = set(map(type, values))
     if kinds == {dict} and depth < NESTING_MAX:
-        if is_map(values) and len({key for value in values for key in value}) > struct_keys:
+        if is_map(values) and len(keys_of(values)) > struct_keys:
             items = values_of(values)
             return 'map', ('string',), _json_type(items, struct_keys, depth + 1) if are_alike(items) else ('json',)
         fields = _json_fields(values, struct_keys, depth + 1)
         is_struct = fields and '' not in fields and len({name.lower() for name in fields}) == len(fields)
         return ('struct', fields) if is_struct else ('json',)
     if kinds == {list} and depth < NESTING_MAX:
-        return 'list', _json_type([item for value in values for item in value], struct_keys, depth + 1)
+        return 'list', _json_type(list(chain.from_iterable(values)), struct_keys, depth + 1)
     if kinds & {dict, list}:
         return ('json',)
     if kinds == {int}:

@@ -391,10 +391,14 @@ def _part_bytes(blocks: Blocks) -> int | None:
     """A size of which each line takes less than half, or None if the batch would then have a single part."""
     step, size = PART_BYTES // 4, size_of(blocks)
     while 4 * step < size:
-        if all(block.find(b'\n', at, at + step) >= 0 for block in blocks for at in range(0, len(block) - step, step)):
+        if all(_has_newline_every(step, block) for block in blocks):
             return 4 * step
         step *= 4
     return None
+
+
+def _has_newline_every(step: int, block: bytes) -> bool:
+    return all(block.find(b'\n', at, at + step) >= 0 for at in range(0, len(block) - step, step))
 
 
 def _stays_json(data_type: DataType, is_plain: bool = False) -> bool:

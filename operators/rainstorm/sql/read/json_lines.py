@@ -27,7 +27,8 @@ def _object_of(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     if len(fields) == len(pairs):
         return fields
     found = _WithRepeats(fields)
-    found.repeated = [name for name, count in Counter(name for name, _ in pairs).items() if count > 1]
+    counts = Counter(name for name, _ in pairs)
+    found.repeated = [name for name, count in counts.items() if count > 1]
     return found
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from ..duckdb.types import INTEGERS, DataType, to_duck
 
@@ -94,21 +94,33 @@ def _may_be_rounded(data: bytes, wanted: Mapping[str, DataType]) -> bool:
     if not fields or b'0' * 16 not in data.translate(_ZEROS_FOR_DIGITS_AND_POINTS):
         return False
     shape = data.translate(_ZEROS, b' \t\r-')
-    if not any(one in shape for one in (b'00000000.', b'.00000000', b'0' * 16 + b'e')):
+    if not any(digits in shape for digits in (b'00000000.', b'.00000000', b'0' * 16 + b'e')):
         return False
     if None in fields:
         return True
     shape = shape.translate(_ZEROS_AND_POINTS)
-    spellings = {json.dumps(name, ensure_ascii=is_ascii).encode() for name in fields for is_ascii in (True, False)}
-    names = (one.translate(_ZEROS, b' \t\r-').translate(_ZEROS_AND_POINTS) for one in spellings)
-    return any(name + start in shape for name in names for start in (b':' + b'0' * 17, b':[', b':{'))
+    for spelling in _spellings(fields):
+        name = spelling.translate(_ZEROS, b' \t\r-').translate(_ZEROS_AND_POINTS)
+        if any(name + start in shape for start in (b':' + b'0' * 17, b':[', b':{')):
+            return True
+    return False
 
 
 def _may_be_respelled(data: bytes, wanted: Mapping[str, DataType]) -> bool:
     """Whether a number, an array or an object follows the name of a field that has text."""
-    fields = {field for name, kind in wanted.items() for field in _text_fields(name, kind)}
-    spellings = {json.dumps(name, ensure_ascii=is_ascii) for name in fields for is_ascii in (True, False)}
-    return any(re.search(rb'%b\s*:\s*[-\d\[{]' % re.escape(one.encode()), data) for one in spellings)
+    fields: set[str] = set()
+    for name, kind in wanted.items():
+        fields.update(_text_fields(name, kind))
+    return any(re.search(rb'%b\s*:\s*[-\d\[{]' % re.escape(spelling), data) for spelling in _spellings(fields))
+
+
+def _spellings(names: Iterable[str | None]) -> set[bytes]:
+    """The names as JSON. Some writers escape what is not ASCII, and others do not."""
+    spellings = set()
+    for name in names:
+        spellings.add(json.dumps(name).encode())
+        spellings.add(json.dumps(name, ensure_ascii=False).encode())
+    return spellings
 
 
 def _text_fields(name: str, data_type: DataType) -> Iterator[str]:

@@ -6,6 +6,7 @@ import json
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
+from itertools import chain
 from typing import Any
 
 # No struct has more fields, because the time and memory for planning grow faster than their number.
@@ -20,7 +21,7 @@ _ENTRIES_MIN = 20
 
 def is_map(objects: Sequence[dict[str, Any]]) -> bool:
     """Whether the objects, which are the values of one column or field, are maps instead of structs."""
-    keys = {key for one in objects for key in one}
+    keys = keys_of(objects)
     share = _share(objects)
     if len(keys) > FIELDS_MAX or (len(keys) > MANY_KEYS and (share < 0.5 or len(objects) == 1)):
         return True
@@ -47,31 +48,39 @@ def has_known_keys(sample: bytes, column: str, is_whole: bool) -> bool:
     for value in values:  # which grows by the members
         if isinstance(value, dict):
             counts.update(value.keys())
-        values.extend(value.values() if isinstance(value, dict) else value if isinstance(value, list) else ())
+            values.extend(value.values())
+        elif isinstance(value, list):
+            values.extend(value)
     return len(counts) <= MANY_KEYS and (is_whole or 1 not in counts.values())
 
 
 def _size(objects: Sequence[dict[str, Any]]) -> int:
     """The number of values in a struct for these objects, down to the second level."""
     fields: dict[str, set[str]] = {}
-    for one in objects:
-        for key, value in one.items():
+    for members in objects:
+        for key, value in members.items():
             fields.setdefault(key, set()).update(value if isinstance(value, dict) else ())
     return sum(len(inner) or 1 for inner in fields.values())
 
 
+def keys_of(objects: Sequence[dict[str, Any]]) -> set[str]:
+    return set(chain.from_iterable(objects))
+
+
 def values_of(objects: Sequence[dict[str, Any]]) -> list[Any]:
-    return [value for one in objects for value in one.values() if value is not None]
+    values = chain.from_iterable(members.values() for members in objects)
+    return [value for value in values if value is not None]
 
 
 def are_alike(values: Sequence[Any]) -> bool:
     """Whether one type holds all values without turning some into text or giving them the fields of others."""
-    kinds = {float if type(one) is int else type(one) for one in values}
+    kinds = {float if type(value) is int else type(value) for value in values}
     return len(kinds) <= 1 and (kinds != {dict} or _share(values) >= 0.5 or is_map(values))
 
 
 def _share(objects: Sequence[dict[str, Any]]) -> float:
     """The share of all keys that an object has on average. Empty objects do not count."""
-    filled = [one for one in objects if one]
-    keys = {key for one in filled for key in one}
-    return sum(map(len, filled)) / (len(filled) * len(keys)) if filled else 1
+    filled = [members for members in objects if members]
+    if not filled:
+        return 1
+    return sum(map(len, filled)) / (len(filled) * len(keys_of(filled)))

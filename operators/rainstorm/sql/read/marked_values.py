@@ -27,7 +27,7 @@ def read_marks(spec: Input, blocks: Blocks, keeps_arrays: bool = False) -> Block
     Raises:
         SqlError: The result may depend on bounds or dimensions that the list of an array lacks.
     """
-    names = [name for name, one in spec.meanings.items() if one.is_marked]
+    names = [name for name, meaning in spec.meanings.items() if meaning.is_marked]
     labels = {json.dumps(name, ensure_ascii=False).encode(): name for name in names}
     if not labels:
         return blocks
@@ -43,7 +43,7 @@ def read_marks(spec: Input, blocks: Blocks, keeps_arrays: bool = False) -> Block
         return b'%b:%b' % (found[1], text.encode())
 
     pattern = re.compile(rb'(%b): ?\t( *null *|[^\t\n]*(?:(?<=null)\t[^\t\n]*)*)\t' % b'|'.join(map(re.escape, labels)))
-    return [pattern.sub(read, one) if b'\t' in one else one for one in blocks]
+    return [pattern.sub(read, block) if b'\t' in block else block for block in blocks]
 
 
 def _has_typed_nulls(spec: Input, name: str, text: str) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Any
 
 from ..duckdb.text import literal
@@ -20,20 +21,21 @@ def column_of_path(key: str) -> str:
 
 def text_members(data_type: DataType, values: Sequence[Any], path: Path = ()) -> Iterator[tuple[Path, list[str]]]:
     """The path and the values of each member that is text. The values are parsed JSON of this type, or None."""
-    values = [one for one in values if one is not None]
+    values = [value for value in values if value is not None]
     if data_type[0] == 'struct':
         found: dict[str, list[Any]] = {name: [] for name in data_type[1]}
-        for one in values:
-            for name, value in one.items():
+        for members in values:
+            for name, value in members.items():
                 found[name].append(value)
         for name, kind in data_type[1].items():
             yield from text_members(kind, found[name], (*path, name))
     elif data_type[0] == 'list':
-        yield from text_members(data_type[1], [item for one in values for item in one], path)
+        yield from text_members(data_type[1], list(chain.from_iterable(values)), path)
     elif data_type[0] == 'map':
-        yield from text_members(data_type[2], [item for one in values for item in one.values()], path)
+        items = chain.from_iterable(entries.values() for entries in values)
+        yield from text_members(data_type[2], list(items), path)
     elif data_type[0] == 'string':
-        yield path, [one if isinstance(one, str) else json.dumps(one) for one in values]
+        yield path, [value if isinstance(value, str) else json.dumps(value) for value in values]
 
 
 def with_members(data_type: DataType, types: Mapping[Path, DataType], path: Path) -> DataType:
@@ -62,7 +64,8 @@ def any_member(value: str, data_type: DataType, path: Path, condition: Callable[
         field = f'struct_extract({value}, {literal(path[0])})'
         return any_member(field, data_type[1][path[0]], path[1:], condition, depth)
     if data_type[0] in ('list', 'map'):
-        items, item = f'map_values({value})' if data_type[0] == 'map' else value, f'member{depth}'
+        items = f'map_values({value})' if data_type[0] == 'map' else value
+        item = f'member{depth}'
         inner = any_member(item, data_type[-1], path, condition, depth + 1)
         return f'len(list_filter({items}, lambda {item}: {inner})) > 0'
     return condition(value)

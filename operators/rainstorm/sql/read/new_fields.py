@@ -28,8 +28,12 @@ def known_fields(table: Table) -> dict[str, str]:
 
 def reads_as_json(query: Tree, table: Table) -> bool:
     """Whether the query turns an inferred object into JSON or text. It is recognized by name, in any scope."""
-    objects = {one for name in table.inferred for one in object_names(name, parse_type(table.columns[name]))}
-    for node in walk(query) if objects else ():
+    objects: set[str] = set()
+    for name in table.inferred:
+        objects.update(object_names(name, parse_type(table.columns[name])))
+    if not objects:
+        return False
+    for node in walk(query):
         is_json_call = 'json' in function_name(node) or function_name(node) == '->>'
         # `o->'a'` is parsed as a lambda.
         operand = {'CAST': node.get('child'), 'LAMBDA': node.get('lhs')}.get(node.get('class', ''))
@@ -47,7 +51,8 @@ def widened(table: Table) -> dict[str, DataType]:
 
 def _wider(data_type: DataType) -> DataType:
     if data_type[0] == 'struct':
-        return 'struct', {**{name: _wider(one) for name, one in data_type[1].items()}, _PROBE: ('string',)}
+        fields = {name: _wider(kind) for name, kind in data_type[1].items()}
+        return 'struct', {**fields, _PROBE: ('string',)}
     return (*data_type[:-1], _wider(data_type[-1])) if data_type[0] in ('list', 'map') else data_type
 
 

@@ -120,5 +120,9 @@ def request_for(meaning: Meaning, misfit: str) -> str | None:
 
 def requests_after_overflow(meanings: Mapping[str, Meaning]) -> dict[str, str]:
     """For the columns that could leave more digits before the point."""
-    computed = {name: one for name, one in meanings.items() if one.kind == 'numeric' and one.arithmetic}
-    return {name: FEWER_PLACES for name, one in computed.items() if not one.is_widened and _scale(one) > DEFAULT_SCALE}
+    requests = {}
+    for name, meaning in meanings.items():
+        is_computed = meaning.kind == 'numeric' and meaning.arithmetic
+        if is_computed and not meaning.is_widened and _scale(meaning) > DEFAULT_SCALE:
+            requests[name] = FEWER_PLACES
+    return requests

@@ -6,6 +6,7 @@ import json
 from bisect import bisect_right
 from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
@@ -165,17 +166,30 @@ def json_object(fields: Sequence[tuple[str, str, DuckType]], depth: int = 0) -> 
 
 def _with_inner_marks(duck: DuckType) -> DuckType:
     if duck[0] == 'STRUCT':
-        return 'STRUCT', {name: _with_inner_marks(one) for name, one in duck[1].items()}
+        return 'STRUCT', {name: _with_inner_marks(member) for name, member in duck[1].items()}
     if duck[0] in ('LIST', 'MAP'):
         return *duck[:-1], _with_inner_marks(duck[-1])
     return (_INNER_JSON,) if duck[0] == 'JSON' else duck
+
+
+def key_fields(plan: Plan, fields: Sequence[tuple[str, str, DuckType]]) -> list[tuple[str, str, DuckType]]:
+    """Those of the `written_fields` that make up the key, in its order."""
+    key = []
+    for name in plan.key or ():
+        key += [field for field in fields if field[0] == name]
+    return key
+
+
+def _reads_json(plan: Plan) -> bool:
+    meanings = chain.from_iterable(table.meanings.values() for table in plan.inputs)
+    return any(meaning.is_json for meaning in meanings)
 
 
 def _written_type(plan: Plan, name: str, position: int) -> DuckType:
     meaning, stored = plan.meanings.get(name), parse_duck(plan.stores[-1].types[position])
     if meaning is not None and meaning.is_marked and (marked := _with_inner_marks(stored)) != stored:
         # Marks slow down a load, so numbers get them only if those of an input may have had them.
-        marks_numbers = any(one.is_json for table in plan.inputs for one in table.meanings.values())
+        marks_numbers = _reads_json(plan)
         return (_MARKED_JSON, marks_numbers) if stored[0] == 'JSON' else (_MARKED_NESTED, marked)
     if meaning is None or meaning.kind != 'numeric':
         return stored
@@ -234,7 +248,7 @@ def lines_query(
     if plan.append_only:
         line = f"""'{{"op":"insert","before":null,"after":' || {row} || '}}'""" if form == 'changes' else row
         return f'SELECT {line} AS line {rows}{order_clause(plan, times, is_repeatable)}'
-    key = [field for name in plan.key or () for field in fields if field[0] == name]
+    key = key_fields(plan, fields)
     values = [value for _, value, _ in key]
     net = consolidated(f'SELECT {commas(values, f"{row} AS json", "w")} FROM ({rows})', [*values, 'json'])
     old, new = 'CASE WHEN w < 0 THEN json END', 'CASE WHEN w > 0 THEN json END'
@@ -277,13 +291,13 @@ def changed_keys_query(plan: Plan, rows: str, key: Sequence[str], jsons: Sequenc
     """
     fields = [field for field in written_fields(plan) if field[0] in key]
     doubtful = [f'{value}::VARCHAR' for name, value, _ in fields if name in (*jsons, *texts)]
-    wanted = 'true' if jsons else ' OR '.join(f"coalesce({one}, 'null') = 'null'" for one in doubtful)
+    wanted = 'true' if jsons else ' OR '.join(f"coalesce({text}, 'null') = 'null'" for text in doubtful)
     selected = f'{json_object(fields)}, to_json([{commas(doubtful)}])::VARCHAR, sum(w)::BIGINT'
     return f'SELECT {selected} {rows} AND ({wanted}) GROUP BY 1, 2 HAVING sum(w) <> 0 ORDER BY 3'
 
 
 def _has_null(values: Sequence[str]) -> str:
-    return f'({" OR ".join(f"{one} IS NULL" for one in values)})'
+    return f'({" OR ".join(f"{value} IS NULL" for value in values)})'
 
 
 def read_lines(database: Database, query: str, is_small: bool) -> Iterator[Lines]:

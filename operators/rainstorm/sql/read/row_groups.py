@@ -42,7 +42,8 @@ class RowGroups(Parquet):
             return None
         header = json.loads(block[_LENGTH_BYTES : _file_start(block)])
         rows = range(header['skip'], header['until'])
-        types, constants = (tuple((name, text) for name, text in header[one]) for one in ('types', 'constants'))
+        types = tuple((name, kind) for name, kind in header['types'])
+        constants = tuple((name, text) for name, text in header['constants'])
         return RowGroups(types, constants, None if len(rows) == header['rows'] else rows)
 
     def read(self, database: Database, blocks: Blocks, wanted: Columns) -> Raw:

@@ -35,7 +35,8 @@ def respelled(raw: str, data_type: DataType, spelling: Spelling) -> str:
         plain = f"regexp_replace({raw}, {literal(mark)}, '', 'g')"
         return f'CASE WHEN regexp_full_match({raw}, {grouped}) THEN {plain} ELSE {raw} END'
     if 'date_formats' in spelling and is_calendar(data_type):
-        return f'coalesce({commas((_parsed(raw, one) for one in spelling["date_formats"]), raw)})'
+        attempts = [_parsed(raw, date_format) for date_format in spelling['date_formats']]
+        return f'coalesce({commas(attempts, raw)})'
     return raw
 
 

@@ -8,7 +8,7 @@ from contextlib import closing
 from ..duckdb.database import Database
 from ..duckdb.syntax import Syntax, walk
 from ..script.script import read_script
-from .maps import is_large_map
+from .maps import is_large_map, keys_of
 
 
 def as_column(lines: bytes) -> bytes:
@@ -22,10 +22,13 @@ def are_maps(sample: bytes, sql: str) -> bool:
         objects = json.loads(b'[%b]' % sample.strip().replace(b'\n', b','))
     except (ValueError, RecursionError):
         return False  # the lines fail when the job reads them
-    if not all(isinstance(one, dict) for one in objects) or not is_large_map(objects):
+    if not all(isinstance(value, dict) for value in objects) or not is_large_map(objects):
         return False
     with closing(Database()) as database:
         nodes = list(walk(read_script(Syntax(database), sql).node))
-    names = (name for one in nodes for name in (*one.get('column_names', ()), *one.get('using_columns', ())))
-    keys = {key.lower() for one in objects for key in one}
-    return keys.isdisjoint(name.lower() for name in names if name.lower() != 'json')
+    named: set[str] = set()
+    for node in nodes:
+        named.update(map(str.lower, node.get('column_names', ())))
+        named.update(map(str.lower, node.get('using_columns', ())))
+    named.discard('json')  # the column of a table of maps
+    return named.isdisjoint(key.lower() for key in keys_of(objects))

@@ -37,58 +37,72 @@ def is_number(data_type: DataType) -> bool:
 def wider_types(data_type: DataType) -> list[DataType]:
     """The types to try for a scalar that does not fit, the narrowest first. The last is text, which takes any."""
     if data_type[0] == 'decimal':
-        scale = decimal_shape(data_type)[1]
-        scales = dict.fromkeys(one for one in (scale, DEFAULT_SCALE, DECIMAL_DIGITS_MAX // 2) if one >= scale)
-        decimals = (('decimal', DECIMAL_DIGITS_MAX, one) for one in scales)
-        return [*(one for one in decimals if one != data_type), ('double',), _TEXT]
+        return [*_wider_decimals(data_type), ('double',), _TEXT]
     if data_type[0] == 'duration' and data_type[1] is not None:  # a count of its unit, as DuckDB reads Parquet's
         return [('int64',), *wider_types(('int64',))]
-    ladder = next((one for one in _LADDERS if data_type in one), (data_type,))
-    return [*ladder[ladder.index(data_type) + 1 :], _TEXT]
+    for ladder in _LADDERS:
+        if data_type in ladder:
+            return [*ladder[ladder.index(data_type) + 1 :], _TEXT]
+    return [_TEXT]
+
+
+def _wider_decimals(data_type: DataType) -> list[DataType]:
+    _, own_scale = decimal_shape(data_type)
+    decimals: list[DataType] = []
+    for scale in (own_scale, DEFAULT_SCALE, DECIMAL_DIGITS_MAX // 2):
+        decimal = ('decimal', DECIMAL_DIGITS_MAX, scale)
+        if scale >= own_scale and decimal not in (data_type, *decimals):
+            decimals.append(decimal)
+    return decimals
 
 
 def replacements(data_type: DataType, misfits: Collection[str], is_inferred: bool) -> list[DataType]:
     """The `wider_types` that keep the meaning of these values, and types that hold other values than this one does."""
-    kind, (*kinds, _) = data_type[0], wider_types(data_type)
-    if kind == 'decimal' and not (is_inferred and all(_digits(one) <= _DOUBLE_DIGITS for one in misfits)):
-        kinds.remove(('double',))
+    kind = data_type[0]
+    candidates = wider_types(data_type)[:-1]  # without text, which stays the last resort
+    if kind == 'decimal' and not (is_inferred and all(_digits(value) <= _DOUBLE_DIGITS for value in misfits)):
+        candidates.remove(('double',))
     elif kind in (*_INTEGER_DIGITS, 'double'):
-        kinds += EXACT_FRACTIONS
+        candidates += EXACT_FRACTIONS
     elif 'tz' not in kind and not any(map(_ZONED.search, misfits)):
-        kinds = [one for one in kinds if 'tz' not in one[0]]
-    return [*_MORE_YEARS.get(kind, ()), *kinds, _TEXT]
+        candidates = [candidate for candidate in candidates if 'tz' not in candidate[0]]
+    return [*_MORE_YEARS.get(kind, ()), *candidates, _TEXT]
 
 
 def _digits(number: str) -> int:
     return len(re.sub(r'[eE].*|\D', '', number).strip('0'))
 
 
-def common_type(one: DataType, other: DataType) -> DataType:
+def common_type(left: DataType, right: DataType) -> DataType:
     """The narrowest type for the values of both. Structs are united by the names of their fields."""
-    kinds = {one[0], other[0]}
-    if one == other or 'null' in kinds:
-        return other if one[0] == 'null' else one
+    kinds = {left[0], right[0]}
+    if left == right or 'null' in kinds:
+        return right if left[0] == 'null' else left
     if kinds == {'struct'}:
-        fields = {**one[1], **{name: common_type(one[1].get(name, kind), kind) for name, kind in other[1].items()}}
+        fields = dict(left[1])
+        for name, kind in right[1].items():
+            fields[name] = common_type(fields.get(name, kind), kind)
+        # A struct cannot have two fields whose names differ only in case.
         return ('struct', fields) if len({name.lower() for name in fields}) == len(fields) else _JSON
     if kinds in ({'list'}, {'map'}):
-        return (one[0], *map(common_type, one[1:], other[1:]))
+        return (left[0], *map(common_type, left[1:], right[1:]))
     if kinds == {'map', 'struct'}:
-        (_, key, value), (_, fields) = sorted((one, other), key=lambda each: str(each[0]))
-        for kind in fields.values():
+        map_type, struct_type = (left, right) if left[0] == 'map' else (right, left)
+        _, key, value = map_type
+        for kind in struct_type[1].values():
             value = common_type(value, kind)
         return 'map', key, value
     if kinds.intersection(_NESTED):
         return _JSON
     if kinds == {'duration'}:
-        return one  # the engine converts each file to one unit
+        return left  # the engine converts each file to one unit
     if kinds == {'binary', 'string'}:
-        return one if one[0] == 'binary' else other  # the engine gives a string as its bytes
+        return left if left[0] == 'binary' else right  # the engine gives a string as its bytes
     if kinds == {'timestamp_ns', 'timestamptz'}:
         return ('timestamptz_ns',)
-    if 'decimal' in kinds and is_number(one) and is_number(other):
-        return _common_decimal(one, other)
-    return next(kind for kind in (one, *wider_types(one)) if kind in (other, *wider_types(other)))
+    if 'decimal' in kinds and is_number(left) and is_number(right):
+        return _common_decimal(left, right)
+    return next(kind for kind in (left, *wider_types(left)) if kind in (right, *wider_types(right)))
 
 
 def with_text_for_null(data_type: DataType) -> DataType:
@@ -100,9 +114,16 @@ def with_text_for_null(data_type: DataType) -> DataType:
     return _TEXT if data_type[0] == 'null' else data_type
 
 
-def _common_decimal(one: DataType, other: DataType) -> DataType:
-    if {one[0], other[0]} & {'float', 'double'}:
+def _common_decimal(left: DataType, right: DataType) -> DataType:
+    if {left[0], right[0]} & {'float', 'double'}:
         return ('double',)
-    shapes = [decimal_shape(each) if each[0] == 'decimal' else (_INTEGER_DIGITS[each[0]], 0) for each in (one, other)]
-    scale = max(scale for _, scale in shapes)
-    return 'decimal', min(DECIMAL_DIGITS_MAX, scale + max(digits - own for digits, own in shapes)), scale
+    left_digits, left_scale = _shape(left)
+    right_digits, right_scale = _shape(right)
+    scale = max(left_scale, right_scale)
+    whole_digits = max(left_digits - left_scale, right_digits - right_scale)
+    return 'decimal', min(DECIMAL_DIGITS_MAX, whole_digits + scale), scale
+
+
+def _shape(number: DataType) -> tuple[int, int]:
+    """The precision and scale of a decimal or an integer."""
+    return decimal_shape(number) if number[0] == 'decimal' else (_INTEGER_DIGITS[number[0]], 0)
