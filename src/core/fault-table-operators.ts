@@ -170,7 +170,7 @@ export const operatorFaults = {
   OPERATOR_GRAPH_REFUSED: {
     domain: 'user',
     exit: 1,
-    says: '{operator} stopped: {reason}; fix that and run the same command again',
+    says: '{operator} stopped: {reason}; fix that and run the same command again{excerpt}',
   },
   OPERATOR_CRASH_UNTRACED: {
     domain: 'user',

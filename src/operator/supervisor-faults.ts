@@ -34,7 +34,7 @@ export type SupervisorFault = Extract<
 /** The parameters of their sentences besides the operator's name and the end of its stderr. */
 export type SupervisorFaultParameters<C extends SupervisorFault> = Omit<
   FaultParameters<C>,
-  'operator' | 'trace'
+  'operator' | 'trace' | 'excerpt'
 > & {
   /** Instead of the stderr of the present process. */
   readonly trace?: string;
@@ -55,6 +55,14 @@ export const REFUSAL_FAULTS = {
   types: 'QUERY_TYPE_TOO_NARROW',
 } as const satisfies Record<Refusal['cause'], SupervisorFault>;
 
+/** The reason may end with the line of a query and a caret under it, which the message shows after the remedy. */
+export function refusedGraph(operator: string, reason: string): Fault {
+  const at = reason.search(/\n+LINE \d+: /);
+  if (at === -1) return fault('OPERATOR_GRAPH_REFUSED', { operator, reason, excerpt: '' });
+  const problem = reason.slice(0, at).replace(/\.$/, '');
+  return fault('OPERATOR_GRAPH_REFUSED', { operator, reason: problem, excerpt: reason.slice(at) });
+}
+
 /** The fault with the operator's name and, unless `parameters` has another trace, the end of its stderr. */
 export function supervisorFault<C extends SupervisorFault>(
   code: C,
@@ -62,6 +70,8 @@ export function supervisorFault<C extends SupervisorFault>(
   from: { readonly command: OperatorCommand; readonly stderr: string },
 ): Fault {
   const operator = operatorName(from.command);
+  if (code === 'OPERATOR_GRAPH_REFUSED' && 'reason' in parameters)
+    return refusedGraph(operator, String(parameters.reason));
   const isStart = code === 'OPERATOR_START_FAILED';
   const trace = isStart ? startTrace(from.stderr, operator) : quoteTrace(from.stderr);
   return fault(code, { operator, trace, ...parameters } as unknown as FaultParameters<C>);

@@ -62,6 +62,18 @@ test('a query reads the same rows in the engine and in plain Python', async (t) 
   t.deepEqual(JSON.parse(plain.toString()), EXPECTED);
 });
 
+test('a query that failed on an empty file reads the rows that were added since', async (t) => {
+  const place = new Place(t);
+  place.write('names.csv', 'id,name\n1,tea\n');
+  place.write('orders.jsonl', '');
+  const command = ['sql', "SELECT name FROM 'names.csv' JOIN 'orders.jsonl' USING (id)"];
+  const { code, stderr } = await place.run(command);
+  t.is(code, 1);
+  t.regex(stderr, /no known columns.* types; fix that and run the same command again\n\nLINE 1/);
+  place.write('orders.jsonl', '{"id": 1}\n');
+  t.like(await place.run(command), { code: 0, stdout: '{"name":"tea"}\n' });
+});
+
 test('a log whose lines end with CR alone is refused @long', async (t) => {
   const place = new Place(t);
   place.write('app.log', '10:00:00 INFO first\r10:00:01 INFO second\r');

@@ -34,7 +34,8 @@ import { printResult } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 
 /** How the reason of a failed job ends, which is the wrong advice for a version. */
-const RUN_AGAIN = /(?:\.?; fix that and|; then|, and) run the (?:job|same command) again$/;
+const RUN_AGAIN =
+  /(?:\.?; fix that and|; then|, and) run the (?:job|same command) again(?=$|\n+LINE )/;
 
 /** With any of these, `--freshness` accompanies an update of the code. */
 const EDIT_FLAGS = [

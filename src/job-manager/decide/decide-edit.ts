@@ -94,7 +94,8 @@ export function decideInPlace(
   const { view, plan } = earlier;
   if (scripts === undefined) return { kind: 'inspect', topic: 'scripts' };
   const mayStartOver = verb === 'run' && plan.spec.savepoint === undefined && !view.isPending;
-  if (mayStartOver && scripts.hasLostSource) return { kind: 'start-over' };
+  const wouldFailAgain = scripts.hasLostSource || scripts.hasFailedOnEmptySource;
+  if (mayStartOver && wouldFailAgain) return { kind: 'start-over' };
   const orStartOver = (misfit: Fault): NotInPlace =>
     mayStartOver && hasNothingToLose(misfit, earlier, scripts)
       ? { kind: 'start-over' } // (5)

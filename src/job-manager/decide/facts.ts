@@ -75,6 +75,8 @@ export interface ScriptFacts {
   readonly hasMadeNothing: boolean;
   /** It has failed without a result, and a source has other content now. */
   readonly hasLostSource: boolean;
+  /** It is a bounded query that has failed without a result, and a source was empty. */
+  readonly hasFailedOnEmptySource: boolean;
   /** A discarded version may have taken one of its tables. */
   readonly mayHaveLostTable: boolean;
   /** It is a version that has taken over with only some of its tables. */

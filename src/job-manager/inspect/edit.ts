@@ -10,7 +10,7 @@ import { adoptPackage, copyPackage, readManifest } from '../package/job-package.
 import { changedSetting, mayChange } from '../resolve/changed-settings.ts';
 import { checkSources } from '../resolve/checks.ts';
 import { refuseDeletedOutput } from '../resume/deleted-output.ts';
-import { hasLostSource } from '../resume/source-changes.ts';
+import { hasFailedOnEmptySource, hasLostSource } from '../resume/source-changes.ts';
 import {
   currentVersion,
   editedScripts,
@@ -51,6 +51,7 @@ export async function inspectScripts(
     isOutdated: await isOutdated(fs, id),
     hasMadeNothing: await hasMadeNothing(fs, plan),
     hasLostSource: mayStartOver && (await hasLostSource(fs, view, plan)),
+    hasFailedOnEmptySource: mayStartOver && (await hasFailedOnEmptySource(fs, view, plan)),
     mayHaveLostTable: progress.some((switched) => switched !== 'none'),
     isHalfSwitched: await isHalfSwitched(fs, plan),
   };

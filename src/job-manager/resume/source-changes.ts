@@ -1,4 +1,4 @@
-/** What has become of the files of an unfinished job since it began to read them. */
+/** What has become of the sources of an unfinished job since it began to read them. */
 import { openInput, openSource, sourceLocation } from '../../connectors/index.ts';
 import { isFault, silentLog, systemClock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
@@ -76,6 +76,28 @@ export async function hasLostSource(
   } finally {
     await kernels.close();
   }
+}
+
+/**
+ * True for a bounded query that has failed without a result, and has read nothing from one of its sources. A resumed job
+ * keeps the end that each source had at first, so it would never see the records from which it can learn the columns.
+ */
+export async function hasFailedOnEmptySource(
+  fs: FileSystem,
+  view: JobView,
+  plan: JobPlan,
+): Promise<boolean> {
+  const { queries, sources } = plan.spec;
+  const canReadAgain = sources.every(({ file, follow }) => !follow && !isPipe(file));
+  if (view.state !== 'failed' || queries === undefined || !canReadAgain) return false;
+  if (await hasResults(fs, plan)) return false;
+  for (const [index, { connector }] of sources.entries()) {
+    const state = await lastState(fs, walFileName({ job: plan.id, stage: 0, index }));
+    if (state === null || state.position.line > 0) continue;
+    // The logged position of a file trails the reading, so only its size shows that it was empty.
+    if (connector !== undefined || state.identity.size === 0) return true;
+  }
+  return false;
 }
 
 interface BegunFile {

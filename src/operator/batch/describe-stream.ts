@@ -19,6 +19,7 @@ import { becauseOf } from '../command/why-not-started.ts';
 import { type Exit, OperatorProcess, type ProcessOptions } from '../operator-process.ts';
 import { GroupsFile } from '../process-groups.ts';
 import { startTrace } from '../shadowed-module.ts';
+import { refusedGraph } from '../supervisor-faults.ts';
 import type { OperatorCommand } from '../types.ts';
 import type { PlannedPart, StreamDescription } from './description.ts';
 import { FrameReader, frameHead } from './frames.ts';
@@ -348,7 +349,7 @@ function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Sta
           if (message.kind === 'stream') resolve(message);
           if (message.kind === 'refused') {
             const operator = operatorName(command);
-            reject(fault('OPERATOR_GRAPH_REFUSED', { operator, reason: message.reason }));
+            reject(refusedGraph(operator, message.reason));
           }
           if (message.kind === 'inspected') inspected.resolve(message.changes);
           if (['described', 'planned', 'measured', 'compiled'].includes(message.kind))

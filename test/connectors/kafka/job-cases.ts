@@ -289,3 +289,16 @@ kafkaTest(
     );
   },
 );
+
+kafkaTest(
+  'a query that failed on an empty topic reads the messages that arrived since',
+  async (t, { client, url, place }) => {
+    await client.create('unfilled', 1);
+    const query = ['sql', `FROM '${url('unfilled')}' ORDER BY id`];
+    const commands = [query, [...query, '--key', 'unfilled=id']];
+    for (const command of commands) t.regex((await place.run(command)).stderr, /no known columns/);
+    await client.produce('unfilled', [{ key: '1', value: '{"id": 1}' }]);
+    for (const command of commands)
+      t.like(await place.run(command), { code: 0, stdout: '{"id":1}\n' });
+  },
+);
