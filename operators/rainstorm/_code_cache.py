@@ -26,7 +26,8 @@ class CachingLoader(SourceFileLoader):
 
     def get_code(self, fullname: str) -> CodeType:
         source = self.get_data(self.path)
-        path = f'{self.folder}/{fullname}.{sys.implementation.cache_tag}'
+        # With the length in the name, two installed releases rarely replace each other's files.
+        path = f'{self.folder}/{fullname}.{len(source)}.{sys.implementation.cache_tag}'
         try:
             cached = self.get_data(path)
         except OSError:
