@@ -21,7 +21,7 @@ const WEIGHTS = { headingAndText: 1.8, subject: 1.5, heading: 1.5, text: 1, exam
 /** Added for a word in the title of the page, and for one that is only elsewhere in the section. */
 const CONTEXT = { title: 0.5, section: 0.4 } as const;
 /** These pages list rare cases, so an equal match in a guide comes first. */
-const RARE_CASES = new Set([...Object.keys(groups.Reference), 'upgrading']);
+const RARE_CASES = new Set(Object.keys(groups.Reference));
 const RARE_CASE_FACTOR = 0.85;
 const ITALIC = /(?<!\*)\*([\w -]+)\*(?!\*)/g;
 const LINK_TARGET = /\]\([^)]*\)/g;

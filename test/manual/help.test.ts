@@ -27,7 +27,7 @@ test('every topic of the last release still prints a page or a section', async (
     t.regex((await command(dir, ['help', name])).stdout, /^.+\n[=-]+\n\n./, name);
   const { stdout } = await command(dir, ['help', 'parquet']);
   t.regex(stdout, /^Parquet\n[\s\S]*`rainstorm help files`\)\.\n$/);
-  t.notRegex(stdout, /Followed logs/);
+  t.notRegex(stdout, /Folders and patterns/);
 });
 
 test('help sql prints the page, and sql --help the options of the command', async (t) => {
@@ -78,6 +78,13 @@ test("a question in a newcomer's words leads to the guide that answers it", asyn
     nightly: 'nightly-loads',
     rollback: 'edit-queries',
     udf: 'sql-python',
+    'cron overlap': 'nightly-loads',
+    'delete processed files': 'nightly-loads',
+    'edit table by hand': 'live-tables',
+    'move project folder': 'savepoints',
+    permissions: 'postgres',
+    GDPR: 'operations',
+    'stuck step': 'debugging',
   };
   for (const [query, guide] of Object.entries(guides)) {
     const { stdout } = await command(dir, ['help', ...query.split(' ')]);

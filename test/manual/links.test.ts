@@ -51,7 +51,8 @@ test('every link in a Markdown file leads to a file and heading that exist', (t)
 });
 
 test('a link to a missing file or heading is found', (t) => {
-  const text = '[a](files.md#sinks) [b](files.md#taps) [c](taps.md) [d](#query-a-file) [e](#taps)';
+  const text =
+    '[a](files.md#sources) [b](files.md#taps) [c](taps.md) [d](#query-a-file) [e](#taps)';
   t.deepEqual(brokenLinks('src/manual/tutorial.md', text), ['files.md#taps', 'taps.md', '#taps']);
 });
 

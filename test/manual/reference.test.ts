@@ -31,13 +31,13 @@ print(json.dumps({
 }))`;
 
 /** The options of a Python sink are parameters of `to()`, which the generated API reference covers. */
-const CONNECTOR_PAGES: Record<string, HelpName> = {
-  folder: 'archives',
-  kafka: 'kafka',
-  http: 'http',
-  postgres: 'postgres-reference',
-  s3: 's3',
-  sqlite: 'sqlite',
+const CONNECTOR_PAGES: Record<string, HelpName[]> = {
+  folder: ['archives'],
+  kafka: ['kafka', 'kafka-schemas'],
+  http: ['http'],
+  postgres: ['postgres-reference'],
+  s3: ['s3'],
+  sqlite: ['sqlite'],
 };
 
 /** The code spans in the first column of the first table after a heading of the SQL reference. */
@@ -87,7 +87,7 @@ test('the page of each connector names all of its options', (t) => {
   const missing: string[] = [];
   const all: string[] = [];
   for (const { kind, source, sink } of connectors.filter(({ kind }) => kind !== 'python')) {
-    const spans = codeSpans(readPage(CONNECTOR_PAGES[kind]));
+    const spans = CONNECTOR_PAGES[kind].map(readPage).flatMap(codeSpans);
     const named = new Set(spans.map((span) => span.replace(/^\?|=.*/g, '')));
     for (const { options } of [source, sink].filter((side) => side !== undefined)) {
       const schema = z.toJSONSchema(options, { io: 'input', unrepresentable: 'any' });
