@@ -13,7 +13,7 @@ from rainstorm import Stream, run, sql  # noqa: F401 (first, because `sql` start
 from rainstorm._bytecode import kept_bytecode
 from rainstorm.graph.nodes import GraphError
 from rainstorm.graph.query import OPTIONS
-from rainstorm.sql.api import LibraryError, SqlError
+from rainstorm.sql.declaring import LibraryError, SqlError
 
 with kept_bytecode():
     from rainstorm.api.script import declare_script

@@ -8,13 +8,14 @@ import sys
 from .._bytecode import IS_STARTED
 from .._files import Format
 from .._table import Dialect
+from .._bytecode import kept_bytecode
 from .._warnings import warn
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput
 from ..graph.query_files import QueryFile
 from ..graph.refusals import declaring, locating_in
 from ..graph.time import microseconds
-from ..sql.api import Spelling, SqlError, at_place, default_alias, outline_of, parse_sql_type, time_zone_named
+from ..sql.declaring import Spelling, SqlError, at_place, default_alias, outline_of, time_zone_named
 from .functions import source
 from .running import declare, is_on_spark
 from .stream import Stream, node_of
@@ -213,6 +214,11 @@ def _table_name(given: str, references: Sequence[Reference]) -> str:
 
 
 def _parsed(types: Mapping[str, str]) -> dict[str, str]:
+    if not types:
+        return {}
+    with kept_bytecode():
+        from ..sql.api import parse_sql_type
+
     return {column: parse_sql_type(text) for column, text in types.items()}
 
 

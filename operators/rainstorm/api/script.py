@@ -7,7 +7,7 @@ import re
 from ..graph.query import QueryOutput
 from ..graph.query_files import QueryFile
 from ..graph.refusals import declaring, locating_in
-from ..sql.api import Place, at_place, outline_of
+from ..sql.declaring import Place, at_place, outline_of
 from .query import query_node, scheme_of
 from .stream import Stream
 

@@ -15,7 +15,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from .._files import Format
-from ..sql.api import Place, SqlError, outline_of
+from ..sql.declaring import Place, SqlError, outline_of
 from .nodes import Source
 from .query import CHANGES, Query, TableInput
 from .refusals import locating_in, place_of
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import Any
 
-    from ..sql.api import Outline
+    from ..sql.declaring import Outline
     from .graph import Graph
     from .nodes import Node
 

@@ -16,7 +16,7 @@ In a new job, a query that has a `name=` stays apart too, because the user may l
 
 from __future__ import annotations
 
-from ..sql.api import Place, is_row_by_row
+from ..sql.declaring import Place, is_row_by_row
 from .graph import reachable
 from .nodes import Node, Sink
 from .query import ROWS, Query, QueryOutput

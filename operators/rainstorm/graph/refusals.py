@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from contextlib import contextmanager
 
-from ..sql.api import LibraryError, Place, SqlError, at_place, find_place, outline_of
+from ..sql.declaring import LibraryError, Place, SqlError, at_place, find_place, outline_of
 from .nodes import GraphError
 
 TYPE_CHECKING = False

@@ -22,7 +22,7 @@ class Planning:
         self.connection = connection
 
     def on_views(self, head: Head, _: bytes) -> None:
-        from ..sql.api import SqlError
+        from ..sql.declaring import SqlError
 
         try:
             self._use_views(head)
@@ -62,6 +62,9 @@ class Planning:
 
     def on_measure(self, head: Head, _: bytes) -> None:
         self.connection.write('measured', short=is_short(head['sizes']))
+        if any(node.kind == 'sql' for node in self.graph.nodes):
+            with kept_bytecode():
+                from . import compiling  # noqa: F401  `compile` needs it, and the engine samples the sources until then
 
     def on_plan(self, head: Head, _: bytes) -> None:
         self._use_listed_steps(head)

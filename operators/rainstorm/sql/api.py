@@ -1,4 +1,4 @@
-"""Keeps the result of an SQL query current as its tables change. Other modules import only from here.
+"""Keeps the result of an SQL query current as its tables change. Other modules import only this and `declaring.py`.
 
 plan = compile_query('SELECT city, count(*) AS n FROM visits GROUP BY 1', {
     'visits': Table({'city': 'string'}, followed=True),
@@ -21,9 +21,7 @@ from .compile.filenames import FILENAME
 from .compile.limits import deep_recursion
 from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
-from .compile.places import find_place
 from .compile.references import Reference
-from .compile.time_zones import time_zone_named
 from .compile.views import ShownOperator, ShownStore, ShownView, describe_views, uncompiled_views
 from .duckdb.database import GROUP_FILES
 from .duckdb.errors import DataError, LibraryError, MalformedError, Place, SqlError, at_place, unknown_name
@@ -161,12 +159,10 @@ __all__ = [
     'common_type',
     'compile_query',
     'copied_columns',
-    'time_zone_named',
     'contains',
     'deep_recursion',
     'default_alias',
     'describe_views',
-    'find_place',
     'find_tables',
     'infer_columns',
     'FIELDS_MAX',

@@ -29,6 +29,8 @@ SNAPSHOT_ROWS = "('r', 'snapshot')"
 _PUTS = "('c', 'u', 'r', 'insert', 'update', 'snapshot')"
 _UPDATES = "('u', 'update')"
 _MICROSECONDS = {'timestamp_ns': 'TIMESTAMP', 'timestamptz_ns': 'TIMESTAMPTZ'}
+# So much of a batch stays in the processor's cache from one search to the next.
+_CACHED_BYTES = 256 << 10
 _MISFIT = ' does not fit the type '
 _GUESSED = ', which was guessed from the first rows'
 _AMBIGUITY = 'could have thousands or decimals'
@@ -66,11 +68,11 @@ def misfit_value(problem: str, column: str) -> str:
 def _skipped_in(blocks: Blocks, layout: Csv) -> str:
     """Those of `SKIPPED` that a field may contain. Searching the whole batch is quicker than checking each value."""
     characters = SKIPPED if layout.has_line_breaks else SKIPPED.replace('\n', '')
-    found = ''
-    for character in characters:
-        if any(ord(character) in block for block in blocks):
-            found += character
-    return found
+    absent = list(characters.encode())
+    for block in blocks:
+        for start in range(0, len(block), _CACHED_BYTES):
+            absent = [byte for byte in absent if block.find(byte, start, start + _CACHED_BYTES) < 0]
+    return ''.join(character for character in characters if ord(character) not in absent)
 
 
 def _has_odd_key(n: int, data_type: DataType) -> str:

@@ -1,0 +1,27 @@
+"""What a program needs to declare a query, without the compiler that `api.py` loads.
+
+The engine cannot inspect a job's sources until the program has declared them. The compiler loads during that inspection.
+"""
+
+from .compile.outline import Outline, is_row_by_row, outline_of
+from .compile.places import find_place
+from .compile.time_zones import time_zone_named
+from .duckdb.errors import LibraryError, Place, SqlError, at_place
+from .duckdb.text import default_alias
+from .plan import Spelling
+from .script.loads import Load
+
+__all__ = [
+    'LibraryError',
+    'Load',
+    'Outline',
+    'Place',
+    'Spelling',
+    'SqlError',
+    'at_place',
+    'default_alias',
+    'find_place',
+    'is_row_by_row',
+    'outline_of',
+    'time_zone_named',
+]
