@@ -34,6 +34,40 @@ test.serial('final rows leave in parts, once and in order', async (t) => {
   t.true(['_next_part', 'part'].every((name) => place.files().includes(name)));
 });
 
+/** The first process waits for each next batch, and notes whether the end shares its answer with input. */
+const PATIENT = `from rainstorm.hosts import combining, worker
+view.PART_BYTES = 500_000
+if not os.path.exists('unanswered'):
+    combining.SECONDS_MAX = combining.BACKLOG_SECONDS = 120
+    settle = worker.settle
+    def noting(runner, guard, has_batch, is_closing):
+        settle(runner, guard, has_batch, is_closing)
+        if is_closing:
+            with open('unanswered', 'w') as file:
+                print(runner.context.unanswered, file=file)
+            if DIES:
+                os._exit(9)
+    worker.settle = noting
+`;
+
+for (const [when, dies] of Object.entries({ before: 'True', after: 'False' })) {
+  test.serial(
+    `the last input and the end share a commit, and survive a crash ${when} it @long`,
+    async (t) => {
+      const place = new Place(t);
+      const ids = Array.from({ length: 120_000 }, (_, n) => n);
+      const rows = ids.map((n) => `${n},${'x'.repeat(40)}`);
+      place.write('in.csv', `n,unread\n${rows.join('\n')}\n`);
+      const query = "SELECT n, count(*) AS c FROM 'in.csv' GROUP BY 1 ORDER BY 1";
+      place.write('j.py', `${CRASHING}DIES = ${dies}\n${PATIENT}rainstorm.sql("${query}").run()`);
+      await place.done(t, ['run', 'j.py', '--to', 'out.jsonl']);
+      t.true(place.text('out.jsonl') === ids.map((n) => `{"n":${n},"c":1}\n`).join(''));
+      t.true(Number(place.text('unanswered')) > 0);
+      t.true(['_next_part', 'part'].every((name) => place.files().includes(name)));
+    },
+  );
+}
+
 test.serial('a table with a key of its own gets all parts in one transaction @short', async (t) => {
   const place = new Place(t);
   using database = new DatabaseSync(place.path('shop.db'));

@@ -169,3 +169,16 @@ test('blocks of a batch of the largest size are told, until they are taken', (t)
   inbox.data(0, link, { fromEpoch: 1, firstSeq: 21, count: 10, block: half });
   t.false(inbox.hasLargeBatch);
 });
+
+test('the last small batch need not wait once every producer has ended', (t) => {
+  const inbox = inboxOf(2);
+  const links = [recordingLink(), recordingLink()];
+  for (const [producer, link] of links.entries()) inbox.open(producer, 1, link);
+  inbox.data(0, links[0], { fromEpoch: 1, firstSeq: 1, count: 1, block: new Uint8Array(8) });
+  inbox.end(0, links[0], 1, 1);
+  t.false(inbox.hasLargeBatch);
+  inbox.end(1, links[1], 1, 0);
+  t.like(inbox, { hasLargeBatch: true, isExhausted: false });
+  inbox.take(10);
+  t.like(inbox, { isExhausted: true, finished: false });
+});

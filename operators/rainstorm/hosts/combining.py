@@ -35,7 +35,7 @@ class Combination:
         self._bytes_max = 0  # the first answer shows how much the query enlarges its input
 
     def accepts(self, head: dict[str, Any]) -> bool:
-        return self.is_allowed and not any(map(head.get, ('partial', 'retry', 'retried', 'closing', 'caughtUp')))
+        return self.is_allowed and not any(map(head.get, ('partial', 'retry', 'retried', 'caughtUp')))
 
     def absorbs(self, head: dict[str, Any], size: int) -> bool:
         """Whether a batch may be absorbed with the next. When time is up, the end of a transaction is left to flush."""

@@ -238,7 +238,7 @@ class Worker(Answering):
         if head.get('ended') or (notice and 'complete' in notice):
             self.runner.end_input(index)
         has_room = combination.add(len(data)) and is_combinable and self._answered <= 0 and not self._blanks
-        is_awaiting = has_room and not self.runner.is_flush_overdue
+        is_awaiting = has_room and not (self.runner.is_flush_overdue or head.get('closing'))
         is_in_transaction = any(query.has_open_transaction for query in self.built.queries)
         if is_awaiting and self.connection.has_batch(combination.patience(is_in_transaction), True):
             combination.records += records

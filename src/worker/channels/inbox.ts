@@ -123,6 +123,11 @@ export class Inbox {
     return this.#producers.every(({ receiver }) => receiver.endRecorded);
   }
 
+  /** The end of every producer has been taken, but may not be durable yet. */
+  get isExhausted(): boolean {
+    return this.#queue.isExhausted;
+  }
+
   /** Nothing can be taken now. */
   get empty(): boolean {
     return this.#queue.empty;

@@ -134,10 +134,16 @@ export class InputQueue {
     return this.#open.every(({ items }) => items.length === 0);
   }
 
+  /** The end of every producer has been taken. */
+  get isExhausted(): boolean {
+    return this.#lanes.every(({ hasEnded, items }) => hasEnded && items.length === 0);
+  }
+
   /** Waiting longer would not make the next batch larger. */
   get hasLargeBatch(): boolean {
     const next = this.#oldest()?.items[0].item;
     if (next?.kind === 'block' && isAlone(next)) return true;
+    if (this.#open.every(isComplete)) return true;
     return this.#open.reduce((sum, { bytes }) => sum + bytes, 0) >= BATCH_BYTES;
   }
 
@@ -219,6 +225,11 @@ export class InputQueue {
       paused.has(producer) && awaited.length > 0 && !this.canStall(producer, awaited);
     return due.filter((producer) => !isHeld(producer)).map((producer) => this.#lanes[producer]);
   }
+}
+
+/** Whether the producer's end has arrived. */
+function isComplete({ hasEnded, items }: Lane): boolean {
+  return items.length === 0 ? hasEnded : items.at(-1)?.item.kind === 'end';
 }
 
 function isAlone({ bytes, retried }: QueuedBlock): boolean {

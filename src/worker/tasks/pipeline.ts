@@ -39,6 +39,8 @@ import { OperatorPace } from './operator-pace.ts';
 
 /** Input bytes of batches that are in the operator or on their way to the log. */
 export const PIPELINE_BYTES = 6 * 1024 * 1024;
+/** Logging the state that less input leaves behind takes only a few milliseconds. */
+const BACKLOG_BYTES = 1024 * 1024;
 /** Target size of one batch's answers: far below the limit of a log entry. */
 const ANSWER_BYTES = 8 * 1024 * 1024;
 /** Bytes of output that may await their log entry before the task stops taking input. */
@@ -127,6 +129,11 @@ export class Pipeline {
         ? (this.#options.operator.firstTuples ?? FIRST_TUPLES)
         : Math.floor(ANSWER_BYTES / this.#answerBytes);
     return Math.max(1, Math.min(fitting, this.#pace.tuplesMax));
+  }
+
+  /** Whether megabytes of input are not durable yet. */
+  get hasBacklog(): boolean {
+    return this.#bytes >= BACKLOG_BYTES;
   }
 
   /** The operator is busy. */

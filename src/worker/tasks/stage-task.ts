@@ -413,6 +413,7 @@ export class StageTask implements Task {
       this.#look(batch);
       pipeline.run(batch, slots.arrival(batch));
     }
+    if (takes && phase.kind === 'running' && this.#closesEarly(phase.live)) this.#close(phase.live);
     this.#time.enter(doingOf(phase.live, () => this.#isBackpressured(outputs)));
     const worked = (inbox.empty || !takes) && (pipeline?.idle ?? true);
     const isOver = inbox.finished && slots.isOver;
@@ -440,6 +441,13 @@ export class StageTask implements Task {
     this.#catchUp.progressed({ inbox, paused, ports: outputs.ports, markers, isIdle });
     const marker = markers?.next(isIdle && !this.#isBackpressured(outputs));
     if (marker) pipeline.run(marker);
+  }
+
+  /** Whether a query should learn of the end together with its last input, which it then need not log as state. */
+  #closesEarly({ inbox, pipeline }: Live): boolean {
+    const { exactlyOnce } = this.#context.plan.spec; // otherwise a producer may start again
+    const isWaiting = this.#markers?.hasParts || this.#catchUp.holdsInput;
+    return exactlyOnce && !isWaiting && inbox.isExhausted && pipeline?.hasBacklog === true;
   }
 
   /** Tells a query that no input follows. False if there is no need: a keyed task learns it from its last round. */

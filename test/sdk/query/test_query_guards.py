@@ -22,7 +22,7 @@ from rainstorm.runtime.query import planning
 from rainstorm.runtime.query import step as query
 from rainstorm.runtime.query.state import ViewState
 from rainstorm.runtime.query.step import QueryOperator
-from rainstorm.sql.api import SqlError, View
+from rainstorm.sql.api import SqlError, View, parse_sql_type
 from rainstorm.sql.run.state import State
 from rainstorm.sql.run.stores import StoredRows
 
@@ -145,7 +145,8 @@ def compiled_once(text: str, tables: Any, *_: Any, compile_query: Any = planning
 
 
 @opens_many_workers
-@mock.patch.multiple(api, outline_of=cache(api.outline_of), parse_sql_type=cache(api.parse_sql_type))
+@mock.patch.object(api, 'outline_of', cache(api.outline_of))
+@mock.patch('rainstorm.sql.api.parse_sql_type', cache(parse_sql_type))
 @mock.patch.object(planning, 'compile_query', compiled_once)
 @mock.patch.object(query, 'monotonic', lambda: 1.0)
 class Guards(unittest.TestCase):
