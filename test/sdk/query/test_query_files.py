@@ -187,6 +187,13 @@ class Dates(unittest.TestCase):
         self.assertEqual(run('SELECT day::VARCHAR FROM FILE', self.STATEMENT)[1], '')
 
     @long
+    def test_the_suggested_format_fits_the_value(self):
+        formats = {'13.01.2026': "'%d.%m.%Y'", '01-13-2026': "'%m-%d-%Y'", '05/01/26': "'%d/%m/%y' or '%m/%d/%y'"}
+        for value, expected in formats.items():
+            _, stderr = run('SELECT max(day) FROM FILE', f'day,amount\n{value},1\n')
+            self.assertIn(f'dateformat := {expected},', stderr)
+
+    @long
     def test_dateformat_reads_inferred_and_declared_columns(self):
         query = "SELECT max(day), max(booked) FROM csv(FILE, dateformat := '%d/%m/%y')"
         for types in ({}, {'day': 'DATE'}):

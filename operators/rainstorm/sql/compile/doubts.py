@@ -39,11 +39,23 @@ def remedy_for(table: Table, column: str) -> str:
     if _is_ambiguous(table, column):
         return "Say what the point means, with csv(..., decimal := ',') or decimal := '.'."
     if re.match(_SHORT_DATE, example):
-        return "Give its format, as in csv(..., dateformat := '%d/%m/%Y'), or convert it with strptime()."
+        formats = ' or '.join(f"'{pattern}'" for pattern in _date_formats(example))
+        return f'Give csv() its format, as in dateformat := {formats}, or convert it with strptime().'
     if re.fullmatch(r'-?\d+,\d\d?', example):
         return "If the comma marks decimals, read the file with csv(..., decimal := ',')."
     option = " For a CSV file, csv(..., thousands := ',') reads it." if re.search(r'\d,\d{3}\b', example) else ''
     return f'Declare its type, or convert it with try_cast(), replace() or strptime().{option}'
+
+
+def _date_formats(example: str) -> list[str]:
+    """The usual formats that fit a date such as 13.01.2026. Only the user knows which fits 05/01/26."""
+    first, separator, second, _, rest = re.split(r'([/.-])', example, maxsplit=2)
+    year = '%Y' if re.match(r'\d{4}', rest) else '%y'
+    day_first = separator.join(('%d', '%m', year))
+    month_first = separator.join(('%m', '%d', year))
+    if int(first) > 12:
+        return [day_first]
+    return [month_first] if int(second) > 12 else [day_first, month_first]
 
 
 def _is_ambiguous(table: Table, column: str) -> bool:
