@@ -26,6 +26,7 @@ test.serial(
     place.write('logs/new.log', 'c0\n');
     const said = await place.done(t, words);
     t.regex(said, /logs: 2 of 5 files are new, and 1 have grown since they were read/);
+    t.notRegex(said, /has changed/);
     t.deepEqual(place.lines().slice(3), ['a3', 'a2', 'c0']);
     t.regex((await place.run(['verify', 'job'])).stdout, /\nPROVED: /);
   },

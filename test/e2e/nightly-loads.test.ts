@@ -30,6 +30,18 @@ async function checkRefused(t: ExecutionContext, place: Place, words: string[]):
   t.notRegex(stderr, /--overwrite/);
 }
 
+test.serial('a corrected file and a lost history are reported @long', async (t) => {
+  const place = await afterFirstNight(t);
+  const noHistory = /has rows, but no earlier run of load is known/;
+  place.write('in/1.csv', 'day,amount\nmon,22\n');
+  const said = await place.done(t, NIGHTLY);
+  t.regex(said, /1\.csv has changed since an earlier run read it/);
+  t.notRegex(said, noHistory);
+  t.regex(await place.done(t, [...NIGHTLY, '--data', 'second']), noHistory);
+  t.notRegex(await place.done(t, [...NIGHTLY, '--data', 'third', '--replace-rows']), noHistory);
+  t.deepEqual(days(place), ['mon']);
+});
+
 test.serial('--overwrite is refused only if it would duplicate rows', async (t) => {
   const place = await afterFirstNight(t);
   const overwrite = [...NIGHTLY, '--overwrite'];

@@ -27,7 +27,7 @@ import type { SetFile } from '../text/text-source.ts';
 import { jsonLines, readJsonLines } from './json-lines.ts';
 import { followsTable, listFiles, tableFiles } from './list-files.ts';
 import { firstLogs, type LogLine } from './log-list.ts';
-import { namesNow } from './log-names.ts';
+import { allLogsOf, namesNow } from './log-names.ts';
 import { SMALL_BYTES } from './read-ahead.ts';
 import type { Content, SeenFile, SeenFiles } from './seen-files.ts';
 
@@ -40,8 +40,8 @@ const WRITING_MS = 1000;
 /** Half a line at the end of a log is looked for in so much. */
 const LINE_BYTES = 64 * 1024;
 const LF = 10;
-/** Files with such a line that are told one by one. */
-const CUT_SHOWN = 5;
+/** So many files are named in each kind of note. */
+const FILES_SHOWN = 5;
 
 /** Where a source with several files is. */
 export interface SetPlace {
@@ -145,7 +145,8 @@ export async function resolveInputLists(
         : several === null
           ? await lookAtLog({ spec, fs, seen }, source.file)
           : await lookAt({ spec, fs, seen, source: source.file }, several);
-    if (seen !== null) notes.push(...notesOnSeen(source.file, files as readonly ListedFile[]));
+    if (seen !== null)
+      notes.push(...notesOnSeen(source.file, files as readonly ListedFile[], seen));
     // one append, so that there is a whole list or none
     const writer = await fs.openWriter(name, 'list', 1, { create: true });
     await writer.append({ seq: 1, parts: [jsonLines(files)] });
@@ -186,8 +187,8 @@ async function lookAtLog(options: LookOptions, log: string): Promise<readonly Li
   return withoutRepeats(files.slice(first < 0 ? -1 : first));
 }
 
-function notesOnSeen(source: string, files: readonly ListedFile[]): string[] {
-  const fresh = files.filter(({ isSeen, seen }) => isSeen !== true && seen === undefined).length;
+function notesOnSeen(source: string, files: readonly ListedFile[], earlier: SeenFiles): string[] {
+  const fresh = files.filter(({ isSeen, seen }) => isSeen !== true && seen === undefined);
   const grown = files.filter(({ seen }) => seen !== undefined).length;
   const rest = grown === 0 ? '' : `, and ${grown} have grown since they were read`;
   const cut = files
@@ -196,9 +197,18 @@ function notesOnSeen(source: string, files: readonly ListedFile[]): string[] {
       const line = seen !== undefined && 'lines' in seen ? ` ${seen.lines}` : '';
       return `${name}: line${line} was read before it was complete, so the rest of it is skipped; correct its result manually`;
     });
+  // Other content is expected of a rotated log. Any other file may be a correction.
+  const rotatedLogs = new Set(files.flatMap(({ name }) => allLogsOf(name)));
+  const rewritten = fresh
+    .filter(({ name }) => earlier.hasRead(name) && !rotatedLogs.has(name))
+    .map(
+      ({ name }) =>
+        `${name} has changed since an earlier run read it, so all of it counts as new; its earlier results are not removed`,
+    );
   return [
-    `${source}: ${fresh} of ${files.length} files are new${rest}`,
-    ...cut.slice(0, CUT_SHOWN),
+    `${source}: ${fresh.length} of ${files.length} files are new${rest}`,
+    ...cut.slice(0, FILES_SHOWN),
+    ...rewritten.slice(0, FILES_SHOWN),
   ];
 }
 

@@ -66,6 +66,11 @@ export class SeenFiles {
     return new SeenFiles([...this.#files, file]);
   }
 
+  /** Whether a run has read a file of this name that was not empty. */
+  hasRead(name: string): boolean {
+    return (this.#byName.get(name)?.length ?? 0) > 0;
+  }
+
   /** What the file is that is still as it was; undefined when it has to be read to know. */
   untouched(name: string, { size, modifiedMs, inode }: SourceIdentity): ReadBefore | undefined {
     const newest = this.#byName.get(name);

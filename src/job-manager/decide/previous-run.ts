@@ -6,6 +6,7 @@
  * 2. A run that reads the same input again and appends adds the same results again. Nothing can be taken back from a
  *    URL, so `--restart` alone does not start such a run there.
  * 3. `again: new-files` never adds a file to a table twice. A run that has no record of a loaded file is refused.
+ * 4. Without a previous run, the rows of a table may be another job's or those of a lost history, so that only warns.
  */
 import { type Fault, fault } from '../../core/index.ts';
 import {
@@ -35,7 +36,8 @@ export function judgePreviousRun(
   { overwrite, delivered }: Permissions & { readonly delivered: readonly string[] },
 ): Verdict {
   const verdict: Verdict = { obstacles: [], warnings: [], backups: [] };
-  if (previous === null || role.kind === 'version') return verdict;
+  if (role.kind === 'version') return verdict;
+  if (previous === null) return { ...verdict, warnings: warningsWithoutHistory(spec) }; // (4)
   const { state } = previous.view;
   const hasEnded = state === 'finished' || state === 'stopped';
   const gone = role.rebuilt?.sources.length ? null : previous.gone; // a rebuild has found it all
@@ -78,6 +80,19 @@ export function judgePreviousRun(
     );
   }
   return verdict;
+}
+
+function warningsWithoutHistory(spec: JobSpec): string[] {
+  if (!readsNewFiles(spec)) return [];
+  const warnings: string[] = [];
+  for (const sink of sinkSpecs(spec)) {
+    const addsRows = !isUpsert(sink) && sink.replacesRows === undefined;
+    if (!addsRows || !findingsOf(sink).hasRows) continue;
+    warnings.push(
+      `warning: ${sink.file} has rows, but no earlier run of ${spec.name} is known here, so all files count as new and may be loaded a second time; see \`rainstorm help nightly-loads\``,
+    );
+  }
+  return warnings;
 }
 
 function refusedReload(spec: JobSpec, file: string, url: string): Fault {
