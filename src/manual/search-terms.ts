@@ -16,6 +16,7 @@ const SYNONYMS: readonly (readonly [typed: string, term: string])[] = [
   ['duplicates|dedup|dedupe', 'deduplication'],
   ['evolution', 'changes'],
   ['exactly|exactly-once', 'guarantee'],
+  ['excel', 'spreadsheet'],
   ['gdpr|pii', 'personal data'],
   ['hung|stuck|frozen', 'hang'],
   ['nightly|daily|schedule|cron', 'every night'],
@@ -29,6 +30,7 @@ const SYNONYMS: readonly (readonly [typed: string, term: string])[] = [
   ['pytest|unittest', 'testing a job'],
   ['rerun|twice', 'job again'],
   ['rollback|revert|undo', 'roll back'],
+  ['throttle', 'rate'],
   ['timezone', 'time zone'],
   ['udf|udfs', 'call a function'],
 ];

@@ -23,6 +23,8 @@ const CONTEXT = { title: 0.5, section: 0.4 } as const;
 /** These pages list rare cases, so an equal match in a guide comes first. */
 const RARE_CASES = new Set(Object.keys(groups.Reference));
 const RARE_CASE_FACTOR = 0.85;
+/** For a passage that has several words exactly as they were typed, such as "already running". */
+const PHRASE_FACTOR = 1.5;
 const ITALIC = /(?<!\*)\*([\w -]+)\*(?!\*)/g;
 const LINK_TARGET = /\]\([^)]*\)/g;
 
@@ -139,6 +141,13 @@ function rank(passages: readonly Passage[], query: string): Passage[] {
       if (pattern.test(section.pageTitle)) weight += CONTEXT.title;
       if (RARE_CASES.has(section.topic)) weight *= RARE_CASE_FACTOR;
       scores.set(passage, (scores.get(passage) ?? 0) + rarity * weight);
+    }
+  }
+  const phrase = query.toLowerCase();
+  if (phrase.includes(' ')) {
+    for (const [passage, score] of scores) {
+      const text = `${passage.section.heading}: ${passage.text}`.toLowerCase().replace(/\s+/g, ' ');
+      if (text.includes(phrase)) scores.set(passage, score * PHRASE_FACTOR);
     }
   }
   const scored = [...scores].filter(([passage]) => found.has(passage));

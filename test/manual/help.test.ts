@@ -83,6 +83,7 @@ test("a question in a newcomer's words leads to the guide that answers it", asyn
     'edit table by hand': 'live-tables',
     'move project folder': 'savepoints',
     permissions: 'postgres',
+    'already running': 'nightly-loads',
     GDPR: 'operations',
     'stuck step': 'debugging',
   };
