@@ -16,7 +16,9 @@ LAYERS = """
     state _slots _steps _loop _report variables _memory
     graph agg runtime old_formats hosts _connection spark api __init__
 """.split()
-SQL_LAYERS = '__init__ duckdb script meaning plan_inputs plan read translate compile declaring edit run parts api'.split()
+SQL_LAYERS = """
+    __init__ duckdb script meaning plan_inputs plan read translate compile declaring edit run parts api
+""".split()
 
 
 def imports_of(node, package, with_types):

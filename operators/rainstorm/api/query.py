@@ -5,10 +5,9 @@ from __future__ import annotations
 import os
 import sys
 
-from .._bytecode import IS_STARTED
+from .._bytecode import IS_STARTED, kept_bytecode
 from .._files import Format
 from .._table import Dialect
-from .._bytecode import kept_bytecode
 from .._warnings import warn
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput

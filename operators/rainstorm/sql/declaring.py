@@ -1,6 +1,6 @@
 """What a program needs to declare a query, without the compiler that `api.py` loads.
 
-The engine cannot inspect a job's sources until the program has declared them. The compiler loads during that inspection.
+The engine inspects a job's sources once the program has declared them, and the compiler loads meanwhile.
 """
 
 from .compile.outline import Outline, is_row_by_row, outline_of
