@@ -1,5 +1,5 @@
 /** With `again=new-files`, a table gets each row once, and no failed row is forgotten. */
-import { renameSync, rmSync } from 'node:fs';
+import { existsSync, renameSync, rmSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { Place } from './helpers/place.ts';
@@ -98,4 +98,40 @@ test.serial('again=new-files also applies in COPY', async (t) => {
     await place.done(t, ['run', 'load.sql']);
   }
   t.deepEqual(days(place), ['mon', 'tue']);
+});
+
+const UPSERTED = 'sqlite:shop.db/totals?again=new-files&keep=last&keyBy=day';
+const TOTALS = "SELECT day, sum(amount) AS amount FROM 'in' GROUP BY day";
+
+test.serial('again=new-files is refused beside an output that needs all files', async (t) => {
+  const place = new Place(t);
+  const url = 'sqlite:shop.db/days?again=new-files';
+  place.write('in/1.csv', 'day,amount\nmon,1\n');
+  place.write('load.sql', `COPY (${QUERY}) TO '${url}'; COPY (${TOTALS}) TO '${UPSERTED}'`);
+  place.write(
+    'load.py',
+    `import rainstorm\nrows = rainstorm.csv('in/1.csv')\nrows.to('${url}')\nrows.to('all.csv')\nrainstorm.run()\n`,
+  );
+  for (const [script, reason] of [
+    ['load.sql', /days has again=new-files, but \S+totals is updated by key/],
+    ['load.py', /days has again=new-files, but all.csv does not have that option/],
+  ] as const) {
+    const { code, stderr } = await place.run(['run', script]);
+    t.is(code, 2, stderr);
+    t.regex(stderr, reason);
+  }
+  t.false(existsSync(place.path('all.csv')));
+});
+
+test.serial('a COPY that upserts keeps its totals over all files, and says so', async (t) => {
+  const place = new Place(t);
+  place.write('load.sql', `COPY (${TOTALS}) TO '${UPSERTED}'`);
+  for (const amount of [1, 2]) {
+    place.write(`in/${amount}.csv`, `day,amount\nmon,${amount}\n`);
+    const { code, stderr } = await place.run(['run', 'load.sql']);
+    t.is(code, 0, stderr);
+    t.regex(stderr, /warning: this run reads all files/);
+    t.notRegex(stderr, /starts empty/);
+  }
+  t.deepEqual(days(place, 'SELECT day FROM totals WHERE amount = 3'), ['mon']);
 });

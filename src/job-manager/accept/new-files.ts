@@ -1,8 +1,15 @@
 /** What a run with `again: new-files` inherits from earlier runs: the files that they have read and their dead letters, but not their state. */
 import { SeenFiles, storeSeen } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { isUpsert, type JobSpec, readsNewFiles, sinkSpecs } from '../../job/index.ts';
+import {
+  isUpsert,
+  type JobSpec,
+  readsNewFiles,
+  type SinkSpec,
+  sinkSpecs,
+} from '../../job/index.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
+import { unsupported } from '../streams/connect-streams.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { inheritLetters } from './earlier-letters.ts';
 import { recordsFiles, seenBy } from './seen-by.ts';
@@ -20,15 +27,35 @@ interface Inherited {
   readonly warnings: readonly string[];
 }
 
+function appendsNewFiles(sink: SinkSpec): boolean {
+  return sink.again === 'new-files' && !isUpsert(sink);
+}
+
+/** A sink that a script declares, and that upserts or is replaced, has always got all input and would lose results without it. */
+export function skipsSeenFiles(spec: JobSpec, written: JobSpec): boolean {
+  return readsNewFiles(written) || sinkSpecs(spec).every(appendsNewFiles);
+}
+
+/** All sinks get the same files, so one that needs all of them would make another repeat its results. */
+function refuseRepeatedResults(spec: JobSpec): void {
+  const appending = sinkSpecs(spec).find(appendsNewFiles);
+  const other = sinkSpecs(spec).find((sink) => !appendsNewFiles(sink));
+  if (appending === undefined || other === undefined) return;
+  const reason = isUpsert(other) ? 'is updated by key' : 'does not have that option';
+  throw unsupported(
+    spec,
+    `${appending.file} has again=new-files, but ${other.file} ${reason} and needs all files in each run; write them in separate jobs, or use again=append if no file stays for a second run`,
+  );
+}
+
 /** Stores the history for the new job `id`. A run without `again: new-files` only passes it on to the next one. */
 export async function inheritHistory(
   { fs, known }: { readonly fs: FileSystem; readonly known: KnownJobs },
   { id, spec, written }: NewRun,
   isReset: boolean,
 ): Promise<Inherited> {
-  // A declared sink that upserts or is replaced has always got all input, and would lose results without it.
-  const isDeclared = sinkSpecs(spec).every((sink) => sink.again === 'new-files' && !isUpsert(sink));
-  const isIncremental = readsNewFiles(written) || isDeclared;
+  const isIncremental = skipsSeenFiles(spec, written);
+  if (!isIncremental) refuseRepeatedResults(spec);
   const newest = known.named(spec.name).at(0);
   if (newest === undefined || isReset) {
     if (isIncremental) await storeSeen(fs, id, []);
@@ -48,8 +75,13 @@ export async function inheritHistory(
 }
 
 /** A total per run is what such a job is usually for, unless each replaces the one before. */
-export function warningsOfNewFiles({ spec, streams }: DescribedJob): string[] {
+export function warningsOfNewFiles({ spec, streams }: DescribedJob, written: JobSpec): string[] {
   if (!readsNewFiles(spec)) return [];
+  if (!skipsSeenFiles(spec, written)) {
+    return [
+      'warning: this run reads all files, because again=new-files in COPY or to() does not apply to an output with keep=last; to read only new files, name the output with --to',
+    ];
+  }
   const windows = streams.flatMap((stream) => stream?.steps ?? []).find(({ window }) => window);
   const name = windows?.name ?? spec.stages.find(({ type }) => type === 'aggregate')?.name;
   const table = sinkSpecs(spec).find(isUpsert);

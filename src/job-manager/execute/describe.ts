@@ -12,7 +12,6 @@ import {
   namesTable,
   ownsRows,
   readFreshness,
-  readsNewFiles,
   type SinkSpec,
   type SourceSpec,
   sinkSpecs,
@@ -20,6 +19,7 @@ import {
 } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
 import { readDelivery } from '../../worker/index.ts';
+import { skipsSeenFiles } from '../accept/new-files.ts';
 import { type Context, resetsHistory } from '../decide/command.ts';
 import type { Plan, Refusal, StartPlan } from '../decide/plan.ts';
 import type { InspectOptions } from '../inspect/options.ts';
@@ -142,7 +142,7 @@ async function effectsOfStart(
   const saved = isRebuild ? undefined : facts.accepted?.restore?.saved;
   const sources = spec.sources.map((source, index) => {
     if (saved !== undefined) return sourceEffect(source, 'restore');
-    if (readsNewFiles(spec) && !resetsHistory(command, role))
+    if (skipsSeenFiles(spec, facts.definition ?? spec) && !resetsHistory(command, role))
       return sourceEffect(source, 'read-new');
     const isSnapshot = startsWithSnapshot(source) && (isRebuild || !canRebuildFrom(job, index));
     if (isSnapshot && source.follow) return sourceEffect(source, 'snapshot');

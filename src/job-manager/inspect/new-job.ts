@@ -147,7 +147,12 @@ async function acceptFresh(
   const stdinBytes = client?.stdinBytes;
   const resolved = await resolveJob(id, { ...job, stdinBytes }, listed.spec.sources, options);
   checkClient(client, resolved.spec);
-  const notes = [...warnings, ...warningsOfNewFiles(job), ...listed.notes, ...resolved.notes];
+  const notes = [
+    ...warnings,
+    ...warningsOfNewFiles(job, run.written),
+    ...listed.notes,
+    ...resolved.notes,
+  ];
   return { ...(await fitSinks(fs, { id, spec: resolved.spec }, opened.destinations)), notes };
 }
 
