@@ -23,13 +23,13 @@
  *     once; only `PoisonDetector` gives an input up.
  */
 import { assert, fault, present, reasonOf, type Timer } from '../core/index.ts';
-import { BatchQueue } from './batch-queue.ts';
+import { BatchExchange } from './batch-exchange.ts';
+import type { BatchQueue } from './batch-queue.ts';
 import type { BatchTags } from './batch-tags.ts';
-import { operatorName, startedBy } from './command/resolve-operator.ts';
-import { neverRead, remedyAtEnd, START_TRIES, startTries } from './exit-rules.ts';
+import { operatorName } from './command/resolve-operator.ts';
+import { ExitHandler } from './exit-handler.ts';
 import type { Exit } from './operator-process.ts';
 import type { PendingBatch } from './pending-batch.ts';
-import { DeathRun, PoisonDetector } from './poison-detector.ts';
 import { ProcessSession } from './process-session.ts';
 import type { AnswerBreach } from './protocol.ts';
 import { SilenceTimer } from './silence-timer.ts';
@@ -51,26 +51,20 @@ import {
   sessionOf,
   silenceLimit,
 } from './supervisor-phase.ts';
-import type { DeadInput, LastAnswer } from './types.ts';
+import type { LastAnswer } from './types.ts';
 
 export class ProcessSupervisor {
   readonly #options: SupervisorOptions;
-  readonly #poison: PoisonDetector;
+  readonly #exchange: BatchExchange;
+  readonly #queue: BatchQueue;
+  readonly #exits: ExitHandler;
   readonly #watch: SilenceTimer;
-  readonly #queue = new BatchQueue();
   #phase: SupervisorPhase = { kind: 'down' };
-  /** Place before which every input was answered at some time. */
-  #highest = 0;
   #restarts = 0;
   #started = 0;
-  #startFailures = 0;
-  #rebuildFailures = 0;
-  readonly #deaths: DeathRun;
-  #endDeaths = 0;
   #probed = false;
   /** The present process lacks inputs that were answered before it was started. */
   #forgetful = false;
-  #overdue: string | null = null;
   #timer: Timer | null = null;
   readonly #running = Promise.withResolvers<void>();
   readonly #gone = Promise.withResolvers<void>();
@@ -81,8 +75,20 @@ export class ProcessSupervisor {
   constructor(options: SupervisorOptions) {
     this.#options = options;
     this.#running.promise.catch(() => {}); // start() rejects, everybody else is told by onFailed
-    this.#poison = new PoisonDetector(options.crashLimit, !options.protocol.answersAtOnce);
-    this.#deaths = new DeathRun(options.protocol.failuresMax);
+    this.#exchange = new BatchExchange(options, {
+      asking: () => this.#watch.progress(),
+      answered: () => this.#exits.answered(),
+      fail: (code, parameters) => this.#fail(code, parameters),
+    });
+    this.#queue = this.#exchange.queue;
+    this.#exits = new ExitHandler(options, this.#exchange, {
+      phase: () => this.#phase,
+      restart: (exit) => this.#restart(exit),
+      leave: (session) => this.#leave(session),
+      close: (session) => this.#close(session),
+      answersToLog: (session) => this.#answersToLog(session),
+      fail: (code, parameters) => this.#fail(code, parameters),
+    });
     this.#watch = new SilenceTimer({
       clock: options.clock,
       isWaiting: () => isWaiting(this.#phase),
@@ -127,7 +133,7 @@ export class ProcessSupervisor {
 
   /** Takes in what the process has answered of the first batch, also when that is not all of it. */
   takeParts(): void {
-    if (this.#phase.kind === 'running') this.#collect(this.#phase.session, true);
+    if (this.#phase.kind === 'running') this.#exchange.collect(this.#phase.session, true);
   }
 
   /** Starts a process when there is none. */
@@ -180,17 +186,15 @@ export class ProcessSupervisor {
     if (this.#phase.kind === 'replaying') this.#phase.session.wake();
     if (this.#phase.kind !== 'running') return;
     const { session } = this.#phase;
-    this.#collect(session, false);
-    if (session.outstanding === 0) this.#poison.cleared(this.#queue.answered);
-    this.#feed(session);
+    this.#exchange.advance(session);
     if (this.#last !== null && this.#queue.length === 0) this.#endInput(session);
   }
 
   #spawn(): void {
     const { protocol } = this.#options;
-    this.#overdue = null;
+    this.#exits.spawning();
     if (this.#started > 0) this.#restarts += 1;
-    this.#forgetful = this.#options.rebuild === null && this.#highest > 0;
+    this.#forgetful = this.#options.rebuild === null && this.#exchange.hasAnswers;
     this.#started += 1;
     const session: Session = new ProcessSession(
       protocol.start({
@@ -201,7 +205,7 @@ export class ProcessSupervisor {
           readsOn: () => this.#onReadsOn(session),
           drained: () => this.#resume(),
           closedStdout: () => this.#onClosedStdout(session),
-          exited: (exit) => this.#onExit(session, exit),
+          exited: (exit) => this.#exits.exited(session, exit),
         },
       }),
       protocol,
@@ -223,7 +227,7 @@ export class ProcessSupervisor {
       if (!isWanted()) return;
       // It may have loaded an earlier text. It is replaced only once, because a script may write its own modules.
       const isStale = code?.files.some(({ savedAt }) => session.process.wasRunningAt(savedAt));
-      if (isStale && this.#rebuildFailures === 0) return session.process.kill();
+      if (isStale && !this.#exits.hasFailedReplay) return session.process.kill();
       if (code) session.protocol.pin?.(code);
       if (rebuild !== null) await session.replay(rebuild(), isWanted, () => this.#watch.progress());
       if (isWanted()) this.#run(session);
@@ -258,44 +262,9 @@ export class ProcessSupervisor {
 
   #run(session: Session): void {
     this.#become({ kind: 'running', session });
-    if (this.#options.protocol.saysBegin) this.#startFailures = 0;
-    this.#rebuildFailures = 0;
+    this.#exits.running();
     this.#running.resolve();
     this.#resume();
-  }
-
-  // --- feeding and collecting
-
-  #feed(session: Session): void {
-    for (let job = this.#queue.toSend(); job !== undefined; job = this.#queue.toSend()) {
-      const allowed = this.#poison.allowance(job.base + job.sent, this.#queue.answered);
-      const n = Math.min(job.aliveFrom(job.sent), allowed);
-      if (n === 0 || !session.process.canWrite) return;
-      if (session.outstanding === 0) this.#watch.progress();
-      const tags = job.nextTags(n);
-      session.send(job.send(n), n, tags);
-    }
-  }
-
-  /** Hands finished batches over; with `torn`, also takes answers of unfinished runs. */
-  #collect(session: Session, torn: boolean): void {
-    for (let { head } = this.#queue; head !== undefined; head = this.#queue.head) {
-      head.passDead();
-      if (head.isAnswered) {
-        this.#queue.shift();
-        this.#options.onAnswered();
-        continue;
-      }
-      const run = Math.min(head.aliveFrom(head.answered), head.sent - head.answered);
-      const n = torn ? Math.min(run, session.ready) : run;
-      if (n === 0 || n > session.ready) return;
-      const taken = session.take(n);
-      const first = head.answered;
-      head.accept(taken, n);
-      for (const each of taken.dead) this.#bury(head, { ...each, index: first + each.index });
-      this.#startFailures = 0;
-      this.#highest = Math.max(this.#highest, head.base + head.answered);
-    }
   }
 
   #onOutput(session: Session, chunk: Buffer): void {
@@ -322,83 +291,6 @@ export class ProcessSupervisor {
     else this.#fail('OPERATOR_PROTOCOL', { line, expected, key });
   }
 
-  // --- the end of a process
-
-  #onExit(session: Session, exit: Exit): void {
-    session.ended();
-    this.#options.onEvent({ kind: 'exited', pid: exit.pid, how: exit.how });
-    const phase = this.#phase;
-    if (phase.kind === 'closed' || phase.kind === 'leaving') return this.#close(session);
-    if (session.protocol.rollback !== undefined) {
-      this.#queue.takeBack(true); // rerun undelivered batches from the start (L4)
-      this.#restart({ ...exit, how: `returned to its last commit ${session.protocol.rollback}` });
-      return session.wake();
-    }
-    if (phase.kind === 'ending') return this.#onEnded(session, exit);
-    if (phase.kind === 'starting' || (this.#highest === 0 && neverRead(session, exit))) {
-      this.#onFailedStart(exit, session.process.stderr.all());
-      return;
-    }
-    if (phase.kind === 'replaying') return this.#onFailedReplay(session, exit);
-    if (phase.kind === 'probing' && session.protocol.answered > phase.answered) {
-      this.#fail('OPERATOR_BUFFERS_OUTPUT', {});
-      return;
-    }
-    if (exit.code === 0 && !exit.stopped && phase.kind === 'running') {
-      this.#fail('OPERATOR_STOPPED_EARLY', { unanswered: this.#queue.unanswered });
-      return;
-    }
-    this.#onDeath(session, exit);
-  }
-
-  #onFailedStart(exit: Exit, said: string): void {
-    this.#startFailures += 1;
-    if (this.#startFailures >= startTries(exit) || exit.pid === 0) {
-      const how = this.#overdue ?? startedBy(this.#options.protocol.command, exit, said);
-      this.#fail('OPERATOR_START_FAILED', { how });
-      return;
-    }
-    this.#restart(exit);
-  }
-
-  #onFailedReplay(session: Session, exit: Exit): void {
-    this.#rebuildFailures += 1;
-    if (exit.code === 0 || this.#rebuildFailures >= this.#options.crashLimit) {
-      const reason = this.#overdue ?? exit.how;
-      this.#fail('OPERATOR_REBUILD_FAILED', { inputs: session.sent, reason });
-      return;
-    }
-    this.#restart(exit);
-    session.wake();
-  }
-
-  #onDeath(session: Session, exit: Exit): void {
-    this.#collect(session, true);
-    const first = this.#queue.answered;
-    const end = this.#queue.endOfSent(session.outstanding);
-    const verdict = this.#poison.died({ ...exit, first, end });
-    const { head } = this.#queue;
-    if (verdict === 'dead' && head !== undefined) {
-      const reason = this.#overdue ?? exit.how;
-      const trace = session.process.stderr.sinceMark();
-      const handling = this.#options.protocol.objection?.(head) ?? null;
-      if (handling !== null) return this.#fail('OPERATOR_CRASH_UNTRACED', { reason, handling });
-      this.#bury(head, { index: first - head.base, reason, trace });
-    }
-    if (this.#phase.kind === 'closed') return;
-    this.#queue.takeBack(this.#options.rebuild !== null); // stateful: discard answers (L4)
-    this.#restart(exit);
-  }
-
-  /** Gives an input up; with too many in a row, the operator too. */
-  #bury(job: PendingBatch, dead: DeadInput): void {
-    const { reason, trace } = dead;
-    job.bury(dead);
-    this.#options.onEvent({ kind: 'dead-input', reason, trace });
-    const first = this.#deaths.add(job.base + dead.index, dead, () => job.quote(dead.index));
-    if (first !== null && !job.isRetried) this.#fail('OPERATOR_CRASHES_ALWAYS', first);
-  }
-
   /** Without waiting batches, the process is started again with the next one. */
   #restart(exit: Exit): void {
     const wanted = this.#phase.kind === 'starting' || this.#phase.kind === 'replaying';
@@ -414,20 +306,6 @@ export class ProcessSupervisor {
     this.#become({ kind: 'ending', session });
     this.#watch.progress();
     session.protocol.endInput(this.#endTags);
-  }
-
-  #onEnded(session: Session, exit: Exit): void {
-    const { rebuild, crashLimit } = this.#options;
-    const killed = exit.signal !== null && this.#overdue === null;
-    const isLost = rebuild === null && session.protocol.hasOutput; // no other process can repeat it
-    this.#endDeaths += 1;
-    if (killed && !isLost && this.#endDeaths < crashLimit) return this.#restart(exit);
-    if (session.answersAtEnd && this.#answersToLog(session)) return;
-    const how = this.#overdue ?? session.protocol.faultAtEnd(exit, session.process.stderr.all());
-    const remedy = remedyAtEnd(this.#options);
-    if (how !== null) return this.#fail('OPERATOR_END_FAILED', { how, remedy });
-    this.#leave(session);
-    this.#close(session);
   }
 
   #close(session: Session | null): void {
@@ -463,14 +341,13 @@ export class ProcessSupervisor {
     const { process } = session;
     const { protocol } = this.#options;
     const { shim } = protocol.command;
-    this.#overdue = overdueReason(this.#phase, this.#options);
-    if (this.#phase.kind === 'starting') this.#startFailures = START_TRIES;
+    this.#exits.timedOut(overdueReason(this.#phase, this.#options));
     if (this.#phase.kind === 'starting' || isLeaving(this.#phase)) {
       process.stop();
       return;
     }
-    if (shim && this.#highest === 0 && this.#answersToLog(session)) return;
-    const mayBuffer = !protocol.answersAtOnce && (!shim || this.#highest === 0);
+    if (shim && !this.#exchange.hasAnswers && this.#answersToLog(session)) return;
+    const mayBuffer = !protocol.answersAtOnce && (!shim || !this.#exchange.hasAnswers);
     if (this.#phase.kind === 'replaying' || this.#probed || !mayBuffer) process.stop();
     else this.#probe(session);
   }

@@ -40,6 +40,11 @@ export type SupervisorFaultParameters<C extends SupervisorFault> = Omit<
   readonly trace?: string;
 };
 
+export type Fail = <C extends SupervisorFault>(
+  code: C,
+  parameters: SupervisorFaultParameters<C>,
+) => void;
+
 /** Instead of a key, when no input is answered any more. */
 export const AT_THE_END = '(none: the input had ended)';
 
