@@ -25,33 +25,29 @@
  */
 
 import type { PointConfig } from '../../control/index.ts';
-import { assert, fault, randomId, reasonOf } from '../../core/index.ts';
+import { fault, reasonOf } from '../../core/index.ts';
 import type { Payload } from '../../storage/index.ts';
-import { isDamage, isDiskFault, type ReplicaContext } from './context.ts';
+import { isDiskFault, type ReplicaContext } from './context.ts';
 import { notReady } from './faults.ts';
 import type { Refusal } from './messages.ts';
+import { PointCopies } from './point-copies.ts';
 import type { PointHost } from './point-host.ts';
 import { type Attempt, next, type PointPhase } from './point-phase.ts';
-import { PrimaryFile } from './primary-file.ts';
+import type { PrimaryFile } from './primary-file.ts';
 import { ReadyWaiters } from './ready-waiters.ts';
-import { type LinkOwner, ReplicaLink } from './replica-link.ts';
+import type { ReplicaLink } from './replica-link.ts';
 import type { FileExtent, StoredFile } from './stored-files.ts';
-import { SyncWaiters } from './sync-waiters.ts';
 import { fetchMissing } from './takeover.ts';
 
 const MENDING = 'a corrupt replica is being rebuilt';
 const REMOVING = 'it is being removed';
 const FRESH = 'its ring point may be reassigned until its first use is committed';
 
-export class PrimaryPoint implements LinkOwner {
+export class PrimaryPoint {
   readonly point: number;
-  readonly files = new Map<string, PrimaryFile>();
   readonly #context: ReplicaContext;
   readonly #host: PointHost;
-  readonly #links = new Map<string, ReplicaLink>();
-  readonly #removing = new Set<PrimaryFile>();
-  /** Files whose next entries go to a joining store once they are durable locally. */
-  readonly #syncWaiters = new SyncWaiters();
+  readonly #copies: PointCopies;
   #config: PointConfig | null = null;
   #phase: PointPhase = { kind: 'inactive' };
   readonly #waiters: ReadyWaiters;
@@ -61,6 +57,11 @@ export class PrimaryPoint implements LinkOwner {
     this.#host = host;
     this.#waiters = new ReadyWaiters(context.clock);
     this.point = point;
+    this.#copies = new PointCopies(context, host, this);
+  }
+
+  get files(): ReadonlyMap<string, PrimaryFile> {
+    return this.#copies.files;
   }
 
   get version(): number {
@@ -82,7 +83,7 @@ export class PrimaryPoint implements LinkOwner {
   }
 
   get links(): Iterable<ReplicaLink> {
-    return this.#links.values();
+    return this.#copies.links;
   }
 
   /** Applies the current configuration from the control log. */
@@ -93,7 +94,7 @@ export class PrimaryPoint implements LinkOwner {
     if (config === null || config.replicas[0] !== this.#context.store) {
       this.#end('inactive');
     } else if (this.#phase.kind === 'active' && config.version === (before?.version ?? 0) + 1) {
-      this.#goOn(config);
+      this.#copies.goOn(config);
     } else this.#begin(config);
   }
 
@@ -163,18 +164,7 @@ export class PrimaryPoint implements LinkOwner {
 
   /** Replicates a client's entry that was just placed. */
   placed(stored: StoredFile, index: number, payload: Payload): void {
-    const { name, createdAt, length } = stored.state;
-    const known = this.files.get(name);
-    assert(known !== undefined || index === 0, 'a file that is not known is a new one');
-    const file = known ?? this.#addFile({ name, createdAt, firstIndex: 0, nextIndex: 0 });
-    file.placed(index, payload, { length, kept: this.#links.size > 0 });
-    file.attach(stored);
-    for (const link of this.#links.values()) {
-      if (known === undefined) link.add(file);
-      else link.pump(file);
-    }
-    this.#context.occupied.points.add(this.point);
-    this.progress(file);
+    this.#copies.placed(stored, index, payload);
   }
 
   /** Resolves when the entries up to `index` are at every replica. @throws as `admit` */
@@ -186,8 +176,12 @@ export class PrimaryPoint implements LinkOwner {
 
   /** True while appends outpace a copy that is being filled. */
   isAhead(file: PrimaryFile): boolean {
-    for (const link of this.#links.values()) if (link.fallsBehind(file)) return true;
-    return false;
+    return this.#copies.isAhead(file);
+  }
+
+  /** Commits the entries that every required store has. */
+  progress(file: PrimaryFile): void {
+    this.#copies.progress(file);
   }
 
   // callbacks from links
@@ -196,46 +190,7 @@ export class PrimaryPoint implements LinkOwner {
     return this.#config?.joining.includes(store) ?? false;
   }
 
-  progress(file: PrimaryFile): void {
-    let counted = file.nextIndex;
-    let passed = file.nextIndex;
-    for (const link of this.#links.values()) {
-      const acked = link.acked(file);
-      if (link.countsFor(file)) counted = Math.min(counted, acked);
-      passed = Math.min(passed, acked);
-    }
-    const before = file.committedIndex;
-    file.everywhere(counted);
-    file.kept.passed(Math.min(passed, file.durableIndex));
-    if (file.committedIndex < file.everywhereIndex) this.#whenDurable(file);
-    if (file.committedIndex === before) return;
-    for (const link of this.#links.values()) if (!link.counts) link.pump(file);
-  }
-
-  advanced(link: ReplicaLink): void {
-    for (const file of [...this.#removing]) this.#removedEverywhere(file);
-    if (!link.counts && link.complete) {
-      // it may become a replica at any time, so it is required from this tick on (R1)
-      link.counts = true;
-      this.#host.complete(link);
-    }
-  }
-
-  unreadable(file: PrimaryFile, error: unknown): void {
-    const facts = { point: this.point, name: file.name, reason: reasonOf(error) };
-    this.#context.log.error('cannot read a file that another replica requested', facts);
-    if (isDamage(error)) return this.#host.damaged(file, error);
-    if (isDiskFault(error)) {
-      this.#context.replicaFailed(this.#context.store, this.point, this.version, error);
-    }
-    const { clock, limits } = this.#context;
-    clock.timer(limits.retryMsMax, () => {
-      for (const link of this.#links.values()) link.retry(file);
-    });
-  }
-
   lost(link: ReplicaLink): void {
-    if (this.#links.get(link.store) !== link) return;
     link.ask();
     this.#host.survey(link);
     // commits no longer wait for the copies of a store that is not required
@@ -243,7 +198,6 @@ export class PrimaryPoint implements LinkOwner {
   }
 
   refused(link: ReplicaLink, refusal: Refusal): void {
-    if (this.#links.get(link.store) !== link) return;
     this.#host.sessionUsed(refusal.session);
     if (refusal.version > this.version) this.overtaken(refusal.version);
     else if (this.#phase.kind !== 'inactive' && this.#phase.kind !== 'fenced') this.lost(link);
@@ -251,7 +205,7 @@ export class PrimaryPoint implements LinkOwner {
 
   /** The store of `link` has answered a survey. */
   surveyed(link: ReplicaLink, session: number, files: readonly FileExtent[]): void {
-    if (this.#links.get(link.store) !== link || !link.asking) return;
+    if (!this.#copies.isCurrent(link) || !link.asking) return;
     const phase = this.#phase;
     if (phase.kind === 'active') {
       link.opened(session, files);
@@ -282,14 +236,7 @@ export class PrimaryPoint implements LinkOwner {
 
   /** Removes a file from all replicas; resolves when none has it. */
   remove(file: PrimaryFile): Promise<void> {
-    if (file.phase.kind === 'removing') return file.phase.removed.promise;
-    const removed = Promise.withResolvers<void>();
-    removed.promise.catch(() => {});
-    file.phase = { kind: 'removing', removed };
-    this.#removing.add(file);
-    for (const link of this.#links.values()) link.remove(file.name);
-    this.#removedEverywhere(file);
-    return removed.promise;
+    return this.#copies.remove(file);
   }
 
   /** Ends replication on this store. */
@@ -303,18 +250,6 @@ export class PrimaryPoint implements LinkOwner {
     return this.#host.promised(this.point) <= this.version;
   }
 
-  /** Resumes fills once the entries that every required replica has are durable locally too. */
-  #whenDurable(file: PrimaryFile): void {
-    const links = (): ReplicaLink[] => [...this.#links.values()].filter((link) => !link.counts);
-    if (links().length === 0) return;
-    this.#syncWaiters.until(file, () => {
-      for (const link of links()) {
-        link.pump(file);
-        this.advanced(link);
-      }
-    });
-  }
-
   /** Surveys every store that is or may be a replica, before serving (A1). */
   #begin(config: PointConfig): void {
     this.#leaveService();
@@ -323,7 +258,7 @@ export class PrimaryPoint implements LinkOwner {
     const attempt: Attempt = { abort: new AbortController(), found: new Map(), own: null };
     this.#become({ kind: 'surveying', attempt });
     const called = this.#host.called(config);
-    for (const store of [...config.replicas.slice(1), ...called]) this.#addLink(store, null);
+    for (const store of [...config.replicas.slice(1), ...called]) this.#copies.addLink(store, null);
     this.#ownInventory().then(
       (own) => {
         attempt.own = own;
@@ -341,7 +276,7 @@ export class PrimaryPoint implements LinkOwner {
 
   #maybeReconcile(attempt: Attempt): void {
     if (this.#phase.kind !== 'surveying' || attempt.own === null) return;
-    for (const link of this.#links.values()) if (!attempt.found.has(link)) return;
+    for (const link of this.links) if (!attempt.found.has(link)) return;
     this.#become({ kind: 'reconciling', attempt });
     this.#bringHere(attempt, attempt.own).then(
       (own) => {
@@ -359,88 +294,14 @@ export class PrimaryPoint implements LinkOwner {
 
   #activate(attempt: Attempt, own: readonly FileExtent[]): void {
     this.#become({ kind: 'active' });
-    for (const extent of own) this.#addFile(extent);
     this.#context.log.debug('this store is now the primary of a ring point', {
       point: this.point,
       version: this.version,
       files: own.length,
       replicas: this.replicas.length,
     });
-    for (const link of this.#links.values()) {
-      const found = attempt.found.get(link);
-      if (found !== undefined) link.opened(found.session, found.inventory.files);
-    }
-    for (const store of this.#config?.joining ?? []) {
-      const link = this.#links.get(store);
-      if (link === undefined) this.#addLink(store, this.#fillNumber());
-      else this.#host.complete(link);
-    }
-    for (const file of this.files.values()) this.progress(file);
+    this.#copies.open(attempt, own, this.#config?.joining ?? []);
     this.#waiters.served();
-  }
-
-  /** Keeps serving under the next version (A3): drops the stores that left and syncs new ones. */
-  #goOn(config: PointConfig): void {
-    for (const link of [...this.#links.values()]) {
-      const stays = config.replicas.includes(link.store) || config.joining.includes(link.store);
-      if (stays) continue;
-      link.close();
-      this.#links.delete(link.store);
-    }
-    for (const store of config.replicas.slice(1)) {
-      const link = this.#links.get(store) ?? this.#addLink(store, null);
-      link.counts = true;
-    }
-    for (const store of config.joining) {
-      const link = this.#links.get(store) ?? this.#addLink(store, this.#fillNumber());
-      // still joining: it is reported again below, once it has caught up
-      link.counts = false;
-    }
-    for (const file of [...this.files.values()]) {
-      for (const link of this.#links.values()) link.pump(file);
-      this.progress(file);
-    }
-    for (const file of [...this.#removing]) this.#removedEverywhere(file);
-    for (const link of [...this.#links.values()]) this.advanced(link);
-  }
-
-  #addLink(store: string, fill: number | null): ReplicaLink {
-    const link = new ReplicaLink(this.#context, { owner: this, store, fill });
-    this.#links.set(store, link);
-    this.#host.survey(link);
-    return link;
-  }
-
-  #fillNumber(): number {
-    return Number.parseInt(randomId(this.#context.random, 48), 16);
-  }
-
-  #addFile(extent: FileExtent): PrimaryFile {
-    const { clock, limits } = this.#context;
-    const file = new PrimaryFile({ clock, limits, extent });
-    this.files.set(extent.name, file);
-    return file;
-  }
-
-  /** The primary removes its copy last, so the file is not reported missing before it is gone. */
-  #removedEverywhere(file: PrimaryFile): void {
-    if (file.phase.kind !== 'removing' || this.files.get(file.name) !== file) return;
-    for (const link of this.#links.values()) {
-      if (link.counts && !link.lacks(file.name)) return;
-    }
-    const { removed } = file.phase;
-    this.files.delete(file.name);
-    this.#removing.delete(file);
-    this.#context.files.discard(file.name).then(
-      () => removed.resolve(),
-      (error: unknown) => {
-        if (isDiskFault(error)) {
-          this.#context.replicaFailed(this.#context.store, this.point, this.version, error);
-        }
-        removed.reject(error);
-      },
-    );
-    file.end(fault('FILE_MISSING', { name: file.name }));
   }
 
   #failed(attempt: Attempt, error: unknown): void {
@@ -465,16 +326,7 @@ export class PrimaryPoint implements LinkOwner {
     if (phase.kind === 'surveying' || phase.kind === 'reconciling') {
       phase.attempt.abort.abort(new Error('the configuration changed'));
     }
-    for (const link of this.#links.values()) link.close();
-    this.#links.clear();
-    const files = [...this.files.values()];
-    this.files.clear();
-    this.#removing.clear();
-    for (const file of files) {
-      const reason = this.#notPrimary();
-      if (file.phase.kind === 'removing') file.phase.removed.reject(reason);
-      file.end(reason);
-    }
+    this.#copies.clear(() => this.#notPrimary());
   }
 
   #end(kind: 'inactive'): void {
