@@ -11,15 +11,7 @@
  * O5 A request passes the gate in the tick in which it is placed (G1, G2). Inherited entries
  *    (replayed or copied in) bypassed it, so the first caller to need them awaits their commit.
  */
-import {
-  assert,
-  failpoint,
-  fault,
-  isFault,
-  type Logger,
-  orAborted,
-  type Random,
-} from '../core/index.ts';
+import { assert, failpoint, fault, type Logger, orAborted, type Random } from '../core/index.ts';
 import {
   type Disk,
   type Payload,
@@ -29,19 +21,16 @@ import {
 } from '../storage/index.ts';
 import { blockSums } from './block-sums.ts';
 import { CommittedPosition, type LogPosition } from './committed-position.ts';
+import { EntryReader } from './entry-reader.ts';
 import {
-  type Cursor,
   type DecodedEntry,
   decodeParts,
   decodeSnapshot,
   encodeRequest,
   encodeSnapshot,
-  entryOf,
   readable,
-  toEntry,
 } from './file-entry.ts';
 import {
-  ANONYMOUS,
   type AppendRequest,
   emptyFile,
   type FileCore,
@@ -50,7 +39,6 @@ import {
   type Outcome,
 } from './file-state.ts';
 import type { FileEntry, WriterPosition } from './file-system.ts';
-import { RecentEntries } from './recent-entries.ts';
 import type { BlockSum, RawEntry, ReplicaGate, StoredFile } from './replication/stored-files.ts';
 import { SegmentOffsets } from './segment-offsets.ts';
 
@@ -78,12 +66,11 @@ export class OpenFile implements StoredFile {
   readonly #log: SegmentedLog;
   readonly #core: FileCore;
   readonly #offsets: SegmentOffsets;
-  readonly #recent = new RecentEntries();
+  readonly #reader: EntryReader;
   readonly #committed = new CommittedPosition();
   #gate: ReplicaGate | null = null;
   /** Entries before this index were not placed under the current gate. */
   #inherited = 0;
-  #closed = false;
 
   /** Opens the file in `dir`; null when there is none (its creation may have been interrupted). */
   static async load(options: OpenFileOptions): Promise<OpenFile | null> {
@@ -124,6 +111,14 @@ export class OpenFile implements StoredFile {
     this.#log = parts.log;
     this.state = parts.state;
     this.#offsets = new SegmentOffsets(parts.log, parts.offsets);
+    this.#reader = new EntryReader({
+      log: parts.log,
+      state: parts.state,
+      offsets: this.#offsets,
+      committedIndex: () => this.#committedNow().index,
+      inherited: () => this.inherited(),
+      news: (index, signal) => this.#news(index, signal),
+    });
   }
 
   /** Committed data bytes. */
@@ -218,28 +213,15 @@ export class OpenFile implements StoredFile {
     if (this.#gate === null) this.#committedNow();
   }
 
-  async *rawEntries(
+  rawEntries(
     from: number,
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<RawEntry> {
-    try {
-      yield* this.#log.read(from, options.signal);
-    } catch (error) {
-      throw this.#readFailure(error);
-    }
+    return this.#reader.rawEntries(from, options.signal);
   }
 
-  async *bytes(from: number, to: number, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
-    try {
-      const at = await this.#offsets.cursorBefore(from);
-      for await (const { offset, data } of this.#stored(at, signal, DURABLE)) {
-        const piece = data.subarray(Math.max(0, from - offset), Math.max(0, to - offset));
-        if (piece.length > 0) yield piece;
-        if (offset + data.length >= to) return;
-      }
-    } catch (error) {
-      throw this.#readFailure(error);
-    }
+  bytes(from: number, to: number, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
+    return this.#reader.bytes(from, to, signal);
   }
 
   async snapshotAt(firstIndex: number): Promise<Uint8Array> {
@@ -273,68 +255,15 @@ export class OpenFile implements StoredFile {
   }
 
   /** The committed opens and appends from byte `from` on; with `follow`, new ones too. */
-  async *entries(
+  entries(
     from: number,
     options: { readonly follow: boolean; readonly signal: AbortSignal | undefined },
   ): AsyncGenerator<FileEntry> {
-    const { follow, signal } = options;
-    try {
-      await this.inherited();
-      const at = await this.#offsets.cursorBefore(from);
-      const entries = follow
-        ? this.#follow(at, signal)
-        : this.#stored(at, signal, () => this.#committedNow().index);
-      for await (const entry of entries) {
-        if (entry.offset + entry.data.length > from || entry.offset >= from) yield entry;
-      }
-    } catch (error) {
-      if (!isFault(error, 'LOG_TRIMMED')) throw error;
-      throw fault('FILE_TRIMMED', this.#trimmedAt(from, await this.trimmedTo()), error);
-    }
-  }
-
-  /** The durable entries from `at` to before index `end()`; advances `at`. */
-  async *#stored(
-    at: Cursor,
-    signal: AbortSignal | undefined,
-    end: () => number,
-  ): AsyncGenerator<FileEntry> {
-    for await (const { index, payload } of this.#log.read(at.index, signal)) {
-      if (index >= end()) return;
-      const entry = toEntry(this.state, { index, offset: at.offset, payload });
-      at.index = index + 1;
-      at.offset += entry?.data.length ?? 0;
-      if (entry !== null) yield entry;
-    }
-  }
-
-  /** Like `#stored`, then new entries as they commit, from memory where possible (O3). */
-  async *#follow(at: Cursor, signal: AbortSignal | undefined): AsyncGenerator<FileEntry> {
-    const follower = this.#recent.join(at.index);
-    const end = (): number => this.#committedNow().index;
-    const kept = (): FileEntry | null => this.#recent.get(at.index, end());
-    try {
-      while (!signal?.aborted) {
-        const entry = kept();
-        if (entry !== null) {
-          at.index += 1;
-          at.offset = entry.offset + entry.data.length;
-          yield entry;
-        } else if (at.index < end()) {
-          for await (const stored of this.#stored(at, signal, end)) {
-            yield stored;
-            if (kept() !== null) break;
-          }
-        } else if (!(await this.#news(at.index, signal))) return;
-        this.#recent.passed(follower, at.index);
-      }
-    } finally {
-      this.#recent.leave(follower);
-    }
+    return this.#reader.entries(from, options);
   }
 
   close(): Promise<void> {
-    this.#closed = true;
+    this.#reader.closing();
     return this.#log.close();
   }
 
@@ -360,10 +289,6 @@ export class OpenFile implements StoredFile {
     if (!(await this.#log.waitFor(index, signal))) return false;
     if (this.#gate !== null) await orAborted(this.#whenCommitted(index), signal);
     return signal?.aborted !== true;
-  }
-
-  #trimmedAt(from: number, trimmedTo: number): { from: number; name: string; trimmedTo: number } {
-    return { from, name: this.state.name, trimmedTo };
   }
 
   async #replay(): Promise<void> {
@@ -394,7 +319,7 @@ export class OpenFile implements StoredFile {
     const offset = this.state.length;
     this.#core.apply(this.state, request, index);
     this.#committed.mark({ index: index + 1, length: this.state.length });
-    if (this.#recent.wanted) this.#remember(request, parts, { index, offset });
+    this.#reader.remember(request, parts, { index, offset });
     const gate = this.#gate;
     if (gate === null) {
       await durable;
@@ -411,20 +336,7 @@ export class OpenFile implements StoredFile {
     const offset = this.state.length;
     this.#core.apply(this.state, request, index);
     this.#committed.mark({ index: index + 1, length: this.state.length });
-    if (this.#recent.wanted) this.#remember(request, data, { index, offset });
-  }
-
-  /** Caches a new entry for followers; copies anonymous data, which the caller still owns. */
-  #remember(request: FileRequest, parts: readonly Uint8Array[], at: Cursor): void {
-    const single = parts.length === 1 && request.kind === 'append' && request.writer !== ANONYMOUS;
-    const entry = entryOf(request, single ? parts[0] : Buffer.concat(parts), at);
-    if (entry !== null) this.#recent.keep(entry);
-  }
-
-  /** Reports a disk error as LOG_CLOSED when the file was closed during the read. */
-  #readFailure(error: unknown): unknown {
-    if (!this.#closed || !isFault(error, 'DISK_FAILED')) return error;
-    return fault('LOG_CLOSED', { path: this.state.name }, error);
+    this.#reader.remember(request, data, { index, offset });
   }
 
   async #durable(index: number): Promise<void> {
@@ -454,8 +366,6 @@ export class OpenFile implements StoredFile {
     }
   }
 }
-
-const DURABLE = (): number => Number.POSITIVE_INFINITY;
 
 function snapshot(state: FileState, offsets: Map<number, number>, nextIndex: number): Uint8Array {
   offsets.set(nextIndex, state.length);
