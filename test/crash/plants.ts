@@ -283,7 +283,7 @@ export const plants: readonly Plant[] = [
     kills: [['sink.appended-not-acked', 2]],
     patches: [
       patch(
-        'worker/tasks/stage-task.ts',
+        'worker/tasks/final-output.ts',
         'const knowsAll = outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);',
         'const knowsAll = last.outputs.length > 0;',
       ),

@@ -22,55 +22,44 @@
  * T10 A query's large flush takes one marker and one commit for each part. Input, the end
  *     and a move of its state wait.
  */
-import { type Fault, failpoint, fault } from '../../core/index.ts';
-import { queriesOf, stageSpecOf, type TaskRetries, taskName } from '../../job/index.ts';
+import { type Fault, failpoint } from '../../core/index.ts';
+import { queriesOf, stageSpecOf, type TaskRetries } from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
 import type { TaskLag } from '../../wire/index.ts';
-import { Inbox } from '../channels/inbox.ts';
-import type { InboxBatch } from '../channels/input-queue.ts';
-import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
-import { QueuePace, sentTo } from '../channels/queue-pace.ts';
-import { RoundPace } from '../channels/round-pace.ts';
-import { SlotDrain } from '../channels/slot-drain.ts';
-import { inboxScale, windowScale } from '../channels/window-scale.ts';
+import type { Inbox } from '../channels/inbox.ts';
+import type { SlotChange } from '../channels/output-slots.ts';
+import { windowScale } from '../channels/window-scale.ts';
 import { countsFrom, noCounts, type TaskCounts } from '../counts.ts';
 import { ExternalSink, type TaskSink } from '../delivery/external-sink.ts';
 import { openInputLog, operatorRecovery, processesOf } from '../state/operator-recovery.ts';
 import type { StateMoves } from '../state/state-moves.ts';
+import { Backpressure } from './backpressure.ts';
 import { BatchWork } from './batch-work.ts';
 import { CatchUp } from './catch-up.ts';
-import { type HotKey, HotKeys } from './hot-keys.ts';
-import { inputRules } from './input-rules.ts';
+import { commitFinalOutput } from './final-output.ts';
+import type { HotKey } from './hot-keys.ts';
 import { LateOperator } from './late-operator.ts';
 import { doingOf, type Live } from './live-stage.ts';
-import { type OutputSample, OutputSamples } from './output-samples.ts';
+import type { OutputSample } from './output-samples.ts';
 import { Pipeline } from './pipeline.ts';
-import { unreadProducers } from './producers.ts';
 import { QueryMarkers } from './query-markers.ts';
-import { QueryMeter } from './query-meter.ts';
-import { sentCounts } from './sent-counts.ts';
+import type { QueryMeter } from './query-meter.ts';
 import { StageLag } from './stage-lag.ts';
+import { StageMeter } from './stage-meter.ts';
 import { makeStageOperator } from './stage-operator.ts';
-import { StageSlots } from './stage-slots.ts';
+import { StagePause } from './stage-pause.ts';
 import type { Task, TaskContext, TaskState } from './task-context.ts';
+import { openInputs } from './task-inputs.ts';
 import { TaskLife } from './task-life.ts';
 import { openOutputs, type TaskOutputs } from './task-outputs.ts';
-import { leastEpochs, openRetries, RetryFeed, retriedIds } from './task-retry.ts';
-import { TimeSpent } from './time-spent.ts';
-
-/** Unacknowledged output bytes at which the task stops taking input. */
-const OUTPUT_BYTES_MAX = 6 * 1024 * 1024;
-
-/** How long a paused task keeps processing queued input, and then awaits its operator (T7). */
-const DRAIN_MS = 500;
-const GIVEN_MS = 1000;
+import { openRetries, RetryFeed, retriedIds } from './task-retry.ts';
 
 export class StageTask implements Task {
   readonly #context: TaskContext;
   readonly #life: TaskLife<Live>;
   /** The attempt's counts when it failed, which the leader uses to decide about the job. */
   #countsAtFailure: TaskCounts | null = null;
-  #pause: 'none' | 'draining' | 'waiting' = 'none';
+  readonly #pause = new StagePause();
   /** `end` has been called on the ports. */
   #endsGiven = false;
   /** The newest slot table of its own stage. */
@@ -78,13 +67,8 @@ export class StageTask implements Task {
   #moves: StateMoves | null = null;
   /** By stage, the newest slot table of those that consume its outputs. */
   readonly #announced = new Map<number, SlotChange>();
-  /** Null if no downstream stage can scale out. */
-  readonly #pace: QueuePace | null;
-  readonly #rounds: RoundPace | null;
-  readonly #hotKeys = new HotKeys();
-  readonly #samples: OutputSamples;
-  #stateKeys: number | undefined;
-  readonly #time: TimeSpent;
+  readonly #backpressure: Backpressure;
+  readonly #meter: StageMeter;
   #retries: TaskRetries | null = null;
   /** The producers from which the operator wants nothing for now. */
   #paused: readonly number[] = [];
@@ -101,11 +85,9 @@ export class StageTask implements Task {
 
   constructor(context: TaskContext) {
     this.#context = context;
-    this.#rounds = RoundPace.of(context.plan, context.attempt.stage);
-    this.#pace = this.#rounds === null && feedsElastic(context) ? new QueuePace() : null;
-    this.#time = new TimeSpent(context.services.clock);
-    this.#samples = new OutputSamples(context.services.clock);
-    this.queries = new QueryMeter(context.services.clock);
+    this.#backpressure = new Backpressure(context);
+    this.#meter = new StageMeter(context);
+    this.queries = this.#meter.queries;
     this.#life = new TaskLife(context);
     this.#catchUp = new CatchUp(context);
   }
@@ -122,34 +104,12 @@ export class StageTask implements Task {
     const { phase, live } = this.#life;
     if (phase.kind === 'finished') return phase.counts;
     if (live === null) return this.#countsAtFailure ?? countsFrom(noCounts);
-    const { inbox, outputs, operator, slots } = live;
-    const own: TaskCounts & { readonly warnings?: number } = countsFrom(outputs.strategy.counts);
-    const warnings = (own.warnings ?? 0) + (this.#external?.warnings ?? 0);
-    return {
-      ...own,
-      ...this.#external?.counts,
-      ...(warnings > 0 && { warnings }),
-      duplicates: inbox.duplicates,
-      resent: outputs.ports.reduce((sum, port) => sum + port.resent, 0),
-      restarts: operator?.restarts ?? 0,
-      busy: live.pipeline?.busyMs ?? 0,
-      ...this.#time.counts,
-      ...sentCounts(this.#context.plan, this.#context.attempt.stage, outputs.ports),
-      ...slots.versions(phase.kind === 'ending'),
-      ...(phase.kind !== 'ending' && this.#stateSize(outputs)),
-    };
+    const isEnding = phase.kind === 'ending';
+    return this.#meter.counts(live, { external: this.#external, share: this.#share, isEnding });
   }
 
   get lag(): TaskLag | null {
     return this.#life.live && (this.#lag?.current ?? null);
-  }
-
-  #stateSize({ states }: TaskOutputs): Pick<TaskCounts, 'stateKeys' | 'stateBytes'> {
-    if (states === null) return {};
-    // A task that has lost all its slots gets no further batch, so its operator cannot report that.
-    const isEmpty = this.#share?.table.includes(this.#context.attempt.index) === false;
-    const stateKeys = isEmpty ? 0 : this.#stateKeys;
-    return { stateBytes: states.storedBytes, ...(stateKeys !== undefined && { stateKeys }) };
   }
 
   /** The inbox, once channels may open (T2); null before and after. */
@@ -169,11 +129,11 @@ export class StageTask implements Task {
   }
 
   hotKeys(): readonly HotKey[] {
-    return this.#hotKeys.top();
+    return this.#meter.hotKeys.top();
   }
 
   samples(): readonly OutputSample[] {
-    return this.#samples.request();
+    return this.#meter.samples.request();
   }
 
   async start(): Promise<void> {
@@ -201,7 +161,7 @@ export class StageTask implements Task {
   }
 
   pause(): void {
-    if (this.#pause === 'none') this.#beginPause();
+    this.#pause.begin(this.#context.services.clock, this.#life, () => this.#resume());
     this.#resume();
   }
 
@@ -229,18 +189,6 @@ export class StageTask implements Task {
   #wake(): void {
     const operator = this.#life.live?.operator;
     if (operator instanceof LateOperator) operator.wake().catch((error) => this.#fail(error));
-  }
-
-  /** Processes queued input briefly, then awaits only the submitted batches (T7). */
-  #beginPause(): void {
-    const { clock } = this.#context.services;
-    this.#pause = 'draining';
-    const timer = clock.timer(DRAIN_MS, () => {
-      this.#pause = 'waiting';
-      this.#resume();
-    });
-    this.#life.own(() => timer.cancel());
-    this.#life.drainWithin(clock, DRAIN_MS + GIVEN_MS);
   }
 
   stop(): Promise<void> {
@@ -315,7 +263,7 @@ export class StageTask implements Task {
       clock: services.clock,
       strategy: outputs.strategy,
       inputLog,
-      ...(hasSteps && { sampleRound: () => this.#samples.round }),
+      ...(hasSteps && { sampleRound: () => this.#meter.samples.round }),
       answered: (feedback) => {
         if (feedback !== undefined) this.#hear(feedback, opened);
         this.#lag?.answered(feedback?.unflushed === true);
@@ -326,11 +274,11 @@ export class StageTask implements Task {
         opened.committed(inputs);
         this.#lag?.committed();
         this.#external?.committed();
-        this.#rounds?.committed(outputs.ports);
+        this.#backpressure.committed(outputs);
         const { shape } = outputs;
         const form = shape.kind === 'lines' ? shape.log : shape.kind;
         this.#context.diagnostics.emitted(staged, form);
-        if (!hasSteps) this.#samples.addOutputs(staged, form);
+        if (!hasSteps) this.#meter.samples.addOutputs(staged, form);
         outputs.states?.progressed({ operator, between: (change) => pipeline?.between(change) });
         failpoint('task.acked-not-sent');
         this.#resume();
@@ -343,54 +291,21 @@ export class StageTask implements Task {
     return { inbox: opened, outputs, operator, pipeline, slots };
   }
 
-  #hear(
-    { paused, watermark, keys, samples, queries, ...hints }: InputFeedback,
-    inbox: Inbox,
-  ): void {
-    if (samples !== undefined) this.#samples.addSteps(samples);
-    if (queries !== undefined) this.queries.add(queries);
-    this.#stateKeys = keys ?? this.#stateKeys;
-    this.#paused = paused;
-    this.watermark = watermark ?? this.watermark;
-    inbox.hint(hints);
+  #hear(feedback: InputFeedback, inbox: Inbox): void {
+    this.#meter.hear(feedback);
+    this.#paused = feedback.paused;
+    this.watermark = feedback.watermark ?? this.watermark;
+    inbox.hint(feedback);
   }
 
   #receive(outputs: TaskOutputs): Pick<Live, 'inbox' | 'slots'> {
-    const { moves } = outputs;
-    const drain = new SlotDrain(outputs.recovered.committedSeqs.length, moves?.owed);
-    const inbox = new Inbox({
-      committedSeqs: outputs.recovered.committedSeqs,
-      ended: outputs.recovered.ended,
-      rules: inputRules(this.#context.plan, this.#context.attempt.stage),
-      windowScale: inboxScale(this.#context.plan, this.#context.attempt.stage),
-      unread: unreadProducers(this.#context.plan, this.#context.attempt.stage),
-      restartOnNewEpoch: !this.#context.plan.spec.exactlyOnce,
-      leastEpochs: leastEpochs(this.#context, this.#retries),
-      arrived: () => this.#resume(),
-      rejected: (block, count) => this.#context.diagnostics.rejected(block, count),
-      turned: (producer, turn) => {
-        drain.hear(producer, turn);
-        moves?.hear(turn.version);
-      },
+    return openInputs(this.#context, outputs, {
+      retries: this.#retries,
+      announced: this.#announced,
+      own: (release) => this.#life.own(release),
+      progressed: () => this.#resume(),
       broken: (error) => this.#fail(error),
     });
-    this.#life.own(() => this.#context.disconnect(inbox));
-    const { slots, strategy, ports } = outputs;
-    const { changed } = this.#context;
-    return {
-      inbox,
-      slots: new StageSlots({
-        announced: this.#announced,
-        slots,
-        strategy,
-        ports,
-        drain,
-        moves,
-        changed,
-        moved: () => this.#resume(),
-        broken: (error) => this.#fail(error),
-      }),
-    };
   }
 
   /** The one place that decides what happens next; called after every event. */
@@ -402,7 +317,7 @@ export class StageTask implements Task {
     slots.progressed(inbox, this.#isSettled(phase.live));
     if (phase.kind === 'running' && pipeline !== null) slots.takeNewest(pipeline);
     inbox.pause(slots.isTurning || this.#life.isHeld ? [] : this.#paused);
-    const takes = this.#pause === 'none' || this.#pause === 'draining';
+    const takes = this.#pause.allowsInput;
     if (takes && phase.kind === 'running') this.#sendMarker(phase.live);
     while (takes && pipeline !== null && !pipeline.full && !this.#isBackpressured(outputs)) {
       if (this.#markers?.hasParts || this.#catchUp.holdsInput) break;
@@ -410,11 +325,11 @@ export class StageTask implements Task {
       const batch = inbox.take(pipeline.tuplesMax);
       if (batch === null) break;
       failpoint('task.first-block');
-      this.#look(batch);
+      this.#meter.look(batch, this.#life.live?.operator);
       pipeline.run(batch, slots.arrival(batch));
     }
     if (takes && phase.kind === 'running' && this.#closesEarly(phase.live)) this.#close(phase.live);
-    this.#time.enter(doingOf(phase.live, () => this.#isBackpressured(outputs)));
+    this.#meter.time.enter(doingOf(phase.live, () => this.#isBackpressured(outputs)));
     const worked = (inbox.empty || !takes) && (pipeline?.idle ?? true);
     const isOver = inbox.finished && slots.isOver;
     if (phase.kind === 'running' && takes && worked && isOver) {
@@ -423,7 +338,7 @@ export class StageTask implements Task {
       if (!this.#endsGiven || !outputs.isFlushed || this.#external?.end(this.counts) === false)
         return;
       this.#life.enter({ kind: 'finished', counts: this.counts });
-    } else if (this.#pause !== 'none' && worked && outputs.isFlushed) {
+    } else if (this.#pause.hasBegun && worked && outputs.isFlushed) {
       if (this.#external?.pause() !== false) this.#life.drained();
     }
   }
@@ -457,49 +372,20 @@ export class StageTask implements Task {
     return Boolean(marker);
   }
 
-  /** Samples hot keys. Records that go to a stream as text have no keys. */
-  #look({ blocks }: InboxBatch): void {
-    const { operator } = this.#life.live ?? {};
-    if (blocks.length === 0 || operator?.form === 'records') return;
-    this.#hotKeys.take(blocks[0].bytes, this.#context.services.clock.now());
-  }
-
   #isBackpressured(outputs: TaskOutputs): boolean {
-    let kept = 0;
-    for (const port of outputs.ports) kept += port.keptBytes;
-    const { outputBytesMax = OUTPUT_BYTES_MAX } = this.#context.services;
-    if (kept > outputBytesMax || this.#external?.isBacklogged === true) return true;
-    if (this.#rounds?.isFull(outputs.ports) === true) return true;
-    const now = this.#context.services.clock.now();
-    return this.#pace !== null && this.#pace.room(sentTo(outputs.ports), now) === 0;
+    return this.#backpressure.holds(outputs, this.#external);
   }
 
   /** All input is durable: commits the operator's final output, then sends the ends. */
   #end(live: Live): void {
     this.#life.enter({ kind: 'ending', live });
     failpoint('task.end-recorded');
-    this.#commitLast(live)
+    commitFinalOutput(this.#context, live)
       .then(() => {
         for (const port of live.outputs.ports) port.end();
         this.#endsGiven = true;
         this.#resume();
       })
       .catch((error: unknown) => this.#fail(error));
-  }
-
-  /** Commits the operator's final output, provided that it reflects all input (T6). */
-  async #commitLast({ operator, pipeline, outputs }: Live): Promise<void> {
-    if (operator === null || pipeline === null) return;
-    await outputs.moves?.arrive(); // import moved state first (T8)
-    const last = await operator.finish(pipeline.endTags, pipeline.preview);
-    const { plan, attempt } = this.#context;
-    const isOrdered = stageSpecOf(plan, attempt.stage).part?.mode === 'ordered';
-    const knowsAll = outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);
-    if (last.outputs.length + last.failed.length > 0 && !knowsAll && !isOrdered) {
-      throw fault('OPERATOR_END_PARTIAL', { task: taskName(plan, attempt) });
-    }
-    failpoint('task.last-answered');
-    await pipeline.finish(last);
-    failpoint('task.last-committed');
   }
 }

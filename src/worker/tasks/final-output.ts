@@ -1,0 +1,24 @@
+/** What an operator emits at the end of its input (T6 and T8 of `stage-task.ts`). */
+import { failpoint, fault } from '../../core/index.ts';
+import { stageSpecOf, taskName } from '../../job/index.ts';
+import type { Live } from './live-stage.ts';
+import type { TaskContext } from './task-context.ts';
+
+/** Commits the operator's final output, provided that it reflects all input (T6). */
+export async function commitFinalOutput(
+  context: TaskContext,
+  { operator, pipeline, outputs }: Live,
+): Promise<void> {
+  if (operator === null || pipeline === null) return;
+  await outputs.moves?.arrive(); // import moved state first (T8)
+  const last = await operator.finish(pipeline.endTags, pipeline.preview);
+  const { plan, attempt } = context;
+  const isOrdered = stageSpecOf(plan, attempt.stage).part?.mode === 'ordered';
+  const knowsAll = outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);
+  if (last.outputs.length + last.failed.length > 0 && !knowsAll && !isOrdered) {
+    throw fault('OPERATOR_END_PARTIAL', { task: taskName(plan, attempt) });
+  }
+  failpoint('task.last-answered');
+  await pipeline.finish(last);
+  failpoint('task.last-committed');
+}

@@ -1,0 +1,66 @@
+/** Opens the receiving side of a stage task, at the sequence numbers that its log has recovered. */
+
+import type { TaskRetries } from '../../job/index.ts';
+import { Inbox } from '../channels/inbox.ts';
+import type { SlotChange } from '../channels/output-slots.ts';
+import { SlotDrain } from '../channels/slot-drain.ts';
+import { inboxScale } from '../channels/window-scale.ts';
+import { inputRules } from './input-rules.ts';
+import type { Live } from './live-stage.ts';
+import { unreadProducers } from './producers.ts';
+import { StageSlots } from './stage-slots.ts';
+import type { TaskContext } from './task-context.ts';
+import type { TaskOutputs } from './task-outputs.ts';
+import { leastEpochs } from './task-retry.ts';
+
+interface InputOptions {
+  readonly retries: TaskRetries | null;
+  /** By stage, the newest slot table of those that consume its outputs. */
+  readonly announced: ReadonlyMap<number, SlotChange>;
+  /** Registers what must be released when the attempt stops. */
+  readonly own: (release: () => void) => void;
+  readonly progressed: () => void;
+  readonly broken: (error: unknown) => void;
+}
+
+export function openInputs(
+  context: TaskContext,
+  outputs: TaskOutputs,
+  { retries, announced, own, progressed, broken }: InputOptions,
+): Pick<Live, 'inbox' | 'slots'> {
+  const { moves } = outputs;
+  const drain = new SlotDrain(outputs.recovered.committedSeqs.length, moves?.owed);
+  const inbox = new Inbox({
+    committedSeqs: outputs.recovered.committedSeqs,
+    ended: outputs.recovered.ended,
+    rules: inputRules(context.plan, context.attempt.stage),
+    windowScale: inboxScale(context.plan, context.attempt.stage),
+    unread: unreadProducers(context.plan, context.attempt.stage),
+    restartOnNewEpoch: !context.plan.spec.exactlyOnce,
+    leastEpochs: leastEpochs(context, retries),
+    arrived: progressed,
+    rejected: (block, count) => context.diagnostics.rejected(block, count),
+    turned: (producer, turn) => {
+      drain.hear(producer, turn);
+      moves?.hear(turn.version);
+    },
+    broken,
+  });
+  own(() => context.disconnect(inbox));
+  const { slots, strategy, ports } = outputs;
+  const { changed } = context;
+  return {
+    inbox,
+    slots: new StageSlots({
+      announced,
+      slots,
+      strategy,
+      ports,
+      drain,
+      moves,
+      changed,
+      moved: progressed,
+      broken,
+    }),
+  };
+}
