@@ -30,43 +30,26 @@
  * F12 Small transactions wait in the source while a query is behind (`transaction-pace.ts`).
  * F13 A trickle waits while its queries rest (`rest-gate.ts`). A stop, a pause or a hold first sends what has waited.
  */
-import { type Fault, failpoint, type Timer } from '../../core/index.ts';
+import { type Fault, failpoint } from '../../core/index.ts';
 import { isHeldBehindStage, isPipe, sourceReaders } from '../../job/index.ts';
 import type { TaskLag } from '../../wire/index.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { windowScale } from '../channels/window-scale.ts';
-import {
-  addMissing,
-  countsFrom,
-  type Doing,
-  noCounts,
-  type SlotVersions,
-  type TableCounts,
-  type TaskCounts,
-} from '../counts.ts';
+import type { Doing, SlotVersions, TaskCounts } from '../counts.ts';
 import type { HotKey } from '../tasks/hot-keys.ts';
-import { unackedCounts } from '../tasks/sent-counts.ts';
 import type { Task, TaskContext, TaskState } from '../tasks/task-context.ts';
 import { TaskLife } from '../tasks/task-life.ts';
-import { TimeSpent } from '../tasks/time-spent.ts';
+import { ReadSteps } from './read-steps.ts';
+import { SourceMeter } from './source-meter.ts';
 import { openSourceSide, type SourceSide } from './source-side.ts';
 
 /** Bytes that the channels of one source keep before it stops reading. */
 const SOURCE_QUEUE_BYTES = 8 * 1024 * 1024;
-/** How often the size of the source is looked at. */
-const LOOK_MS = 1000;
 /** How long a pause waits for the consumers: what they have not taken by then is sent again later. */
 const PAUSE_MS = 1000;
 /** The least that a held source reads at once, because the next records may go to other consumers. */
 const HELD_RECORDS_MIN = 16;
-
-interface ReadSoFar {
-  readonly records: number;
-  readonly bytes: number;
-  readonly missing: readonly number[];
-  readonly tables?: TableCounts;
-}
 
 function isSatisfied(ports: SourceSide['ports']): boolean {
   return ports.length > 0 && ports.every((port) => port.isSatisfied);
@@ -75,45 +58,33 @@ function isSatisfied(ports: SourceSide['ports']): boolean {
 export class SourceTask implements Task {
   readonly #context: TaskContext;
   readonly #life: TaskLife<SourceSide>;
-  #warnings = 0;
-  /** For `counts`, also when the attempt is over. */
-  #read: ReadSoFar = { records: 0, bytes: 0, missing: [] };
+  readonly #meter: SourceMeter;
+  readonly #reads: ReadSteps;
   #isReading = false;
-  /** The source has nothing to read now, and will call `arrived` when it has. */
-  #isWaiting = false;
-  /** More has arrived since `take` was called, so its `waiting` may be out of date. */
-  #hasArrived = false;
-  #hasEnded = false;
-  /** The source has been read to its end once, so earlier attempts cannot have read more. */
-  #sawEnd = false;
-  /** What would be the last record is still being written. */
-  #isUnfinished = false;
   /** `end` has been called on the ports; until then, flushed ports do not mean finished. */
   #endsGiven = false;
   #asked: 'nothing' | 'pause' | 'drain' = 'nothing';
-  #timer: Timer | null = null;
-  /** Asks a waiting source again, for a clock tick. */
-  #tick: Timer | null = null;
   /** By stage, the newest slot table that the leader has announced. */
   readonly #announced = new Map<number, SlotChange>();
   #isTurning = false;
   #isStopPrepared = false;
   /** Null if no downstream stage can scale out. */
   readonly #pace: QueuePace | null;
-  readonly #time: TimeSpent;
   readonly #queueBytesMax: number;
   /** It has yet to report that it has caught up (F11). */
   #owesReport: boolean;
-  #unread = 0;
-  #lag: Pick<TaskCounts, 'unreadRecords'> = {};
-  #lookedAt = Number.NEGATIVE_INFINITY;
   readonly operator = 'source';
 
   constructor(context: TaskContext) {
     this.#context = context;
     this.#pace = feedsElastic(context) ? new QueuePace() : null;
-    this.#time = new TimeSpent(context.services.clock);
+    this.#meter = new SourceMeter(context);
     this.#life = new TaskLife(context);
+    this.#reads = new ReadSteps(context, {
+      life: this.#life,
+      meter: this.#meter,
+      resume: () => this.#resume(),
+    });
     const { plan, attempt } = context;
     const readers = sourceReaders(plan.spec.stages, attempt.index);
     const scale = Math.max(1, ...readers.map((stage) => windowScale(plan, stage)));
@@ -133,26 +104,7 @@ export class SourceTask implements Task {
   get counts(): TaskCounts {
     const { phase, live } = this.#life;
     if (phase.kind === 'finished') return phase.counts;
-    const ports = live?.ports ?? [];
-    const warnings = Math.max(this.#warnings, live?.source.warnings ?? 0);
-    return {
-      ...countsFrom(noCounts),
-      in: this.#read.records,
-      out: this.#read.records,
-      ...addMissing({}, this.#read.missing),
-      ...this.#read.tables,
-      ...unackedCounts(ports),
-      resent: ports.reduce((sum, port) => sum + port.resent, 0),
-      bytes: this.#read.bytes,
-      unread: this.#unread,
-      ...(this.#unread > 0 && live?.source.intake && { unreadLog: this.#unread }),
-      ...(live?.source.rejected === undefined ? {} : { rejected: live.source.rejected }),
-      ...(live?.source.copying === undefined ? {} : { copying: live.source.copying }),
-      ...(warnings > 0 && { warnings }),
-      ...this.#lag,
-      ...this.#time.counts,
-      ...(live === null ? {} : this.#slotVersions(live)),
-    };
+    return { ...this.#meter.counts(live), ...(live === null ? {} : this.#slotVersions(live)) };
   }
 
   get lag(): TaskLag | null {
@@ -165,26 +117,11 @@ export class SourceTask implements Task {
     return slots.versions(this.#announced, this.#life.phase.kind === 'ending' || log.isOver);
   }
 
-  /** A missing source is reported by the read itself. */
   look(): void {
     const { phase } = this.#life;
     const now = this.#context.services.clock.now();
     if (phase.kind === 'running' && phase.live.resting?.gate.owesRead) this.#resume(); // a backlog may have arrived
-    if (phase.kind !== 'running' || now - this.#lookedAt < LOOK_MS) return;
-    this.#lookedAt = now;
-    phase.live.source.unreadRecords?.().then(
-      (unreadRecords) => {
-        if (unreadRecords !== undefined) this.#lag = { unreadRecords };
-      },
-      () => undefined,
-    );
-    phase.live.source.unreadBytes().then(
-      (bytes) => {
-        this.#unread = bytes;
-        phase.live.lag?.sawUnread(bytes);
-      },
-      () => undefined,
-    );
+    if (phase.kind === 'running') this.#meter.look(phase.live, now);
   }
 
   pids(): readonly number[] {
@@ -196,18 +133,17 @@ export class SourceTask implements Task {
   }
 
   async start(): Promise<void> {
-    this.#life.own(() => this.#timer?.cancel());
-    this.#life.own(() => this.#tick?.cancel());
+    this.#reads.start();
     try {
       this.#life.enter({ kind: 'recovering' });
       const live = await openSourceSide(this.#context, {
         own: (release) => this.#life.own(release),
-        arrived: () => this.#arrived(),
-        warned: () => void this.#warnings++,
+        arrived: () => this.#reads.arrived(),
+        warned: () => this.#meter.warned(),
         progressed: () => this.#resume(),
         broken: (error) => this.#life.fail(error),
       });
-      this.#countRead(live);
+      this.#meter.countRead(live);
       if (this.#life.over) return;
       live.redeliver();
       for (const port of live.ports) this.#context.connect(port);
@@ -258,18 +194,12 @@ export class SourceTask implements Task {
     });
   }
 
-  #arrived(): void {
-    this.#hasArrived = true;
-    this.#isWaiting = false;
-    this.#resume();
-  }
-
   /** The one place that decides what happens next; called after every event. */
   #resume(): void {
     const { phase } = this.#life;
     if (phase.kind === 'running') {
       this.#resumeRunning(phase.live);
-      this.#time.enter(this.#doing(phase.live));
+      this.#meter.time.enter(this.#doing(phase.live));
     } else if (phase.kind === 'ending') {
       phase.live.slots.progressed();
       if (this.#endsGiven && phase.live.ports.every((port) => port.isFlushed)) {
@@ -296,17 +226,18 @@ export class SourceTask implements Task {
     const owesLine = asked === 'drain' && this.#owesLastLine(live);
     const canEnd = live.source.canEnd !== false && !this.#owesReport && !owesLine;
     const ends =
-      (asked === 'drain' && canEnd && live.clock?.allowsStop() !== false) || this.#isUnfinished;
+      (asked === 'drain' && canEnd && live.clock?.allowsStop() !== false) ||
+      this.#reads.isUnfinished;
     if (ends && log.stopAt === null && this.#hasCaughtUp(live)) return this.#stopHere(live);
     if (asked === 'pause') {
       const isBusy = this.#isReading || log.isLogging;
       if (!isBusy && ports.every((port) => port.isFlushed)) this.#life.drained();
       return;
     }
-    if (this.#hasEnded) return this.#endStream(live);
+    if (this.#reads.hasEnded) return this.#endStream(live);
     if (this.#life.isHeld && this.#hasCaughtUp(live) && !mustRead) return;
     live.sendFailure();
-    if (this.#isReading || this.#isWaiting || this.#timer !== null) return;
+    if (this.#isReading || this.#reads.mustWait) return;
     if (live.queuedBytes > this.#queueBytesMax) return; // the channels are full (F4)
     if (gate?.allowsRead() === false) return; // (F13)
     const isQueryBehind = live.transactions.isFull && gate?.isHolding !== true;
@@ -316,7 +247,7 @@ export class SourceTask implements Task {
     if (room === 0) return; // enough work is queued downstream (F7)
     this.#isReading = true;
     this.#resumeAfter(
-      this.#step(live, Math.min(room, this.#heldRoom(live))).finally(() => {
+      this.#reads.step(live, Math.min(room, this.#heldRoom(live))).finally(() => {
         this.#isReading = false;
       }),
     );
@@ -324,7 +255,7 @@ export class SourceTask implements Task {
 
   /** Whether something waits for the records that a rest would keep (F13). */
   #isHurried({ marks, source }: SourceSide): boolean {
-    const isEnding = this.#asked !== 'nothing' || this.#hasEnded || this.#isUnfinished;
+    const isEnding = this.#asked !== 'nothing' || this.#reads.hasEnded || this.#reads.isUnfinished;
     const isMoving = this.#life.isHeld || this.#isTurning || source.isInTransaction === true;
     return isEnding || isMoving || marks.notices.some(({ isBlocked }) => isBlocked);
   }
@@ -344,7 +275,7 @@ export class SourceTask implements Task {
 
   #doing({ log, resting }: SourceSide): Doing {
     if (resting?.gate.owesRead && !this.#isReading) return 'waiting';
-    if (this.#timer !== null || this.#isWaiting || this.#hasEnded) return 'waiting';
+    if (this.#reads.mustWait || this.#reads.hasEnded) return 'waiting';
     if (this.#isReading) return 'working';
     return this.#isTurning || log.isStopping ? 'syncing' : 'heldBack';
   }
@@ -379,7 +310,7 @@ export class SourceTask implements Task {
 
   /** True when this attempt has sent again what earlier ones had sent (F3, F5). */
   #hasCaughtUp({ ports, log }: SourceSide): boolean {
-    if (!this.#context.plan.spec.exactlyOnce) return this.#sawEnd || log.hasRepeatedAll;
+    if (!this.#context.plan.spec.exactlyOnce) return this.#reads.sawEnd || log.hasRepeatedAll;
     return ports.every((port) => port.placedSeq >= port.takenSeq);
   }
 
@@ -390,73 +321,13 @@ export class SourceTask implements Task {
     return Math.max(HELD_RECORDS_MIN, ...ports.map((port) => port.takenSeq - port.placedSeq));
   }
 
-  /** One step: wait until a record is due, or send some, or learn that there is none. */
-  async #step(live: SourceSide, room: number): Promise<void> {
-    const { source, log, pacer } = live;
-    const due = pacer.due();
-    if (due === 0) return this.#wakeIn(pacer.wait());
-    const most = Math.min(due, room, live.recordsAlike, await this.#allowed(live));
-    this.#tick?.cancel();
-    for (const notices of live.marks.notices) notices.asking(this.#context.services.clock.wall());
-    live.clock?.asking();
-    this.#hasArrived = false;
-    const since = live.lag?.unreadSince ?? 0;
-    const step = await source.take(log.current.line, most);
-    if (this.#life.phase.kind !== 'running') return;
-    if (step.kind === 'records') live.send(step);
-    live.sendClock(live.clock?.after(step));
-    live.lag?.took(step, since);
-    live.wasRead(step, since);
-    if (step.kind === 'records') {
-      this.#countRead(live);
-      return pacer.emitted(step.count);
-    }
-    if (step.kind === 'waiting') live.sendMarkers();
-    if (step.kind === 'waiting' && source.splits?.isBlocked === true) return;
-    this.#sawEnd = true;
-    this.#unread = 0;
-    if (step.kind === 'waiting') this.#wait(live);
-    else if (step.kind === 'unfinished') this.#isUnfinished = true;
-    else this.#hasEnded = true;
-  }
-
-  #wait({ marks, clock }: SourceSide): void {
-    this.#isWaiting = !this.#hasArrived;
-    const delaysMs = [...marks.notices, clock].flatMap((one) => one?.tickInMs ?? []);
-    if (delaysMs.length === 0) return;
-    this.#tick = this.#context.services.clock.timer(Math.min(...delaysMs), () => this.#arrived());
-  }
-
-  /** How many records may be sent now; at-least-once sources need a logged reservation (F5). */
-  async #allowed({ log }: SourceSide): Promise<number> {
-    const { plan, services } = this.#context;
-    return plan.spec.exactlyOnce ? Number.MAX_SAFE_INTEGER : log.reserved(services.clock.now());
-  }
-
-  #wakeIn(delayMs: number): void {
-    this.#timer = this.#context.services.clock.timer(delayMs, () => {
-      this.#timer = null;
-      this.#resume();
-    });
-  }
-
-  #countRead({ source, log }: SourceSide): void {
-    const { line, missing = [], tables: shares = {} } = log.current;
-    const tables = Object.fromEntries(
-      Object.entries(shares).map(([n, count]) => [`table${n}`, count]),
-    );
-    const { recordsBefore = 0 } = this.#context.plan.spec.sources[this.#context.attempt.index];
-    this.#read = { records: line - recordsBefore, bytes: source.bytesRead, missing, tables };
-  }
-
   /** Ends the stream at the present record (F3). */
   #stopHere({ log }: SourceSide): void {
     if (this.#isReading || log.isLogging) return; // the pending work resumes when done
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#reads.stopPacing();
     this.#resumeAfter(
       log.stopHere().then(() => {
-        this.#hasEnded = true;
+        this.#reads.hasEnded = true;
       }),
     );
   }
