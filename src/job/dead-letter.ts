@@ -8,9 +8,10 @@
  */
 import { z } from 'zod';
 import { truncate } from '../core/index.ts';
+import type { SourceSpec } from './endpoint-specs.ts';
 import { exceptionLineIn, headlineOf } from './exception-line.ts';
 import { inputsOf, isBehindStream } from './job-graph.ts';
-import type { SourceSpec, StageSpec } from './job-spec.ts';
+import type { StageSpec } from './job-spec.ts';
 
 export interface DeadLetterLine {
   /** the tuple, see `formatTupleId` */

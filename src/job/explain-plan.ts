@@ -1,9 +1,10 @@
 /** A resolved job as `rainstorm plan` shows it. The fields are those of its JSON output. */
 
+import { type FieldRef, NO_FIELD, type SourceSpec } from './endpoint-specs.ts';
 import { inputNames } from './job-graph.ts';
 import { type JobPlan, planJob, producersOf, stageOf, stageSpecOf } from './job-plan.ts';
 import { sinksOf } from './job-sinks.ts';
-import { type FieldRef, type JobSpec, NO_FIELD, type SourceSpec } from './job-spec.ts';
+import type { JobSpec } from './job-spec.ts';
 import { isMainPart, queriesOf, type StoredQuery } from './queries.ts';
 import type { StagePart } from './stage-part.ts';
 

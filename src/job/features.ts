@@ -13,9 +13,11 @@
  * F4. Names are exchanged between releases and never change.
  */
 import { z } from 'zod';
-import { JOB_SOURCES_MAX, SINKS_MAX } from './job-schema.ts';
+import { JOB_SOURCES_MAX } from './endpoint-schemas.ts';
+import { SINKS_MAX } from './job-schema.ts';
 import { sinkSpecs } from './job-sinks.ts';
-import { type JobSpec, storedSpec } from './job-spec.ts';
+import type { JobSpec } from './job-spec.ts';
+import { storedSpec } from './spec-defaults.ts';
 import { jobSpecSchema } from './stored-schema.ts';
 
 /** Any task may have to continue a log that a node of data format 2 or later wrote. */

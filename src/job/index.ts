@@ -43,6 +43,30 @@ export {
   withReachedState,
 } from './dead-letter.ts';
 export { FRESHNESS_MS_MAX, formatDuration, formatFreshness, parseDuration } from './duration.ts';
+export {
+  JOB_SOURCES_MAX,
+  SINK_AGAIN,
+  SINK_FORMATS,
+  SINK_KEEP,
+  SOURCE_FORMATS,
+} from './endpoint-schemas.ts';
+export {
+  type CsvOptions,
+  type FieldRef,
+  type FoundSetting,
+  type MirroredColumns,
+  type NamedSink,
+  NO_FIELD,
+  type PartitionColumn,
+  type PartitionField,
+  type SinkAgain,
+  type SinkFormat,
+  type SinkHeader,
+  type SinkKeep,
+  type SinkSpec,
+  type SourceFormat,
+  type SourceSpec,
+} from './endpoint-specs.ts';
 export { headlineOf } from './exception-line.ts';
 export type { Guarantees } from './explain-plan.ts';
 export {
@@ -149,16 +173,9 @@ export {
 export { describe, formatKeyPath } from './job-problems.ts';
 export {
   ARG_LENGTH_MAX,
-  JOB_SOURCES_MAX,
   jobSpecJsonSchema,
-  NAME_FORM,
-  NAME_MAX,
   PROCESSES_MAX,
   RESERVED_STAGE_NAMES,
-  SINK_AGAIN,
-  SINK_FORMATS,
-  SINK_KEEP,
-  SOURCE_FORMATS,
   STAGE_TYPES,
   STAGES_MAX,
   sinkSettings,
@@ -190,32 +207,14 @@ export {
 } from './job-sinks.ts';
 export {
   type AutoscaleSpec,
-  type CsvOptions,
-  type FieldRef,
-  type FoundSetting,
   type JobSpec,
-  type MirroredColumns,
-  type NamedSink,
-  NO_FIELD,
   type OperatorCandidate,
   type OutputLogging,
   operatorCandidates,
-  type PartitionColumn,
-  type PartitionField,
-  type SinkAgain,
-  type SinkFormat,
-  type SinkHeader,
-  type SinkKeep,
-  type SinkSpec,
-  type SourceFormat,
-  type SourceSpec,
   type StageProtocol,
   type StageSpec,
   type StageTimes,
   type StageType,
-  specFingerprint,
-  storedSpec,
-  WRITTEN,
 } from './job-spec.ts';
 export { type LateCount, lateCounts, sumOfLate } from './late-counts.ts';
 export {
@@ -302,7 +301,7 @@ export {
   stageNamed,
   TaskRetries,
 } from './retries.ts';
-export { COLUMNS_MAX } from './schema-fields.ts';
+export { COLUMNS_MAX, NAME_FORM, NAME_MAX } from './schema-fields.ts';
 export { readerOfSource, sendingSources, sourcesReadBy, withGroups } from './shared-sources.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
 export {
@@ -315,6 +314,7 @@ export {
   takesControlLines,
 } from './sink-feeds.ts';
 export type { SlotOwner, SourceName } from './slot-owner.ts';
+export { specFingerprint, storedSpec, WRITTEN } from './spec-defaults.ts';
 export {
   PART_MODES,
   type PartInput,

@@ -8,7 +8,9 @@
  *
  * A stage may read only some of the sources. It still has a channel from each, and those of the others stay empty.
  */
-import type { JobSpec, NamedSink, StageSpec } from './job-spec.ts';
+
+import type { NamedSink } from './endpoint-specs.ts';
+import type { JobSpec, StageSpec } from './job-spec.ts';
 
 /** The name that stage 0 goes by. */
 export const SOURCE_STAGE = 'source';

@@ -4,9 +4,10 @@
  * to report and passes here.
  */
 
+import { SINK_RULE } from './endpoint-schemas.ts';
 import { graphProblems, sinkPaths } from './graph-rules.ts';
 import { formatKeyPath, type KeyPath, listAt, type Problem, valueAt } from './job-problems.ts';
-import { RESERVED_STAGE_NAMES, SINK_RULE } from './job-schema.ts';
+import { RESERVED_STAGE_NAMES } from './job-schema.ts';
 import { isPipe, locationKey } from './location.ts';
 
 /** The broken rules between fields of `job`. */

@@ -1,6 +1,7 @@
 /** The sinks of a job, one at a time: code that reads or writes results is given a `JobSink`. */
 import { present } from '../core/index.ts';
-import type { JobSpec, SinkSpec } from './job-spec.ts';
+import type { SinkSpec } from './endpoint-specs.ts';
+import type { JobSpec } from './job-spec.ts';
 
 /** What the names of a sink's files in HyDFS are made of. */
 export interface SinkRef {

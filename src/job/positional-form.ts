@@ -2,10 +2,13 @@
  * Where each argument of the positional form stands, and what it may be. See `positional.ts` for
  * the form and the rules P1 to P3.
  */
+
+import { JOB_SOURCES_MAX } from './endpoint-schemas.ts';
 import { describe } from './job-problems.ts';
-import { JOB_SOURCES_MAX, RATE_MAX, STAGE_TYPES, STAGES_MAX, TASKS_MAX } from './job-schema.ts';
+import { STAGE_TYPES, STAGES_MAX, TASKS_MAX } from './job-schema.ts';
 import { locationKey, locationProblem } from './location.ts';
 import { type IsBundled, operatorArguments } from './positional-args.ts';
+import { RATE_MAX } from './schema-fields.ts';
 import { suggest } from './suggest.ts';
 
 /** The form, for usage texts. */

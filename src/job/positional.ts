@@ -23,7 +23,6 @@ import {
   type JobSpec,
   type StageSpec,
   type StageType,
-  WRITTEN,
 } from './job-spec.ts';
 import { type IsBundled, NO_ARGUMENTS, operatorArguments } from './positional-args.ts';
 import {
@@ -35,6 +34,7 @@ import {
   POSITIONAL_FORM,
 } from './positional-form.ts';
 import { joinShellWords, splitShellWords } from './shell-words.ts';
+import { WRITTEN } from './spec-defaults.ts';
 
 /** What a job is described in: the words behind it are no arguments of the form, however many they are. */
 const JOB_FILE = /\.(?:ya?ml|py)$/i;

@@ -1,6 +1,8 @@
 /** What the engine knows of the queries that have `JOIN lookup(...)`. */
+
+import type { SourceSpec } from './endpoint-specs.ts';
 import { sourcesReaching } from './job-graph.ts';
-import type { JobSpec, SourceSpec } from './job-spec.ts';
+import type { JobSpec } from './job-spec.ts';
 import { queriesOf } from './queries.ts';
 import { projectionOf } from './query-projection.ts';
 import { readerOfSource } from './shared-sources.ts';

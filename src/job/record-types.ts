@@ -1,5 +1,5 @@
 import { type FieldTypes, formatType, parseType } from './data-types.ts';
-import type { SourceSpec } from './job-spec.ts';
+import type { SourceSpec } from './endpoint-specs.ts';
 
 /** The types of the fields of a source's records. A change has its rows in `before` and `after`. */
 export function recordTypes({ types = {}, connector }: SourceSpec): FieldTypes {

@@ -7,8 +7,10 @@
  *    each tuple still has the key of its source line, and one task does the work.
  * 3. The result is stored with the job. So a job that was accepted before a rule changed keeps its plan.
  */
+
+import type { FieldRef } from './endpoint-specs.ts';
 import { inputsOf } from './job-graph.ts';
-import type { FieldRef, JobSpec, StageSpec } from './job-spec.ts';
+import type { JobSpec, StageSpec } from './job-spec.ts';
 
 /** Bundled operators that pass keys on as they are. `project` does unless it is given `--key`. */
 const KEEP_KEYS: ReadonlySet<string> = new Set(['identity', 'filter', 'replace', 'project']);

@@ -40,3 +40,19 @@ export const fieldRef = field(
 export const keyBy = z
   .union([fieldRef.transform((one) => [one]), z.array(fieldRef).max(KEY_FIELDS_MAX)])
   .default([]);
+
+export const NAME_FORM = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
+export const NAME_MAX = 64;
+
+export const NAME_RULE =
+  '1 to 64 letters, digits, dots, underscores or hyphens, starting with a letter or digit';
+
+export const name = z.string().regex(NAME_FORM);
+
+/** Tuples a second; more than any machine reads, small enough for exact arithmetic. */
+export const RATE_MAX = 1e9;
+export const rate = field(
+  z.number().min(0).max(RATE_MAX).default(0),
+  'Rate limit in records per second',
+  'a number from 0 to 1000000000 (0 = unlimited)',
+);

@@ -7,8 +7,10 @@
  * 2. A block of another table says so in its notice, and the consumer passes it on as that table's.
  * 3. The tasks of the other tables end at once, and consumers do not wait for them.
  */
+
+import type { SourceSpec } from './endpoint-specs.ts';
 import { sourcesOfStage } from './job-graph.ts';
-import type { JobSpec, SourceSpec } from './job-spec.ts';
+import type { JobSpec } from './job-spec.ts';
 
 type Sources = Pick<JobSpec, 'sources'>;
 

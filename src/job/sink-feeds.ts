@@ -4,9 +4,11 @@
  * Outputs and the writing stages that they feed form groups, because an output can feed several pass-through stages,
  * and one of those can merge several outputs. A group uses control lines only if all of its members understand them.
  */
+
+import { type FieldRef, NO_FIELD } from './endpoint-specs.ts';
 import { inputsOf } from './job-graph.ts';
 import { isUpsert, type JobSink, logFormat, matchesKeysByValue, sinksOf } from './job-sinks.ts';
-import { type FieldRef, type JobSpec, NO_FIELD } from './job-spec.ts';
+import type { JobSpec } from './job-spec.ts';
 import { namesTable } from './output-name.ts';
 
 /** A form other than JSON in which results may be logged; see `kernels/encodings.ts`. */

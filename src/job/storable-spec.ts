@@ -4,7 +4,8 @@
  */
 import { fault } from '../core/index.ts';
 import { formatKeyPath, schemaProblems, valueAt } from './job-problems.ts';
-import { type JobSpec, storedSpec } from './job-spec.ts';
+import type { JobSpec } from './job-spec.ts';
+import { storedSpec } from './spec-defaults.ts';
 import { jobSpecSchema } from './stored-schema.ts';
 
 /** @throws JOB_SETTING_INVALID when `decodeJobSpec` would refuse the stored form of `spec` */

@@ -2,25 +2,24 @@
 import { z } from 'zod';
 import { fault } from '../core/index.ts';
 import { FRESHNESS_MS_MAX } from './duration.ts';
+import { SKIP_MAX, sink, sourceList } from './endpoint-schemas.ts';
+import { FOUND_SETTINGS } from './endpoint-specs.ts';
 import { jobCodeSchema } from './job-code.ts';
 import { isGraph, readsEachSource } from './job-graph.ts';
 import {
   DEADLINE_MS_MAX,
   jobFields,
-  NAME_FORM,
   RETENTION_MS_MAX,
-  SKIP_MAX,
   STORED_SINKS_MAX,
   STORED_SOURCES_MAX,
-  sink,
-  sourceList,
   stageFields,
   stageList,
 } from './job-schema.ts';
 import { variableNames } from './job-settings.ts';
-import { FOUND_SETTINGS, type JobSpec, STORED } from './job-spec.ts';
+import type { JobSpec } from './job-spec.ts';
 import { storedQuery } from './queries.ts';
-import { nulFree } from './schema-fields.ts';
+import { NAME_FORM, nulFree } from './schema-fields.ts';
+import { STORED } from './spec-defaults.ts';
 import { stagePartSchema } from './stage-part.ts';
 import { uploadSchema } from './uploads.ts';
 

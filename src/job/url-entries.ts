@@ -2,9 +2,10 @@
  * Sources and sinks of a job file that have `url` instead of `file`. Their keys depend on the
  * connector, which this layer does not know: they are set aside here, and `connectors` checks them.
  */
+
+import type { ConnectorSpec } from './endpoint-specs.ts';
 import { sinkPaths } from './graph-rules.ts';
 import { formatKeyPath, type KeyPath, listAt, type Problem, valueAt } from './job-problems.ts';
-import type { ConnectorSpec } from './job-spec.ts';
 import { refusePassword, urlScheme } from './location.ts';
 
 /** The keys that place an entry in the graph. */

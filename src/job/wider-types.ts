@@ -5,8 +5,9 @@
  */
 import { isFault } from '../core/index.ts';
 import { jsonLines } from './dead-letter.ts';
+import type { SinkSpec, SourceSpec } from './endpoint-specs.ts';
 import { isUpsert, sinkSpecs } from './job-sinks.ts';
-import type { JobSpec, SinkSpec, SourceSpec } from './job-spec.ts';
+import type { JobSpec } from './job-spec.ts';
 import { namesTable } from './output-name.ts';
 
 export interface WiderTypes {

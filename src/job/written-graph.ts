@@ -9,15 +9,13 @@
  *    stage. So a chain has one fingerprint, however it is written.
  * 4. The names of sources become `source` in `from`, with their numbers in `sources`.
  */
+
+import type { SinkSpec, SourceSpec } from './endpoint-specs.ts';
 import { SOURCE_STAGE } from './job-graph.ts';
-import { DEADLINE_MS_DEFAULT, NAME_MAX } from './job-schema.ts';
-import {
-  type JobSpec,
-  type SinkSpec,
-  type SourceSpec,
-  STORED,
-  type StageSpec,
-} from './job-spec.ts';
+import { DEADLINE_MS_DEFAULT } from './job-schema.ts';
+import type { JobSpec, StageSpec } from './job-spec.ts';
+import { NAME_MAX } from './schema-fields.ts';
+import { STORED } from './spec-defaults.ts';
 
 export interface WrittenSink extends SinkSpec {
   readonly name: string;

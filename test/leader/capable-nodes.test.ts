@@ -8,7 +8,7 @@ import {
   SECOND_RELEASE_FEATURES,
   supportedFeatures,
 } from '../../src/job/index.ts';
-import { STORED } from '../../src/job/job-spec.ts';
+import { STORED } from '../../src/job/spec-defaults.ts';
 import { requireFeature } from '../../src/leader/capable-nodes.ts';
 import { Cluster } from './helpers/cluster.ts';
 import { specOf } from './helpers/specs.ts';

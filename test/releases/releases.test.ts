@@ -49,7 +49,7 @@ test('a planted change of the default output format fails the corpus', async (t)
   const workshop = new Workshop();
   t.teardown(() => workshop.close());
   const patch = {
-    file: 'job/job-schema.ts',
+    file: 'job/endpoint-schemas.ts',
     from: "z.enum(SINK_FORMATS).default('kv')",
     to: "z.enum(SINK_FORMATS).default('tsv')",
   };

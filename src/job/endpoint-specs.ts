@@ -1,0 +1,232 @@
+/** The sources and sinks of a job, as its spec describes them (`job-spec.ts`). */
+import type { FieldTypes } from './data-types.ts';
+import type { QuerySink } from './query-sink.ts';
+import type { SlotOwner } from './slot-owner.ts';
+
+/** How a tuple becomes a line of the destination. */
+export type SinkFormat = 'kv' | 'value' | 'tsv' | 'json' | 'csv' | 'parquet';
+
+/** How the bytes of a source are cut into records. */
+export type SourceFormat = 'lines' | 'csv' | 'tsv' | 'json';
+
+/** `all`: every output, in the order of their commits. `last`: one line per key, the newest. */
+export type SinkKeep = 'all' | 'last';
+
+/** What a new run does with the results of an earlier one. */
+export type SinkAgain = 'fail' | 'replace' | 'append' | 'new-files';
+
+/** A field of a value: its place from 0, or its name (`geo.country` inside an object). */
+export type FieldRef = number | string;
+
+/** In the sink's `keyBy`: a field that no result has, so all share one key and the last of all is kept. */
+export const NO_FIELD = '(none)';
+
+/** Of lines that keep their bytes, only `utf-16` is found out: whether they are that. */
+export type FoundSetting = (typeof FOUND_SETTINGS)[number];
+export const FOUND_SETTINGS = [
+  'encoding',
+  'utf-16',
+  'delimiter',
+  'decimal',
+  'json-layout',
+] as const;
+
+/** A column whose values are in the names of `name=value` folders. */
+export interface PartitionColumn {
+  readonly name: string;
+  readonly isInteger: boolean;
+}
+
+/** The value of such a column for one file. */
+export interface PartitionField {
+  readonly name: string;
+  readonly value: string | null;
+  /** True if `value` is the digits of an integer, which may be too large for a `number`. */
+  readonly isInteger?: boolean;
+}
+
+/** What was said about the tables of a source that has several files: by it, each of them tells its own columns. */
+export interface CsvOptions {
+  /** false: the names of the columns were given, and hold for all */
+  readonly header: 'auto' | boolean;
+  readonly skip: 'auto' | number;
+  /** whether numbers have a decimal comma, in whatever column */
+  readonly comma: boolean;
+  /** the Python file that reads them; null: another operator does */
+  readonly stream: {
+    readonly stage: string;
+    /** columns that it cannot do without */
+    readonly columns: readonly string[];
+    /** whether a query names them, and leaves their decimals to be detected */
+    readonly isQuery?: boolean | undefined;
+  } | null;
+}
+
+/** The tag of a source or sink that is a URL; see `connectors/connector.ts`. */
+export interface ConnectorSpec {
+  readonly kind: string;
+  /** As the user wrote them. Secrets are references. */
+  readonly options: Readonly<Record<string, unknown>>;
+  /** What the connector found at submission. */
+  readonly checked?: unknown;
+  readonly owner?: SlotOwner | undefined;
+}
+
+/** One file that tuples are read from. */
+export interface SourceSpec {
+  /** What `from` calls it in the job file. */
+  readonly name?: string | undefined;
+  /** A local path, `hydfs:NAME` or a URL, see `parseLocation`. */
+  readonly file: string;
+  readonly connector?: ConnectorSpec | undefined;
+  /** Whether `file` stands for several files, a folder or a pattern; `auto` until somebody looked. */
+  readonly pattern: 'auto' | boolean;
+  /** Tuples a second from this file; 0 = as fast as the job takes them. */
+  readonly rate: number;
+  /** True: wait for more at the end of the file, until the job is stopped. */
+  readonly follow: boolean;
+  readonly format: SourceFormat;
+  /** Between the fields of `csv`: one character, or that and a blank; `auto` until the file was looked at. */
+  readonly delimiter: string;
+  /** Whether the first record names the columns, or their names; `auto` until the file was looked at. */
+  readonly header: 'auto' | boolean | readonly string[];
+  /** A WHATWG label, or `bytes`: as they are; `auto` until the file was looked at. */
+  readonly encoding: string;
+  /** What stands before decimals, or the columns with a comma there; `auto` until the file was looked at. */
+  readonly decimal: 'auto' | '.' | ',' | readonly FieldRef[];
+  /** Lines in front of the first record; `auto` until the file was looked at. */
+  readonly skip: 'auto' | number;
+  /** Of `csv`: the character around fields, if it is not `"`; empty if they have none (`records/requoter.ts`). */
+  readonly quote?: string | undefined;
+  /** Of `csv`: the character that begins a line which is no row. */
+  readonly comment?: string | undefined;
+  /** Of Parquet files: the only fields that are read. */
+  readonly columns?: readonly string[] | undefined;
+  /** The types that it declared at submission: those of a row, also if its records are envelopes around rows. */
+  readonly types?: FieldTypes | undefined;
+  /** The columns whose values a sink or a query decodes by `types`, so that none may only look like its type. */
+  readonly boundColumns?: readonly string[] | undefined;
+  /** It follows a table, such as Spark's streaming output, whose files are complete once its log lists them, or Parquet files. */
+  readonly hasCommitLog?: boolean | undefined;
+  /** The columns of its table's primary key. */
+  readonly key?: readonly string[] | undefined;
+  /** Its Python reader wants `datetime`, `Decimal` and the like instead of their JSON forms. */
+  readonly typed?: boolean | undefined;
+  /** What its Python reader makes of a record that has fields: `csv()` rows, or `jsonl()` dictionaries. */
+  readonly readAs?: 'rows' | 'dicts' | undefined;
+  /**
+   * Of files: positions in Parquet count rows, and CSV reaches Python as text. A source that continues from a savepoint
+   * keeps the format of its position, which may be older than that of its job.
+   */
+  readonly dataFormat?: 4 | undefined;
+  /** Where the source has several files: what each of them has to tell, because the first one was asked for it. */
+  readonly found?: readonly FoundSetting[] | undefined;
+  readonly said?: CsvOptions | undefined;
+  /** The partition columns that its folder had at submission. */
+  readonly partitions?: readonly PartitionColumn[] | undefined;
+  /** Only in the settings for one file, which are not stored: the fields that its records get. */
+  readonly fields?: readonly PartitionField[] | undefined;
+  /** Whether a quote inside the quotes of a table has a backslash in front; found out from the file, or absent: each row shows it. */
+  readonly escapes?: boolean | undefined;
+  /** The file of a followed log when the job was accepted: its first attempt may come after a rotation. */
+  readonly began?:
+    | { readonly inode: number; readonly size: number; readonly modifiedMs: number }
+    | undefined;
+  /** Whether a row that repeats the header of a table is no record: several files were put together. */
+  readonly skipsHeaders?: boolean | undefined;
+  /** The fields of that row, where they are others than the names: blank, twice the same, or with blanks around them. */
+  readonly headerRow?: readonly string[] | undefined;
+  /** The written stage whose Python file declares this source; absent if the user listed it. */
+  readonly declaredBy?: string | undefined;
+  /**
+   * Set when the source is read for event time: its blocks name their splits. `ticks`: they carry the wall clock too.
+   * `inOrder`: complete files are still read one after the other, because a step depends on their order.
+   */
+  readonly splits?: { readonly ticks: boolean; readonly inOrder?: boolean | undefined } | undefined;
+  /** It is followed as the table of a query, with or without a key (`connectors/files/saved-table.ts`). */
+  readonly queriedAs?: 'rows' | 'keyed' | 'looked up' | undefined;
+  /** A query names it without a format, and it was found to be a log (`records/text-kind.ts`). */
+  readonly isLog?: boolean | undefined;
+  /** Likewise, it was found to hold JSON whose rows are no objects (`records/json-values.ts`). */
+  readonly hasValues?: boolean | undefined;
+  /** A query reads `filename`, so each record of a folder gets that field. */
+  readonly namesFiles?: boolean | undefined;
+  /** A lookup table, of which `again: new-files` skips nothing. */
+  readonly isReadWhole?: boolean | undefined;
+  /** A lookup table that is read again on each update, and every `everyMs` (`connectors/lookup`). */
+  readonly reload?: { readonly everyMs?: number | undefined } | undefined;
+  /** Of a database table: the number of the source whose task reads it, which may be its own (`shared-sources.ts`). */
+  readonly readBy?: number | undefined;
+  /** It is followed, and the job rebuilds a query or replaces the rows of its table. Its first transaction lasts until it has caught up. */
+  readonly isReread?: boolean | undefined;
+  /** It had been read to its end when the job's savepoint was taken, and is not opened. */
+  readonly isExhausted?: boolean | undefined;
+  /** How many of its records precede the job's savepoint. They keep their numbers, but the job does not count them. */
+  readonly recordsBefore?: number | undefined;
+}
+
+/** Where the records of a stage without consumers go. */
+export interface SinkSpec extends QuerySink {
+  /** A local path, `hydfs:NAME` or a URL, see `parseLocation`. */
+  readonly file: string;
+  readonly connector?: ConnectorSpec | undefined;
+  readonly format: SinkFormat;
+  /** With `csv` and a Python stream: the fields of its results that are columns, below a header. */
+  readonly columns: readonly string[];
+  readonly keep: SinkKeep;
+  /** Fields of the result that `keep: last` tells results by; none: the key of the tuple. */
+  readonly keyBy: readonly FieldRef[];
+  readonly again: SinkAgain;
+  /** Its results apply the changes of a table. It has `keep: last`; without `keyBy`, it gets the table's key. */
+  readonly apply?: boolean | undefined;
+  /** With `apply` and no step in between: the source's own definitions of its columns. Set when the job is accepted. */
+  readonly mirrored?: MirroredColumns | undefined;
+  /** The job whose table this one continues after a savepoint (`connectors/sql/table-owner.ts`). */
+  readonly ownedBy?: string | undefined;
+  /** The jobs from which its first transaction may take the table. Without them, it takes the table from any when it starts. */
+  readonly previousOwners?: readonly string[] | undefined;
+  /** The sinks of the replaced job that add to tables without owning them. Its first transaction fences them. */
+  readonly previousWriters?: readonly string[] | undefined;
+  /** The number of the first of the sinks that commit together with it (`commit-groups.ts`). */
+  readonly committedBy?: number | undefined;
+  /** With `csv`: cells that a spreadsheet would run as formulas are written as text. */
+  readonly spreadsheet?: boolean | undefined;
+  /** For a folder: the fields whose values name its Hive partitions. */
+  readonly partitionBy?: readonly string[] | undefined;
+  /** With `parquet`: the declared types of columns, by name (`data-types.ts`). */
+  readonly types?: Readonly<Record<string, string>> | undefined;
+  /** The types of the columns of the job's sources, for a sink that stores types. Set when the job is accepted. */
+  readonly sourceTypes?: Readonly<Record<string, string>> | undefined;
+  /** With `parquet`, from data format 4 on: plain lists and objects may become lists and structs instead of JSON. */
+  readonly infersNested?: boolean | undefined;
+  /** With `sourceTypes`: no step replaces the records that reach this sink. */
+  readonly keepsRecords?: boolean | undefined;
+  /** Set when a job is accepted whose `csv` sink follows a Python stream, and for `parquet`. */
+  readonly header?: SinkHeader | undefined;
+  /** The earlier job whose HyDFS file this one continues after a savepoint. */
+  readonly createdBy?: string | undefined;
+  /** It continues results whose keys an earlier release stored as they were spelled. */
+  readonly hasTextKeys?: boolean | undefined;
+}
+
+export interface MirroredColumns {
+  /** In order, each with a built-in type of PostgreSQL such as `character varying(20)`. */
+  readonly columns: readonly (readonly [name: string, type: string])[];
+}
+
+/** One of several sinks. */
+export interface NamedSink extends SinkSpec {
+  readonly name: string;
+  /** The stage that writes it, which has no consumer and no other sink. */
+  readonly stage: string;
+}
+
+/** How the columns of a CSV sink are derived from the results, which are logged as JSON. */
+export interface SinkHeader {
+  /** The columns that are known before the first result. */
+  readonly columns: readonly string[];
+  /** What a field does that is not among them. */
+  readonly newFields: 'add' | 'ignore' | 'fail';
+  /** The distinct headers of the input files, if there are several. */
+  readonly inputHeaders?: readonly (readonly string[])[] | undefined;
+}

@@ -1,0 +1,74 @@
+/** The defaults that a spec leaves out when it is stored or compared, so that a new field changes neither. */
+import { createHash } from 'node:crypto';
+import { canonicalJson } from './canonical-json.ts';
+import type { JobSpec } from './job-spec.ts';
+
+/**
+ * A SHA-256 (hexadecimal) that two specs share exactly when they say the same, whatever the order
+ * of their keys: this is how "the same command again" is recognised. A field that format 1 did not
+ * have counts only when it says something, so jobs of that format keep their fingerprints. How
+ * long logs are kept, and how fresh results are, changes nothing about what a job does.
+ */
+export function specFingerprint({ freshnessMs: _, ...spec }: JobSpec): string {
+  return createHash('sha256')
+    .update(canonicalJson(withoutDefaults({ ...spec, ...WRITTEN.job }, WRITTEN)))
+    .digest('hex');
+}
+
+/**
+ * `spec` as it is stored and sent to nodes: without the fields that say what `decodeJobSpec` fills in,
+ * so that a node of format 1 takes every job that it can run.
+ */
+export function storedSpec(spec: JobSpec): Record<string, unknown> {
+  return withoutDefaults(spec, STORED);
+}
+
+type Defaults = Readonly<
+  Record<'job' | 'source' | 'stage' | 'sink', Readonly<Record<string, unknown>>>
+>;
+
+/** What the fields mean that format 1 did not have, when a stored job lacks them. */
+export const STORED = {
+  job: { retentionMs: 7 * 86_400_000 },
+  source: {
+    pattern: false,
+    format: 'lines',
+    delimiter: 'auto',
+    header: 'auto',
+    encoding: 'bytes',
+    decimal: 'auto',
+    skip: 0,
+  },
+  stage: {
+    keyBy: [],
+    from: [],
+    tasksMax: 0,
+    logsState: false,
+    movesState: false,
+    times: 'own',
+    anyOrder: false,
+  },
+  sink: { columns: [], keep: 'all', keyBy: [], again: 'fail' },
+} as const satisfies Defaults;
+
+/** The same where a person leaves them out. */
+export const WRITTEN = {
+  ...STORED,
+  source: { ...STORED.source, pattern: 'auto', encoding: 'auto', skip: 'auto' },
+} as const satisfies Defaults;
+
+function withoutDefaults(spec: JobSpec, defaults: Defaults): Record<string, unknown> {
+  return {
+    ...without(spec, defaults.job),
+    sources: spec.sources.map((source) => without(source, defaults.source)),
+    stages: spec.stages.map((stage) => without(stage, defaults.stage)),
+    ...(spec.sink && { sink: without(spec.sink, defaults.sink) }),
+    ...(spec.sinks && { sinks: spec.sinks.map((sink) => without(sink, defaults.sink)) }),
+  };
+}
+
+function without(from: object, defaults: Readonly<Record<string, unknown>>): object {
+  const says = ([key, value]: [string, unknown]): boolean =>
+    !Object.hasOwn(defaults, key) || canonicalJson(value) !== canonicalJson(defaults[key]);
+  return Object.fromEntries(Object.entries(from).filter(says));
+}
