@@ -1,0 +1,118 @@
+/** The job that is being verified: what its plan and record lead one to expect, and what its logs have shown so far. */
+import { isLive, type JobRecord, taskKey } from '../control/index.ts';
+import {
+  consumersOf,
+  consumerTasks,
+  decodeJobSpec,
+  isLastStage,
+  isStateful,
+  type JobPlan,
+  planJob,
+  producersOf,
+  type RetryEntry,
+  stageOf,
+  stageSpecOf,
+  type TaskRef,
+  TaskRetries,
+  tasksOf,
+  taskWriterName,
+} from '../job/index.ts';
+import { Findings } from './findings.ts';
+import type { LastCommit, OutputCheck } from './output-check.ts';
+import { TaskRules } from './task-rules.ts';
+
+/** How far the sources of a job go, for each task of the first stage. */
+interface SourceSide {
+  readonly name: string;
+  /** numbers placed: exactly these when the job is complete, at most these otherwise; null: unknown */
+  readonly placed: readonly number[] | null;
+  /** numbers that a logged position says are durable at the consumers */
+  readonly acked: readonly number[];
+}
+
+export class CheckedJob {
+  readonly record: JobRecord;
+  readonly plan: JobPlan;
+  readonly findings = new Findings();
+  readonly complete: boolean;
+  readonly atWork: boolean;
+  readonly exactlyOnce: boolean;
+  readonly sources: SourceSide[] = [];
+  /** By the stage that writes the sink. */
+  readonly outputChecks = new Map<number, OutputCheck>();
+  retries: readonly RetryEntry[] = [];
+  /** By `taskKey`, tasks of operator stages of an exactly-once job. */
+  readonly #rules = new Map<string, TaskRules>();
+
+  constructor(record: JobRecord) {
+    this.record = record;
+    this.plan = planJob(record.job, decodeJobSpec(record.spec));
+    this.complete = record.state === 'finished' || record.state === 'stopped';
+    this.atWork = isLive(record.state) && record.state !== 'suspended';
+    this.exactlyOnce = this.plan.spec.exactlyOnce;
+  }
+
+  /** The newest epoch given out to `writer`; undefined when it is none of `tasks`. */
+  newestAmong(writer: string, tasks: readonly TaskRef[]): number | null | undefined {
+    const task = tasks.find((each) => taskWriterName(each) === writer);
+    return task === undefined ? undefined : this.newest(task);
+  }
+
+  /** Null at a job at work: the leader may have given out more since its record was read. */
+  newest({ stage, index }: TaskRef): number | null {
+    if (this.atWork) return null;
+    return this.record.tasks.get(taskKey(stage, index))?.epoch ?? 0;
+  }
+
+  lastCommit(stage: number): LastCommit {
+    if (!this.exactlyOnce) return 'relay';
+    return isStateful(this.plan, stage) ? 'log' : 'append';
+  }
+
+  rulesOf(task: TaskRef, fromStart: boolean): TaskRules {
+    const key = taskKey(task.stage, task.index);
+    const known = this.#rules.get(key);
+    if (known !== undefined) return known;
+    const toFile = isLastStage(this.plan, task.stage);
+    const hasLetters = this.lettersFor(task) > 0;
+    const rules = new TaskRules({
+      findings: this.findings,
+      producers: this.producers(task.stage).length + (hasLetters ? 1 : 0),
+      hasLetters,
+      ports: toFile ? 1 : consumerTasks(this.plan, task.stage).length,
+      copies: this.#copies(task.stage),
+      isStream: stageSpecOf(this.plan, task.stage).protocol === 'batch',
+      toFile,
+      fromStart,
+    });
+    this.#rules.set(key, rules);
+    return rules;
+  }
+
+  /** By port, how many stages get each output: all consumers, or those of the same output of a part. */
+  #copies(stage: number): number[] {
+    const plan = this.plan;
+    return consumerTasks(plan, stage).map((to) => {
+      const { name } = stageOf(plan, to.stage);
+      const output = stageSpecOf(plan, stage).part?.outputs.find(({ stages }) =>
+        stages.includes(name),
+      );
+      return (output?.stages ?? consumersOf(plan, stage)).length;
+    });
+  }
+
+  /** Dead letters that the task has to take in again; they are its last producer. */
+  lettersFor({ stage, index }: TaskRef): number {
+    const epoch = Number.POSITIVE_INFINITY;
+    return new TaskRetries(this.retries, { stage, index, epoch }).letters;
+  }
+
+  /** The producers of a task of `stage`, in the order in which it counts them. */
+  producers(stage: number): TaskRef[] {
+    return producersOf(this.plan, stage).flatMap((from) => tasksOf(this.plan, from));
+  }
+
+  nameOf({ stage, index }: TaskRef): string {
+    return `${stageOf(this.plan, stage).name}[${index}]`;
+  }
+}
