@@ -22,31 +22,22 @@ import {
   type Answer,
   type Change,
   type Entry,
-  isVoter,
   type Members,
   memberOf,
   type Owner,
   type RaftMessage,
-  RaftStore,
+  type RaftStore,
   Runner,
   type Snapshot,
-  votersOf,
 } from './raft/index.ts';
 import { restore, snapshot } from './snapshot.ts';
 import { apply, type ControlState, emptyState } from './state.ts';
-import { type KeeperView, nextChange, type VoterNode } from './voter-keeper.ts';
 import { VoterLinks } from './voter-links.ts';
 import { checkMessage, isRaft, readCommand } from './voter-messages.ts';
-import {
-  CALL_MS,
-  CLOSE_MS,
-  FORGET_AFTER_MS,
-  KEEPER_TICKS,
-  MOVED_MS,
-  REPLACE_AFTER_MS,
-  TICK_MS,
-  type VoterOptions,
-} from './voter-options.ts';
+import { CALL_MS, CLOSE_MS, KEEPER_TICKS, TICK_MS, type VoterOptions } from './voter-options.ts';
+import { VoterRole } from './voter-role.ts';
+import { type NodeNews, successorOf, VoterRoster } from './voter-roster.ts';
+import { openVoterStore } from './voter-store.ts';
 
 /** Numbers of what this voter asks by itself: a change of the members, and the start of its term. */
 const KEEPER = 0;
@@ -59,12 +50,11 @@ export class VoterLog implements ControlLog {
   readonly #runner: Runner;
   readonly #links: VoterLinks;
   readonly #waiting: PendingRequests;
-  readonly #nodes = new Map<string, VoterNode>();
+  readonly #roster: VoterRoster;
+  readonly #role = new VoterRole();
   readonly #listeners = new Set<(applied: Applied) => void>();
-  readonly #roleListeners = new Set<(role: Role) => void>();
   readonly #restoreListeners = new Set<(state: ControlState) => void>();
   #state: ControlState = emptyState;
-  #role: Role = { kind: 'follower', term: 0, leader: null };
   /** The term whose `term-begin` was proposed here, and the one whose has taken effect. */
   #begunTerm = 0;
   #ledTerm = 0;
@@ -82,20 +72,9 @@ export class VoterLog implements ControlLog {
    * @throws Fault CONTROL_LOG_INVALID when a record cannot be read; the disk's own faults
    */
   static async open(options: VoterOptions): Promise<VoterLog> {
-    const { disk, dir, sync, log, random = systemRandom, address, begin } = options;
-    const store = await RaftStore.open({
-      disk,
-      dir,
-      sync,
-      log,
-      random,
-      ...(options.segmentBytes === undefined ? {} : { segmentBytes: options.segmentBytes }),
-      ...(options.id === undefined ? {} : { id: options.id }),
-      begin: begin === 'joins' ? null : (id) => firstMembers(begin, id, address),
-    });
-    const opened = new VoterLog(options, store);
+    const opened = new VoterLog(options, await openVoterStore(options));
     opened.#tick();
-    log.info('control log opened', { voter: opened.id, term: opened.#runner.state.term });
+    options.log.info('control log opened', { voter: opened.id, term: opened.#runner.state.term });
     return opened;
   }
 
@@ -104,6 +83,7 @@ export class VoterLog implements ControlLog {
     this.#options = options;
     this.#tickedAt = clock.now();
     this.#store = store;
+    this.#roster = new VoterRoster(options);
     this.#links = new VoterLinks({
       transport,
       clock,
@@ -139,11 +119,11 @@ export class VoterLog implements ControlLog {
   }
 
   get role(): Role {
-    return this.#role;
+    return this.#role.current;
   }
 
   get term(): number {
-    return this.#role.kind === 'leader' ? this.#role.term : this.#state.term;
+    return this.role.kind === 'leader' ? this.role.term : this.#state.term;
   }
 
   /** The newest term heard of, for `hello`. */
@@ -161,7 +141,7 @@ export class VoterLog implements ControlLog {
    * @throws Fault CONTROL_UNAVAILABLE when it was not decided in time, or may have been lost
    */
   async propose(command: Command): Promise<Outcome> {
-    this.#refuseIfEnded();
+    this.#role.refuseIfEnded();
     const data = encodeCbor(commandSchema.parse(command));
     const done = await this.#waiting.call({ kind: 'decide', data });
     const outcome = done?.outcome ?? null;
@@ -170,7 +150,7 @@ export class VoterLog implements ControlLog {
   }
 
   async read(): Promise<ControlState> {
-    this.#refuseIfEnded();
+    this.#role.refuseIfEnded();
     await this.#waiting.call({ kind: 'read' });
     return this.#state;
   }
@@ -181,8 +161,7 @@ export class VoterLog implements ControlLog {
   }
 
   onRole(listener: (role: Role) => void): () => void {
-    this.#roleListeners.add(listener);
-    return () => this.#roleListeners.delete(listener);
+    return this.#role.subscribe(listener);
   }
 
   onRestore(listener: (state: ControlState) => void): () => void {
@@ -202,23 +181,10 @@ export class VoterLog implements ControlLog {
     };
   }
 
-  /**
-   * What membership says of a node whose voter is `id`; the leader acts on it. `superseded`: another
-   * voter has its address, so it is not waited for, unless it shows up elsewhere within `MOVED_MS`.
-   */
-  noteNode(node: {
-    readonly id: string;
-    readonly address: string;
-    readonly alive: boolean;
-    readonly superseded?: boolean;
-  }): void {
-    const { id, address, alive, superseded = false } = node;
-    const now = this.#options.clock.now();
-    const since = this.#nodes.get(id)?.deadSince ?? now;
-    const isReplaced = superseded && now - since >= MOVED_MS;
-    const dead = isReplaced ? Number.NEGATIVE_INFINITY : since;
-    this.#nodes.set(id, { id, address, deadSince: alive ? null : dead });
-    if (alive) this.#links.found(id, address);
+  /** The leader acts on it. */
+  noteNode(node: NodeNews): void {
+    this.#roster.note(node);
+    if (node.alive) this.#links.found(node.id, node.address);
   }
 
   /** Voter `id` was met at `address`, which the log may not know yet. */
@@ -228,7 +194,7 @@ export class VoterLog implements ControlLog {
 
   /** The node is no more and will not be back under this id. */
   forgetNode(id: string): void {
-    this.#nodes.delete(id);
+    this.#roster.forget(id);
   }
 
   /**
@@ -236,31 +202,25 @@ export class VoterLog implements ControlLog {
    * @throws Fault CONTROL_UNAVAILABLE when this voter does not lead, or the change is refused
    */
   async change(change: Change): Promise<void> {
-    this.#refuseIfEnded();
+    this.#role.refuseIfEnded();
     await this.#waiting.call({ kind: 'change', change });
   }
 
   /** Hands over to another voter, if there is one; resolves when this one does not lead any more. */
   async handOver(to?: string): Promise<void> {
     const { state } = this.#runner;
-    if (state.role.kind !== 'leader') return;
-    const others = votersOf(state.log.members).filter(({ id }) => id !== this.id);
-    const { progress } = state.role;
-    const best = others.toSorted(
-      (a, b) => (progress.get(b.id)?.match ?? 0) - (progress.get(a.id)?.match ?? 0),
-    );
-    const next = to ?? best.at(0)?.id;
-    if (next === undefined || memberOf(others, next) === null) return;
+    const next = successorOf(state, to);
+    if (next === null) return;
     this.#runner.take({ kind: 'transfer', to: next });
     await this.#notLeading(state.limits.electionTicks * this.#tickMs);
   }
 
   async close(): Promise<void> {
-    if (this.#role.kind === 'closed') return this.#store.close();
-    if (this.#role.kind !== 'failed') {
+    if (this.role.kind === 'closed') return this.#store.close();
+    if (this.role.kind !== 'failed') {
       await this.#atMost(CLOSE_MS, this.#waiting.idle());
       await this.handOver();
-      this.#become({ kind: 'closed' });
+      this.#role.become({ kind: 'closed' });
     }
     this.#end('the log is closed');
     await this.#store.close();
@@ -268,12 +228,6 @@ export class VoterLog implements ControlLog {
 
   get #tickMs(): number {
     return this.#options.tickMs ?? TICK_MS;
-  }
-
-  #refuseIfEnded(): void {
-    const { kind } = this.#role;
-    if (kind === 'failed' || kind === 'closed')
-      throw fault('CONTROL_UNAVAILABLE', { reason: kind });
   }
 
   #notLeading(ms: number): Promise<void> {
@@ -322,27 +276,8 @@ export class VoterLog implements ControlLog {
   }
 
   #keepVoters(): void {
-    const { clock, voters = null } = this.#options;
-    const { replaceAfterMs = REPLACE_AFTER_MS, forgetAfterMs = FORGET_AFTER_MS } = this.#options;
-    const { role, log, limits } = this.#runner.state;
-    if (voters === null || role.kind !== 'leader' || this.#role.kind !== 'leader') return;
-    const caughtUp = (id: string): boolean => {
-      const progress = role.progress.get(id);
-      // this look may come right after each count of the voters: then nobody was heard of since
-      const answers = progress !== undefined && progress.silent <= 1;
-      return answers && progress.match + limits.promoteLag >= log.last;
-    };
-    const view: KeeperView = {
-      members: log.members,
-      self: this.id,
-      nodes: this.#nodes,
-      caughtUp,
-      voters,
-      replaceAfterMs,
-      forgetAfterMs,
-      now: clock.now(),
-    };
-    const change = nextChange(view);
+    if (this.role.kind !== 'leader') return;
+    const change = this.#roster.wantedChange(this.#runner.state);
     if (change === null) return;
     this.#options.log.info('changing the Raft membership', { kind: change.kind, voter: change.id });
     // A change that is refused now is wished for again at the next look.
@@ -434,25 +369,19 @@ export class VoterLog implements ControlLog {
 
   /** Takes on `role` if it is another one. */
   #turn(role: Role): void {
-    const old = this.#role;
-    if (old.kind === 'failed' || old.kind === 'closed' || equal(old, role)) return;
-    if (role.kind !== old.kind) {
+    if (!this.#role.isChange(role)) return;
+    if (role.kind !== this.role.kind) {
       const { log } = this.#options;
       log.info(`this voter is now ${role.kind}`, { voter: this.id, term: this.newestTerm });
     }
-    this.#become(role);
-  }
-
-  #become(role: Role): void {
-    this.#role = role;
-    for (const listener of [...this.#roleListeners]) listener(role);
+    this.#role.become(role);
   }
 
   /** 5. */
   #fail(error: unknown): void {
-    if (this.#role.kind === 'failed' || this.#role.kind === 'closed') return;
+    if (this.#role.hasEnded) return;
     this.#options.log.error('the control log failed', { reason: reasonOf(error) });
-    this.#become({ kind: 'failed', reason: error });
+    this.#role.become({ kind: 'failed', reason: error });
     this.#end('the log has failed', error);
   }
 
@@ -462,17 +391,4 @@ export class VoterLog implements ControlLog {
     this.#links.close();
     this.#waiting.failAll(reason, cause);
   }
-}
-
-function firstMembers(begin: 'alone' | Members, id: string, address: string): Members {
-  if (begin === 'alone') return [{ id, address, votes: true }];
-  assert(isVoter(begin, id), 'who begins a group is one of its voters');
-  return begin;
-}
-
-function equal(a: Role, b: Role): boolean {
-  if (a.kind === 'leader') return b.kind === 'leader' && a.term === b.term;
-  return (
-    a.kind === 'follower' && b.kind === 'follower' && a.term === b.term && a.leader === b.leader
-  );
 }
