@@ -38,12 +38,7 @@ export {
 export { recordsFiltered, recordsIn, recordsOut, sumCounts } from './counts.ts';
 export type { Gauge, TimeShares } from './gauge.ts';
 export { EVENTS_KEPT } from './job-turn.ts';
-export {
-  ABSENT_MS,
-  Leader,
-  type LeaderOptions,
-  type NodeLink,
-} from './leader.ts';
+export { Leader } from './leader.ts';
 export { backlogsOf, costOf, describeLimit, type Limit, limitOf, tuplesOfOne } from './limit.ts';
 export type { StopMode, SubmitOptions } from './requests.ts';
 export { checkUpdatable } from './requests.ts';
@@ -62,6 +57,7 @@ export {
   type Order,
 } from './state.ts';
 export { type LeaderStep, step } from './step.ts';
+export { ABSENT_MS, type LeaderOptions, type NodeLink } from './step-driver.ts';
 export {
   hadOnlyFailed,
   isResting,
