@@ -7,7 +7,7 @@ from unittest import mock
 from channel import data_of
 from harness import opens_many_workers
 from local_process import LocalProcess
-from rainstorm.hosts import worker
+from rainstorm.hosts import combining, worker
 from rainstorm.runtime.query import step
 from rainstorm.sql.api import View
 from rainstorm.sql.duckdb import database
@@ -35,7 +35,7 @@ def send(process, count):
 class Pace(unittest.TestCase):
     def setUp(self):
         self.now = 1.0
-        for module in (worker, step, database):
+        for module in (worker, combining, step, database):
             self.patch(module, 'monotonic', lambda: self.now)
 
     def patch(self, *arguments):
