@@ -19,38 +19,32 @@ from ..graph.time import Late, Timed
 from .chunk import NEVER
 from .fused import Mapping
 from .operator import Operator, StatefulOperator
+from .part_edges import PartEdges
 from .sinks import Entry, LineSink
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-    from typing import Any
+    from collections.abc import Callable
 
-    from .._batch import Batch as InputBatch
-    from .._pieces import Piece
-    from ..state.store import Changes
     from .aggregation import Aggregation
     from .chunk import Chunk
     from .clock import Clock
     from .context import Context
-    from .exchange import Inlet, Outlet, Port
     from .frames import FrameBatches
     from .gate import Gate
     from .merge import Merge
     from .mirror import Transactions
     from .query.step import QueryOperator
-    from .received import Decoded
     from .reloaded_join import ReloadedJoin, TableVersions
     from .waypoints import Waypoint
 
 
-class Builder:
+class Builder(PartEdges):
     """`sink` makes the operator of a sink. The operators are listed with producers before their consumers."""
 
     def __init__(self, context: Context, parts: list[Part], part: Part, sink: Callable[[Sink], Operator]) -> None:
-        self.context, self.graph, self.part, self._sink = context, context.graph, part, sink
-        self._part_of = {node: each for each in parts for node in each.nodes}
-        self.operators: list[Operator] = []
+        super().__init__(context, parts, part)
+        self._sink = sink
         self.entries: dict[Node, Entry] = {}
         self.frame_readers: dict[Node | None, FrameBatches] = {}  # by the source whose text they parse
         self.clocks: list[Clock] = []
@@ -58,9 +52,6 @@ class Builder:
         self.transactions: list[Transactions] = []
         self.queries: list[QueryOperator] = []
         self.generations: dict[str, ReloadedJoin] = {}  # by the edge on which they learn of a new generation
-        self.inlets: dict[str, Inlet] = {}
-        self.outlets: list[Outlet] = []
-        self.ports: dict[str, Port] = {}
         self.has_sections = len(part.outputs) > 1 or isinstance(part.outputs[0], Part)
         self.has_hints = True  # the engine understands pausing and watermark reports
         self.gates: dict[Node | None, Gate] = {}  # by source
@@ -73,7 +64,7 @@ class Builder:
     def build(self) -> None:
         for node in self.part.nodes:
             if isinstance(node, Source):
-                producers = [index for index, one in enumerate(self.context.inputs) if one.source is node]
+                producers = [index for index, given in enumerate(self.context.inputs) if given.source is node]
                 self.entries[node] = Entry(self.context, node, producers)
                 self._follow(self._add(self.entries[node]), node)
             for side, upstream in enumerate(node.inputs):
@@ -95,12 +86,13 @@ class Builder:
         """The operators in whose buffers records wait for a watermark."""
         from .merge import Merge
 
-        return [*self.clocks, *(one for one in self.operators if isinstance(one, Merge))]
+        return [*self.clocks, *(operator for operator in self.operators if isinstance(operator, Merge))]
 
     @property
     def windows(self) -> list[StatefulOperator]:
         """The steps whose results wait for a watermark."""
-        return [one for one in self.operators if isinstance(one, StatefulOperator) and _awaits_watermark(one.node)]
+        stateful = [operator for operator in self.operators if isinstance(operator, StatefulOperator)]
+        return [operator for operator in stateful if _awaits_watermark(operator.node)]
 
     def _add(self, operator: Operator, upstream: Operator | None = None, side: int = 0) -> Operator:
         if operator not in self.operators:
@@ -111,7 +103,7 @@ class Builder:
 
     def _follow(self, operator: Operator, node: Node) -> None:
         """Connect the consumers of `node`, whose output `operator` emits."""
-        consumers = [(one, side) for one, side in self.graph.consumers[node] if not isinstance(one, Late)]
+        consumers = [(reader, side) for reader, side in self.graph.consumers[node] if not isinstance(reader, Late)]
         operator.keeps_times, operator.output_of = self._needs_times(node), node
         if isinstance(operator, Entry) and len(consumers) > 1:  # rows must exist before they can be shared
             operator = self._mapping(operator, node, [])
@@ -157,7 +149,7 @@ class Builder:
             mapping = self._mapping(operator, start, run)
             mapping.discards = not isinstance(node, (Aggregate, Timed))
             # Any result of a transform may turn out to have no JSON form.
-            only_filters = isinstance(operator, Entry) and all(isinstance(one.step, Filter) for one in run)
+            only_filters = isinstance(operator, Entry) and all(isinstance(fused.step, Filter) for fused in run)
             mapping.is_traced = not (only_filters and isinstance(node, Sink))
             if needs_keys:
                 mapping.target, mapping.key = node, node.keys[side]
@@ -186,13 +178,6 @@ class Builder:
             if isinstance(made, StatefulOperator):
                 made.is_ranked = self._is_ranked(node)
             self._follow(made, node)
-
-    def _is_reloaded(self, node: Node, side: int) -> bool:
-        """Whether input `side` of `node` is a lookup table that comes in versions."""
-        table = node.inputs[side]
-        while isinstance(table, Map):
-            table = table.inputs[0]
-        return isinstance(node, Join) and side == OTHER and table in self.context.reloaded
 
     def _mapping(self, operator: Operator, start: Node, run: list[Map]) -> Mapping:
         mapping = Mapping(self.context, run, start)
@@ -223,7 +208,7 @@ class Builder:
             from ..variables.watch import Watch
             from .batches import Batches
 
-            context.watch = context.watch or Watch(fn for one in self.part.nodes for fn in one.functions())
+            context.watch = context.watch or Watch(fn for step in self.part.nodes for fn in step.functions())
             if not isinstance(node.step, FrameBatch):
                 return Batches(context, node, node.step, context.watch)
             from .frames import FrameBatches
@@ -267,7 +252,7 @@ class Builder:
         if node.options.get('ofQuery') and isinstance(sink, LineSink):
             return self._applied_results(node, sink)
         # A query makes each flush a transaction.
-        if (terms is None and not is_mirror) or any(one.kind == 'sql' for one in self.graph.upstream(node)):
+        if (terms is None and not is_mirror) or any(step.kind == 'sql' for step in self.graph.upstream(node)):
             return sink
         from .mirror import Mirror, Transactions
 
@@ -280,7 +265,7 @@ class Builder:
         from ..graph.mirrors import query_before
         from .query.applied import AppliedResults
 
-        query = next(one for one in self.queries if one.node is query_before(node.inputs[0]))
+        query = next(query for query in self.queries if query.node is query_before(node.inputs[0]))
         self._add(sink)
         query.applied.append(AppliedResults(self.context, node, sink, query))
         self.transactions.append(query.applied[-1])
@@ -289,13 +274,13 @@ class Builder:
     def _routes(self, node: Timed) -> list[Route]:
         """The routes whose splits the clock tracks in this plan."""
         sources = self.graph.split_sources(node)
-        is_short = self.context.is_short and any(self.graph.splits_mode(one) != 'always' for one in sources)
-        if is_short or self.context.keeps_arrival_order or any(one not in self.part.nodes for one in sources):
+        is_short = self.context.is_short and any(self.graph.splits_mode(source) != 'always' for source in sources)
+        if is_short or self.context.keeps_arrival_order or any(source not in self.part.nodes for source in sources):
             return []
         return self.graph.routes(node)
 
     def _routes_through(self, node: Node) -> list[Route]:
-        clocks = [one for one in self.part.nodes if isinstance(one, Timed)]
+        clocks = [step for step in self.part.nodes if isinstance(step, Timed)]
         return [route for clock in clocks for route in self._routes(clock) if node in route.nodes]
 
     def _clock(self, node: Timed) -> Operator:
@@ -369,44 +354,6 @@ class Builder:
             made.pausable = [side for side in made.pausable if can_pause(graph, node, side)]
         return made
 
-    def _leaves(self, node: Node) -> bool:
-        """Whether `node` is in this part, and its output reaches another."""
-        consumers = self.graph.consumers[node] if self._part_of[node] is self.part else ()
-        return any(self._part_of[one] is not self.part or self._leaves(one) for one, _ in consumers)
-
-    def _is_ranked(self, node: Node) -> bool:
-        return self.part.mode == 'keyed' and self._leaves(node)
-
-    def _needs_ranks(self, node: Node) -> bool:
-        """Whether the first step of this part needs to know the order of its input across all tasks."""
-        is_total = isinstance(node, Aggregate) and not (node.size or node.inputs[0].is_timed)
-        return self.part.mode == 'keyed' and (not is_total or self._is_ranked(node))
-
-    def _needs_times(self, node: Node) -> bool:
-        if self._is_ranked(node):
-            return True
-        consumers = [one for one, _ in self.graph.consumers[node] if not isinstance(one, (Timed, Late))]
-        return node.is_timed and any(one.uses_time or self._needs_times(one) for one in consumers)
-
-    # The ends of edges between parts.
-
-    def _edge(self, node: Node, side: int) -> str:
-        """Edges are named after the parts that they enter, whose names do not change when stateless steps do."""
-        return f'{self._part_of[node].name}/{side}'
-
-    def _generation_edge(self, node: Node) -> str:
-        return f'{self._part_of[node].name}/generation'
-
-    def _dropped_in(self, node: Node) -> int:
-        """The revision in which the key of `node` may last have changed; 0 if it never has."""
-        names = (self.graph.state_names.get(node), node.was) if node.is_keyed else ()
-        return max((self.context.dropped.get(name, 0) for name in names if name), default=0)
-
-    def route(self, head: dict[str, Any]) -> None:
-        """Take the slot tables of a frame."""
-        for name, slots in head.get('slots', {}).items():
-            self.ports[name].reroute(slots['tasks'], slots['table'])
-
     def inject(self, node: Node, side: int, chunk: Chunk) -> None:
         """Give `node` records that have already passed the steps before it, as if another part had sent them."""
         if not node.is_keyed:
@@ -422,72 +369,6 @@ class Builder:
         self._attach(feeder, feeder.node, [], node, side, node.is_keyed)
         made.upstream = upstream
         feeder.emit(chunk)
-
-    def new_port(self) -> Port:
-        from .exchange import Port
-
-        return Port()
-
-    def open_batch(self, data: bytes, records: int, read: Callable[[str], Piece]) -> InputBatch:
-        """A batch from another part."""
-        from .messages import MessageBatch
-
-        return MessageBatch(data, records, read)
-
-    def read_messages(self, piece: Piece, limit: int) -> Iterator[tuple[str, Decoded | int]]:
-        """The next `limit` records and control messages of such a batch, with their edges."""
-        from .messages import MessagePiece
-
-        assert isinstance(piece, MessagePiece)
-        return piece.read(limit)
-
-    def routed(self, key: Any) -> Any:
-        """The value whose slot decides which task of this part has the state of `key`."""
-        first = self.part.nodes[0]
-        return first.keys[0].routed((key,))[0] if first.keys else key
-
-    def release(self, shares: Sequence[Sequence[int]], slot_of: Callable[[Any], int]) -> Iterator[tuple[int, Changes]]:
-        return self.context.store.release(shares, slot_of)
-
-    def check_key(self) -> Callable[[object], object]:
-        from ..state.slots import slot_of
-
-        return slot_of
-
-    def outlet(self, upstream: Node, node: Node, side: int) -> Operator:
-        from .exchange import Outlet
-
-        consumer = self._part_of[node]
-        port = self.ports.setdefault(consumer.name, self.new_port())
-        merges = self.part.mode == 'keyed' or len(node.inputs) > 1
-        forwards = consumer.mode == 'keyed' and any(isinstance(output, Part) for output in consumer.outputs)
-        progress = 'all' if merges or forwards else 'owners' if upstream.is_timed else 'none'
-        outlet = Outlet(self.context, upstream, self._edge(node, side), port, self.part.mode == 'keyed', progress)
-        outlet.has_times = self._needs_times(upstream) or self._is_reloaded(node, side)
-        outlet.key = node.keys[side] if node.is_keyed else None
-        outlet.stored_watermark = lambda: self._watermark_at(upstream)
-        if revision := self._dropped_in(node):
-            outlet.edge += f'#{revision}'
-        self.outlets.append(outlet)
-        return outlet
-
-    def _watermark_at(self, node: Node) -> int:
-        """The watermark that the last step with state, up to `node`, has passed on."""
-        nodes = self.graph.upstream(node)
-        found = [one for one in self.operators if isinstance(one, StatefulOperator) and one.node in nodes]
-        return found[-1].watermark if found else NEVER
-
-    def inlet(self, upstream: Node, node: Node, side: int) -> Operator:
-        from .exchange import Inlet
-
-        name, edge = self._part_of[upstream].name, self._edge(node, side)
-        producers = [index for index, one in enumerate(self.context.inputs) if one.part == name]
-        inlet = self.inlets[edge] = Inlet(self.context, upstream, edge, producers, self._needs_ranks(node))
-        inlet.keeps_times |= self._is_reloaded(node, side)
-        inlet.has_keys = node.is_keyed
-        if node.is_keyed:
-            inlet.key, inlet.dropped_in = node.keys[side], self._dropped_in(node)
-        return inlet
 
 
 def _awaits_watermark(node: Node) -> bool:
