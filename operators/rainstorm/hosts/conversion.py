@@ -8,13 +8,14 @@ from ..graph.planner import plan
 from ..graph.time import Timed
 from ..runtime.aggregation import OPENED, Aggregation
 from ..runtime.chunk import NEVER
-from ..runtime.clock import WHOLE_STREAM, Clock
+from ..runtime.clock import Clock
 from ..runtime.context import NO_FILE
 from ..runtime.exchange import have_keys, inlet_name
 from ..runtime.latest_join import LatestJoin
 from ..runtime.operator import StatefulOperator
 from ..runtime.portable import Portable
 from ..runtime.runner import PENDING
+from ..runtime.split_tracker import WHOLE_STREAM
 from ..state.store import IncompatibleStateError
 from ..state.table import TASK
 from .conversion_target import Target

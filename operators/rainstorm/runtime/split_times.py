@@ -11,7 +11,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import Any
 
-    from .clock import Clock, SplitId
+    from .clock import Clock
+    from .split_tracker import SplitId, SplitTracker
 
 # A split is stored as a list of these. Only a table has the last.
 NEWEST, ORDER, IS_DRAINED, ACTIVE_AT, NEWEST_UNORDERED = range(5)
@@ -22,7 +23,7 @@ def newest_in(split: list[Any]) -> int:
     return newest
 
 
-def newest_of_all(clock: Clock) -> int:
+def newest_of_all(clock: SplitTracker) -> int:
     """The highest time of all splits, including those that have ended."""
     newest: int = max([clock.state.task.data.get('closed', NEVER), *map(newest_in, clock.splits.data.values())])
     return newest

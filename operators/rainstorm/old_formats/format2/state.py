@@ -12,7 +12,8 @@ from itertools import count
 from ..._pickled import loads
 from ..._slots import slot_of_number, slot_of_record
 from ...runtime.chunk import NEVER
-from ...runtime.clock import NEWEST, WHOLE_STREAM
+from ...runtime.split_times import NEWEST
+from ...runtime.split_tracker import WHOLE_STREAM
 from ...state.codec import Codec, pickled
 from ...state.errors import UnreadableStateError
 from ...state.sessions import flatten, sessions_in

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ...formats.data_types import DataType
-    from ..clock import SplitId
+    from ..split_tracker import SplitId
 
 
 def joined(held: Iterable[tuple[Any, ...]]) -> Iterator[tuple[int, SplitId | None, bytes, DataType]]:

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ...graph.nodes import Node
-    from ..clock import SplitId
+    from ..split_tracker import SplitId
 
 # A batch costs a few statements. In a bounded table, it is cheaper to collect smaller ones from several splits.
 RECORDS_MIN = 1000

@@ -50,8 +50,8 @@ if TYPE_CHECKING:
     from ..._pieces import Piece
     from ...formats.data_types import DataType
     from ...sql.api import Horizon
-    from ..clock import SplitId
     from ..context import Context
+    from ..split_tracker import SplitId
     from .table_clock import QueryClock
 
 # Takes the place of the split of held records that their clock has found to be late.

@@ -1,0 +1,208 @@
+"""Tracks the splits that reach a clock, and computes its watermark from theirs.
+
+Numbers in parentheses refer to the invariants in `clock.py`, which handles the records.
+"""
+
+from __future__ import annotations
+
+from heapq import heappop, heappush
+
+from ..graph.time import ARRIVAL
+from .chunk import END, FOREVER, NEVER
+from .context import NO_FILE
+from .operator import StatefulOperator
+from .split_times import IS_DRAINED, NEWEST, NEWEST_UNORDERED, ORDER, newest_in, newest_of_all
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from ..graph.routes import Route
+    from ..graph.time import Timed
+    from .context import Context
+    from .waypoints import Waypoint
+
+    # An input, the name of one of its splits, and the number of the route unless it is the input's first.
+    SplitId = tuple[Any, ...]
+    Mark = tuple[int, int, SplitId]
+
+WHOLE_STREAM = (-1, None)
+ENDED = 2  # in place of IS_DRAINED (8)
+_SPLITS_PER_INPUT = 1 << 32
+
+
+class SplitTracker(StatefulOperator):
+    """It follows the splits of the `routes`, which are in the order that breaks ties; none if it sees one stream."""
+
+    node: Timed
+
+    def __init__(self, context: Context, node: Timed, routes: Sequence[Route]) -> None:
+        super().__init__(context, node)
+        self.tracked: dict[int, int] = {}  # by input, the rank of its first route
+        self.waypoints: Sequence[Waypoint] = ()
+        self._routes: dict[int, dict[tuple[int, ...], tuple[int, ...]]] = {}  # by input and sides, the end of a SplitId
+        self._ranks: dict[tuple[int, ...], int] = {}  # by a SplitId without its name
+        for route in routes:
+            inputs = [index for index, given in enumerate(context.inputs) if given.source is route.source]
+            for index in inputs if route.source else [NO_FILE]:
+                own = self._routes.setdefault(index, {})
+                number = own.setdefault(route.sides, (len(own),) if own else ())
+                rank = self._ranks.setdefault((index, *number), len(self._ranks))
+                if route.source:
+                    self.tracked.setdefault(index, rank)
+        self.is_strict = not node.is_hidden
+        self.late = END if context.is_short and node.waits_if_short else node.late
+        self.splits = self.state.table('splits')
+        self.held_by: SplitId | None = None
+
+    @property
+    def may_pause_in_snapshot(self) -> bool:
+        return False
+
+    def rebuild(self) -> None:
+        super().rebuild()
+        task = self.state.task.data
+        self._started: frozenset[int] = task.get('started', frozenset())  # inputs whose splits are known
+        self._ended: frozenset[int] = task.get('ended', frozenset())
+        self._opened: int = task.get('opened', 0)
+        self._checked: dict[int, int] = {}  # by input (11); each notice repeats it, so it is not stored
+        self._index_marks()
+
+    def _current_input(self) -> int | None:
+        """Records that waited between two parts of a savepoint come with any input. None if they fit no sole split."""
+        if self.context.input in self._routes:
+            return self.context.input
+        is_sole = len(self._ranks) == 1 and all(split_id[1] is None for split_id in self.splits.data)
+        return next(iter(self._routes)) if is_sole else None
+
+    def _current_split(self) -> tuple[SplitId, list[Any]]:
+        """The split of the records that are being processed."""
+        if not self.tracked:
+            return WHOLE_STREAM, self._open(WHOLE_STREAM)
+        index = self._current_input()
+        assert index is not None
+        name = self.context.split if index == self.context.input else None
+        split_id = (index, name, *self._routes[index].get(self.context.route, ()))
+        if split_id not in self.splits.data:
+            for other in self._ids(index, name):
+                self._open(other)
+        state = self.splits.data[split_id][IS_DRAINED]
+        split = self._open(split_id)
+        if self._is_blocked():  # the records may be older than the last notice
+            split[IS_DRAINED] = state
+        return split_id, split
+
+    def _ids(self, index: int, name: str | None) -> list[SplitId]:
+        return [(index, name, *number) for number in self._routes.get(index, {(): ()}).values()]
+
+    def _is_blocked(self) -> bool:
+        return bool(self.waypoints) and any(waypoint.holds_records for waypoint in self.waypoints)
+
+    def _open(self, split_id: SplitId) -> list[Any]:
+        """The split, which has something to read."""
+        split: list[Any] | None = self.splits.data.get(split_id)
+        may_lower_mark = split is None or split[IS_DRAINED]
+        if split is None:
+            rank = self._ranks.get((split_id[0], *split_id[2:]), 0)
+            split = [NEVER, rank * _SPLITS_PER_INPUT + self._opened, False, self.context.now]
+            self._opened += 1
+            self.state.task.put('opened', self._opened)
+            self._start(split_id[0])
+        split[IS_DRAINED] = False
+        self.splits.put(split_id, split)
+        if len(self._marks) > 2 * (len(self.splits.data) + len(self.tracked)):
+            self._index_marks()
+        elif may_lower_mark:
+            heappush(self._marks, (split[NEWEST] - self.late, split[ORDER], split_id))
+        return split
+
+    def follow(self, splits: dict[SplitId, list[Any]], started: set[int], ended: set[int]) -> None:
+        """Take over what other clocks know of the inputs. A clock that an update has added missed their notices."""
+        self.rebuild()
+        for index in started.intersection(self.tracked):
+            self._start(index)
+        if own := ended.intersection(self.tracked):
+            self.state.task.put('ended', self._ended | own)
+        for (index, name, *_), split in splits.items():
+            for split_id in self._ids(index, name) if index in self.tracked and split[IS_DRAINED] != ENDED else ():
+                self._open(split_id)[IS_DRAINED] = split[IS_DRAINED]
+        self.rebuild()
+
+    def _start(self, index: int) -> None:
+        if index not in self._started:
+            self._started |= {index}
+            self.state.task.put('started', self._started)
+
+    def resume(self, index: int, newest: int) -> None:
+        """Input `index` continues a file whose earlier records another process reads."""
+        self._open((index, None))[NEWEST] = newest
+
+    def before_records(self, index: int, notice: dict[str, Any]) -> None:
+        self._start(index)
+        self._note_check(index, notice)
+        names = [*notice.get('opened', ()), *([notice['split']] if self.waypoints and 'split' in notice else ())]
+        for name in names:
+            for split_id in self._ids(index, name):
+                self._open(split_id)
+
+    def _note_check(self, index: int, notice: dict[str, Any]) -> None:
+        if (self.node.idle or self.node.skip_idle) and 'now' in notice:
+            before = self._checked.get(index, 0)
+            self._checked[index] = notice.get('checkedAt', notice['now']) * 1000
+            if self._checked[index] < before:
+                self._index_marks()
+
+    def _mark(self, split_id: SplitId) -> Mark | None:
+        """The watermark and order of a split; None if the output does not wait for it."""
+        index, idle, now = split_id[0], self.node.idle, self.context.now
+        if split_id not in self.splits.data:
+            is_unknown = index in self.tracked and index not in self._started and index not in self._ended
+            return (2 * NEVER, self.tracked[index], split_id) if is_unknown else None
+        split = self.splits.data[split_id]
+        newest, order, is_drained, active_at = split[:NEWEST_UNORDERED]
+        skip_idle, checked = self.node.skip_idle, self._checked.get(index, 0)
+        silence = checked - (active_at or 0)
+        if is_drained and not (self.is_strict or idle or skip_idle):
+            return None
+        if is_drained and skip_idle and silence >= skip_idle:  # (12)
+            return None
+        if split_id[2:] and (index, *split_id[2:]) not in self._ranks:  # an update has removed its route
+            return None
+        if is_drained and not self.may_pause_in_snapshot:
+            newest = newest_in(split)
+        if is_drained and now is not None and self.node.time is ARRIVAL:
+            newest = max(newest, now)
+        elif is_drained and idle and silence >= idle:
+            newest = max(newest_in(split), checked - idle)
+        return newest - self.late, order, split_id
+
+    def _index_marks(self) -> None:
+        split_ids = {*self.splits.data, *((index, None) for index in self.tracked)}
+        self._marks: list[Mark] = sorted(filter(None, map(self._mark, split_ids)))
+
+    def _lowest(self) -> Mark | None:
+        """The heap of marks may be out of date, but none of its entries is too high."""
+        marks = self._marks
+        while marks and (mark := self._mark(marks[0][2])) != marks[0]:
+            heappop(marks)
+            if mark is not None:
+                heappush(marks, mark)
+        return marks[0] if marks else None
+
+    def _output_mark(self) -> tuple[int, int]:
+        """The output watermark, and the order of the last split whose records at that time may leave."""
+        if self._is_blocked():
+            self.held_by = None
+            return self.watermark, -1
+        lowest = self._lowest()
+        if lowest is not None:
+            watermark, order, self.held_by = lowest
+        else:
+            known = [newest_of_all(self)]
+            running = [index for index in self.tracked if index not in self._ended] if self.node.idle else []
+            checks = (self._checked.get(index, 0) for index in running)
+            if self.node.follows_wall_clock and (checked := min(checks, default=self.context.now)):
+                known.append(checked - self.node.idle)
+            watermark, order, self.held_by = max(known) - self.late, FOREVER, None
+        return max(watermark, self.watermark), order if watermark >= self.watermark else -1
