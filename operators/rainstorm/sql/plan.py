@@ -251,8 +251,10 @@ class Plan:
     def reads_passed_time(self) -> bool:
         """Whether it emits or frees rows by the watermark of an earlier query."""
         texts = [statement.query for statement in self.statements] + [store.dead or '' for store in self.stores]
-        watermarks = [f'.watermark{n}\0' for n, spec in enumerate(self.inputs) if spec.floors]
-        return any(watermark in text for watermark in watermarks for text in texts)
+        for n, spec in enumerate(self.inputs):
+            if spec.floors and any(f'.watermark{n}\0' in text for text in texts):
+                return True
+        return False
 
     @property
     def is_sorted_by_parts(self) -> bool:

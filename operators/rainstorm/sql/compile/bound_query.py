@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Mapping
 from dataclasses import replace
+from itertools import chain
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
@@ -51,7 +52,8 @@ class BoundQuery:
         views = {name: tables[name] for name in self.query.script.followed_views if name in tables}
         has_meanings = any(table.meanings for table in (*self.tables.values(), *views.values()))
         self.translation = self._translate(views) if has_meanings else None
-        if any('_ns' in kind for table in self.tables.values() for kind in table.columns.values()):
+        column_types = chain.from_iterable(table.columns.values() for table in self.tables.values())
+        if any('_ns' in kind for kind in column_types):
             self.query.node = with_microseconds(self.syntax, self.query.node, self._binding_failure)
         self.text = self.syntax.query(self.query.node)
         self.described = self._describe()
@@ -114,7 +116,9 @@ class BoundQuery:
     def _read_list_as_text(self, message: str, position: int | None, failed: list[Tree]) -> bool:
         """Finds a column in `Table.lists` that causes a binding failure. The failed expression may have an alias."""
         named = set(map(member_name, walk(failed)))
-        suspects = [(name, column) for name, table in self.tables.items() for column in numbers_of(table)]
+        suspects = []
+        for name, table in self.tables.items():
+            suspects += [(name, column) for column in numbers_of(table)]
         for name, column in sorted(suspects, key=lambda suspect: suspect[1].lower() not in named):
             table = self.tables[name]
             self._declare(name, as_text(table, column))

@@ -15,6 +15,7 @@ It then computes `min(r0)` and `max(r1)` from the head.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import chain
 
 from ..duckdb.text import columns, commas
 from .builder import Builder, Store
@@ -31,11 +32,13 @@ def is_extreme(name: str) -> bool:
 
 def side_by_side(rows: Relation, groups: int, parts: Sequence[Sequence[int]]) -> Relation:
     """Repeats each row for each part, with the groups, the columns of all parts, and last the number of the part."""
-    positions = [*range(groups), *(position for part in parts for position in part)]
+    positions = [*range(groups), *chain.from_iterable(parts)]
     labels = [*(rows.labels[position] for position in positions), '']
     if len(parts) == 1:
         return rows.rearranged(Step((*(f'c{position}' for position in positions), '0')), labels)
-    values = [f'CASE WHEN part = {n} THEN c{position} END' for n, part in enumerate(parts) for position in part]
+    values = []
+    for n, part in enumerate(parts):
+        values += [f'CASE WHEN part = {n} THEN c{position} END' for position in part]
     numbers = f' CROSS JOIN (SELECT unnest(range({len(parts)})) AS part)'
     return rows.rearranged(Step((*columns(groups), *values, 'part'), joined=numbers), labels)
 

@@ -189,21 +189,20 @@ class PlanReader:
         return shows_order and not is_grouped(node) and 'DISTINCT_MODIFIER' not in modifiers
 
     def _select(self, node: Tree, modifiers: dict[str, Tree], wanted: Tree | None, shows_order: bool) -> Sorted:
+        """Applies the clauses in SQL's order: FROM, WHERE, GROUP BY, window functions, the select list, DISTINCT."""
         is_ordered = self._input_shows_order(node, modifiers, shows_order)
         if self._builder.edition >= LEVEL_COST and (aggregated := source_of_aggregate(node)):
             self._aggregated.add(id(aggregated))
         source, scope = self._from(node['from_table'], references(node), node['where_clause'], is_ordered)
         orders = modifiers.get('ORDER_MODIFIER', {}).get('orders', [])
         targets = modifiers.get('DISTINCT_MODIFIER', {}).get('distinct_on_targets', [])
-        aliases: dict[tuple[str, ...], Tree] = {(selected['alias'],): selected for selected in node['select_list']}
-        # ORDER BY and DISTINCT ON may use expressions that are not selected, so these become further columns.
-        sort_keys = [order['expression'] for order in orders]
-        extra = [aliases.get(name_of(expression), expression) for expression in [*sort_keys, *targets]]
-        outputs, having, groups = resolved(
-            [node['select_list'] + extra, node['having'], node['group_expressions']], scope
-        )
+        is_distinct = 'DISTINCT_MODIFIER' in modifiers
+        shown = len(node['select_list'])
+        computed = _with_unselected(node['select_list'], orders, targets)
+        outputs, having, groups = resolved([computed, node['having'], node['group_expressions']], scope)
         relation = filtered(self._builder, source.relation, resolved(node['where_clause'], scope))
-        directions, shown, is_stable = tuple(map(direction_of, orders)), len(node['select_list']), False
+
+        directions, is_stable = tuple(map(direction_of, orders)), False
         if source.directions and any(map(depends_on_order, walk(outputs))):
             raise UnreadablePlan('a function that depends on the order of a subquery')
         ties, is_total = list(source.tiebreakers), source.is_total
@@ -214,27 +213,41 @@ class PlanReader:
             if len(node['group_sets']) <= 1:
                 spellings = spelling_calls(self._syntax, node['from_table'], scope, groups, calls)
                 relation, outputs = with_spelling_key(relation, outputs, spellings)
+            # From here on the groups break ties, first those that follow the event time.
             ties, is_total = sorted(range(len(groups)), key=lambda n: n not in relation.floors), False
         elif not orders:
+            # The order of the source survives, so its sort columns are passed on.
             outputs[shown:shown] = map(column, range(source.width, source.tiebreakers.start))
             directions, is_stable = source.directions, source.is_stable
+
         if any(map(is_window, walk(outputs))):
             order = [] if self._is_static else _total(relation, ties, is_total, range(relation.width))
             relation, outputs = self._window(relation, outputs, wanted, order, id(node) in self._aggregated)
-        is_kept = self._is_distinct_on(node) if 'DISTINCT_MODIFIER' in modifiers else shows_order
-        hidden = [*map(column, ties), *self._item_numbers(outputs)] if is_kept and not self._is_static else []
-        width = len(outputs) - len(targets)
-        outputs[width:width] = hidden
-        width += len(hidden)
+
+        keeps_ties = self._is_distinct_on(node) if is_distinct else shows_order
+        tiebreakers = []
+        if keeps_ties and not self._is_static:
+            tiebreakers = [*map(column, ties), *self._item_numbers(outputs)]
+        # The columns are now the select list, the sort keys, the tiebreakers and the targets of DISTINCT ON.
+        first_target = len(outputs) - len(targets)
+        outputs[first_target:first_target] = tiebreakers
         texts = [self._syntax.text(output) for output in outputs]
-        key = [texts.index(text) for text in texts[width:]]
-        relation, projected = with_outcomes(self._builder, relation, outputs[: max([width, *(n + 1 for n in key)])])
-        relation = self._builder.project(relation, projected)
-        is_total = bool(hidden) and is_total and not any(map(is_unnest, walk(outputs)))
-        rows = Sorted(relation, directions, is_stable, len(hidden), is_total, source.sorted_tables)
-        if 'DISTINCT_MODIFIER' in modifiers:
+        relation, key = self._project(relation, outputs, texts, len(targets))
+        is_total = bool(tiebreakers) and is_total and not any(map(is_unnest, walk(outputs)))
+        rows = Sorted(relation, directions, is_stable, len(tiebreakers), is_total, source.sorted_tables)
+        if is_distinct:
             rows = self._distinct(rows, key or list(range(shown)), texts, shown)
         return rows if shows_order else rows.without_tiebreakers()
+
+    def _project(
+        self, relation: Relation, outputs: list[Tree], texts: list[str], targets: int
+    ) -> tuple[Relation, list[int]]:
+        """Computes the outputs, and gives the positions of the last `targets`. Those reuse an equal earlier column."""
+        first_target = len(outputs) - targets
+        key = [texts.index(text) for text in texts[first_target:]]
+        width = max(first_target, max(key, default=-1) + 1)
+        relation, projected = with_outcomes(self._builder, relation, outputs[:width])
+        return self._builder.project(relation, projected), key
 
     def _item_numbers(self, outputs: list[Tree]) -> list[Tree]:
         """For each list that `outputs` unnest, the position of the item."""
@@ -411,3 +424,11 @@ def _total(relation: Relation, ties: list[int], is_total: bool, values: Sequence
 
 def _quoted(name: tuple[str, ...]) -> str:
     return '.'.join(map(identifier, name))
+
+
+def _with_unselected(select_list: list[Tree], orders: list[Tree], targets: list[Tree]) -> list[Tree]:
+    """ORDER BY and DISTINCT ON may use expressions that are not selected, so these become further columns."""
+    aliases: dict[tuple[str, ...], Tree] = {(selected['alias'],): selected for selected in select_list}
+    sort_keys = [order['expression'] for order in orders]
+    extra = [aliases.get(name_of(expression), expression) for expression in [*sort_keys, *targets]]
+    return select_list + extra

@@ -163,7 +163,10 @@ class Insertion:
 
     def _reject_suspects(self) -> None:
         values = {**self._values, self._parameter: self._batch.rows}
-        numbers = sorted({n for query in self._spec.suspects for (n,) in self._database.rows(bind(query, values))})
+        suspects: set[int] = set()
+        for query in self._spec.suspects:
+            suspects.update(n for (n,) in self._database.rows(bind(query, values)))
+        numbers = sorted(suspects)
         explained = {n: self._attempt(range(n, n + 1), None) for n in numbers[:EXPLAINED_ROWS_MAX]}
         problems = {n: problem for n, problem in explained.items() if problem}
         if len(problems) == len(explained) and problems:

@@ -130,7 +130,7 @@ class Misfits:
         found = list(problems)
         self._check_meanings(found)
         for text in self._spec.spelling.get('cast', ()):
-            if ambiguity := next((one for one in found if is_ambiguity(one, text)), None):
+            if ambiguity := next((problem for problem in found if is_ambiguity(problem, text)), None):
                 raise SqlError(f'{self._spec.name}: {ambiguity}')
         names = [name for name in self._spec.columns if name in self._guesses.columns]
         first_misfits = _by_column([[problem] for problem in found], names)
@@ -237,11 +237,14 @@ class Misfits:
     def check_watches(self, watched: Sequence[Watch]) -> list[str]:
         """The columns that leave `Guesses.as_written`. Raises NarrowTypes. Call it after the lenient query."""
         marks = self._database.texts('SELECT DISTINCT unusual FROM staged') if watched else []
-        met = [watched[n] for n in sorted({int(n) for (one,) in marks for n in one.split()})]
-        if names := [one.column for one in met if one.is_comma]:
+        numbers: set[int] = set()
+        for (mark,) in marks:
+            numbers.update(map(int, mark.split()))
+        met = [watched[n] for n in sorted(numbers)]
+        if names := [watch.column for watch in met if watch.is_comma]:
             problem = f'the text column {names[0]}, which the query casts to a number, has decimal commas'
             raise NarrowTypes(dict.fromkeys(names, COMMAS_IN_TEXT), problem)
-        return [one.column for one in met]
+        return [watch.column for watch in met]
 
     def _comma_kind(self, name: str) -> str | None:
         """That of a column of numbers, or without values, whose first decimal commas are in this batch."""
@@ -254,12 +257,12 @@ class Misfits:
         order = "contains(value, ',') DESC, contains(value, '.') DESC"
         first = f'SELECT value {values} ORDER BY {order} LIMIT {SAMPLED_VALUES}'
         earlier = [] if is_empty else ['0' if 'int' in kind[0] else '0.5']
-        return comma_kind([*earlier, *(one for (one,) in self._database.texts(first))], are_usual)
+        return comma_kind([*earlier, *(value for (value,) in self._database.texts(first))], are_usual)
 
     def _check_meanings(self, problems: Sequence[str]) -> None:
         """A value that PostgreSQL holds is not rejected for the way in which the query computes with its column."""
         for name, meaning in self._spec.meanings.items():
-            problem = next((one for one in problems if is_misfit(one, name)), None)
+            problem = next((problem for problem in problems if is_misfit(problem, name)), None)
             if problem is None or meaning.kind not in ('enum', 'decimal', 'numeric'):
                 continue
             if request := request_for(meaning, misfit_value(problem, name)):
@@ -273,14 +276,15 @@ class Misfits:
         """Naming a column as the event time declares that it holds times."""
         kind = parse_type(self._spec.columns[name])
         if not is_nested(kind):
-            values = [misfit_value(one, name) for one in problems if is_misfit(one, name)]
+            values = [misfit_value(problem, name) for problem in problems if is_misfit(problem, name)]
             is_sampled = self._guesses.is_sampled and name in self._spec.inferred
             kinds = replacements(kind, values, is_sampled)[: -1 if self._is_event_time(name) else None]
             if is_sampled and (exact := given_replacement(kind, given_member(self._guesses.given, name))):
                 kinds.insert(0, exact)
             if name in self._guesses.plain and ('string',) in kinds:
                 kinds = self._as_in_sample(name, kinds, values)
-            return [one for one in kinds if format_type(one) not in self._guesses.tried.get(name, ())]
+            tried = self._guesses.tried.get(name, ())
+            return [candidate for candidate in kinds if format_type(candidate) not in tried]
         if name not in self._nested_types:
             self._nested_types[name] = self._nested_candidates(name, kind)
         return list(self._nested_types[name])
@@ -343,7 +347,7 @@ class Misfits:
         conditions = first_value_conditions(self._spec, self._guesses.empty)
         if not conditions or not isinstance(self._format, (Csv, JsonLines)):
             return
-        counts = commas(f'count(*) FILTER ({one})' for one in conditions.values())
+        counts = commas(f'count(*) FILTER ({condition})' for condition in conditions.values())
         seen = list(compress(conditions, self._database.rows(f'SELECT {counts} FROM staged')[0]))
         found = FirstValues()
         for name in dict.fromkeys(map(column_of_path, conditions)):
@@ -394,11 +398,15 @@ class Misfits:
 
     def check_spellings(self) -> None:
         """Raises NarrowTypes if the batch spells a member in another case than the query, which has named it."""
-        for name in (one for one in self._guesses.named if one in self._spec.columns):
+        for name in self._guesses.named:
+            if name not in self._spec.columns:
+                continue
             known = with_nulls(parse_type(self._spec.columns[name]), name, self._guesses.empty)
-            members = {one for path in null_paths(known, name) for one in path.split(PATH_SEPARATOR)[1:]}
-            for key in sorted(json.dumps(one, ensure_ascii=False) for one in members):
-                if all(one.lower().count(key.encode().lower()) == one.count(key.encode()) for one in self._blocks):
+            members: set[str] = set()
+            for path in null_paths(known, name):
+                members.update(path.split(PATH_SEPARATOR)[1:])
+            for key in sorted(json.dumps(member, ensure_ascii=False) for member in members):
+                if not any(_has_other_case(block, key.encode()) for block in self._blocks):
                     continue
                 found, _ = self._inferred(name, f'contains(lower(value), lower({literal(key)}))')
                 if (spelled := respelled_members(known, found)) != known:
@@ -421,8 +429,8 @@ class Misfits:
         """The type and doubts of the column's values that meet a condition. It is 'null' where they have only nulls."""
         is_text = isinstance(self._format, Csv)
         sample = f'{self._values(name, condition)} LIMIT {SAMPLED_VALUES}'
-        texts = [one for (one,) in self._database.texts(sample)]
-        lines = ''.join(f'{{"v":{json.dumps(one) if is_text else one}}}\n' for one in texts) or '{"v":null}\n'
+        texts = [text for (text,) in self._database.texts(sample)]
+        lines = ''.join(f'{{"v":{json.dumps(text) if is_text else text}}}\n' for text in texts) or '{"v":null}\n'
         layout = CSV_OBJECTS if self._guesses.is_csv else JSON_LINES
         given = 'struct', {'v': given_member(self._guesses.given, name)}
         types, doubts = infer_columns(lines.encode(), layout, self._spec.spelling, given, struct_keys)
@@ -443,5 +451,9 @@ def _by_column(rows: Iterable[Sequence[str]], names: Sequence[str]) -> dict[str,
     return {name: problems for name, problems in found.items() if problems}
 
 
+def _has_other_case(block: bytes, key: bytes) -> bool:
+    return block.lower().count(key.lower()) != block.count(key)
+
+
 def _count(name: str, problems: Iterable[str]) -> int:
-    return sum(is_misfit(one, name) for one in problems)
+    return sum(is_misfit(problem, name) for problem in problems)

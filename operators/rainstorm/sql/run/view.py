@@ -169,7 +169,9 @@ class View(ViewInput):
         """Gives a table the watermark up to which `earlier` has handed out results, for the floors of `columns`."""
         if earlier.has_parts or earlier._has_results:
             return
-        numbers = {number for name in columns for number, _ in earlier._plan.floors[name]}
+        numbers: set[int] = set()
+        for name in columns:
+            numbers.update(number for number, _ in earlier._plan.floors[name])
         sources = [earlier._state.progress.tables[number] for number in numbers]
         running = [source for source in sources if not source.had_ended]
         watermarks = [source.flushed_watermark for source in running if source.flushed_watermark is not None]

@@ -168,8 +168,9 @@ class ViewInput:
 
     def is_satisfied(self, table: str) -> bool:
         """Whether no further row of a table can change the result, because each LIMIT that reads it is full."""
-        specs = [self._plan.inputs[index] for index in self._with_late_rows(table)]
-        filled = [self._state.stores[name] for spec in specs for name, _ in spec.inserts]
+        filled = []
+        for index in self._with_late_rows(table):
+            filled += [self._state.stores[name] for name, _ in self._plan.inputs[index].inserts]
         return all(store.is_full for store in filled)
 
     def event_times(self, table: str, data: bytes, guesses: Guesses = NO_GUESSES) -> list[tuple[int, int]]:
