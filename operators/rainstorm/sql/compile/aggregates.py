@@ -5,14 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import chain
 
 from ..duckdb.syntax import Tree, column, columns_in, function_name, substituted
 from ..duckdb.text import as_columns, columns, commas, parameter
 from ..duckdb.types import variants_of
 from ..plan import LEVEL_COST
-from .builder import Builder, Reading, Recomputation
+from .builder import Builder
 from .distinct_values import with_distinct_values
 from .extremes import Extremes, is_extreme, side_by_side
+from .general_rule import Reading, Recomputation, recompute
 from .panes import panes_of
 from .partials import Partials, is_additive, operand_of, with_sum_for_count_if
 from .picks import pick_of
@@ -155,7 +157,7 @@ def _from_rows(
     # A subtotal spans all values of a column that its set omits, so only the columns of every set divide the work.
     key = sorted(set(range(len(groups))).intersection(*sets))
     stored = builder.project(relation, [*groups, *map(column, used)])
-    return builder.recompute(Recomputation('aggregate', body, labels, key), stored)
+    return recompute(builder, Recomputation('aggregate', body, labels, key), stored)
 
 
 def _from_sessions(
@@ -171,7 +173,7 @@ def _from_sessions(
     if found is None:
         return None
     operator = _combining(builder, found.partials, len(groups), found.split, found.finals, labels)
-    return builder.recompute(operator, found.partials)
+    return recompute(builder, operator, found.partials)
 
 
 def _from_partials(
@@ -198,7 +200,7 @@ def _from_partials(
     operands = [pick.operands if pick else operand_of(builder.syntax, call) for call, pick in zip(calls, picks)]
     if not all(operands):
         return None
-    expressions = list(dict.fromkeys(expression for own in operands for expression in own))
+    expressions = list(dict.fromkeys(chain.from_iterable(operands)))
     step = Step((*map(builder.syntax.text, groups), *expressions))
     rows = replace(relation.then(step), floors=grouped.floors)
     types = builder.expression_types(rows, rows.columns)
@@ -233,7 +235,7 @@ def _from_partials(
         summed = builder.stamps.on_time(rows, range(width))
     if not extremes.parts:
         operator, partials = _combine(builder, summed, width, split, finals, labels)
-        return builder.recompute(operator, partials)
+        return recompute(builder, operator, partials)
     totals = _combine(builder, summed, width, split, finals, labels) if counted or reads_rows else None
     return _with_extremes(builder, side_by_side(rows, width, extremes.parts), extremes, totals, split, finals, labels)
 
@@ -272,7 +274,7 @@ def _with_extremes(
 
     grows = totals[0].grows if totals else ''
     operator = Recomputation('aggregate', body, labels, range(len(key)), rule=RULE, read=read, grows=grows)
-    return builder.recompute(replace(operator, is_orderless=True), ranked, *totals[1:] if totals else ())
+    return recompute(builder, replace(operator, is_orderless=True), ranked, *totals[1:] if totals else ())
 
 
 def _combine(

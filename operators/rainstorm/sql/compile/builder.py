@@ -1,4 +1,4 @@
-"""Collects the stores and statements of a plan, and has the general rule that the other rules build on.
+"""Collects the stores and statements of a plan, and has the linear rules.
 
 ../README.md defines the notation of the formulas and examples in this folder.
 """
@@ -18,19 +18,17 @@ from ..duckdb.text import (
     columns,
     commas,
     consolidated,
-    expanded,
     hashed,
     parameter,
     union_all,
-    with_keys_of,
 )
 from ..duckdb.types import variants_of
-from ..plan import GROWS, LATEST_EDITION, LEVEL_COST, START, TIME, Closing, Input, Operator, Statement, StoreLayout
+from ..plan import GROWS, LATEST_EDITION, LEVEL_COST, START, Closing, Input, Operator, Statement, StoreLayout
 from .batch_checks import add_checks
 from .cast_keys import keeps_distinct, with_cast_keys
 from .event_time import BEFORE, NOW
 from .labels import label_of
-from .notes import Notes, StoreNote
+from .notes import Notes
 from .partitioning import KeyedOperator, Partitioner
 from .relation import Relation, Step, Term, smallest_keys
 from .sliding import is_unnest, projected_bounds
@@ -64,53 +62,6 @@ class Store:
 
     def changes(self) -> tuple[Term, ...]:
         return (Term(self.new, frozenset({self.name})),)
-
-
-@dataclass(frozen=True)
-class Reading:
-    """What the body of an operator reads after one of `stores` has changed: `rows`, for the keys in `changed`."""
-
-    stores: Sequence[Store]
-    changed: str
-    rows: Sequence[str]
-
-    @staticmethod
-    def of(stores: Sequence[Store], key: Sequence[object]) -> Reading:
-        """All stored rows of the keys that have new ones."""
-        changed = union_all(f'SELECT h FROM ({store.new})' for store in stores)
-        return Reading(stores, changed, [with_keys_of(store.all, changed) if key else store.all for store in stores])
-
-
-@dataclass(frozen=True)
-class Recomputation:
-    """An operator for the general rule.
-
-    `body` gets a query for the rows of each input, and returns a query for the output. It must treat each value of
-    the columns `key` by itself, and return these columns at the same positions.
-    """
-
-    name: str
-    body: Callable[..., str]
-    labels: Sequence[str]
-    key: Sequence[int] = ()
-    # Replaces the default way of shrinking stored rows. `body` then sees its rows with their weights.
-    merge: Merge | None = None
-    rule: str = 'recomputes the keys that changed'
-    # Whether more input only ever adds to the output.
-    only_adds: bool = False
-    # Whether `merge` keeps a limited number of rows for each key.
-    is_small: bool = False
-    # Saves storing the output of an operator with a key. It gets a query for the stored rows of the keys that changed,
-    # with the column `is_old`, and returns the changes of the output. It must repeat an earlier output exactly.
-    difference: Callable[[str], str] | None = None
-    # Whether its output is the same for any order of its input, ties included.
-    is_orderless: bool = False
-    # False if `body` gives the same output for rows that `merge` has not shrunk.
-    needs_merge: bool = True
-    # Stores the inputs in another way, and gives the queries for `body`. Only for an operator that `may_level`.
-    read: Callable[[], Reading] | None = None
-    # What the cost of a change grows with. Empty if it is level, and None for all rows of a key.
-    grows: str | None = None
 
 
 class Builder:
@@ -320,70 +271,11 @@ class Builder:
         term = Term(f'SELECT *, 1::BIGINT AS w FROM ({query})', frozenset({START}), is_costly=True)
         return Relation((term,), tuple(labels), True, True, all(relation.is_constant for relation in inputs))
 
-    def recompute(self, operator: Recomputation, *inputs: Relation) -> Relation:
-        """The general rule: run the operator on the rows of the keys that changed, and subtract its earlier output.
-
-            new(out) = net(f(all(R)[new(R)]) - old(out)[new(R)])
-
-        `SELECT k, median(v) FROM t GROUP BY k` generates:
-
-            O += net(SELECT k, median(v), 1 AS w FROM all(T)[new(T)] GROUP BY k
-                     UNION ALL
-                     SELECT k, median, -w FROM all(O)[new(T)])
-
-        The statement runs before O has new rows, so all(O) is old(O). Without a key, every row is recomputed.
-        """
-        key = [f'c{n}' for n in operator.key]
-        self.needs_order |= not operator.is_orderless
-        first = len(self.stores)
-        output = self._recomputed(operator, key, inputs)
-        _note_results(operator, [self.notes.stores[store.name] for store in self.stores[first:]])
-        return self.keyed([(relation, key) for relation in inputs], output, [frozenset({n}) for n in operator.key])
-
     def may_level(self, relation: Relation, key: Collection[int]) -> bool:
         """Whether an operator would keep its rows for later changes, and may use the rules that make those cheap."""
         is_complete = any(complete.issubset(key) for complete in relation.complete)
         closes = any(n in relation.floors for n in key)
         return self.edition >= LEVEL_COST and not (relation.is_static or is_complete or closes)
-
-    def _recomputed(self, operator: Recomputation, key: list[str], inputs: Sequence[Relation]) -> Relation:
-        shown = [operator.labels[n] for n in operator.key]
-        if all(relation.is_static for relation in inputs):
-            self.describe(operator.name, ONCE, shown, 'bounded')
-            query = operator.body(
-                *(self.once(relation, key, operator.merge, operator.needs_merge) for relation in inputs)
-            )
-            return self.static(query, operator.labels, *inputs)
-        if len(inputs) == 1 and any(whole_key.issubset(operator.key) for whole_key in inputs[0].complete):
-            self.describe(operator.name, 'emits each key once, with its session', shown, 'none')
-            return self._at_once(operator, key, inputs[0])
-        if len(inputs) == 1 and any(n in inputs[0].floors for n in operator.key):
-            self.describe(operator.name, 'emits each key once, when the watermark has passed it', shown, 'bounded')
-            return self._when_closed(operator, key, self.stamps.on_time(inputs[0], operator.key))
-        rule = operator.rule if operator.key or operator.merge or operator.read else 'recomputes everything'
-        state = 'bounded' if operator.is_small and not shown else 'unbounded'
-        all_rows = 'the rows of its key' if key else 'all its rows'
-        self.describe(operator.name, rule, shown, state, all_rows if operator.grows is None else operator.grows)
-        if operator.read:
-            reading = operator.read()
-            rows = reading.rows
-        else:
-            reading = Reading.of([self.store(relation, key, merge=operator.merge) for relation in inputs], key)
-            rows = [_body_rows(operator, *stored) for stored in zip(inputs, reading.stores, reading.rows)]
-        stores, changed = reading.stores, reading.changed
-
-        def affected(store: Store) -> str:
-            return with_keys_of(store.all, changed) if key else store.all
-
-        if operator.difference and key:
-            aged = f'SELECT *, step <= {FLUSHED} AS is_old FROM {stores[0].name}'
-            term = Term(operator.difference(with_keys_of(aged, changed)), frozenset({stores[0].name}), is_costly=True)
-            return Relation((term,), tuple(operator.labels), operator.only_adds)
-        causes = frozenset([store.name for store in stores] + [START] * (not key))
-        fresh = Term(f'SELECT *, 1::BIGINT AS w FROM ({operator.body(*rows)})', causes)
-        output = self.replacing(fresh, len(operator.labels), key, affected, operator.only_adds)
-        term = Term(expanded(output.new) if operator.only_adds else output.new, frozenset({output.name}))
-        return Relation((term,), tuple(operator.labels), operator.only_adds)
 
     def replacing(
         self, fresh: Term, width: int, key: Sequence[str], stale: Callable[[Store], str], only_adds: bool = False
@@ -402,64 +294,6 @@ class Builder:
         self.insert(output, replace(fresh, query=difference), names, key)
         return output
 
-    def _at_once(self, operator: Recomputation, key: list[str], relation: Relation) -> Relation:
-        """All rows of a key come in one flush, so no row is needed after it.
-
-            new(out) = f(new(R))
-
-        `SELECT k, window_start, median(v) FROM session(e, ts, '1m', key := k) GROUP BY ALL` generates:
-
-            result += SELECT k, window_start, median(v), 1 AS w
-                      FROM new(R) GROUP BY k, window_start
-        """
-        store = self.store(relation, key, merge=operator.merge, dead='true', is_hashed=False)
-        query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(_body_rows(operator, relation, store, store.new))})'
-        complete = tuple(whole_key for whole_key in relation.complete if whole_key.issubset(operator.key))
-        floors = {n: relation.floors[n] for n in operator.key if n in relation.floors}
-        term = Term(query, frozenset({store.name}), is_costly=True, complete=complete)
-        return Relation((term,), tuple(operator.labels), True, floors=floors)
-
-    def _when_closed(self, operator: Recomputation, key: list[str], relation: Relation) -> Relation:
-        """Runs the operator once for each key, in the flush after which the key can get no more rows.
-
-            new(out) = f(rows of all(R) whose key closed in this flush)
-
-        `SELECT ts, median(v) FROM e GROUP BY ts` generates:
-
-            result += SELECT ts, median(v), 1 AS w FROM all(E)
-                      WHERE passed(ts, now) AND NOT passed(ts, before)
-                      GROUP BY ts
-
-        The output is final, so it is not stored, and a row of E is dead once passed(ts, before). A changing table
-        may still add such rows, which count as late.
-        """
-        floors = {n: relation.floors[n] for n in operator.key if n in relation.floors}
-
-        def closed(when: str) -> str:
-            return f'({" OR ".join(floor.exceeds(f"c{n}", when) for n, floor in floors.items())})'
-
-        store = self.store(relation, key, merge=operator.merge, dead=closed(BEFORE), is_hashed=False)
-        self.closings[store.name] = [floor.closing for floor in floors.values()]
-        rows = _body_rows(operator, relation, store, f'{store.all} WHERE {closed(NOW)} AND NOT {closed(BEFORE)}')
-        query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(rows)})'
-        return Relation((Term(query, frozenset({TIME}), is_costly=True),), tuple(operator.labels), True, floors=floors)
-
 
 def _is_literal(expression: Tree) -> bool:
     return _is_literal(expression['child']) if expression['class'] == 'CAST' else expression['class'] == 'CONSTANT'
-
-
-def _note_results(operator: Recomputation, notes: Sequence[StoreNote]) -> None:
-    """Names the columns of an operator's output store, and of the results that its partial ones stand for."""
-    is_aggregate = operator.name == 'aggregate'
-    for note in notes:
-        if note.is_output:
-            keeps_columns = (len(notes) == 2 or bool(operator.read)) and not is_aggregate
-            note.labels, note.repeated = operator.labels, notes[0].repeated if keeps_columns else frozenset()
-        elif is_aggregate and operator.merge and not operator.read:
-            note.labels, note.finals, note.repeated = operator.labels, operator.body(parameter('rows')), frozenset()
-
-
-def _body_rows(operator: Recomputation, relation: Relation, store: Store, rows: str) -> str:
-    rows = store.merge(rows) if operator.needs_merge else rows
-    return rows if operator.merge or relation.append_only else expanded(rows)

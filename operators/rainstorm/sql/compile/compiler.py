@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
+from itertools import chain
 
 from ...formats.data_types import format_type
 from ..duckdb.database import UTC, Database
@@ -25,12 +26,13 @@ from ..translate.dialect import dialect_warnings
 from ..translate.nullability import Nullability
 from ..translate.trees import Trees
 from .bound_query import BoundQuery
-from .builder import Builder, Recomputation
+from .builder import Builder
 from .clock import check_no_marker
 from .clock_calls import CLOCK_WORDS, MARKER, at_clock, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
 from .doubts import cast_warnings, text_order_warnings
 from .event_time import NOW
+from .general_rule import Recomputation, recompute
 from .inputs import inputs_of
 from .join_order import is_lateral
 from .lateral_unnests import cheaper_plan
@@ -172,7 +174,8 @@ class _Compiler(BoundQuery):
 
     @property
     def _column_names(self) -> set[str]:
-        return {name.lower() for table in self.tables.values() for name in table.columns}
+        names = chain.from_iterable(table.columns for table in self.tables.values())
+        return {name.lower() for name in names}
 
     def use_clock(self) -> None:
         """Rewrites the query to read the job's clock. A bounded one can no longer be bound, but only run."""
@@ -334,8 +337,8 @@ class _Compiler(BoundQuery):
             )
             return f'{"WITH " if ctes else ""}{ctes} SELECT {commas(selected)} FROM ({text}) AS q({commas(names)})'
 
-        labels = [*(name for own in self.names for name in own), '(output)'][: len(names)]
-        relation = builder.recompute(Recomputation('whole query', body, labels), *(rows for rows, _ in sources))
+        labels = [*chain.from_iterable(self.names), '(output)'][: len(names)]
+        relation = recompute(builder, Recomputation('whole query', body, labels), *(rows for rows, _ in sources))
         when = 'after each change' if self.is_followed else 'from all its stored input at the end'
         warning = f'the whole query is recomputed {when}, which is slow on large input: no rule covers {reason}'
         outputs = untagged(builder.shared(relation), widths) if len(widths) > 1 else [relation]
@@ -350,7 +353,7 @@ class _Compiler(BoundQuery):
         for rows, names in zip(outputs, self.names):
             own, types = types[: len(names)], types[len(names) :]
             result, time = with_event_time(with_types(builder, rows.relation, own))
-            keys = [key for key in result.keys if all(n < len(names) for n in key)]
+            keys = [key for key in result.keys if key.issubset(range(len(names)))]
             joined = None if keys or result.joined_key is None else result.joined_key.columns
             if may_repeat_nulls := joined is not None and max(joined) < len(names):
                 keys = [frozenset(joined or ())]
@@ -378,7 +381,9 @@ class _Compiler(BoundQuery):
             whole, outputs = outputs[0], []
             decision = builder.partitioner.decide(result, builder.stores[self._table_stores :], builder.scratch)
         else:
-            names = [f'{n}.{name}' for n, output in enumerate(outputs) for name in output.names]
+            names = []
+            for n, output in enumerate(outputs):
+                names += [f'{n}.{name}' for name in output.names]
             # Any order makes all outputs of a bounded query wait for the end.
             order = '' if self.is_followed else max(output.order for output in outputs)
             whole = Output(names, [], None, result.append_only, order, None)

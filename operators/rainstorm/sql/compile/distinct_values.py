@@ -18,6 +18,7 @@ from dataclasses import replace
 from ..duckdb.text import commas, consolidated
 from .builder import Builder
 from .extremes import side_by_side
+from .general_rule import recompute
 from .relation import Relation, Step
 from .rules import concatenate, distinct_operator
 
@@ -51,4 +52,4 @@ def _distinct(builder: Builder, parts: Relation) -> Relation:
     # Of two values that compare equal, only a stored output knows which one has to be retracted.
     if not variants:
         operator = replace(operator, difference=difference)
-    return builder.recompute(operator, replace(values, terms=terms))
+    return recompute(builder, operator, replace(values, terms=terms))

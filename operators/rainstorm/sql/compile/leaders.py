@@ -7,7 +7,8 @@ from dataclasses import replace
 
 from ..duckdb.text import columns, commas, expanded, hashed, with_keys_of
 from ..duckdb.types import variants_of
-from .builder import Builder, Reading, Recomputation
+from .builder import Builder
+from .general_rule import Reading, Recomputation
 from .relation import Relation, Step
 from .tiers import COUNT_MAX, RULE, Ranking, tiered
 

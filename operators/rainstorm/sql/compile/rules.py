@@ -8,8 +8,9 @@ from dataclasses import replace
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.text import commas, consolidated, union_all
 from ..plan import LEVEL_COST
-from .builder import Builder, Recomputation
+from .builder import Builder
 from .cast_keys import keeps_distinct
+from .general_rule import Recomputation, recompute
 from .leaders import with_leaders
 from .relation import Relation, Step, Term, smallest_keys
 from .tags import tagged_keys
@@ -33,7 +34,7 @@ def distinct(builder: Builder, relation: Relation) -> Relation:
     """
     if relation.keys:
         return relation
-    output = builder.recompute(distinct_operator(builder, relation), relation)
+    output = recompute(builder, distinct_operator(builder, relation), relation)
     return replace(output, keys=(frozenset(range(relation.width)),), not_null=relation.not_null)
 
 
@@ -171,7 +172,7 @@ def set_operation(builder: Builder, kind: str, keeps_duplicates: bool, inputs: S
     if builder.edition >= LEVEL_COST and not all(side.is_static for side in inputs):
         operator = _counting_copies(builder, operator, inputs, keeps_duplicates)
     keys = first.keys or (() if keeps_duplicates else (frozenset(range(first.width)),))
-    return replace(builder.recompute(operator, *inputs), keys=keys, not_null=first.not_null)
+    return replace(recompute(builder, operator, *inputs), keys=keys, not_null=first.not_null)
 
 
 def _counting_copies(
@@ -219,7 +220,7 @@ def distinct_on(builder: Builder, relation: Relation, key: Sequence[int], order:
             body=lambda rows: f'SELECT {names} FROM ({rows})',
             merge=lambda rows: f'SELECT DISTINCT ON ({by}) * FROM ({rows}) {ordering}',
         )
-    output = builder.recompute(operator, relation)
+    output = recompute(builder, operator, relation)
     return replace(output, keys=smallest_keys([frozenset(key), *relation.keys]), not_null=relation.not_null)
 
 
@@ -270,6 +271,6 @@ def limit(builder: Builder, relation: Relation, order: Sequence[str], count: int
             relation = replace(relation, terms=tuple(terms))
     if count is not None:
         operator = with_leaders(builder, operator, relation, Ranking((), order, count + offset))
-    output = builder.recompute(replace(operator, only_adds=takes_first), relation)
+    output = recompute(builder, replace(operator, only_adds=takes_first), relation)
     keys = (frozenset[int](),) if count == 1 else relation.keys
     return replace(output, keys=keys, not_null=relation.not_null)

@@ -17,8 +17,9 @@ from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, repla
 from ..duckdb.text import as_columns, columns, commas, expanded, with_keys_of
 from ..plan import TIME
 from ..script.window_bounds import END, SESSION_TAG, START, session_bounds
-from .builder import Builder, Recomputation, Store
+from .builder import Builder, Store
 from .extents import store_extents
+from .general_rule import Recomputation, recompute
 from .relation import Relation, Sessions, Term
 
 RULE = 'emits each session once, when the watermark has passed it'
@@ -124,7 +125,7 @@ def _recomputed(builder: Builder, spec: Sessions) -> Relation:
     def body(rows: str) -> str:
         return f'SELECT {commas(as_columns([*spec.rows.columns, first, last]))} FROM (SELECT *, {edges} FROM ({rows}))'
 
-    return builder.recompute(Recomputation('session', body, _labels(spec), spec.key, is_orderless=True), spec.rows)
+    return recompute(builder, Recomputation('session', body, _labels(spec), spec.key, is_orderless=True), spec.rows)
 
 
 def _when_closed(builder: Builder, spec: Sessions) -> Relation:

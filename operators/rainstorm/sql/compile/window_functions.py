@@ -8,8 +8,9 @@ from dataclasses import replace
 from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, columns_in, comparisons, substituted
 from ..duckdb.text import as_columns, commas
 from ..plan import LEVEL_COST
-from .builder import Builder, Recomputation
+from .builder import Builder
 from .frames import RANKS, direction_of
+from .general_rule import Recomputation, recompute
 from .leaders import with_leaders, with_tied_leaders
 from .relation import Relation, smallest_keys
 from .tiers import Ranking
@@ -63,7 +64,7 @@ def window(builder: Builder, relation: Relation, calls: list[Tree], condition: T
     for n, call in enumerate(calls):
         if call['function_name'] == 'row_number' and len(call['partitions']) == len(key):
             keys.append(frozenset(key if is_first else [*key, stored.width + n]))
-    output = replace(builder.recompute(operator, stored), keys=smallest_keys(keys), not_null=stored.not_null)
+    output = replace(recompute(builder, operator, stored), keys=smallest_keys(keys), not_null=stored.not_null)
     return output.pick([*range(width), *range(stored.width, output.width)])
 
 
