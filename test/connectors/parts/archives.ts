@@ -1,6 +1,6 @@
 /** Jobs that write a folder of parts, and ways to read it. */
 import { readdirSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { type Place, same } from '../../e2e/helpers/place.ts';
 import { runTool } from '../parquet/tools.ts';
 
@@ -16,9 +16,19 @@ export function archiving(place: Place, sink: object): string[] {
 
 /** The paths of all files below `folder`, hidden ones too. */
 export function filesIn(folder: string): string[] {
-  const entries = readdirSync(folder, { recursive: true, withFileTypes: true });
-  const files = entries.filter((entry) => entry.isFile());
-  return files.map(({ parentPath, name }) => relative(folder, join(parentPath, name))).sort();
+  const paths: string[] = [];
+  for (const entry of readdirSync(folder, { withFileTypes: true })) {
+    if (entry.isFile()) paths.push(entry.name);
+    if (!entry.isDirectory()) continue;
+    try {
+      for (const path of filesIn(join(folder, entry.name))) paths.push(join(entry.name, path));
+    } catch (error) {
+      // A sink that is starting creates its hidden folder of drafts here, and then moves it away.
+      const isGone = (error as NodeJS.ErrnoException).code === 'ENOENT';
+      if (!isGone || !entry.name.startsWith('.')) throw error;
+    }
+  }
+  return paths.sort();
 }
 
 export function readArchive(folder: string, ...flags: string[]) {
