@@ -1,13 +1,23 @@
 /** The connector's fast paths against its general ones, without a broker. */
 import test from 'ava';
-import { encodeBatch } from '../../../src/connectors/kafka/client/record-batch.ts';
+import {
+  decodeBatch,
+  encodeBatch,
+  splitBatches,
+} from '../../../src/connectors/kafka/client/record-batch.ts';
 import {
   partitionMessages,
   partitionValues,
 } from '../../../src/connectors/kafka/sink/partitioner.ts';
-import { isFlatObject, isJsonContainer } from '../../../src/connectors/schemas/json-bytes.ts';
+import {
+  type Decoded,
+  MessageDecoder,
+} from '../../../src/connectors/kafka/source/message-decoder.ts';
 import { type Random, seededRandom } from '../../../src/core/index.ts';
+import { ByteSink } from '../../../src/kernels/index.ts';
 import { blockOf } from '../result-blocks.ts';
+
+const options = { producerId: 7n, producerEpoch: 1, sequence: 3, compression: 'none' } as const;
 
 function below(random: Random, limit: number): number {
   return random.u32() % limit;
@@ -19,7 +29,6 @@ function pick<T>(random: Random, choices: readonly T[]): T {
 
 test('plain values give the same partitions and record batches as one message for each', (t) => {
   const random = seededRandom(1);
-  const options = { producerId: 7n, producerEpoch: 1, sequence: 3, compression: 'none' } as const;
   for (let round = 0; round < 60; round++) {
     const longest = pick(random, [1, 12, 140, 9000, 40_000]);
     const values = Array.from({ length: 1 + below(random, longest > 200 ? 8 : 400) }, () =>
@@ -39,38 +48,28 @@ test('plain values give the same partitions and record batches as one message fo
   }
 });
 
-test('a flat object is always valid JSON in one line of ASCII', (t) => {
-  const random = seededRandom(2);
-  const values = [
-    '0',
-    '-12',
-    '3.25',
-    '1e5',
-    '""',
-    '"a b"',
-    '"\\n"',
-    'true',
-    'false',
-    'null',
-    '[1]',
-  ];
-  const noise = [...'{}[]":,. -+0019eEtfn\\\n\r\té', ''];
-  const wrong: string[] = [];
-  let flat = 0;
-  for (let round = 0; round < 20_000; round++) {
-    const member = (): string => `"k":${pick(random, ['', ' '])}${pick(random, values)}`;
-    let text = `{${Array.from({ length: below(random, 4) }, member).join(pick(random, [',', ', ']))}}`;
-    for (let edits = below(random, 3); edits > 0; edits--) {
-      const at = below(random, text.length + 1);
-      text = text.slice(0, at) + pick(random, noise) + text.slice(at + below(random, 2));
+async function decode(format: string, values: readonly (Buffer | null)[]): Promise<object> {
+  const messages = values.map((value) => ({ key: null, value, headers: [], time: 0 }));
+  const [batch] = splitBatches(encodeBatch(messages, options));
+  const context = { url: 'kafka://localhost/orders', options: {}, spec: { format } };
+  const queue = { topic: 'orders', index: 0, take: () => decodeBatch(batch) };
+  const decoded: Decoded = { text: new ByteSink(64), count: 0, rejected: [], runs: [] };
+  await new MessageDecoder(context as never).decode(
+    queue as never,
+    { most: 9, bytes: 999 },
+    decoded,
+  );
+  return { ...decoded, text: decoded.text.take() };
+}
+
+test('fetched values give the same records and dead letters together as one by one', async (t) => {
+  const usual = ['{}', '{"a": [1.10, "\\n"]}', '["\xc3\xa9"]', '[NaN] '];
+  const odd = ['', '7', ' {}', '{', '{}x', '["\xff"]', '[\n1]', '[\r1]', '{}\n', '{}\n{}'];
+  for (const format of ['json', 'lines']) {
+    for (const text of [...usual, ...odd]) {
+      const values = [...usual, text, '[]'].map((value) => Buffer.from(value, 'latin1'));
+      // A tombstone gives no record, but has the whole batch converted one by one.
+      t.deepEqual(await decode(format, values), await decode(format, [...values, null]), text);
     }
-    const after = pick(random, ['}', '1', '"}', 'e}']);
-    const bytes = Buffer.from(`{${text}${after}`);
-    const end = bytes.length - after.length;
-    if (!isFlatObject(bytes, 1, end)) continue;
-    flat += 1;
-    if (!isJsonContainer(bytes, 1, end) || /[^ -~]/.test(text)) wrong.push(text);
   }
-  t.deepEqual(wrong, []);
-  t.true(flat > 2000, `only ${flat} objects took the shortcut`);
 });

@@ -11,7 +11,7 @@ import { type ByteSink, type Bytes, bytesOf, textOfBytes } from '../../../kernel
 import { LINE_BYTES_MAX } from '../../../tuples/index.ts';
 import type { ConnectorContext, DeclaredFields, RegisteredFields } from '../../connector.ts';
 import { BadData, within } from '../../schemas/bad-data.ts';
-import { isFlatObject, isJsonContainer, oneLineJson } from '../../schemas/json-bytes.ts';
+import { isJsonContainer, oneLineJson } from '../../schemas/json-bytes.ts';
 import type { RejectedRecord } from '../../source.ts';
 import {
   type DataFormat,
@@ -146,11 +146,9 @@ export class MessageDecoder {
     if (isChanged || !(isJsonRead || isTextRead)) return false;
     const { text } = decoded;
     const start = text.length;
-    let areFlat = isJsonRead;
     const isCopied = messages.every(({ records, valueAt: at, valueLength: length }) => {
       if (length < 0 || length > LINE_BYTES_MAX) return false;
-      areFlat &&= isFlatObject(records.bytes, at, at + length);
-      if (isJsonRead && !areFlat && !isJsonContainer(records.bytes, at, at + length)) return false;
+      if (isJsonRead && !isJsonContainer(records.bytes, at, at + length)) return false;
       appendLine(text, records, at, length);
       return true;
     });
@@ -158,7 +156,7 @@ export class MessageDecoder {
     const areLines = (): boolean =>
       (isTextRead || (isUtf8(lines) && !lines.includes(CR))) &&
       countOf(LF, lines) === messages.length;
-    if (isCopied && (areFlat || areLines())) {
+    if (isCopied && areLines()) {
       decoded.count += messages.length;
       return true;
     }
