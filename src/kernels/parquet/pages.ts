@@ -1,8 +1,8 @@
 /** Encodes a leaf as the pages of a column chunk, without their headers. Data pages have version 2. */
+import { snappyCompress } from 'hyparquet-writer/src/snappy.js';
 import { ByteSink, bytesOf } from '../growable.ts';
 import type { Dictionary, LeafValues } from './leaf-values.ts';
 import type { Leaf } from './shredder.ts';
-import { appendSnappy, appendVarint } from './snappy.ts';
 
 const PAGE_BYTES = 1024 * 1024;
 const SCRATCH_BYTES_KEPT = 2 * PAGE_BYTES;
@@ -55,7 +55,7 @@ export function appendPages(out: ByteSink, leaf: Leaf, values: LeafValues): Leaf
     let data: Uint8Array = values.plain.bytes.subarray(values.starts[first], values.starts[end]);
     if (dictionary !== null) data = encodeIndexes(dictionary.indexes.subarray(first, end));
     else if (leaf.width === 1) data = encodeBooleans(data, hasRuns);
-    appendSnappy(out, bytesOf(data));
+    appendSnappy(out, data);
     return {
       storedBytes: out.length - start,
       uncompressedBytes: repetitionBytes + definitionBytes + data.length,
@@ -73,7 +73,7 @@ function appendDictionary(out: ByteSink, values: LeafValues, { firsts }: Diction
   const [{ plain, starts }, start] = [values, out.length];
   scratch.reset(SCRATCH_BYTES_KEPT);
   for (const n of firsts) scratch.append(plain, starts[n], starts[n + 1] - starts[n]);
-  appendSnappy(out, bytesOf(scratch.bytes.subarray(0, scratch.length)));
+  appendSnappy(out, scratch.bytes.subarray(0, scratch.length));
   const storedBytes = out.length - start;
   return { storedBytes, uncompressedBytes: scratch.length, values: firsts.length };
 }
@@ -113,6 +113,18 @@ function encodeBooleans(values: Uint8Array, hasRuns: boolean): Uint8Array {
     scratch.view.setInt32(0, length, true);
   } else appendPacked(scratch, values, 0, Math.ceil(values.length / 8), 1);
   return scratch.bytes.subarray(0, scratch.length);
+}
+
+function appendSnappy(out: ByteSink, data: Uint8Array): void {
+  const compressed = snappyCompress(data);
+  out.append(bytesOf(compressed), 0, compressed.length);
+}
+
+function appendVarint(out: ByteSink, value: number): void {
+  out.reserve(5);
+  let rest = value;
+  for (; rest > 127; rest >>>= 7) out.bytes[out.length++] = rest | 128;
+  out.bytes[out.length++] = rest;
 }
 
 function bitsOf(value: number): number {
