@@ -16,7 +16,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
     from typing import Any
 
-    from .._json_lines import ChunkParser
     from ..formats.decimal_check import DecimalCheck
     from ..graph.nodes import Source
     from ..state.store import Changes
@@ -43,7 +42,6 @@ class Runner:
         self._piece: Piece | None = None
         self._taken_piece: Piece | None = None  # the one whose records may be at the gate
         self._parsed: tuple[Piece | None, Callable[[str], Any] | None] = None, None
-        self._parser: ChunkParser | None = None
         self._checks: dict[Source, DecimalCheck | None] = {}
         self._decimals: DecimalCheck | None = None
         self.has_short_numbers = False  # the engine has found no number in the batch that orjson would round
@@ -132,13 +130,8 @@ class Runner:
         if source.form.kind == 'jsonl' and (piece.is_parsed or self.context.inliner is not None):
             self.context.parse_json = _parsed if piece.is_parsed else self._json_parser(piece, source)
         self.context.may_hold, rest = True, left - size
-        parser = self._chunk_parser(piece, source)
         while left > rest:
             size = min(left - rest, self.context.chunk_records or left)
-            if parser is not None:
-                start = piece.size - left
-                parser = parser if parser.prepare(piece.origins[start : start + size]) else None
-                self.context.parse_json = None if parser is None else parser.parse
             self.built.entries[source].emit(SourceChunk(piece, size))
             left = length_hint(piece.cursor)
         self._park()
@@ -170,16 +163,6 @@ class Runner:
 
             self._parsed = piece, parser_for(piece.origins, self.has_short_numbers)
         return self._parsed[1]
-
-    def _chunk_parser(self, piece: Piece, source: Source) -> ChunkParser | None:
-        """For JSON lines in a long run without orjson, if a single loop reads them."""
-        context = self.context
-        if source.form.kind != 'jsonl' or context.inliner is None or context.parse_json or source.keeps_digits:
-            return None
-        from .._json_lines import ChunkParser
-
-        self._parser = self._parser or ChunkParser()
-        return self._parser if piece.made is iter and context.graph.sole_consumer(source) else None
 
     def mark_empty_strings(self, index: int, piece: Piece, data: bytes, form: dict[str, Any]) -> None:
         """For a batch that `take_text` has declined. A query that loads CSV into a table needs to know its quotes."""

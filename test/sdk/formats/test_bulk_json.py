@@ -1,34 +1,12 @@
-"""Reading and writing many JSON records in one call gives what one call for each gives."""
+"""Writing many JSON records in one call gives what one call for each gives."""
 
-import json
 import random
 import unittest
 
-from rainstorm._json_lines import records_in
 from rainstorm._results import lines_of
 from rainstorm.formats.record import Record
 from rainstorm.formats.uniform_json import uniform_lines
 from rainstorm.runtime.operator import copier_for
-
-
-class Reading(unittest.TestCase):
-    def test_each_line_gives_its_value(self):
-        lines = ['{"a": [1, {"b": "],"}]}', ' 7 ', 'null', '-1e999', '[Infinity]', '"\\ud800"', '{}\r']
-        self.assertEqual(records_in(lines), list(map(json.loads, lines)))
-
-    def test_lines_that_are_not_one_value_each_are_refused(self):
-        for lines in (
-            ['[1', '2]', '3, 4, 5'],
-            ['{"a": 1', '"b": 2}'],
-            ['"a', 'b"', '1, 2, 3'],
-            ['[1', '2]', '3, -1e999, 5'],
-            ['1', ''],
-            ['1] [', '2'],
-            ['1', '2], [3'],
-            ['{"a": -Infinity}', '1'],
-            ['[' * 100_000],
-        ):
-            self.assertIsNone(records_in(lines), lines[-1][:20])
 
 
 class Writing(unittest.TestCase):
