@@ -81,11 +81,7 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
     if kind.startswith('DECIMAL'):
         return _decimal_text(value, *map(int, kind[8:-1].split(',')))
     if kind in ('DOUBLE', 'FLOAT'):
-        special = f"""WHEN isnan({value}) THEN '"NaN"' """
-        special += f"""WHEN {value} > 0 THEN '"Infinity"' WHEN {value} < 0 THEN '"-Infinity"'"""
-        # The JSON writer takes a third of the cast's time, and spells a double without an exponent in the same way.
-        plain = f'WHEN abs({value}) BETWEEN 1e-4 AND 1e15 THEN to_json({value})::VARCHAR ' * (kind == 'DOUBLE')
-        return f'CASE {plain}WHEN isfinite({value}) THEN {value}::VARCHAR {special} END'
+        return _float_text(value, kind)
     if kind.startswith('TIMESTAMP'):
         return _timestamp_text(value, kind)
     if kind == 'INTERVAL':
@@ -113,19 +109,26 @@ def _decimal_text(value: str, digits: int, scale: int) -> str:
     return f'CASE WHEN {fits} THEN {value}::DECIMAL({_NARROW_DIGITS}, {scale})::VARCHAR ELSE {value}::VARCHAR END'
 
 
-def _timestamp_text(value: str, kind: str) -> str:
+def _float_text(value: str, kind: str, quote: str = '"') -> str:
+    name = f"CASE WHEN isnan({value}) THEN 'NaN' WHEN {value} > 0 THEN 'Infinity' WHEN {value} < 0 THEN '-Infinity' END"
+    # The JSON writer takes a third of the cast's time, and spells a double without an exponent in the same way.
+    plain = f'WHEN abs({value}) BETWEEN 1e-4 AND 1e15 THEN to_json({value})::VARCHAR ' * (kind == 'DOUBLE')
+    return f"CASE {plain}WHEN isfinite({value}) THEN {value}::VARCHAR ELSE '{quote}' || {name} || '{quote}' END"
+
+
+def _timestamp_text(value: str, kind: str, quote: str = '"') -> str:
     has_zone = 'ZONE' in kind or 'TZ' in kind
     text = _utc_text(value, kind) if has_zone else f'{value}::VARCHAR'
     if kind not in ('TIMESTAMP', 'TIMESTAMPTZ', 'TIMESTAMP WITH TIME ZONE'):
-        return f"""'"' || replace({text}, ' ', 'T') || '"'"""
+        return f"'{quote}' || replace({text}, ' ', 'T') || '{quote}'"
     # Without a calendar and without replacing characters, it takes a third of the time.
-    utc, end = f'make_timestamp(epoch_us({value}))', 'Z"' if has_zone else '"'
+    utc, end = f'make_timestamp(epoch_us({value}))', f'Z{quote}' if has_zone else quote
     # ISO 8601 calls 1 BC the year 0, and 2 BC the year -1.
     year = f"printf(CASE WHEN year({utc}) = 0 THEN '%04d' ELSE '%07d' END, year({utc}))"
     early = rf"{year} || regexp_replace({text}, '^\d+(.*) \(BC\)', '\1')"
     text = f"CASE WHEN contains({text}, 'BC') THEN {early} ELSE {text} END"
-    general = f"""'"' || replace({text}, ' ', 'T') || '"'"""
-    plain = f"""concat('"', {utc}::DATE, 'T', {utc}::TIME, '{end}')"""
+    general = f"'{quote}' || replace({text}, ' ', 'T') || '{quote}'"
+    plain = f"concat('{quote}', {utc}::DATE, 'T', {utc}::TIME, '{end}')"
     return f'CASE WHEN epoch_us({value}) BETWEEN 0 AND {_YEAR_10000_MICROSECONDS} THEN {plain} ELSE {general} END'
 
 
@@ -218,12 +221,28 @@ def copy_row(plan: Plan) -> str | None:
         elif kind == 'string':
             cells.append(_escaped(f'{value}::VARCHAR'))
         else:
-            cells.append(text if duck[0] in INTEGERS else f"""replace({text}, '"', '')""")
+            cells.append(_unquoted(value, duck))
     return 'concat({})'.format(', chr(9), '.join(rf"coalesce({cell}, '\N')" for cell in cells))
 
 
+def _unquoted(value: str, duck: DuckType) -> str:
+    """`json_text` without quotes. Removing them would take as long as printing, so the usual types never get any."""
+    kind = duck[0]
+    if kind in INTEGERS or kind.startswith('DECIMAL'):
+        return json_text(value, duck)
+    if kind in ('DOUBLE', 'FLOAT'):
+        return _float_text(value, kind, quote='')
+    if kind.startswith('TIMESTAMP'):
+        return _timestamp_text(value, kind, quote='')
+    return f"""replace({json_text(value, duck)}, '"', '')"""
+
+
 def _escaped(text: str) -> str:
-    return rf"replace(replace(replace(replace({text}, '\', '\\'), chr(9), '\t'), chr(10), '\n'), chr(13), '\r')"
+    escaped, needs_escape = text, []
+    for character, letter in zip('\\\t\n\r', '\\tnr'):
+        escaped = f"replace({escaped}, chr({ord(character)}), '\\{letter}')"
+        needs_escape.append(f'contains({text}, chr({ord(character)}))')
+    return f'CASE WHEN {" OR ".join(needs_escape)} THEN {escaped} ELSE {text} END'
 
 
 def check_form(plan: Plan, form: str) -> None:
