@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Tree, column, column_index, columns_in, conjuncts, substituted
-from ..duckdb.text import as_columns, columns, commas, consolidated, expanded, union_all, with_keys_of
+from ..duckdb.text import as_columns, cancelled, columns, commas, consolidated, expanded, union_all, with_keys_of
 from ..plan import LEVEL_COST, TIME
 from ..script.window_bounds import is_hop_table
 from .builder import FLUSHED, ONCE, Builder, Store
@@ -107,11 +107,12 @@ class JoinRule:
         right = _netted(builder, spec.right) if self._right_fans_out else spec.right
         return builder.store(left, self.left_key, dead=left_dead), builder.store(right, self.right_key, dead=right_dead)
 
-    def _net(self, rows: str) -> str:
+    def _net(self, rows: str, only_cancels: bool = False) -> str:
         variants = self.builder.variants(self.spec.left)
         if self.spec.kind not in EXISTENCE:
             variants += self.builder.variants(self.spec.right, self.spec.left.width)
-        return consolidated(rows, columns(len(self.outputs)), variants)
+        net = cancelled if only_cancels else consolidated
+        return net(rows, columns(len(self.outputs)), variants)
 
     def _describe(self, rule: str, state: str, is_orderless: bool = False, grows: str = '') -> None:
         name = {'MARK': 'subquery', 'SINGLE': 'subquery'}.get(self.spec.kind, self.spec.kind.lower())
@@ -303,7 +304,8 @@ class JoinRule:
             return union_all(parts)
         if is_left_kept or is_right_kept:
             return union_all([parts[0], self._net(parts[1])])
-        return self._net(union_all(parts))
+        # A side that fans out has been netted, so merging equal pairs would save little.
+        return self._net(union_all(parts), only_cancels=self.builder.edition >= LEVEL_COST)
 
     def when_closed(self) -> Relation | None:
         """Joins each left row once, when no later right row can match it. Returns None if that time is not known.

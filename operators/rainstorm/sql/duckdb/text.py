@@ -61,12 +61,28 @@ def text_variable(text: str) -> str:
     return f'(\0#{literal(text)}\0)::VARCHAR'
 
 
+def for_retractions(text: str) -> str:
+    """A part of a statement that is needless while all weights are positive. `bind` keeps it."""
+    return parameter(f'-{text}')
+
+
+def with_retractions(statement: str, are_possible: bool) -> str:
+    """Keeps or drops those parts, and binds nothing else."""
+    parts = statement.split('\0')
+    for position in range(1, len(parts), 2):
+        name = parts[position]
+        parts[position] = name[1:] * are_possible if name[0] == '-' else parameter(name)
+    return ''.join(parts)
+
+
 def bind(statement: str, values: Mapping[str, str]) -> str:
     parts = statement.split('\0')  # text and the names of parameters, in turn
     for position in range(1, len(parts), 2):
         name = parts[position]
-        is_variable = name[0] == '#'
-        parts[position] = parameter(name) if is_variable else values[name]
+        if name[0] == '#':
+            parts[position] = parameter(name)
+        else:
+            parts[position] = name[1:] if name[0] == '-' else values[name]
     return ''.join(parts)
 
 
@@ -96,6 +112,13 @@ def consolidated(rows: str, names: Sequence[str], variants: Sequence[str] = ()) 
     """Equal rows as one row with the sum of their weights, unless that is zero. See `types.variants_of`."""
     grouping = f' GROUP BY {commas(names, variants)}' if names else ''
     return f'SELECT {commas(names, "sum(w)::BIGINT AS w")} FROM ({rows}){grouping} HAVING sum(w) <> 0'
+
+
+def cancelled(rows: str, names: Sequence[str], variants: Sequence[str]) -> str:
+    """Like `consolidated`, for a reader that only needs retracted rows to be gone."""
+    grouping = for_retractions(f' GROUP BY {commas(names, variants) or "()"} HAVING sum(w) <> 0')
+    weight = f'{for_retractions("sum")}(w)::BIGINT AS w'
+    return f'SELECT {commas(names, weight)} FROM ({rows}){grouping}'
 
 
 def expanded(rows: str) -> str:

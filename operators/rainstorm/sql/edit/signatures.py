@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 from ..duckdb.functions import AGGREGATES
 from ..duckdb.syntax import Syntax, Tree, conjuncts, function_name, walk
-from ..duckdb.text import columns, identifier
+from ..duckdb.text import columns, identifier, with_retractions
 from ..plan import Plan
 from .store_graph import Session, StoreGraph, Writer, output_store
 
@@ -131,7 +131,7 @@ class Signatures:
     def _tree(self, query: str) -> Tree:
         """Parses a statement. Each parameter becomes a name that begins with $."""
         if query not in self._trees:
-            parts = query.split('\0')
+            parts = with_retractions(query, are_possible=True).split('\0')
             parts[1::2] = [identifier(f'${name}') for name in parts[1::2]]
             self._trees[query] = self._syntax.parse(''.join(parts))
         return self._trees[query]

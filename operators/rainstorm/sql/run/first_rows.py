@@ -1,42 +1,71 @@
-"""Fills the empty store of a keyed table, as after its snapshot.
+"""Cheaper forms of statements for the first flush, which has whole tables and seldom anything to retract.
 
-`_upserts` in `compile/sources.py` builds three hash tables of the waiting rows. With nothing to retract, one is enough:
+`_upserts` in `compile/sources.py` builds three hash tables of the waiting rows. For an empty store, one is enough:
 
     new(C) = upserts in waiting, without those whose key has a later change
 
-The statement is not part of the plan, whose fingerprint must stay that of earlier releases.
+It needs none if a bitmap shows that no key is repeated. And a join need not net its pairs if no weight is negative.
+These forms are not part of the plan, whose fingerprint must stay that of earlier releases.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Mapping
 
 from ..compile.sources import truncation
-from ..duckdb.text import columns, commas, parameter
+from ..duckdb.database import Database
+from ..duckdb.text import columns, commas, parameter, with_retractions
 from ..plan import Plan
+from .stores import StoredRows
+
+_BITMAP_TYPES = ('int16', 'int32', 'int64')
+# Such a bitmap is smaller than a hash table. The second limit is DuckDB's.
+_BITS_PER_ROW_MAX, _BITS_MAX = 64, 999_999_999
 
 
-def first_row_queries(plan: Plan) -> Iterator[tuple[int, str]]:
-    """The position of each statement of `_upserts`, and a query that equals it while its store is empty."""
-    if plan.needs_order:
-        return
+def first_query(database: Database, plan: Plan, stores: Mapping[str, StoredRows], position: int) -> str:
+    """A query that makes the same change as the statement at `position`, if it runs now."""
+    statement, table = plan.statements[position], _upserted_table(plan, position)
+    if table is not None and not stores[statement.store].count:
+        return _latest_upserts(database, plan, table, statement.causes[0])
+    shorter = with_retractions(statement.query, are_possible=False)
+    if shorter != statement.query:
+        for name in stores.keys() & re.findall(r'\w+', shorter):
+            if database.value(f'SELECT count(*) FROM {name} WHERE w <= 0'):
+                return statement.query
+    return shorter
+
+
+def _upserted_table(plan: Plan, position: int) -> int | None:
+    """The number of the table, if the statement is that of `_upserts`."""
+    emptying, filling = plan.statements[position - 1], plan.statements[position]
+    if plan.needs_order or position == 0 or emptying.store != filling.store:
+        return None
     for table, spec in enumerate(plan.inputs):
-        if not spec.changing or spec.is_keyless:
-            continue
-        pending = [[store] for store, _ in spec.inserts]
-        for position, (emptying, filling) in enumerate(zip(plan.statements, plan.statements[1:]), 1):
-            if emptying.causes == [truncation(table)] and emptying.store == filling.store and filling.causes in pending:
-                yield position, _latest_upserts(plan, table, filling.causes[0])
+        reads_pending = any(filling.causes == [store] for store, _ in spec.inserts)
+        if spec.changing and not spec.is_keyless and reads_pending and emptying.causes == [truncation(table)]:
+            return table
+    return None
 
 
-def _latest_upserts(plan: Plan, table: int, pending: str) -> str:
+def _latest_upserts(database: Database, plan: Plan, table: int, pending: str) -> str:
     spec = plan.inputs[table]
     names, position = columns(len(spec.columns)), f'c{len(spec.columns)}'
-    key = [names[n] for n in spec.key]
+    key, types = [names[n] for n in spec.key], list(spec.columns.values())
     waiting = f'FROM {pending} WHERE step > {parameter("flushed")} AND {position} >= {parameter(f"cut{table}")}'
+    upserts = f'SELECT {commas("h", names, "w")} FROM ({waiting} AND w > 0) AS waiting'
+    if len(key) == 1 and types[spec.key[0]] in _BITMAP_TYPES and _is_dense_and_distinct(database, pending, key[0]):
+        return upserts
     repeated = f'SELECT {commas(key)}, max({position}) AS latest {waiting} GROUP BY ALL HAVING count(*) > 1'
     same_key = ' AND '.join(f'waiting.{part} IS NOT DISTINCT FROM repeated.{part}' for part in key)
-    return (
-        f'SELECT {commas("h", names, "w")} FROM ({waiting} AND w > 0) AS waiting '
-        f'ANTI JOIN ({repeated}) AS repeated ON {same_key} AND {position} < latest'
-    )
+    return f'{upserts} ANTI JOIN ({repeated}) AS repeated ON {same_key} AND {position} < latest'
+
+
+def _is_dense_and_distinct(database: Database, store: str, column: str) -> bool:
+    number = f'coalesce({column}, 0)::BIGINT'
+    ((count, lowest, highest),) = database.rows(f'SELECT count(*), min({number}), max({number}) FROM {store}')
+    if not count or highest - lowest >= min(_BITS_PER_ROW_MAX * count, _BITS_MAX):
+        return False
+    bitmap = f"bitstring_agg({number} - '{lowest}'::BIGINT, 0::BIGINT, {highest - lowest}::BIGINT)"
+    return bool(database.value(f'SELECT bit_count({bitmap}) FROM {store}') == count)

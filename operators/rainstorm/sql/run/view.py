@@ -27,7 +27,7 @@ from ..read.results import (
     read_lines,
 )
 from .failures import reported
-from .first_rows import first_row_queries
+from .first_rows import first_query
 from .growth import GrowthLimit
 from .inspection import Inspector
 from .large_flushes import added_rows, divided
@@ -141,11 +141,10 @@ class View(ViewInput):
                 for store in state.stores.values():  # the setting is global, and DuckDB can fail to plan a compaction
                     store.await_compaction()
                 allow_optimizers(self._database, None)
-            first_rows = dict(first_row_queries(self._plan)) if is_large else {}
             for n, statement in enumerate(self._plan.statements):
-                if n in first_rows and not state.stores[statement.store].count:
-                    statement = replace(statement, query=first_rows[n])
                 if any(cause in progress.causes for cause in statement.causes):
+                    if is_large:
+                        statement = replace(statement, query=first_query(self._database, self._plan, state.stores, n))
                     timing = self.timings.charging(self.timings.statements, n)
                     with timing, nullcontext() if is_large else state.keeping_plans():
                         self._run(statement, values, sum(counts.values()))
