@@ -13,6 +13,7 @@
 import { assert } from '../core/index.ts';
 import type { LogFormat } from '../job/index.ts';
 import { bytesOf, CONTROL, controlAt, isResult, markOf } from '../kernels/index.ts';
+import { newlineFrom } from '../tuples/index.ts';
 import type { BatchLimits } from './destination.ts';
 import { ResultBlock } from './result-block.ts';
 
@@ -107,7 +108,10 @@ export class ResultReader {
     let isMarked = startsLine ? piece[0] === mark : this.#partial.length > 0;
     const findsEachLine = this.#countsResults || isMarked || (mark >= 0 && piece.includes(mark));
     let start = findsEachLine ? 0 : Math.max(0, piece.lastIndexOf(LINE_FEED));
-    for (let at = piece.indexOf(LINE_FEED, start); at >= 0; at = piece.indexOf(LINE_FEED, start)) {
+    const { view } = bytesOf(piece);
+    for (;;) {
+      const at = newlineFrom(piece, view, start, piece.length);
+      if (at < 0) break;
       ends.push(offset + at + 1);
       if (isMarked) this.#control(piece.subarray(start, at), mark, offset + at + 1);
       start = at + 1;

@@ -7,11 +7,12 @@
  *   parquet     : a put is `rows SP base64`, a whole Parquet file, and counts as that many results
  */
 import type { ResultEncoding } from '../job/index.ts';
+import { skipLines } from '../tuples/index.ts';
 
 const ENCODINGS: readonly ResultEncoding[] = ['copy', 'parquet'];
 const NAME_BYTES_MAX = 8;
 const [LF, SPACE] = Buffer.from('\n ');
-const [ROW_GROUPS, NO_TYPES] = ['\xffTparquet', '\xffT\n'];
+const [TYPES, NO_TYPES] = ['\xffT', '\xffT\n'];
 /** A multiple of four. A longer string would be external memory, which only a full collection frees. */
 const DECODED_CHARS_MAX = 64 * 1024;
 
@@ -31,21 +32,26 @@ export function resultsIn(bytes: Buffer, at: number, encoding: ResultEncoding | 
 }
 
 /**
- * An answer that has only row groups needs neither formatting nor compression. Each put becomes an append of its own,
- * because a reader of the log gets whole appends. Empty for any other answer.
+ * An answer that has only encoded puts needs no formatting, and compressing it would cost more than writing it. Each
+ * declaration begins an append, because a reader of the log gets whole appends. Empty for any other answer.
  */
-export function rowGroupAppends(answers: Uint8Array): { count: number; bytes: Uint8Array }[] {
+export function encodedAppends(answers: Uint8Array): { count: number; bytes: Uint8Array }[] {
   const text = Buffer.from(answers.buffer, answers.byteOffset, answers.length);
   const has = (part: string, at: number) => text.toString('latin1', at, at + part.length) === part;
   const appends = [];
   for (let start = 0, end = 0; start < text.length; start = end) {
-    if (!has(ROW_GROUPS, start)) return [];
-    const put = text.indexOf(LF, start) + 1;
-    const afterPut = text.indexOf(LF, put) + 1;
-    if (!has(NO_TYPES, afterPut)) return [];
-    end = afterPut + NO_TYPES.length;
-    const bytes = Buffer.from(text.subarray(start, end)); // a copy, because the answer's memory is reused
-    appends.push({ count: resultsIn(text, put, 'parquet'), bytes });
+    const encoding = ENCODINGS.find((name) => has(TYPES + name, start));
+    if (encoding === undefined) return [];
+    const puts = text.indexOf(LF, start) + 1;
+    const afterPuts =
+      encoding === 'copy' ? text.indexOf(TYPES[0], puts, 'latin1') : text.indexOf(LF, puts) + 1;
+    if (afterPuts <= puts || !has(NO_TYPES, afterPuts)) return [];
+    end = afterPuts + NO_TYPES.length;
+    const count =
+      encoding === 'copy'
+        ? skipLines(text, puts, afterPuts, afterPuts).count
+        : resultsIn(text, puts, encoding);
+    appends.push({ count, bytes: Buffer.from(text.subarray(start, end)) }); // a copy, because the answer's memory is reused
   }
   return appends;
 }

@@ -42,12 +42,13 @@ export { isFormula, TextCells } from './csv-cell.ts';
 export { csvCells } from './csv-field.ts';
 export { CsvRows } from './csv-rows.ts';
 export { type Deduplicated, dedup, type SequencedBlock } from './dedup.ts';
-export { encodingIn, loggedFile, rowGroupAppends } from './encodings.ts';
+export { encodedAppends, encodingIn, loggedFile } from './encodings.ts';
 export { FieldCursor, FieldPath } from './fields.ts';
 export { type FormatSinkArgs, formatSink, type SinkLines } from './format-sink.ts';
 export { ByteSink, type Bytes, bytesOf, copyBytes } from './growable.ts';
 export { type IngestArgs, type IngestResult, ingest } from './ingest.ts';
 export { findMember, member, skipSpace, skipString, skipValue } from './json-member.ts';
+export { type JsonColumn, jsonRows } from './json-rows.ts';
 export { appendJsonString } from './json-string.ts';
 export { jsonValues } from './json-values.ts';
 export {
@@ -71,7 +72,6 @@ export {
   asNumber,
   asString,
   asTimestamp,
-  copiedValues,
   type Decimals,
   declaredColumns,
   encoderOf,

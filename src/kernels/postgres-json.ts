@@ -71,12 +71,9 @@ export function escapedBy(letter: string): string {
   return '\b\t\n\v\f\r'['btnvfr'.indexOf(letter)] ?? letter;
 }
 
-/** @param row without its line feed */
-export function copiedValues(row: string): (string | null)[] {
-  const cells = row.split('\t');
-  if (!row.includes('\\')) return cells;
-  const unescaped = (_: string, letter: string) => escapedBy(letter);
-  return cells.map((cell) => (cell === '\\N' ? null : cell.replace(/\\(.)/g, unescaped)));
+/** The value of a cell that is not null. */
+export function unescaped(cell: string): string {
+  return cell.includes('\\') ? cell.replace(/\\(.)/g, (_, letter) => escapedBy(letter)) : cell;
 }
 
 /** The members of `FieldTypes` as JSON. `JSON.parse` would move a name such as "2026" to the front. */
@@ -91,8 +88,8 @@ export function rowDecoder(columns: CopyColumns, decimals: Decimals): (row: stri
   const encoders = columns.map(([, type]) => encoderOf(type, decimals));
   return (row) => {
     let json = '';
-    for (const [i, value] of copiedValues(row).entries())
-      json += labels[i] + (value === null ? 'null' : encoders[i](value));
+    for (const [i, cell] of row.split('\t').entries())
+      json += labels[i] + (cell === '\\N' ? 'null' : encoders[i](unescaped(cell)));
     return `${json}}`;
   };
 }

@@ -16,7 +16,7 @@ const EXACT = '$exact';
 /** Fewer puts do not pay for preparing a load. */
 export const LOADED_ROWS_MIN = 64;
 /** If one of its rows is rejected, all are written again. */
-const LOADED_ROWS_MAX = 25_000;
+const LOADED_ROWS_MAX = 50_000;
 
 export interface RowRules {
   readonly reader: RowReader;

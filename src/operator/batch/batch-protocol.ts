@@ -180,8 +180,8 @@ class BatchSession implements ProtocolSession {
   }
 
   send(text: Buffer, inputs: number, tags?: BatchTags): void {
-    const shortNumbers =
-      (this.#parsesJson && !tags?.columnar && hasShortNumbers(text)) || undefined;
+    const isJson = this.#parsesJson && !tags?.columnar && !tags?.layout?.copy;
+    const shortNumbers = (isJson && hasShortNumbers(text)) || undefined;
     const head = { kind: 'batch', records: inputs, shortNumbers, ...tags };
     this.#process.write(frameHead(head, text.length), text);
   }

@@ -13,10 +13,10 @@ import {
   type AnswerFault,
   countBoundaries,
   type Deduplicated,
+  encodedAppends,
   ingest,
   type KernelPool,
   mergeBlocks,
-  rowGroupAppends,
   type TupleRoutes,
 } from '../../kernels/index.ts';
 import {
@@ -318,7 +318,8 @@ export class BatchWork {
   /** Gives every output to every consumer stage, or to the sink. */
   async #shapeAll({ shape, block, from, position, ...answered }: Answered): Promise<Shaped> {
     const input = { ...answered, form: this.#form, skip: from };
-    const groups = shape.kind === 'lines' && shape.controls ? rowGroupAppends(input.answers) : [];
+    const keepsMarks = shape.kind === 'lines' && shape.controls && shape.log === 'controlled';
+    const groups = keepsMarks ? encodedAppends(input.answers) : [];
     if (groups.length > 0) {
       const outputs = groups.map((append) => ({ port: 0, ...append }));
       const out = groups.reduce((sum, { count }) => sum + count, 0);

@@ -4,8 +4,10 @@ import { join } from 'node:path';
 import test from 'ava';
 import type { Connection } from '../../../src/connectors/postgres/client/connection.ts';
 import {
+  changeJson,
   encodedColumns,
   isEncodedByType,
+  lostInJson,
   rowJson,
   ValueEncoders,
 } from '../../../src/connectors/postgres/source/json-encoder.ts';
@@ -47,7 +49,16 @@ const VALUES: Record<number, string[]> = {
     ...['-0', '[-0]', '1.10', '{"a":1E5}', '":-01"', '"2026-01-01"'],
   ],
 };
-const TEXTS = ['a', '', '\\N', '\\', '"\b\t\n\v\f\r\x01\x1f\x7f', 'größer \u2028 😀 \ufffd'];
+const TEXTS = [
+  'a',
+  '',
+  '\v',
+  '\\v"\b\t\n\f\r',
+  '\\N',
+  '\\',
+  '"\b\t\n\v\f\r\x01\x1f\x7f',
+  'größer \u2028 😀 \ufffd',
+];
 const COPY_ESCAPES = {
   '\\': '\\',
   '\b': 'b',
@@ -101,10 +112,13 @@ test('the source, the sink and Python decode extreme values alike', async (t) =>
     const text = Buffer.from(`${lines.join('\n')}\n`);
     for (const reader of READERS) {
       const columns = await encodedColumns(given, new ValueEncoders(reader), connection);
-      t.deepEqual(
-        copiedRecords(reader, cells, text, rows.length).text,
-        snapshotLines(reader, columns, text),
-      );
+      let changes = '';
+      for (const row of rows) {
+        const json = rowJson(columns, row);
+        changes += `${reader.isMirrored ? changeJson('snapshot', 'null', json, lostInJson(columns, row)) : json}\n`;
+      }
+      t.is(`${snapshotLines(reader, columns, text)}`, changes);
+      t.is(`${copiedRecords(reader, cells, text, rows.length).text}`, changes);
     }
     const objects = rows.map((row) => rowJson(plain, row));
     t.deepEqual(lines.map(rowDecoder(cells, 'string')), objects);

@@ -136,7 +136,7 @@ const FRAGILE_JSON = /^\s*null\s*$|(?:^|[:,[])\s*(?:-0|-?\d+[.eE])/;
  * Puts a value between tabs if a query would take it for another one. Other readers skip them as white space
  * (`sql/read/marked_values.py` in the Python package).
  */
-function marked(encode: ValueEncoder, text: string): string {
+export function marked(encode: ValueEncoder, text: string): string {
   if (encode === asNumber && text === '-0') return '-0.0'; // as an integer, it would lose its sign
   const isJson = encode === asJson;
   if (!isJson && !isArray(encode)) return encode(text);
@@ -200,15 +200,16 @@ export function lostInJson(
   for (let i = 0; i < columns.length; i++) {
     const { name, encode } = columns[i];
     const text = values[i];
-    if (typeof text !== 'string') continue;
-    if (encode === asJson && text.trim() === 'null') jsonNulls.push(name);
-    if (isMoreThanList(encode, text)) arrays.push([name, encode(text), text]);
+    if (typeof text !== 'string' || !needsNote(encode, text)) continue;
+    if (encode === asJson) jsonNulls.push(name);
+    else arrays.push([name, encode(text), text]);
   }
   return { jsonNulls, arrays };
 }
 
-/** A list has no bounds, and in one of JSON values, a null or a nested list is ambiguous. */
-function isMoreThanList(encode: ValueEncoder, text: string): boolean {
+/** JSON's null looks like NULL. A list has no bounds, and in one of JSON values, a null or a nested list is ambiguous. */
+export function needsNote(encode: ValueEncoder, text: string): boolean {
+  if (encode === asJson) return text.trim() === 'null';
   if (JSON_ARRAYS.has(encode)) return /^\[|^\{\{|null/.test(text);
   return text[0] === '[' && OTHER_ARRAYS.has(encode);
 }

@@ -3,7 +3,13 @@
  * otherwise becomes JSON Lines. So do the rows that need the marks or notes of `json-encoder.ts`.
  */
 import { ENCODINGS_API, type JobSpec, sinkFeeds, sourceReaders } from '../../../job/index.ts';
-import { copiedValues, isCutByStage } from '../../../kernels/index.ts';
+import {
+  asJson,
+  bytesOf,
+  isCutByStage,
+  type JsonColumn,
+  jsonRows,
+} from '../../../kernels/index.ts';
 import { type CopyColumns, LINE_BYTES_MAX } from '../../../tuples/index.ts';
 import type { JoinedLines } from '../../external/route-lines.ts';
 import { LOADED_ROWS_MIN } from '../../sql/batch-writer.ts';
@@ -13,7 +19,8 @@ import {
   columnsByType,
   type EncodedColumn,
   lostInJson,
-  rowJson,
+  marked,
+  needsNote,
 } from './json-encoder.ts';
 import type { CheckedSource } from './source-options.ts';
 
@@ -47,14 +54,32 @@ export function snapshotLines(
   columns: readonly EncodedColumn[],
   text: Buffer,
 ): Buffer {
-  let lines = '';
-  for (const copied of text.toString().split('\n').slice(0, -1)) {
-    const values = copiedValues(copied);
-    const row = rowJson(columns, values);
-    const lost = isMirrored ? lostInJson(columns, values) : {};
-    lines += `${options.envelope ? changeJson('snapshot', 'null', row, lost) : row}\n`;
-  }
-  return Buffer.from(lines);
+  const utf8 = (part: string) => bytesOf(Buffer.from(part));
+  const emptyLine = (notes = {}) =>
+    `${options.envelope ? changeJson('snapshot', 'null', '{}', notes) : '{}'}\n`;
+  const empty = emptyLine();
+  const start = columns.length === 0 ? '' : empty.slice(0, empty.indexOf('}'));
+  const end = utf8(empty.slice(start.length));
+  let noted: string[] | null = null; // by column, the values of the present row that need a note
+  const layout = columns.map(
+    ({ label, encode, isQueried }, i): JsonColumn => ({
+      before: utf8((i === 0 ? start : ',') + label),
+      usual: isQueried && encode === asJson ? null : encode,
+      encode(value) {
+        if (isMirrored && needsNote(encode, value)) {
+          noted ??= [];
+          noted[i] = value;
+        }
+        return isQueried ? marked(encode, value) : encode(value);
+      },
+    }),
+  );
+  return jsonRows(text, layout, () => {
+    if (noted === null) return end;
+    const line = emptyLine(lostInJson(columns, noted));
+    noted = null;
+    return utf8(line.slice(start.length));
+  });
 }
 
 /** What the source sends for rows that it has stored as COPY wrote them. */

@@ -21,6 +21,7 @@ import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import { describeTable, holds, portableTypes } from '../client/catalog.ts';
 import { type Connection, serverError } from '../client/connection.ts';
+import type { Inbox } from '../client/inbox.ts';
 import { columnMeanings } from './column-meanings.ts';
 import {
   dropsPadding,
@@ -49,6 +50,8 @@ import { checkTimeline, currentTimeline } from './timeline.ts';
 
 /** A longer wait for other transactions is shown. */
 const QUIET_WAIT_MS = 3000;
+/** Each piece costs a sync, and later a batch. */
+const PIECE_BYTES = 1024 * 1024;
 const UNDEFINED_TABLE = '42P01';
 
 export interface SnapshotFile {
@@ -283,16 +286,13 @@ async function copyTables(
     const rows = data.copyOut(
       `COPY (SELECT ${names} FROM ${quoteTable(context.checked)}) TO STDOUT`,
     );
-    for (let batch = await rows.take(); batch !== null; batch = await rows.take()) {
-      const parts = table.cells
-        ? batch
-        : batch.map((text) => snapshotLines(context, columns, text));
+    for await (const text of inPieces(rows, onRows)) {
+      const lines = table.cells ? text : snapshotLines(context, columns, text);
       seq += 1;
-      for (const part of parts) end += part.length;
+      end += lines.length;
       await written;
-      written = writer.append({ seq, parts });
-      written.catch(() => {}); // awaited once the next batch has been converted
-      for (const text of batch) onRows(skipLines(text, 0, text.length, text.length).count);
+      written = writer.append({ seq, parts: [lines] });
+      written.catch(() => {}); // awaited once the next piece has been converted
     }
     stored.push({ end, ...table });
   }
@@ -300,4 +300,23 @@ async function copyTables(
   await data.query('COMMIT');
   const [first, ...rest] = stored;
   return { kind: 'snapshot', offset, ...first, ...(rest.length > 0 && { rest }) };
+}
+
+async function* inPieces(
+  rows: Inbox<Buffer>,
+  onRows: SnapshotFile['onRows'],
+): AsyncGenerator<Buffer> {
+  const held: Buffer[] = [];
+  let bytes = 0;
+  for (let batch = await rows.take(); batch !== null; batch = await rows.take()) {
+    for (const text of batch) {
+      onRows(skipLines(text, 0, text.length, text.length).count);
+      held.push(text);
+      bytes += text.length;
+      if (bytes < PIECE_BYTES) continue;
+      yield Buffer.concat(held.splice(0));
+      bytes = 0;
+    }
+  }
+  if (bytes > 0) yield Buffer.concat(held);
 }
