@@ -1,5 +1,5 @@
-/** Reads the foreign keys between a table and other tables. */
-import type { ForeignKey, KeyKind } from '../../sql/sql-table.ts';
+/** Reads the foreign keys from and to a table. */
+import type { ForeignKey, KeyKind, SelfReference } from '../../sql/sql-table.ts';
 import { quoteTable, type TableName } from '../client/address.ts';
 import { holds } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
@@ -54,4 +54,19 @@ export async function isReferredTo(
     if (visible === 'f' || (await holds(connection, refers))) return true;
   }
   return false;
+}
+
+export async function selfReferences(
+  connection: Connection,
+  name: TableName,
+): Promise<SelfReference[]> {
+  const names = (numbers: string) =>
+    `ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = conrelid AND attnum = ANY (${numbers})
+           ORDER BY array_position(${numbers}, attnum))`;
+  const keys = await connection.query(
+    `SELECT json_build_object('columns', ${names('conkey')}, 'referenced', ${names('confkey')}) AS json
+     FROM pg_constraint WHERE contype = 'f' AND conrelid = to_regclass($1) AND confrelid = conrelid`,
+    [quoteTable(name)],
+  );
+  return keys.map(({ json }) => JSON.parse(json));
 }
