@@ -203,13 +203,21 @@ class Trace {
   async #delivered(task: TaskRef, own: readonly Arrival[] | null): Promise<void> {
     const writer = taskWriterName(task);
     const name = this.#nameOf(task);
-    for await (const entry of this.#entries(destinationFileName(sinkAt(this.#plan, task.stage)))) {
+    const log = destinationFileName(sinkAt(this.#plan, task.stage));
+    // Until an entry shows that the task had not taken it yet, it may belong to a trimmed one (2).
+    let mayBeOlder = (await this.#trimmedTo(log)) > 0;
+    for await (const entry of this.#entries(log)) {
       if (entry.writer !== writer) continue;
       const { committedSeqs, deaths } = decodeSinkMeta(entry.meta);
       const [death] = this.#deathsIn(deaths);
       if (death !== undefined)
         return this.#say(name, `dead letter: its operator ${headlineOf(death.reason)}`);
-      if (!this.#hasTaken(committedSeqs, own)) continue;
+      if (!this.#hasTaken(committedSeqs, own)) {
+        mayBeOlder = false;
+        continue;
+      }
+      if (mayBeOlder)
+        return this.#say(name, 'processed it; the log has been trimmed, so its batch is not known');
       this.#say(name, 'processed it');
       const lines = countResults(entry.data, logFormat(sinkAt(this.#plan, task.stage)));
       const place = `${linesText(lines)} for its batch, starting at byte ${humanCount(entry.offset)}`;
@@ -218,7 +226,11 @@ class Trace {
         lines === 0 ? 'got nothing for its batch' : `got ${place}`,
       );
     }
-    if (own !== null) this.#say(name, 'has not processed it yet');
+    if (own === null) return;
+    this.#say(
+      name,
+      mayBeOlder ? 'may have processed it; the log has been trimmed' : 'has not processed it yet',
+    );
   }
 
   #deathsIn<T extends { readonly id: string }>(dead: readonly T[]): T[] {
@@ -234,6 +246,15 @@ class Trace {
         .findIndex(({ stage, index }) => stage === from.stage && index === from.index);
       return (committedSeqs[producer] ?? 0) >= seq;
     });
+  }
+
+  async #trimmedTo(name: string): Promise<number> {
+    try {
+      return (await this.#fs.stat(name)).trimmedTo;
+    } catch (error) {
+      if (isFault(error, 'FILE_MISSING')) return 0;
+      throw error;
+    }
   }
 
   async *#entries(name: string): AsyncGenerator<FileEntry> {

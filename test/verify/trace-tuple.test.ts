@@ -90,3 +90,15 @@ test('an aggregate that has given no result yet has not lost the tuple', async (
   t.is(took, 'sum[0] aggregated it and has not emitted a result yet');
   t.deepEqual(more, []);
 });
+
+test('a tuple whose results have been trimmed is not given a later batch @long', async (t) => {
+  const cwd = tmpDir(t);
+  writeFileSync(join(cwd, 'in.jsonl'), `{"text":"${'x'.repeat(10_000)}"}\n`.repeat(9000)); // over a segment
+  const job =
+    "import rainstorm\nrainstorm.jsonl('in.jsonl').to('sqlite:out.db/t')\nrainstorm.run()";
+  writeFileSync(join(cwd, 'load.py'), job);
+  const { code, stderr } = await command(cwd, ['run', 'load.py', '--quiet']);
+  t.is(code, 0, stderr);
+  const { stdout } = await command(cwd, ['trace', 'load', 'in.jsonl:0', '--json']);
+  t.regex(JSON.parse(stdout).at(-1).says, /processed it; the log has been trimmed/);
+});
