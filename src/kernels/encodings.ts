@@ -11,6 +11,7 @@ import { skipLines } from '../tuples/index.ts';
 
 const ENCODINGS: readonly ResultEncoding[] = ['copy', 'parquet'];
 const NAME_BYTES_MAX = 8;
+const APPEND_BYTES = 1024 * 1024;
 const [LF, SPACE] = Buffer.from('\n ');
 const [TYPES, NO_TYPES] = ['\xffT', '\xffT\n'];
 /** A multiple of four. A longer string would be external memory, which only a full collection frees. */
@@ -32,8 +33,8 @@ export function resultsIn(bytes: Buffer, at: number, encoding: ResultEncoding | 
 }
 
 /**
- * An answer that has only encoded puts needs no formatting, and compressing it would cost more than writing it. Each
- * declaration begins an append, because a reader of the log gets whole appends. Empty for any other answer.
+ * An answer that has only encoded puts needs no formatting, and compressing it would cost more than writing it. It is
+ * cut into appends, because a reader of the log gets whole appends. Empty for any other answer.
  */
 export function encodedAppends(answers: Uint8Array): { count: number; bytes: Uint8Array }[] {
   const text = Buffer.from(answers.buffer, answers.byteOffset, answers.length);
@@ -47,11 +48,17 @@ export function encodedAppends(answers: Uint8Array): { count: number; bytes: Uin
       encoding === 'copy' ? text.indexOf(TYPES[0], puts, 'latin1') : text.indexOf(LF, puts) + 1;
     if (afterPuts <= puts || !has(NO_TYPES, afterPuts)) return [];
     end = afterPuts + NO_TYPES.length;
-    const count =
-      encoding === 'copy'
-        ? skipLines(text, puts, afterPuts, afterPuts).count
-        : resultsIn(text, puts, encoding);
-    appends.push({ count, bytes: Buffer.from(text.subarray(start, end)) }); // a copy, because the answer's memory is reused
+    for (let from = puts, to = puts; from < afterPuts; from = to) {
+      to = text.indexOf(LF, Math.min(from + APPEND_BYTES, afterPuts - 1)) + 1;
+      const count =
+        encoding === 'copy' ? skipLines(text, from, to, to).count : resultsIn(text, from, encoding);
+      const parts = [
+        text.subarray(start, puts),
+        text.subarray(from, to),
+        text.subarray(afterPuts, end),
+      ];
+      appends.push({ count, bytes: Buffer.concat(parts) });
+    }
   }
   return appends;
 }
