@@ -27,7 +27,7 @@ const NAMES = {
     follow format-1-long format-2-long format-3-long format-4-fcae8d84 format-4-long format-4-plans full-disk graphs
     grouped held-queries limits lookup-tables new-files nightly-loads operators own-state pipes python-graphs query-over query-parts
     query-columns query-from-now query-loads query-lookups query-rebuild query-rollbacks query-script query-sinks query-step query-step-edits query-tables query-versions random-graphs
-    replicas requirements reruns same-result savepoint-retries slow-operators sources stream-files streams summary text topologies two-jobs
+    replicas requirements reruns same-result savepoint-retries slow-operators sources stream-files stream-inputs streams summary text topologies two-jobs
     two-machines update`,
   manual: 'lake-recipe',
   node: 'guest-files',
