@@ -8,43 +8,31 @@
  * client too), machines of their own (all share its processors with the client and whatever else runs).
  * `cp` is told with and without the sync that HyDFS does before it says that something is there.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { type FileHandle, open, rm } from 'node:fs/promises';
-import { join } from 'node:path';
-import process from 'node:process';
-import { APPEND_BYTES_MAX, APPENDS_AHEAD } from '../src/api/index.ts';
 import {
-  BatchedWriter,
   collectSeldom,
   sleep,
   systemClock,
   systemRandom,
   tuneGarbageCollector,
-  writtenFile,
 } from '../src/core/index.ts';
 import type { FileWriter } from '../src/hydfs/index.ts';
 import { Cluster, type ClusterProcess } from '../test/cluster/cluster.ts';
 import { until } from '../test/helpers/poll.ts';
 import { Appending } from './appending.ts';
-import {
-  benchOptions,
-  machineLine,
-  peakMebibytes,
-  perSecond,
-  print,
-  printTable,
-  short,
-} from './harness.ts';
+import { benchOptions, machineLine, perSecond, print, printTable, short } from './harness.ts';
 import { ClusterClient } from './hydfs-client.ts';
-import { COPIES, LONG_MS, rested } from './hydfs-rest.ts';
+import { meanOf, rate, row, rows, seconds, timed } from './hydfs-figures.ts';
+import { benchLarge } from './hydfs-large.ts';
+import { LONG_MS, rested } from './hydfs-rest.ts';
 
 tuneGarbageCollector();
 collectSeldom();
 /** What is measured, each in a cluster of its own, and the flags of its nodes. */
 const parts: Readonly<Record<string, { run: Part; flags?: readonly string[] }>> = {
   small: { run: benchSmall },
-  large: { run: benchLarge },
+  large: {
+    run: (client) => benchLarge(client, { cluster, fileBytes: LARGE_BYTES, runs, nameFor }),
+  },
   merge: { run: benchMerge },
   join: { run: benchJoin },
   failure: { run: benchFailure },
@@ -72,7 +60,6 @@ const FOREGROUND_MS = small ? 200 : 3_000;
 const FOREGROUND_WINDOW = 64;
 
 let serial = 0;
-const rows: string[][] = [];
 let cluster: Cluster;
 print(machineLine());
 for (const [part, { run, flags = [] }] of Object.entries(parts)) {
@@ -98,37 +85,6 @@ type Part = (client: ClusterClient) => Promise<void>;
 function nameFor(what: string): string {
   serial += 1;
   return `bench/${what}-${serial}`;
-}
-
-async function timed(run: () => Promise<unknown>): Promise<number> {
-  const start = systemClock.now();
-  await run();
-  return systemClock.now() - start;
-}
-
-/** Mean and deviation, each shown by `show`, and a remark. */
-function row(
-  what: string,
-  values: readonly number[],
-  show: (value: number) => string,
-  and = '',
-): void {
-  const mean = meanOf(values);
-  const squares = values.map((value) => (value - mean) ** 2);
-  rows.push([what, show(mean), show(Math.sqrt(meanOf(squares))), and]);
-  print(rows[rows.length - 1].join('  '));
-}
-
-function meanOf(values: readonly number[]): number {
-  return values.reduce((sum, value) => sum + value, 0) / values.length;
-}
-
-function seconds(ms: number): string {
-  return `${(ms / 1000).toFixed(2)} s`;
-}
-
-function rate(value: number): string {
-  return `${short(value)}/s`;
 }
 
 /** Five runs of `run`, one after the other. */
@@ -175,138 +131,6 @@ async function benchSmall({ files }: ClusterClient): Promise<void> {
   row('100 B, 16 writers that wait for each', await runs(() => measure(16, 1, patient * 8)), rate);
   row('100 B, 1 writer', await runs(() => measure(1, WINDOW, SMALL_APPENDS)), rate);
   row('100 B, 16 writers', await runs(() => measure(16, WINDOW, SMALL_APPENDS)), rate);
-}
-
-// one large file
-
-async function benchLarge({ files }: ClusterClient): Promise<void> {
-  const source = join(cluster.dir, 'large');
-  const target = join(cluster.dir, 'copy');
-  const piece = Buffer.from(systemRandom.bytes(APPEND_BYTES_MAX));
-  await writing(source, async (handle) => {
-    for (let at = 0; at < LARGE_BYTES; at += APPEND_BYTES_MAX) await handle.writev([piece]);
-  });
-  const results = await runs(async () => {
-    const copy = await timed(() => copied(source, target));
-    const synced = copy + (await timed(() => writing(target, async () => {}, 'r+')));
-    const three = await timed(() => copiedThrice(source));
-    const name = nameFor('large');
-    await files.create(name);
-    const create = await timed(() => stored(files, name, source));
-    await rm(target);
-    const get = await timed(async () => {
-      const file = writtenFile(await open(target, 'w'));
-      const writer = new BatchedWriter(file);
-      for await (const bytes of files.read(name)) await writer.write(bytes);
-      await writer.end();
-      await file.close();
-      if (writer.bytes !== LARGE_BYTES) throw new Error(`${name} has ${writer.bytes} bytes`);
-    });
-    await files.remove(name);
-    return { copy, synced, three, create, get };
-  });
-  const speeds = (of: (each: (typeof results)[number]) => number): number[] =>
-    results.map((each) => perSecond(LARGE_BYTES, of(each)));
-  const ratio = (of: (each: (typeof results)[number]) => number): string =>
-    `${meanOf(results.map(of)).toFixed(2)} x`;
-  const what = `${LARGE_BYTES / MIB} MiB`;
-  const bytes = (value: number): string => `${short(value)}B/s`;
-  row(
-    `cp ${what}`,
-    speeds(({ copy }) => copy),
-    bytes,
-  );
-  row(
-    `cp ${what} and sync`,
-    speeds(({ synced }) => synced),
-    bytes,
-  );
-  row(
-    `three dd oflag=direct of ${what} at once, each`,
-    speeds(({ three }) => three),
-    bytes,
-    `${ratio(({ synced, three }) => synced / three)} of cp and sync: what the disk allows`,
-  );
-  row(
-    `create ${what}`,
-    speeds(({ create }) => create),
-    bytes,
-    `${ratio(({ synced, create }) => synced / create)} of cp and sync, ${ratio(
-      ({ three, create }) => three / create,
-    )} of the three dd`,
-  );
-  row(
-    `get ${what}`,
-    speeds(({ get }) => get),
-    bytes,
-    `${ratio(({ synced, get }) => synced / get)} of cp and sync, both synced`,
-  );
-  const peaks = [process.pid, ...cluster.living.map(({ pid }) => pid)].map(peakMebibytes);
-  row(
-    `memory at its peak: this client; the largest node`,
-    peaks.slice(0, 1),
-    (value) => `${value.toFixed(0)} MiB`,
-    `${Math.max(...peaks.slice(1)).toFixed(0)} MiB`,
-  );
-}
-
-function copied(from: string, to: string): Promise<void> {
-  return ran('cp', [from, to]);
-}
-
-/** Three synced copies on the one disk of all nodes: a create cannot be faster. */
-async function copiedThrice(source: string): Promise<void> {
-  const targets = Array.from({ length: COPIES }, (_, i) => `${source}-${i}`);
-  await Promise.all(
-    targets.map((to) =>
-      ran('dd', [
-        `if=${source}`,
-        `of=${to}`,
-        'bs=4M',
-        'oflag=direct',
-        'conv=fdatasync',
-        'status=none',
-      ]),
-    ),
-  );
-  await Promise.all(targets.map((target) => rm(target)));
-}
-
-async function ran(command: string, args: readonly string[]): Promise<void> {
-  const [code] = await once(spawn(command, args, { stdio: 'inherit' }), 'close');
-  if (code !== 0) throw new Error(`${command} ended with ${code}`);
-}
-
-/** Opens a file, has it written and syncs it. */
-async function writing(
-  path: string,
-  write: (handle: FileHandle) => Promise<void>,
-  flags = 'w',
-): Promise<void> {
-  const handle = await open(path, flags);
-  try {
-    await write(handle);
-    await handle.datasync();
-  } finally {
-    await handle.close();
-  }
-}
-
-async function stored(files: ClusterClient['files'], name: string, source: string): Promise<void> {
-  const writer = await files.openWriter(name, 'create', 1);
-  const handle = await open(source, 'r');
-  const flight: Promise<void>[] = [];
-  try {
-    for (let at = 0; at < LARGE_BYTES; at += APPEND_BYTES_MAX) {
-      const piece = Buffer.allocUnsafeSlow(APPEND_BYTES_MAX);
-      await handle.read(piece, 0, APPEND_BYTES_MAX, at);
-      flight.push(writer.append({ seq: flight.length + 1, parts: [piece] }));
-      if (flight.length >= APPENDS_AHEAD) await flight[flight.length - APPENDS_AHEAD];
-    }
-    await Promise.all(flight);
-  } finally {
-    await handle.close();
-  }
 }
 
 // merge
