@@ -9,36 +9,41 @@
  * 3. Every run has a time limit, and nothing may be left running afterwards.
  */
 
-import { spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import {
-  chmodSync,
   copyFileSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
-  readlinkSync,
-  realpathSync,
-  rmSync,
   statSync,
-  symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { judgeDemoJob, writeDemoJob } from './lib/demo-job.mjs';
 import { probeKafka } from './lib/kafka-probe.mjs';
 import { probeLibraries } from './lib/library-probes.mjs';
-import { Complaint, root, withComplaints } from './lib/setup.mjs';
+import { root, withComplaints } from './lib/setup.mjs';
 import { makeSigns } from './make-signs.mjs';
 import { checkPureWheel, checkWheel } from './packaging/check-wheel.mjs';
+import {
+  childrenOf,
+  cleanUp,
+  insist,
+  install,
+  kill,
+  nothingIsLeft,
+  outcome,
+  place,
+  RUN_MS,
+  start,
+  startAs,
+  succeed,
+  waitFor,
+} from './packaging/isolated-program.mjs';
 import { runnerFor } from './packaging/node-bases.mjs';
 
-/** For a busy machine, on which also an end takes its time. */
-const RUN_MS = 300_000;
-const END_MS = 60_000;
 const LINES = 100_000;
 /** An emulator takes fifty times as long. */
 const EMULATED_LINES = 2_000;
@@ -77,12 +82,11 @@ const ORPHANS = 30;
 const CONTAINER = ['-r', '-p', '-f', '--kill-child', '--mount-proc'];
 
 const tally = { passed: 0, skipped: 0 };
-let place = '';
 
 await withComplaints(async () => {
-  place = realpathSync(mkdtempSync(join(tmpdir(), 'rainstorm-package-')));
   try {
-    prepare();
+    install();
+    makeSigns({ lines: LINES, seed: 7, out: join(place, 'signs.csv') });
     await check('starts without Node and prints its version', versionAnswers);
     await check('runs the demo job with exact results', demoRuns);
     await check('resumes a killed job with exact results', killedRunResumes);
@@ -102,8 +106,7 @@ await withComplaints(async () => {
     console.log(`bin/rainstorm: ${tally.passed} passed, 0 failed, ${tally.skipped} skipped`);
     return 0;
   } finally {
-    for (const { pid } of processesHere()) kill(pid);
-    rmSync(place, { recursive: true, force: true });
+    cleanUp();
   }
 });
 
@@ -118,27 +121,6 @@ async function check(claim, body) {
   }
   tally.passed += 1;
   console.log(`ok     ${claim}${detail === undefined ? '' : `: ${detail}`}`);
-}
-
-function insist(condition, problem) {
-  if (!condition) throw new Complaint(`bin/rainstorm: ${problem}`);
-}
-
-/** The program, a PATH of its own, the sample and a job for each run. */
-function prepare() {
-  insist(
-    existsSync(join(root, 'bin', 'rainstorm')),
-    'the file does not exist; build it with `npm run package`',
-  );
-  copyFileSync(join(root, 'bin', 'rainstorm'), join(place, 'rainstorm'));
-  chmodSync(join(place, 'rainstorm'), 0o755);
-  mkdirSync(join(place, 'path'));
-  const python = spawnSync('python3', ['-c', 'import sys; print(sys.executable)'], {
-    encoding: 'utf8',
-  });
-  symlinkSync(python.stdout.trim(), join(place, 'path', 'python3'));
-  for (const tool of ['sh', 'env']) symlinkSync(`/usr/bin/${tool}`, join(place, 'path', tool));
-  makeSigns({ lines: LINES, seed: 7, out: join(place, 'signs.csv') });
 }
 
 function versionAnswers() {
@@ -318,18 +300,6 @@ async function containerEnds() {
   return `${ORPHANS} orphans`;
 }
 
-function childrenOf(pid) {
-  const listed = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim();
-  return listed === '' ? [] : listed.split(' ').map(Number);
-}
-
-/** Runs a command that must succeed; returns how it ended. */
-async function succeed(cwd, args) {
-  const ended = await start(cwd, args).ended;
-  insist(ended.code === 0, `\`${args.join(' ')}\` ended with ${outcome(ended)}`);
-  return ended;
-}
-
 /** Resolves when each node lists all of them as alive. */
 async function waitForMembers(addresses) {
   const deadline = Date.now() + RUN_MS / 2;
@@ -392,49 +362,6 @@ function jobFolder(name, rate, source = 'signs.csv') {
   return dir;
 }
 
-function start(cwd, args) {
-  return startAs(join(place, 'rainstorm'), cwd, args);
-}
-
-function startAs(command, cwd, args, limitMs = RUN_MS) {
-  const child = spawn(command, args, {
-    cwd,
-    env: { PATH: join(place, 'path'), HOME: place, TMPDIR: place, LANG: 'C.UTF-8' },
-    stdio: ['ignore', 'pipe', 'pipe'],
-    timeout: limitMs,
-    killSignal: 'SIGKILL',
-  });
-  const text = { stdout: '', stderr: '' };
-  for (const name of ['stdout', 'stderr']) {
-    child[name].setEncoding('utf8').on('data', (chunk) => {
-      text[name] += chunk;
-    });
-  }
-  const running = { pid: child.pid, over: false, text, ended: null };
-  running.ended = new Promise((resolve, reject) => {
-    child.once('error', reject);
-    child.once('exit', (code, signal) => {
-      running.over = true;
-      const end = () => resolve({ code, signal, ...text });
-      child.once('close', end);
-      setTimeout(end, END_MS).unref();
-    });
-  });
-  return running;
-}
-
-async function waitFor(condition, running, what) {
-  const deadline = Date.now() + RUN_MS / 2;
-  while (!condition()) {
-    insist(
-      !running.over,
-      `the process exited while the check was waiting for ${what}: ${running.text.stderr}`,
-    );
-    insist(Date.now() < deadline, `timed out waiting for ${what}: ${running.text.stderr}`);
-    await pause(20);
-  }
-}
-
 function bytesUnder(dir) {
   if (!existsSync(dir)) return 0;
   let bytes = 0;
@@ -449,44 +376,4 @@ function countsOf(dir, source = 'signs.csv') {
   const { counts, problem } = judgeDemoJob(dir, join(place, source));
   insist(problem === null, `the output is wrong: ${problem}`);
   return counts;
-}
-
-async function nothingIsLeft() {
-  const deadline = Date.now() + END_MS;
-  while (processesHere().length > 0 && Date.now() < deadline) await pause(50);
-  const left = processesHere().map(({ pid, command }) => `${pid} (${command})`);
-  insist(left.length === 0, `still running: ${left.join(', ')}`);
-}
-
-/** The processes that run the copied program, or from or with anything of its directory. */
-function processesHere() {
-  return readdirSync('/proc')
-    .filter((entry) => /^\d+$/.test(entry) && Number(entry) !== process.pid)
-    .map((pid) => ({ pid: Number(pid), ...lookAt(pid) }))
-    .filter(({ traces }) => traces.some((trace) => trace.includes(place)));
-}
-
-function lookAt(pid) {
-  try {
-    const command = readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ').trim();
-    return {
-      command,
-      traces: [command, readlinkSync(`/proc/${pid}/exe`), readlinkSync(`/proc/${pid}/cwd`)],
-    };
-  } catch (error) {
-    if (['ENOENT', 'ESRCH', 'EACCES'].includes(error.code)) return { command: '', traces: [] };
-    throw error;
-  }
-}
-
-function kill(pid) {
-  try {
-    process.kill(pid, 'SIGKILL');
-  } catch (error) {
-    if (error.code !== 'ESRCH') throw error;
-  }
-}
-
-function outcome({ code, signal, stderr }) {
-  return `${signal ?? `exit code ${code}`} and stderr ${JSON.stringify(stderr.trim())}`;
 }
