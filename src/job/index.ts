@@ -102,7 +102,6 @@ export { isHeldBehindStage } from './held-queries.ts';
 export { type JobCode, nextCode } from './job-code.ts';
 export {
   checkJob,
-  formatJobFile,
   JOB_FILE_BYTES_MAX,
   nameFrom,
   parseJobFile,
@@ -259,7 +258,6 @@ export {
 } from './positional.ts';
 export { POSITIONAL_FORM } from './positional-form.ts';
 export {
-  type CompiledQuery,
   compiledQuery,
   isMainPart,
   type QueryResults,

@@ -10,15 +10,12 @@
  */
 
 import { basename, dirname } from 'node:path';
-import { stringify } from 'yaml';
 import { crc32, fault, present } from '../core/index.ts';
-import { formatDuration, parseDuration, parseFreshness } from './duration.ts';
+import { parseDuration, parseFreshness } from './duration.ts';
 import { sinkPaths } from './graph-rules.ts';
-import { inputNames } from './job-graph.ts';
 import { listAt, type Problem, schemaProblems, valueAt } from './job-problems.ts';
 import { ruleProblems } from './job-rules.ts';
 import { type JobFile, jobFileSchema } from './job-schema.ts';
-import { sinksOf } from './job-sinks.ts';
 import { type JobSpec, operatorCandidates, type StageSpec } from './job-spec.ts';
 import { isParquetName, refuseForeignName } from './output-name.ts';
 import { NAME_FORM, NAME_RULE } from './schema-fields.ts';
@@ -141,7 +138,7 @@ export function listed(problems: readonly string[]): string {
 }
 
 /** What no job file says of a stage. */
-const UNDECIDED = {
+export const UNDECIDED = {
   logsState: false,
   movesState: false,
   times: 'own',
@@ -194,40 +191,4 @@ export function withName(spec: JobSpec, name: string): JobSpec {
     throw fault('USAGE', { problem: `--name must be ${NAME_RULE}, got ${JSON.stringify(name)}` });
   }
   return { ...spec, name };
-}
-
-/** What a stored source has that no job file says. */
-const FOUND_OUT: ReadonlySet<string> = new Set([
-  ...['found', 'said', 'escapes', 'skipsHeaders', 'headerRow', 'began'],
-]);
-
-/** The job file (YAML) that `parseJobFile` reads as `spec`, given the same `baseDir`. */
-export function formatJobFile(spec: JobSpec): string {
-  const { baseDir: _, names: __, retentionMs, freshnessMs, sink: ___, ...job } = spec;
-  const sources = spec.sources.map((source) => {
-    return Object.fromEntries(Object.entries(source).filter(([key]) => !FOUND_OUT.has(key)));
-  });
-  const stages = spec.stages.flatMap(({ deadlineMs, from, sources: selected, ...stage }, i) => {
-    if (stage.protocol === 'none') return [];
-    const written = Object.entries(stage).filter(([key]) => !(key in UNDECIDED));
-    const isNext = from.length === 0 && selected === undefined;
-    const inputs = isNext ? {} : { from: inputNames(spec, i + 1) };
-    return { ...Object.fromEntries(written), ...inputs, deadline: formatDuration(deadlineMs) };
-  });
-  const retention = formatDuration(retentionMs);
-  const freshness = freshnessMs === undefined ? {} : { freshness: formatDuration(freshnessMs) };
-  return stringify({ ...job, sources, stages, ...writtenSinks(spec), ...freshness, retention });
-}
-
-function writtenSinks(spec: JobSpec): object {
-  const { sink, stages } = spec;
-  const isDirect = (stage: number): boolean => stages[stage - 1].protocol !== 'none';
-  if (sink !== undefined && isDirect(stages.length))
-    return { sink: { ...sink, header: undefined } };
-  const sinks = sinksOf({ id: '', spec }).map(({ name, sink, stage }) => {
-    const from = isDirect(stage) ? [stages[stage - 1].name] : inputNames(spec, stage);
-    const named = name ?? stages[stage - 1].name.replace(/-sink\d*$/, '');
-    return { name: named, from, ...sink, header: undefined, stage: undefined };
-  });
-  return { sinks };
 }

@@ -122,7 +122,6 @@ export const storedQuery = compiledQuery.omit({ viewPaths: true }).extend({
 
 export type SourceTable = z.output<typeof sourceTable>;
 export type QueryResults = z.output<typeof queryResults>;
-export type CompiledQuery = z.output<typeof compiledQuery>;
 export type StoredQuery = z.output<typeof storedQuery>;
 
 /** The queries that `stage` runs. A partitioned one is in all three parts of its file. */

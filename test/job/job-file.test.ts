@@ -3,7 +3,6 @@ import fc from 'fast-check';
 import { type Fault, isFault } from '../../src/core/index.ts';
 import {
   decodeJobSpec,
-  formatJobFile,
   JOB_FILE_BYTES_MAX,
   type JobSpec,
   nameFrom,
@@ -11,6 +10,7 @@ import {
   specFingerprint,
   storedSpec,
 } from '../../src/job/index.ts';
+import { formatJobFile } from './helpers/format-job-file.ts';
 import { anySpec } from './helpers/job-arbitraries.ts';
 
 const MINIMAL = `sources: [{ file: in.csv }]

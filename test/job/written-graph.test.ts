@@ -3,7 +3,6 @@ import test from 'ava';
 import {
   decodeJobSpec,
   explainPlan,
-  formatJobFile,
   type JobSpec,
   missingFeatures,
   outputFileName,
@@ -15,6 +14,7 @@ import {
   storedSpec,
   usedFeatures,
 } from '../../src/job/index.ts';
+import { formatJobFile } from './helpers/format-job-file.ts';
 
 const GRAPH = `sources:
   - { name: web, file: web.log }
