@@ -36,11 +36,11 @@ def _orjson() -> Any:
     return orjson if tuple(map(int, orjson.__version__.split('.')[:3])) >= _OLDEST_VERSION else None
 
 
-def parser_for(lines: Sequence[str], has_short_numbers: bool = False) -> Callable[[str], Any] | None:
+def parser_for(lines: Sequence[str]) -> Callable[[str], Any] | None:
     """A faster `json.loads` for these lines, which raises ValueError for those that it cannot parse."""
     orjson = _orjson()
-    if orjson is None or has_short_numbers:
-        return None if orjson is None else orjson.loads
+    if orjson is None:
+        return None
     text = '\n'.join(lines).encode('utf-8', 'replace').translate(_DIGITS_TO_ZERO)
     may_overflow = _LONG_NUMBER in text and (b'0' + _LONG_NUMBER in text or b'-' + _LONG_NUMBER in text)
     return None if may_overflow else orjson.loads

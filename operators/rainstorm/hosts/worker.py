@@ -214,7 +214,7 @@ class Worker(Answering):
             self._sample(head.get('sample'))
         index = -1 if head.get('retry') or head.get('retried') else head.get('input', 0)
         notice, records = head.get('notice'), head['records']
-        self.done, self.runner.has_short_numbers = self.runner.done, head.get('shortNumbers', False)
+        self.done = self.runner.done
         self._locate(head)
         self.context.generation = head.get('generation', 0)
         if 'receivedAt' in head:

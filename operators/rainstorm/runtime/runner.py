@@ -44,7 +44,6 @@ class Runner:
         self._parsed: tuple[Piece | None, Callable[[str], Any] | None] = None, None
         self._checks: dict[Source, DecimalCheck | None] = {}
         self._decimals: DecimalCheck | None = None
-        self.has_short_numbers = False  # the engine has found no number in the batch that orjson would round
         self.ended: frozenset[int] = frozenset()
         is_stateful = bool(context.store.steps)
         self._state = context.store.step(' inputs', 'inputs').task if is_stateful else None
@@ -161,7 +160,7 @@ class Runner:
             with kept_bytecode():
                 from ..formats.fast_json import parser_for
 
-            self._parsed = piece, parser_for(piece.origins, self.has_short_numbers)
+            self._parsed = piece, parser_for(piece.origins)
         return self._parsed[1]
 
     def mark_empty_strings(self, index: int, piece: Piece, data: bytes, form: dict[str, Any]) -> None:

@@ -44,7 +44,7 @@ import { CrashBlame } from './crash-blame.ts';
 import { startStream } from './describe-stream.ts';
 import { failuresIn, lastFailure } from './failures.ts';
 import { FrameReader, frameHead } from './frames.ts';
-import { expandArrays, hasShortNumbers } from './json-work.ts';
+import { expandArrays } from './json-work.ts';
 import {
   type ProcessMessage,
   type ReportedCounts,
@@ -151,7 +151,6 @@ class BatchSession implements ProtocolSession {
   /** Their names; those that occur again have a number. */
   #steps: readonly string[] = [];
   #reportLoaded: CheckedCode['report'] | null = null;
-  #parsesJson = false;
   #alive = 0;
   /** What the process last said about the deadline. Until then, it is starting. */
   #isPaused: boolean | null = null;
@@ -180,9 +179,7 @@ class BatchSession implements ProtocolSession {
   }
 
   send(text: Buffer, inputs: number, tags?: BatchTags): void {
-    const isJson = this.#parsesJson && !tags?.columnar && !tags?.layout?.copy;
-    const shortNumbers = (isJson && hasShortNumbers(text)) || undefined;
-    const head = { kind: 'batch', records: inputs, shortNumbers, ...tags };
+    const head = { kind: 'batch', records: inputs, ...tags };
     this.#process.write(frameHead(head, text.length), text);
   }
 
@@ -252,7 +249,6 @@ class BatchSession implements ProtocolSession {
         this.#options.blame?.described(message);
         this.hasBegun = true;
         this.#steps = stepNames(message);
-        this.#parsesJson = parsesJson(message);
         return;
       case 'described':
         this.#options.blame?.described(message);
@@ -395,12 +391,6 @@ class BatchSession implements ProtocolSession {
     const sums = checksums.map((sum, i): NamedCount => [`checksum.${i}`, sum]);
     return [...steps, ...lates, ...own, ...sums, ...reported, ...warned];
   }
-}
-
-/** Whether Python may parse JSON lines. DuckDB reads those of a query. */
-function parsesJson({ sources, steps }: StreamDescription): boolean {
-  const hasJson = sources.some(({ options }) => options.format.startsWith('json'));
-  return hasJson && !steps.some(({ kind }) => kind === 'sql');
 }
 
 function stepNames({ steps }: Pick<StreamDescription, 'steps'>): readonly string[] {

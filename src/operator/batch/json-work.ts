@@ -5,25 +5,9 @@ const LF = 10;
 const SPACE = 32;
 const QUOTE = 34;
 const COMMA = 44;
-const ZERO = 48;
 const COLON = 58;
 const BACKSLASH = 92;
 const CLOSING_BRACE = 125;
-/** orjson rounds some integers with this many digits. */
-const LONG_NUMBER_DIGITS = 19;
-
-/** Whether every run of digits is too short for a number that orjson would round. It skips most of the bytes. */
-export function hasShortNumbers(text: Uint8Array): boolean {
-  for (let probe = LONG_NUMBER_DIGITS - 1; probe < text.length; ) {
-    let at = probe;
-    while ((text[at] - ZERO) >>> 0 < 10) {
-      if (at === probe - LONG_NUMBER_DIGITS + 1) return false;
-      at -= 1;
-    }
-    probe = at + LONG_NUMBER_DIGITS;
-  }
-  return true;
-}
 
 /**
  * `data` with each of `arrays` replaced by lines. An array is a range of bytes that holds one or more flat objects

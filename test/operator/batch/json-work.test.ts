@@ -1,18 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { expandArrays, hasShortNumbers } from '../../../src/operator/batch/json-work.ts';
-
-test('every run of 19 digits is found', (t) => {
-  const digits = fc.integer({ min: 0, max: 21 }).map((n) => '0123456789'.repeat(3).slice(0, n));
-  const texts = fc.array(fc.tuple(digits, fc.constantFrom('/', ':', '', 'é')), { maxLength: 5 });
-  fc.assert(
-    fc.property(texts, (parts) => {
-      const text = parts.flat().join('');
-      t.is(hasShortNumbers(Buffer.from(text)), !/\d{19}/.test(text), text);
-    }),
-    { numRuns: 2000, seed: 1 },
-  );
-});
+import { expandArrays } from '../../../src/operator/batch/json-work.ts';
 
 test('arrays become lines with spaces, and the lines around them stay', (t) => {
   const text = fc.string({ unit: fc.constantFrom(...'a,:{}[]"\\\né'), maxLength: 4 });
