@@ -25,6 +25,7 @@ import { inheritDelivered } from '../resolve/external-systems.ts';
 import { prepareSinks } from '../runs/accept-sinks.ts';
 import { markOutdated } from '../runs/script-versions.ts';
 import { storeFreshness } from '../stored/job-freshness.ts';
+import { keepHistories } from '../stored/keep-histories.ts';
 import type { ExecuteOptions } from './options.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
@@ -54,6 +55,7 @@ export async function startJob(
   operators.startProcesses?.(job);
   await prepareSinks(fs, job, plan.destinations);
   await inheritDelivered(fs, id, old?.plan ?? known.newest(spec.name));
+  await keepHistories(options, spec.name);
   if (old !== null) failpoint('version.checked');
   await leader.submit(spec, { id, fingerprint: fingerprintOf(plan, facts) });
   if (old !== null) failpoint('version.submitted');

@@ -9,7 +9,9 @@ import {
   silentLog,
 } from '../../../src/core/index.ts';
 import type { LocalFileSystem } from '../../../src/hydfs/index.ts';
+import { seenFileName } from '../../../src/job/index.ts';
 import { JobFileCleaner } from '../../../src/job-manager/stored/job-file-cleaner.ts';
+import { keepHistories } from '../../../src/job-manager/stored/keep-histories.ts';
 import { until } from '../../helpers/poll.ts';
 import { openFiles, simDisk, stillClock } from '../../hydfs/helpers.ts';
 
@@ -100,6 +102,22 @@ test('the oldest of too many ended jobs takes its files along', async (t) => {
   await submit(w, 'next');
   await w.become('jobs/j1/log');
   t.pass();
+});
+
+test('the history of an incremental load outlasts newer jobs', async (t) => {
+  const w = await world(t);
+  await submit(w, JOB);
+  await w.fs.create(seenFileName(JOB));
+  await end(w, JOB, 'finished');
+  await submit(w, 'j0');
+  for (let i = 1; i <= JOBS_ENDED_MAX + 3; i++) {
+    await keepHistories(w, `j${i}`);
+    await end(w, `j${i - 1}`, 'finished'); // at the worst moment
+    await submit(w, `j${i}`);
+  }
+  const remembered = [...w.control.state.jobs.keys()];
+  t.deepEqual(remembered.slice(0, 2), [JOB, 'j4']);
+  t.is(remembered.length, JOBS_ENDED_MAX + 1);
 });
 
 test('a failed removal is reported, and left to the next leader', async (t) => {
