@@ -14,6 +14,7 @@ export interface DryRun {
     | 'rebuild'
     | 'new-version'
     | 'finish-stop'
+    | 'nothing'
     | 'finish-output'
     | 'finish-version'
     | 'refuse';

@@ -228,12 +228,13 @@ export type Submitted =
       readonly atWork: boolean;
       readonly notes?: readonly string[];
     }
-  /** There was no dead letter to be taken in, and nothing to go on with. */
+  /** There is nothing to do: a retry has found no dead letter, or an incremental load no file. */
   | {
       readonly kind: 'unchanged';
       readonly job: string;
       /** those that were not taken in yet, when others were asked for; older nodes do not say */
       readonly open?: OpenLetters;
+      readonly notes?: readonly string[];
     }
   /** the answer to `dryRun`; `job` may not exist */
   | { readonly kind: 'planned'; readonly job: string; readonly dryRun: DryRun }

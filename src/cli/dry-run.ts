@@ -15,6 +15,7 @@ const ACTIONS: Readonly<Record<DryRun['action'], string>> = {
   rebuild: 'rebuild it in a new job',
   'new-version': 'build a new version, which replaces the results once it has caught up',
   'finish-stop': 'complete its interrupted stop, after which it cannot resume',
+  nothing: 'load nothing',
   'finish-output': 'write the rest of its output',
   'finish-version': 'wait for the new version that it is building',
   refuse: 'be refused',

@@ -231,6 +231,11 @@ export class LocalRun {
       return this.#say(`job ${name} (${id}) has already finished; writing the rest of its output`);
     }
     if (submitted.kind === 'planned') return;
+    if (submitted.kind === 'unchanged' && this.#retry === null) {
+      return this.#say(
+        `job ${name} (${id}) has already finished, and there is nothing new to load`,
+      );
+    }
     if (submitted.kind !== 'resumed') {
       return this.#say(retriedText(submitted, name, this.#retry?.request.letters));
     }

@@ -140,7 +140,7 @@ export {
   resolveInputLists,
 } from './sets/input-list.ts';
 export { InputNames } from './sets/input-names.ts';
-export { listFiles, tableFiles } from './sets/list-files.ts';
+export { isEmptyLocalSet, listFiles, tableFiles } from './sets/list-files.ts';
 export { storedLogs, storeLogs } from './sets/log-list.ts';
 export { readSeen, type SeenFile, SeenFiles, storeSeen } from './sets/seen-files.ts';
 export { tableColumns, withPartitionColumns } from './sets/table-columns.ts';

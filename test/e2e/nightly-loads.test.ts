@@ -135,3 +135,23 @@ test.serial('a COPY that upserts keeps its totals over all files, and says so', 
   }
   t.deepEqual(days(place, 'SELECT day FROM totals WHERE amount = 3'), ['mon']);
 });
+
+test.serial('a load whose folder was emptied does nothing @long', async (t) => {
+  const place = await afterFirstNight(t);
+  renameSync(place.path('in/1.csv'), place.path('1.csv'));
+  t.regex(await place.done(t, NIGHTLY), /no files in in\n.*nothing new to load/);
+  t.is((await place.run([...NIGHTLY, '--replace-rows'])).code, 2);
+
+  // An edited query is not skipped, and still knows the loaded file.
+  place.write('load.sql', QUERY.replace("'in'", "'*.csv'"));
+  place.write('2.csv', 'day,amount\ntue,2\n');
+  await place.done(t, NIGHTLY);
+  t.deepEqual(days(place), ['mon', 'tue']);
+});
+
+test.serial('only a query with state warns that it starts empty @long', async (t) => {
+  const place = new Place(t);
+  place.write('in/1.csv', 'day,amount\nmon,1\n');
+  t.notRegex(await place.done(t, ['sql', "FROM 'in'", '--to', UPSERTED]), /starts empty/);
+  t.regex(await place.done(t, ['sql', TOTALS, '--to', UPSERTED]), /starts empty/);
+});

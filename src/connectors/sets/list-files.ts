@@ -85,6 +85,13 @@ export async function findFiles(
   return inputs(await patternFiles(job, file));
 }
 
+/** Whether the source is a folder or pattern without files. A missing folder does not count: it may be an unmounted disk. */
+export async function isEmptyLocalSet(job: Job, source: Source, fs: Files): Promise<boolean> {
+  const folder = isPattern(source.file) ? fixedFolder(source.file) || '.' : source.file;
+  if (job.names === 'hydfs' || !(await isLocalFolder(job, folder))) return false;
+  return (await findFiles(job, source, fs))?.length === 0;
+}
+
 /** Matches the output files of a job, and the parts that RainStorm has written to its output folders. */
 function outputMatcher(job: Job): (name: string) => boolean {
   const sinks = sinkSpecs(job);

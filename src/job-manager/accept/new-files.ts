@@ -2,6 +2,7 @@
 import { SeenFiles, storeSeen } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
+  isQueryJob,
   isUpsert,
   type JobSpec,
   readsNewFiles,
@@ -9,6 +10,7 @@ import {
   sinkSpecs,
 } from '../../job/index.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
+import { keepsRows } from '../runs/row-holders.ts';
 import { unsupported } from '../streams/connect-streams.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { inheritLetters } from './earlier-letters.ts';
@@ -75,13 +77,19 @@ export async function inheritHistory(
 }
 
 /** A total per run is what such a job is usually for, unless each replaces the one before. */
-export function warningsOfNewFiles({ spec, streams }: DescribedJob, written: JobSpec): string[] {
+export function warningsOfNewFiles(
+  { spec, streams }: DescribedJob,
+  written: JobSpec,
+  compiled: JobSpec,
+): string[] {
   if (!readsNewFiles(spec)) return [];
   if (!skipsSeenFiles(spec, written)) {
     return [
       'warning: this run reads all files, because again=new-files in COPY or to() does not apply to an output with keep=last; to read only new files, name the output with --to',
     ];
   }
+  // The stage of a query has the type `aggregate` even if it only copies rows.
+  if (isQueryJob(compiled) && compiled.queries?.some(keepsRows) === false) return [];
   const windows = streams.flatMap((stream) => stream?.steps ?? []).find(({ window }) => window);
   const name = windows?.name ?? spec.stages.find(({ type }) => type === 'aggregate')?.name;
   const table = sinkSpecs(spec).find(isUpsert);

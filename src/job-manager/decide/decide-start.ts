@@ -27,6 +27,7 @@ export function decideStart(
     if (accepted === undefined) return { kind: 'inspect', topic: 'accepted', role };
     return startPlan(accepted, role, []);
   }
+  if (facts.emptiedLoad !== undefined) return { kind: 'nothing', ...facts.emptiedLoad };
   const rivals = opened?.rivals ?? facts.rivals;
   const mayDiscard = role.kind === 'run' && permissions.overwrite === true;
   const obstacles = [...found, ...obstaclesInRivals(rivals, facts, { overwrite: mayDiscard })];

@@ -34,6 +34,8 @@ export interface Facts {
   readonly fromNow?: FromNowEdit;
   readonly input?: InputFacts;
   readonly opened?: OpenedFacts;
+  /** In place of `opened`: the previous run of an incremental load that has no input files now. */
+  readonly emptiedLoad?: { readonly job: string; readonly notes: readonly string[] };
   readonly accepted?: AcceptedFacts;
 }
 

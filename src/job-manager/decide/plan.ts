@@ -9,7 +9,7 @@ import type { Role } from './facts.ts';
 
 export type Decision = Plan | Refusal | Question | Supersede;
 
-export type Plan = StartPlan | ContinuePlan | FinishPlan;
+export type Plan = StartPlan | ContinuePlan | FinishPlan | IdlePlan;
 
 /** Submits a new job. */
 export interface StartPlan {
@@ -44,6 +44,13 @@ export interface ContinuePlan {
 export interface FinishPlan {
   readonly kind: 'finish-output' | 'finish-version';
   readonly job: string;
+}
+
+/** Starts no job, because an incremental load has no input files. `job` is its previous run. */
+export interface IdlePlan {
+  readonly kind: 'nothing';
+  readonly job: string;
+  readonly notes: readonly string[];
 }
 
 export interface Refusal {

@@ -72,6 +72,7 @@ async function freshnessNotes(
 
 async function effectsOf(options: InspectOptions, plan: Plan, context: Context): Promise<Effects> {
   if (plan.kind === 'start') return effectsOfStart(options, plan, context);
+  if (plan.kind === 'nothing') return { action: plan.kind, ...NO_EFFECTS, notes: plan.notes };
   if (plan.kind !== 'continue') {
     const finished = options.known.planOf(plan.job);
     const sinks = plan.kind === 'finish-version' ? await continuedSinks(options, finished) : [];

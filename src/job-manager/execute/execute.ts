@@ -1,6 +1,7 @@
 /** Carries out a plan. Every decision has been made, so nothing here looks at a flag to choose what happens. */
 import type { Submitted } from '../../api/index.ts';
 import { isResting } from '../../leader/index.ts';
+import { removeUnused } from '../accept/unless-refused.ts';
 import type { Context } from '../decide/command.ts';
 import type { Plan } from '../decide/plan.ts';
 import { removePackage } from '../package/job-package.ts';
@@ -19,6 +20,9 @@ export async function execute(
       return startJob(options, plan, { command, facts });
     case 'continue':
       return continueJob(options, plan, { command, facts });
+    case 'nothing':
+      await removeUnused(options, command.id);
+      return { kind: 'unchanged', job: plan.job, notes: plan.notes };
     case 'finish-output':
       return { kind: 'ended', job: plan.job }; // the command writes the files itself
     case 'finish-version': {

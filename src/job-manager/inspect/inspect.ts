@@ -4,6 +4,7 @@ import type { Context } from '../decide/command.ts';
 import type { Facts } from '../decide/facts.ts';
 import type { Question } from '../decide/plan.ts';
 import { inspectEdit, inspectEditFromNow, inspectScripts, inspectState } from './edit.ts';
+import { findEmptiedLoad } from './emptied-load.ts';
 import { inspectInput } from './input.ts';
 import { acceptNewJob, openNewJob } from './new-job.ts';
 import type { InspectOptions } from './options.ts';
@@ -29,11 +30,12 @@ export async function inspect(
       const needsTypes = facts.earlier?.needsTypes === true;
       return { ...facts, input: await inspectInput(options, question.of, needsTypes) };
     }
-    case 'opened':
-      return {
-        ...facts,
-        opened: await openNewJob(options, { command, facts, role: question.role }),
-      };
+    case 'opened': {
+      const next = { command, facts, role: question.role };
+      const emptiedLoad = await findEmptiedLoad(options, next);
+      if (emptiedLoad !== null) return { ...facts, emptiedLoad };
+      return { ...facts, opened: await openNewJob(options, next) };
+    }
     case 'accepted': {
       const accepted = await acceptNewJob(options, { command, facts, role: question.role });
       return { ...facts, accepted };

@@ -149,7 +149,7 @@ async function acceptFresh(
   checkClient(client, resolved.spec);
   const notes = [
     ...warnings,
-    ...warningsOfNewFiles(job, run.written),
+    ...warningsOfNewFiles(job, run.written, resolved.spec),
     ...listed.notes,
     ...resolved.notes,
   ];
