@@ -85,6 +85,9 @@ test("a question in a newcomer's words leads to the guide that answers it", asyn
     permissions: 'postgres',
     'already running': 'nightly-loads',
     GDPR: 'operations',
+    'encryption at rest': 'operations',
+    pg_upgrade: 'postgres-changes',
+    uninstall: 'upgrading',
     'stuck step': 'debugging',
   };
   for (const [query, guide] of Object.entries(guides)) {
