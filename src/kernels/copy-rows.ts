@@ -164,7 +164,9 @@ function appendCell(b: Buffer, at: number, end: number, rule: CellRule): number 
       return append(b, at, skipWord(b, at, b[at] === TRUE[0] ? TRUE : FALSE));
     case CELL.integer: {
       const last = skipInteger(b, at);
-      return last - at > rule.limit ? -1 : append(b, at, last);
+      if (last < 0 || last - at > rule.limit) return -1;
+      const isWholeDouble = b[last] === DOT && b[last + 1] === ZERO; // any further digit makes the row unusual
+      return append(b, at, last) + (isWholeDouble ? 2 : 0);
     }
     case CELL.decimal:
       return appendDecimal(b, at, rule);

@@ -12,7 +12,7 @@ import { blockOf, parseLog } from '../result-blocks.ts';
 
 /** As JSON. None is a number beyond the range of a column below, since the kernel leaves those to the server. */
 const VALUES =
-  String.raw`null true false 0 -0 1 -999 2.0 1.5 1.50 -0.125 1.005 1e2 1E-2 0.1234567890123456
+  String.raw`null true false 0 -0 1 -999 2.0 -0.0 2.00 2.01 2.0e1 1.5 1.50 -0.125 1.005 1e2 1E-2 0.1234567890123456
   0.10000000000000001 0.30000000000000004 NaN -Infinity "NaN" "1" "1.5" "-0.125" "007" "1." "1e2" "" "a" "abc\u0020" "größe"
   "\\N" "\\." "\t\n\r\b\f\/\"\\" "\u0009\u005c\u00e9\u20ac" "\ud83d\ude00" "\ud83d" "\udc80" "\u0000" "true" "NaT" "infinity"
   "2026-01-31" "0000-01-01" "-0001-01-01" "12026-01-01" "2026-01-31T10:00:00" "2026-01-31T10:00:00.123" "2026-01-31T10:00:00.1234"
@@ -125,6 +125,13 @@ test.serial(
   'the kernel takes only values that the route of single rows writes alike, and that alter no column',
   async (t) => {
     t.deepEqual(await compareCells(t, COLUMNS, TYPES, VALUES), ['money', 'name', 'daterange']);
+  },
+);
+
+test.serial(
+  'the kernel takes whole doubles for a column that was created for integers',
+  async (t) => {
+    t.deepEqual(await compareCells(t, [['int8', 'bigint', 'int64']], ['double'], ['2.0']), []);
   },
 );
 
