@@ -1,5 +1,6 @@
 """CSV text that goes straight to DuckDB gives the same rows and failures as the package's reader."""
 
+import json
 import random
 import unittest
 from unittest import mock
@@ -17,6 +18,7 @@ PLAN = {'parallel': False, 'splitSources': []}
 LAYOUT = {'format': 'csv', 'delimiter': ',', 'names': ['n', 's'], 'repeated': ['n', 's']}
 TEXTS = ['a', '', '""', '"b,c"', '"d""e"', '"f\ng"', ' "h"', '"i" ', '"j"k', 'l"m', '5" nail', '\t"o"', '"p, "', ' q ']
 TEXTS += ['  r', '"2,5"', '"-1.234,5"', '1.234', '1.23', '1\u00a0234', "1'234", '"1,2,3"', '"0.123,4"']
+TEXTS += ['"s\r\nt"', '"u\rv"', '"\r"']
 ODD_ROWS = ['', ' ,', '7', '7,a,', '7,a,b', '7,a,""', 'n,s', '"n","s"', '\ufeffn,s', '\ufeff7,a', '1.5,a', '"7",a']
 ODD_ROWS += [' 7,a', '1.500,a', '"7,0",a']
 
@@ -55,6 +57,12 @@ class DirectCsv(unittest.TestCase):
                 expected = outcome(batches, layout)
             self.assertEqual(outcome(batches, layout), expected)
             self.assertTrue(len(expected[0]) > 100 and expected[1] and expected[2])
+
+    def test_quoted_carriage_returns_need_no_python_reader(self):
+        batches = [['1,"a\r\nb"', '2,c'], ['3,"d\re"', '4,"f\n"'], ['5,g', '6,"\r\n"']]
+        with mock.patch.object(query.QueryTables, 'with_empty_strings', side_effect=AssertionError):
+            lines, *_ = outcome(batches)
+        self.assertEqual([json.loads(line)['s'] for line in lines], ['a\r\nb', 'c', 'd\re', 'f\n', 'g', '\r\n'])
 
     def test_partition_folders_add_fields_that_a_file_lacks(self):
         fields = [{'name': 'S', 'value': "it's"}, {'name': 'n', 'value': '9'}]

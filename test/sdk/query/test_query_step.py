@@ -79,6 +79,7 @@ class Bounded(unittest.TestCase):
         self.assertTrue(plain_csv(b'"1",name\n2,\n', layout))
         for data in (b'1,2\n\n', b'1,2\n, \n', b'1, "b"\n', b'id,name\n1,2\n', b'1,2\n"id","name"\n', b'1,\xff\n'):
             self.assertIsNone(plain_csv(data, layout), data)
+        self.assertIsNone(plain_csv(b'"1",a\rb\n', layout))
         self.assertEqual(plain_csv(b'1, a b\r\n', {**layout, 'delimiter': ', '}), b'1,a b\n')
         self.assertTrue(plain_csv(b'"1","a, b"\n', {**layout, 'delimiter': ', '}))
 

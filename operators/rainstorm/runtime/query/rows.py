@@ -63,7 +63,8 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
     if not has_quotes:
         data = data.replace(b'\r\n', b'\n') if b'\r' in data else data
         data = data.replace(blank, delimiter) if blank else data
-    if len(delimiter) > 1 or b'\r' in data or not is_utf8(data):
+    has_return = b'\r' in data
+    if len(delimiter) > 1 or not is_utf8(data):
         return None
     if _has_skipped_row(data, delimiter, layout.get('repeated')):
         return None
@@ -75,14 +76,15 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
         suspect_places += [b'"', b'(?<=" )']  # before and after a quote
     if blank:
         suspect_places.append(b'(?<=[%b\n] )' % escaped)  # at the start of a field
-    if not (suspect_places and b' ' in data and re.search(b' (?:%b)' % b'|'.join(suspect_places), data)):
+    has_suspect_space = suspect_places and b' ' in data and re.search(b' (?:%b)' % b'|'.join(suspect_places), data)
+    if not (has_suspect_space or has_return):
         return data
-    # DuckDB would skip spaces around quotes, so each quote must belong to a whole field.
+    # DuckDB would skip spaces around quotes, so each quote must belong to a whole field. Only that may have a CR.
     quoted_field = b'"(?<![^%b\n]")[^"]*(?:""[^"]*)*"(?![^%b\n])' % (escaped, escaped)
     unquoted = re.sub(quoted_field, b'', data)
     has_stray_quote = b'"' in unquoted
     has_leading_blank = blank and (blank in unquoted or b'\n ' in unquoted)
-    return None if has_stray_quote or has_leading_blank else data
+    return None if has_stray_quote or has_leading_blank or b'\r' in unquoted else data
 
 
 def csv_format(

@@ -87,7 +87,7 @@ class QueryTables(ViewFeeder):
         if csv := form if form['format'] == 'csv' else form.get('csv'):
             if schema.form != ROWS or (plain := plain_csv(data, csv)) is None:
                 return False
-            has_line_breaks = b'"' in plain and plain.count(b'\n') != count
+            has_line_breaks = b'"' in plain and (b'\r' in plain or plain.count(b'\n') != count)
             if has_line_breaks and may_have_stray_quote(plain, csv['delimiter'][0], len(csv['names'])):
                 return False
             data, layout = plain, csv_format(csv, self.columns(side), has_line_breaks, self._empty_strings(side))

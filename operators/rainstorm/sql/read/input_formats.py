@@ -80,6 +80,7 @@ class Csv:
         # DuckDB would have to guess whether a part begins inside quotes.
         may_split = not (self.has_line_breaks and any(self.quote.encode() in block for block in blocks))
         options = f'delim = {literal(self.delimiter)}, quote = {literal(self.quote)}, escape = {literal(self.quote)}'
+        options += ", new_line = '\\n'"  # DuckDB would take the first line break, even one in quotes
         options += ', allow_quoted_nulls = false' if self.empty_strings else ''
         table = _read_csv(database, blocks, fields, options, may_split)
         # Each file of a folder may need its own statement, and planning a conversion takes milliseconds.
