@@ -75,6 +75,8 @@ def change(options: argparse.Namespace, folder: Path) -> None:
 
 def trickle(options: argparse.Namespace, folder: Path) -> None:
     shop = Shop(options.port, 'trickle', options.orders[0])
+    if options.server_views:
+        shop.define_views_in_server()
     for freshness in options.freshness:
         with dashboard(options.executable, shop, folder / 'trickle', freshness) as job:
             # The tables of a job that resumes are already current, so only a new change shows that it has started.
@@ -118,6 +120,7 @@ def main() -> None:
     parser.add_argument('cases', nargs='*', default=list(CASES))
     parser.add_argument('--baseline', type=lambda path: str(Path(path).resolve()))
     parser.add_argument('--orders', type=integers, default=[10_000, 500_000])
+    parser.add_argument('--server-views', action='store_true', help='in trickle, follow views of PostgreSQL')
     parser.add_argument('--rates', type=numbers, default=[20])
     parser.add_argument('--freshness', type=numbers, default=[1, 10])
     for name, default in (('rounds', 5), ('seconds', 30), ('port', 21950)):

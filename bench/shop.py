@@ -70,6 +70,14 @@ class Shop:
         self.database.execute("SET work_mem = '256MB'; SET max_parallel_workers_per_gather = 0; SET jit = off")
         sizes = {'orders': orders, 'buyers': self._buyers, 'products': PRODUCTS, 'statuses': list(STATUSES)}
         self.database.execute(SCHEMA.format(**sizes).encode())
+        tables = {table: f"'{self.url}/{table}'" for table in TABLES}
+        self.queries = {name: query.format(**tables) for name, query in VIEWS.items()}
+
+    def define_views_in_server(self) -> None:
+        """Makes the job follow views of PostgreSQL, instead of running its own queries over the tables."""
+        for name in VIEWS:
+            self.database.execute(f'CREATE VIEW view_{name} AS {_query_in_postgres(name)}'.encode())
+            self.queries[name] = f"FROM '{self.url}/view_{name}'"
 
     def commit(self) -> None:
         """One transaction places an order, changes the status of a recent one, and deletes the oldest."""
@@ -148,8 +156,7 @@ class Dashboard:
 def dashboard(executable: str, shop: Shop, folder: Path, freshness: float) -> Iterator[Dashboard]:
     """Starts or resumes the job, and checks its results at the end. An executable without --freshness never rests."""
     folder.mkdir(exist_ok=True)
-    tables = {table: f"'{shop.url}/{table}'" for table in TABLES}
-    copies = [f"COPY ({query.format(**tables)}) TO '{shop.url}/{name}';\n" for name, query in VIEWS.items()]
+    copies = [f"COPY ({query}) TO '{shop.url}/{name}';\n" for name, query in shop.queries.items()]
     (folder / 'dashboard.sql').write_text(''.join(copies))
     command = [executable, 'run', 'dashboard.sql', '--follow', '--quiet']
     if '--freshness' in subprocess.run([executable, 'run', '--help'], capture_output=True, text=True).stdout:
