@@ -198,7 +198,7 @@ const COPIED: Record<string, string[]> = {
 test.serial(
   'a row of COPY passes unchanged only if its JSON would be written alike, and alter no column',
   async (t) => {
-    const unseen = new Set(Object.keys(COPIED));
+    const unseen = new Set([...Object.keys(COPIED), 'double into a widened numeric']);
     const cases = Object.entries(COPIED).flatMap(([type, cells]) =>
       cells.map((cell) => [type, cell]),
     );
@@ -235,6 +235,7 @@ test.serial(
             slice.byteOffset === block.lines().byteOffset;
           if (!isUnchanged) continue;
           unseen.delete(type);
+          if (owner?.isOfQuery) unseen.delete(`${type} into a widened ${column.sqlType}`);
           const expected =
             needsChange(row) || cell === '\\N'
               ? null

@@ -124,7 +124,8 @@ export function doubtfulCells(cells: Cells, rule: CellRule, declared: string): s
     return rule.form === CELL.text && !column.isArray ? doubts : null;
   }
   if (rule.form === CELL.null) return null;
-  if (sqlType(type) === column.sqlType || (NUMBERS.test(type.kind) && !isAdapted)) return doubts;
+  const mayWiden = isAdapted && column.sqlType !== 'numeric';
+  if (sqlType(type) === column.sqlType || (NUMBERS.test(type.kind) && !mayWiden)) return doubts;
   const hasPrecision = sqlType(type) === column.sqlType.replace(/\(\d\)/, '');
   if (!hasPrecision || !type.kind.startsWith('time')) return null;
   return [...doubts, String.raw`[^\t\n]*\.\d{${rule.limit + 1}}`];
