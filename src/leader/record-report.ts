@@ -2,7 +2,7 @@
  * What a node's report changes: a report counts only for the attempt that is believed to live. One that
  * is over by itself is let go all the same: its node keeps it until then.
  */
-import { stageSpecOf, taskName } from '../job/index.ts';
+import { sinksOf, stageSpecOf, taskName } from '../job/index.ts';
 import {
   splitLag,
   splitWatermark,
@@ -174,7 +174,12 @@ function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: TaskRepo
     needsTypes: fault?.parameters.wider !== undefined,
     ...(attempt.stage === 0 && { source: attempt.index }),
   } as const;
-  const reason = `${taskName(job.plan, attempt)}: ${says}`;
+  // The task of one sink writes all the tables that commit together, and the message names the one that failed.
+  const writesGroup = sinksOf(job.plan).some(
+    ({ stage, sink }) => stage === attempt.stage && sink.committedBy !== undefined,
+  );
+  const namesTable = writesGroup && fault?.code === 'CONNECTOR_FAILED';
+  const reason = namesTable ? says : `${taskName(job.plan, attempt)}: ${says}`;
   job.turn.setRun({ ...job.run, fault: { reason, cause } });
 }
 
