@@ -147,7 +147,7 @@ export class PostgresTable implements SqlTable {
     const [{ table, keys }, target] = [this.#shape.keyed, this.#target];
     if (!takesCopy(table)) return 0;
     await this.#shape.checkViewTypes();
-    const { writable, isAlwaysSet, isReplaced } = this.#rows;
+    const { writable, isAlwaysSet, isReplaced, parsesText } = this.#rows;
     const fields = [...puts.typings.keys()];
     const named = table.columns.filter(({ name }) => fields.includes(name));
     if (this.#readBack.checksRowsWith(named)) return 0;
@@ -159,6 +159,7 @@ export class PostgresTable implements SqlTable {
       columns,
       keys,
       isOwn: isReplaced,
+      parsesText,
       isAdapted,
       checksFloats: isAdapted && (isReplaced || !target.hasSourceColumns),
       kernels: target.kernels,
@@ -301,7 +302,10 @@ export class PostgresTable implements SqlTable {
   }
 
   get #rows(): RowWriter {
-    const options = { isMirror: this.#target.isMirror, readBack: this.#readBack };
+    const { isMirror, context } = this.#target;
+    const hasDeclaredText =
+      context.spec.keepsRecords === true || context.takesQueryResults === true;
+    const options = { isMirror, hasDeclaredText, readBack: this.#readBack };
     return new RowWriter(this.#connection, this.#shape.keyed, options);
   }
 
