@@ -46,7 +46,7 @@ def lost_time_warnings(node: Query, tables: Mapping[str, Table], plan: Plan) -> 
     for table in node.tables:
         known = tables[table.name]
         earlier = [step for step in reachable([table.node], lambda step: step.inputs) if isinstance(step, Query)]
-        is_timed = any(reference.time for query in earlier for reference in outline_of(query.text).references)
+        is_timed = any(map(_has_timed_table, earlier))
         if is_timed and known.followed and not (known.changing or known.floors):
             warnings.append(
                 f'the event time of the earlier query does not reach {table.name}, so its windows never close and '
@@ -78,3 +78,7 @@ def relies_on_passed_time(context: Context, node: Query) -> bool:
 
 def _state_of(context: Context, query: Node) -> ViewState:
     return cast('ViewState', context.store.steps[context.graph.state_names[query]])
+
+
+def _has_timed_table(query: Query) -> bool:
+    return any(reference.time for reference in outline_of(query.text).references)

@@ -88,4 +88,7 @@ def _version(package: str) -> str:
 def _provides(package: Distribution, modules: Collection[str]) -> bool:
     """Debian's packages have no list of their files."""
     lines = '\n' + (package.read_text('RECORD') or package.read_text('top_level.txt') or '') + '\n'
-    return any(f'\n{name}{end}' in lines for name in modules for end in '/.\n')
+    for name in modules:
+        if any(f'\n{name}{end}' in lines for end in '/.\n'):  # a folder, a file, or a line of top_level.txt
+            return True
+    return False

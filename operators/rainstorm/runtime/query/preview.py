@@ -20,6 +20,9 @@ def preview_members(node: Query, binding: Binding, output_names: Sequence[str]) 
         return members
     names = output_names or ['the result']
     views = describe_views(node.text, tables_of(node, binding.schemas), node.python_functions, plan, names)
-    owners = {operator.position: view.name for view in views for operator in view.operators}
+    owners = {}
+    for view in views:
+        for operator in view.operators:
+            owners[operator.position] = view.name
     members['operatorViews'] = [owners.get(position) for position in range(len(plan.operators))]
     return members

@@ -43,42 +43,59 @@ def _decode_digits(line: str) -> Any:
 
 def output_operators(query: Operator) -> dict[int, Operator]:
     """By the number of each output, the operator whose consumers get its results."""
-    return {one.node.position: one for one, _ in query.outputs if isinstance(one.node, QueryOutput)} or {0: query}
+    operators: dict[int, Operator] = {}
+    for consumer, _ in query.outputs:
+        if isinstance(consumer.node, QueryOutput):
+            operators[consumer.node.position] = consumer
+    return operators or {0: query}
 
 
 def output_names(query: QueryOperator) -> list[str]:
     """An output goes by the name of its sink. The result of a lone SELECT goes by that of the step."""
-    graph, operators = query.context.graph, output_operators(query)
-    readers = (graph.consumers[operators[n].node] for n in sorted(operators))
-    sinks = [next((one for one, _ in own if isinstance(one, Sink) and one.path), None) for own in readers]
-    return [query.name if sink is None else graph.names[sink] for sink in sinks]
+    graph = query.context.graph
+    operators = output_operators(query)
+    names = []
+    for number in sorted(operators):
+        consumers = graph.consumers[operators[number].node]
+        sinks = [node for node, _ in consumers if isinstance(node, Sink) and node.path]
+        names.append(graph.names[sinks[0]] if sinks else query.name)
+    return names
 
 
 def keeps_arrays(query: Operator) -> bool:
     """Whether the results reach PostgreSQL or another query, where an array is more than a list."""
     consumers = query.context.graph.consumers
-    later = reachable([query.node], lambda node: [one for one, _ in consumers[node]])
-    has_query = any(isinstance(one, Query) and one is not query.node for one in later)
+    later = reachable([query.node], lambda node: [consumer for consumer, _ in consumers[node]])
+    has_query = any(isinstance(node, Query) and node is not query.node for node in later)
     return has_query or any('postgres' in sink.connectors for sink in _sinks_after(query))
 
 
 class Results:
     def __init__(self, query: QueryOperator, plan: Plan, is_followed: bool) -> None:
-        self._task, operators = query.state.task, output_operators(query)
+        self._task = query.state.task
+        operators = output_operators(query)
         plans = plan.each_output()
-        self._outputs = [_Output(operators[n], one, is_followed, query.state) for n, one in enumerate(plans)]
-        sinks = [(n, sink) for n, one in operators.items() for sink, _ in one.outputs if isinstance(sink, LineSink)]
-        sinks = [(n, sink) for n, sink in sinks if not sink.is_bag]
-        for applied in query.applied:  # without a key of its own, it takes the plan's
-            own = plans[applied.output]
-            self._outputs[applied.output].applied.append(applied)
-            if own.may_repeat_nulls and set(applied.sink.key) <= set(own.key or ()):
-                self._outputs[applied.output].needs_unique_nulls = True
-            applied.sink.key = applied.sink.key or list(own.key or ())
-            if is_proven(applied.sink.key, own):
-                sinks.append((applied.output, applied.sink))
-        checks = (MergedKeys(query.state, plans[n], n, sink, one) for n, sink in sinks for one in sink.connectors)
-        self._merged_keys = [one for one in checks if one.is_needed]
+        self._outputs: list[_Output] = []
+        for number, output_plan in enumerate(plans):
+            self._outputs.append(_Output(operators[number], output_plan, is_followed, query.state))
+
+        # The sinks that might take two keys of the results for one, each with the number of its output.
+        checked_sinks: list[tuple[int, LineSink]] = []
+        for number, operator in operators.items():
+            for consumer, _ in operator.outputs:
+                if isinstance(consumer, LineSink) and not consumer.is_bag:
+                    checked_sinks.append((number, consumer))
+        for applied in query.applied:
+            self._outputs[applied.output].add_applied(applied)
+            if is_proven(applied.sink.key, plans[applied.output]):
+                checked_sinks.append((applied.output, applied.sink))
+
+        self._merged_keys: list[MergedKeys] = []
+        for number, sink in checked_sinks:
+            for connector in sink.connectors:
+                keys = MergedKeys(query.state, plans[number], number, sink, connector)
+                if keys.is_needed:
+                    self._merged_keys.append(keys)
 
     @property
     def forms(self) -> list[tuple[str, Sequence[str], str]]:
@@ -95,8 +112,10 @@ class Results:
         unchecked = [] if view.has_begun_results else list(self._merged_keys)
         while unchecked and view.has_parts:
             unchecked.pop().check()
-        for lines in view.results_in(forms, previews=any(one.rekeyed for one in self._outputs)):
-            for keys in [one for one in unchecked if one.output == lines.output and one.may_be_in(lines.data)]:
+        needs_previews = any(output.rekeyed for output in self._outputs)
+        for lines in view.results_in(forms, previews=needs_previews):
+            suspects = [keys for keys in unchecked if keys.output == lines.output and keys.may_be_in(lines.data)]
+            for keys in suspects:
                 unchecked.remove(keys)
                 keys.check()
             self._outputs[lines.output].take(lines)
@@ -120,57 +139,94 @@ class Results:
 
 
 class _Output:
+    """One result of a query, and its consumers.
+
+    A consumer is a step or one of three kinds of sink. An upserting sink replaces and deletes rows by their key, an
+    appending sink gets each row or change as a new record, and a bag is a table without a key.
+    """
+
     def __init__(self, operator: Operator, plan: Plan, is_followed: bool, state: ViewState) -> None:
-        self._operator, self._plan = operator, plan
-        consumers = [consumer for consumer, _ in operator.outputs]
-        sinks = [one for one in consumers if isinstance(one, LineSink)]
-        self._bags = [one for one in sinks if one.is_bag]
-        sinks = [one for one in sinks if not one.is_bag]
-        for sink in sinks:
-            if isinstance(sink.key, list) and not sink.key:
-                if plan.key is None:
-                    raise UnsupportedError(
-                        'a sink needs a key, but no columns of the query identify its rows; name unique columns '
-                        'with (key (a, b)) after COPY ... TO, or with key= in Python'
-                    )
-                sink.key.extend(plan.key)
-        self._steps = [(one, side) for one, side in operator.outputs if not isinstance(one, LineSink)]
-        self._upserting = [one for one in sinks if not plan.append_only and not isinstance(one.key, str)]
-        self._appending = [one for one in sinks if one not in self._upserting]
-        for sink in sinks:
-            has_rows = plan.append_only or sink in self._upserting
-            sink.fields = list(plan.columns) if has_rows else ['op', 'before', 'after']
-        for sink in self._bags:
-            sink.fields = list(plan.columns)
+        self._operator = operator
+        self._plan = plan
+        self._steps: list[tuple[Operator, int]] = []
+        self._bags: list[LineSink] = []
+        self._upserting: list[LineSink] = []
+        self._appending: list[LineSink] = []
+        for consumer, side in operator.outputs:
+            if isinstance(consumer, LineSink):
+                self._add_sink(consumer)
+            else:
+                self._steps.append((consumer, side))
+        sinks = [*self._upserting, *self._appending]
         self._atomic = _sinks_after(operator) if is_followed else []
         self.times = _event_times(operator, plan)
+
         self._types = json.dumps(plan.columns)
         row = format_type(('struct', {name: parse_type(kind) for name, kind in plan.columns.items()}))
         self._change_types = json.dumps({'op': 'string', 'before': row, 'after': row})
-        self._has_marks = any(one.is_marked for one in plan.meanings.values())
+        self._has_marks = any(meaning.is_marked for meaning in plan.meanings.values())
         self._typed = TypedResults(plan.columns)
-        for sink in self._appending if not plan.append_only else ():
-            if self._terms(sink).get('isTable'):
-                raise UnsupportedError(
-                    f'the results of {operator.name} change, and their key was unknown when the job started; declare '
-                    f'the columns that the query reads with {OPTIONS["types"]}, or give the table a key'
-                )
+        if not plan.append_only and any(self._terms(sink).get('isTable') for sink in self._appending):
+            raise UnsupportedError(
+                f'the results of {operator.name} change, and their key was unknown when the job started; declare '
+                f'the columns that the query reads with {OPTIONS["types"]}, or give the table a key'
+            )
+
         # A row may take over the key of one in a later part, so these get the deletions of all parts first.
-        self.rekeyed = [one for one in self._upserting if plan.key is None or set(one.key) != set(plan.key)]
-        unproven = [one for one in self.rekeyed if not is_proven(one.key, plan)]
-        self._keys = {one: SinkKeys(state, operator.context.graph.names[one.node], one.key) for one in unproven}
-        is_keyed = plan.key is not None and not self.rekeyed
-        is_upserted = is_keyed and len(self._upserting) == len(consumers)
-        self.form = 'rows' if plan.append_only else 'upserts' if is_upserted else 'changes'
-        keys = [set(one.key) for one in (*sinks, *_sinks_after(operator)) if not isinstance(one.key, str)]
+        self.rekeyed = [sink for sink in self._upserting if plan.key is None or set(sink.key) != set(plan.key)]
+        self._keys: dict[LineSink, SinkKeys] = {}
+        for sink in self.rekeyed:
+            if not is_proven(sink.key, plan):
+                self._keys[sink] = SinkKeys(state, operator.context.graph.names[sink.node], sink.key)
+        keys = [set(sink.key) for sink in (*sinks, *_sinks_after(operator)) if not isinstance(sink.key, str)]
         self.needs_unique_nulls = plan.may_repeat_nulls and set(plan.key or ()) in keys
+
+        self.form = self._choose_form()
+        encodings = {sink.encoding for sink in sinks}
+        is_shared = len(encodings) == 1 and len(sinks) == len(operator.outputs)
+        self._encoding = encodings.pop() if is_shared and self.form != 'changes' else ''
+
         self.applied: list[AppliedResults] = []
         self._open: dict[LineSink, None] = {}  # the sinks that are in a transaction
         self._changes: list[bytes] = []
         self._is_in_parts = False
-        encodings = {sink.encoding for sink in sinks}
-        is_shared = len(encodings) == 1 and len(sinks) == len(consumers)
-        self._encoding = encodings.pop() if is_shared and self.form != 'changes' else ''
+
+    def _add_sink(self, sink: LineSink) -> None:
+        plan = self._plan
+        sink.fields = list(plan.columns)
+        if sink.is_bag:
+            self._bags.append(sink)
+            return
+        if isinstance(sink.key, list) and not sink.key:  # an empty key asks for the plan's
+            if plan.key is None:
+                raise UnsupportedError(
+                    'a sink needs a key, but no columns of the query identify its rows; name unique columns '
+                    'with (key (a, b)) after COPY ... TO, or with key= in Python'
+                )
+            sink.key.extend(plan.key)
+        if plan.append_only:
+            self._appending.append(sink)
+        elif isinstance(sink.key, str):
+            sink.fields = ['op', 'before', 'after']
+            self._appending.append(sink)
+        else:
+            self._upserting.append(sink)
+
+    def _choose_form(self) -> str:
+        """Upserts lack the old rows, so they do only if every consumer upserts by the plan's key."""
+        if self._plan.append_only:
+            return 'rows'
+        is_keyed = self._plan.key is not None and not self.rekeyed
+        all_upsert = len(self._upserting) == len(self._operator.outputs)
+        return 'upserts' if is_keyed and all_upsert else 'changes'
+
+    def add_applied(self, applied: AppliedResults) -> None:
+        """Without a key of its own, its sink takes the plan's."""
+        self.applied.append(applied)
+        plan_key = self._plan.key or ()
+        if self._plan.may_repeat_nulls and set(applied.sink.key) <= set(plan_key):
+            self.needs_unique_nulls = True
+        applied.sink.key = applied.sink.key or list(plan_key)
 
     @property
     def encoding(self) -> str:
@@ -184,19 +240,21 @@ class _Output:
     def begin(self, view: View, is_first: bool) -> None:
         """The first flush empties the tables that hold only these results."""
         sinks = *self._upserting, *self._appending, *self._bags
-        tables = [one for one in sinks if self._terms(one).get('isMaintained')]
-        emptied = [one for one in tables if is_first and self._terms(one)['replaces']]
+        tables = [sink for sink in sinks if self._terms(sink).get('isMaintained')]
+        emptied = [sink for sink in tables if is_first and self._terms(sink)['replaces']]
         for sink in emptied:
             sink.push(0, Chunk([BEGIN] if view.has_begun_results else [BEGIN, TRUNCATE]))
-        self._open, self._is_in_parts = dict.fromkeys(emptied), view.has_parts
-        overwrites = is_first and any(self._terms(one).get('isOverwritten') for one in self._atomic)
+        self._open = dict.fromkeys(emptied)
+        self._is_in_parts = view.has_parts
+        overwrites = is_first and any(self._terms(sink).get('isOverwritten') for sink in self._atomic)
         if view.has_parts or overwrites:  # the transaction must end, even if it has no result of this output
             self._open_transaction()
 
     def _open_transaction(self) -> None:
-        for sink in (one for one in self._atomic if one not in self._open):
-            sink.push(0, Chunk([BEGIN]))
-            self._open[sink] = None
+        for sink in self._atomic:
+            if sink not in self._open:
+                sink.push(0, Chunk([BEGIN]))
+                self._open[sink] = None
 
     def take(self, lines: Lines) -> None:
         self._open_transaction()
@@ -215,14 +273,16 @@ class _Output:
                 sink.write_lines(lines.count, self._for_sink(sink, lines.data), types)
             self._emit(lines)
             self._write_to_bags(lines)
-            self._changes += [lines.data] if self._upserting else []
+            if self._upserting:
+                self._changes.append(lines.data)
 
     def end(self, view: View) -> None:
         changes, self._changes = self._changes, []
         if changes:
             self._apply(self._upserting, changes, previewed=self.rekeyed if self._is_in_parts else ())
-        for sink in () if view.has_parts else self._open:
-            sink.push(0, Chunk([END]))
+        if not view.has_parts:
+            for sink in self._open:
+                sink.push(0, Chunk([END]))
 
     def _write(self, sinks: Sequence[LineSink], count: int, data: bytes, is_delete: bool) -> None:
         if is_delete:
@@ -232,7 +292,10 @@ class _Output:
 
     def _write_to_bags(self, changes: Lines) -> None:
         """A table without a key deletes one copy of each old row."""
-        for rows, is_delete in zip(rows_of_changes(changes.data), (True, False)) if self._bags else ():
+        if not self._bags:
+            return
+        old_rows, new_rows = rows_of_changes(changes.data)
+        for rows, is_delete in ((old_rows, True), (new_rows, False)):
             if rows:
                 self._write(self._bags, len(rows), b'\n'.join([*rows, b'']), is_delete)
 
@@ -246,21 +309,29 @@ class _Output:
         self, sinks: Sequence[LineSink], blocks: list[bytes], puts: bool = True, previewed: Sequence[LineSink] = ()
     ) -> None:
         """For sinks whose key is not the plan's, or that share the results with others. Deletions go first."""
-        text, changes = JsonWriter().text, [_decode_digits(line) for line in _lines_in(blocks)]
-        news = [change['after'] for change in changes if change['after'] is not None]
+        text = JsonWriter().text
+
+        def key_text(row: Mapping[str | int, Any], key: Iterable[str | int]) -> str:
+            return text({name: row[name] for name in key})
+
+        changes = [_decode_digits(line) for line in _lines_in(blocks)]
+        old_rows = [change['before'] for change in changes if change['before'] is not None]
+        new_rows = [change['after'] for change in changes if change['after'] is not None]
         for sink in sinks:
             missing = [name for name in sink.key if name not in self._plan.columns]
             if missing:
                 raise UnsupportedError(f'the key of a sink is {missing[0]!r}, which is no column of the query')
-            olds = [change['before'] for change in changes if change['before'] is not None and sink not in previewed]
-            before, after = ([text({name: row[name] for name in sink.key}) for row in rows] for rows in (olds, news))
+            # A preview has dealt with the old rows already.
+            before = [] if sink in previewed else [key_text(row, sink.key) for row in old_rows]
+            after = [key_text(row, sink.key) for row in new_rows]
             if held := self._keys.get(sink):
                 held.remove(before)
                 held.add(after if puts else ())
                 held.check()
             kept = set(after)
             gone = [key for key in before if key not in kept]
-            for lines, is_delete in ((gone, True), (list(map(text, news)) if puts else [], False)):
+            written = list(map(text, new_rows)) if puts else []
+            for lines, is_delete in ((gone, True), (written, False)):
                 if lines:
                     self._write([sink], len(lines), '\n'.join([*lines, '']).encode(), is_delete)
 
@@ -270,8 +341,11 @@ class _Output:
         for start in range(0, len(texts), CHUNK_RECORDS):
             some = texts[start : start + CHUNK_RECORDS]
             for step, side in self._steps:
-                records: list[Any] = some if _is_query(step) else self._records(some)
-                for applied in () if _is_query(step) else self.applied:
+                if _is_query(step):
+                    step.push(side, Chunk(some))
+                    continue
+                records = self._records(some)
+                for applied in self.applied:
                     applied.expect(records)
                 step.push(side, Chunk(records))
 
@@ -283,7 +357,8 @@ class _Output:
 
 
 def _lines_in(blocks: Iterable[bytes]) -> Iterator[str]:
-    return (line for data in blocks for line in data.decode().split('\n')[:-1])
+    for data in blocks:
+        yield from data.decode().split('\n')[:-1]
 
 
 def _event_times(operator: Operator, plan: Plan) -> list[str]:
@@ -291,12 +366,14 @@ def _event_times(operator: Operator, plan: Plan) -> list[str]:
     if not plan.statements:  # the rows keep the order of the input
         return []
     times: list[Any] = []
-    for node in reachable([operator.node], lambda one: [each for each, _ in operator.context.graph.consumers[one]]):
+    consumers = operator.context.graph.consumers
+    later = reachable([operator.node], lambda node: [consumer for consumer, _ in consumers[node]])
+    for node in later:
         if isinstance(node, Timed):
             times.append(node.time)
         elif isinstance(node, Query) and node is not operator.node:
             times += [table.time for table in find_tables(node.text) if table.time]
-    named = [one for one in times if isinstance(one, str) and one in plan.columns]
+    named = [time for time in times if isinstance(time, str) and time in plan.columns]
     # A function or an earlier step computes the time, from a column that is not declared.
     return named or [name for name, kind in plan.columns.items() if times and kind in TIME_TYPES]
 

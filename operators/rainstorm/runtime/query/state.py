@@ -155,9 +155,9 @@ class ViewState(StepState):
     def as_written(self, side: int, table: str) -> set[str]:
         """The `Guesses.as_written` of a table. Earlier releases did not watch the values in their state."""
         assert self.binding.plan is not None
-        inputs = {one.name: one for one in self.binding.plan.inputs}
+        inputs = {spec.name: spec for spec in self.binding.plan.inputs}
         if 'respelled' not in self.task.data:
-            unknown = {name: list(one.columns) for name, one in inputs.items()} if self.view.state_rows else {}
+            unknown = {name: list(spec.columns) for name, spec in inputs.items()} if self.view.state_rows else {}
             self.task.put('respelled', unknown)
         watchable = watchable_columns(inputs[table], self.binding.schemas[side].followed)
         return set(watchable).difference(self.task.data['respelled'].get(table, ()))
@@ -187,7 +187,7 @@ class ViewState(StepState):
         plan = self.binding.plan
         if not self.functions or plan is None:
             return None
-        if self._packages is None and (not plan.append_only or any(one.state != 'none' for one in plan.operators)):
+        if self._packages is None and (not plan.append_only or any(step.state != 'none' for step in plan.operators)):
             from .pinned_packages import PinnedPackages
 
             self._packages = PinnedPackages(self.functions)
@@ -226,8 +226,8 @@ class ViewState(StepState):
         values, operations = changes.get(VIEW, ({}, []))
         if 'binding' in values:  # a snapshot that extends another replaces its view
             self.close_view()
-        for one in [operation.values for operation in operations] or [values]:
-            self._apply_to_view(one)
+        for view_change in [operation.values for operation in operations] or [values]:
+            self._apply_to_view(view_change)
         super().apply({name: change for name, change in changes.items() if name != VIEW})
         if (packages := self._pinned_packages()) and (reason := packages.mismatch(self.task.data)):
             raise IncompatibleJobError(self.name, reason)

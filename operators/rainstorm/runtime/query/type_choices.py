@@ -45,12 +45,11 @@ def compile_choosing(
 
 
 def _choose(node: Query, schemas: Sequence[Schema], compile_plan: Callable[[], Plan | None]) -> Plan | None:
-    columns = [
-        (side, name)
-        for side, schema in enumerate(schemas)
-        for name in schema.choices or ()
-        if name not in declared_types(node, node.tables[side], schema)
-    ]
+    columns: list[Column] = []
+    for side, schema in enumerate(schemas):
+        for name in schema.choices or ():
+            if name not in declared_types(node, node.tables[side], schema):
+                columns.append((side, name))
     plan, swapped = _first_valid(schemas, columns, compile_plan)
     if plan is None:
         return None  # the choice waits for the columns of another table
@@ -66,12 +65,11 @@ def compile_sampled(node: Query, schemas: Sequence[Schema], later: LaterQueries)
     """For tables that were sampled while the job ran (3). Raises SqlError."""
     plan = compile_choosing(node, schemas, lambda: compile_final(node, schemas), later)
     assert plan is not None
-    decimals = [
-        (schema, name)
-        for table, schema in zip(node.tables, schemas)
-        for name in guessed_columns(node, table, schema)
-        if isinstance(table.origin, Map) and (schema.columns or {})[name].startswith('decimal')
-    ]
+    decimals = []
+    for table, schema in zip(node.tables, schemas):
+        for name in guessed_columns(node, table, schema):
+            if isinstance(table.origin, Map) and (schema.columns or {})[name].startswith('decimal'):
+                decimals.append((schema, name))
     if not (decimals and node.result_readers and node.result_readers.need_floats(plan)):
         return plan
     for schema, name in decimals:

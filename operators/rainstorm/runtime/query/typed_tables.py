@@ -82,10 +82,11 @@ class TypedTables(StatefulOperator):
 
     def _open_schemas(self) -> list[Schema]:
         graph, followed = self.context.graph, self.context.followed
-        return [
-            Schema(one.form, not set(followed).isdisjoint(graph.upstream(one.node)), has_values=one.has_values)
-            for one in self.node.tables
-        ]
+        schemas = []
+        for table in self.node.tables:
+            is_followed = not set(followed).isdisjoint(graph.upstream(table.node))
+            schemas.append(Schema(table.form, is_followed, has_values=table.has_values))
+        return schemas
 
     def _recompile(self, binding: Binding, is_stored: bool) -> None:
         before = binding.plan
@@ -102,7 +103,7 @@ class TypedTables(StatefulOperator):
     def _spec(self, side: int) -> Input:
         plan = self.state.binding.plan
         assert plan is not None
-        return next(one for one in plan.inputs if one.name == self.node.tables[side].name)
+        return next(spec for spec in plan.inputs if spec.name == self.node.tables[side].name)
 
     def _types(self, side: int) -> dict[str, str]:
         """Those of the columns that the query reads."""

@@ -54,7 +54,7 @@ class ViewFeeder(TypedTables):
         if not self._spec(side).is_timed or self.state.binding.schemas[side].form == MESSAGES:
             return CHANGES
         announced = self._task('snapshot') | self._task('held snapshot')
-        is_transaction = any(graph.names[one] in announced for one in graph.upstream(table.node))
+        is_transaction = any(graph.names[node] in announced for node in graph.upstream(table.node))
         return CHANGES if is_transaction else RELAYED_CHANGES
 
     def _is_ordered(self, side: int) -> bool:
@@ -93,7 +93,7 @@ class ViewFeeder(TypedTables):
             horizon = SplitCheck(WrongClocks(self.context, self.state, self.node.label, table.ahead), table.name)
 
         def absorb(guesses: Guesses) -> Absorbed:
-            spelled = [self.spelled(side, one, guesses) for one in blocks]
+            spelled = [self.spelled(side, block, guesses) for block in blocks]
             return self.state.view.absorb(table.name, spelled, layout, *options, guesses, horizon)
 
         absorbed = self.widening(side, absorb, given)
@@ -123,7 +123,8 @@ class ViewFeeder(TypedTables):
     def satisfied_sources(self) -> list[Source]:
         """The sources that only this query reads, and of which it needs no more."""
         nodes = [table.node for side, table in enumerate(self.node.tables) if self._is_satisfied(side)]
-        return [one for one in nodes if isinstance(one, Source) and self.context.graph.sole_consumer(one) is self.node]
+        graph = self.context.graph
+        return [node for node in nodes if isinstance(node, Source) and graph.sole_consumer(node) is self.node]
 
     def _advance_view(self, side: int, watermark: int) -> None:
         if side >= len(self.node.tables):

@@ -58,7 +58,7 @@ class Widening:
         wider = binding.with_plan(compile_final(self._node, binding.schemas, binding.plan))
         plan = wider.plan
         assert plan is not None
-        if [one.columns for one in plan.inputs] == [one.columns for one in binding.plan.inputs]:
+        if [table.columns for table in plan.inputs] == [table.columns for table in binding.plan.inputs]:
             return
         sent = self._sent_results(plan)
         if not (self._is_convertible(wider, only_numbers=False) and self._state.convert(wider)):
@@ -73,20 +73,21 @@ class Widening:
         """Describes the results that other types would leave as they are, if there may be any (3)."""
         plan = self._state.binding.plan
         assert plan is not None
-        changed = {
-            name: (kind, after.columns[name])
-            for before, after in zip(plan.inputs, declared.inputs)
-            for name, kind in before.columns.items()
-            if kind != after.columns.get(name, kind)
-        }
+        changed: dict[str, tuple[str, str]] = {}
+        for before, after in zip(plan.inputs, declared.inputs):
+            for name, old_type in before.columns.items():
+                new_type = after.columns.get(name, old_type)
+                if new_type != old_type:
+                    changed[name] = old_type, new_type
         if not changed or 'has flushed' not in self._state.task.data:
             return ''
         becomes_text = any(new == 'string' for _, new in changed.values())
         example = ' (which may have lost the original spelling, such as a trailing zero)' if becomes_text else ''
         sent = f'the results that were already sent, with {", ".join(changed)} in the earlier type{example}'
         # Starting over gains nothing for exact numbers, and a lookup would join old rows with today's table.
-        is_exact = all(kind.startswith(('int', 'decimal')) for kinds in changed.values() for kind in kinds)
-        has_lookup = any(one.name == 'lookup join' for one in plan.operators)
+        exact = 'int', 'decimal'
+        is_exact = all(old.startswith(exact) and new.startswith(exact) for old, new in changed.values())
+        has_lookup = any(operator.name == 'lookup join' for operator in plan.operators)
         return sent if is_exact or has_lookup else f'{sent}; {_TO_REDO}'
 
     def widen(self, side: int, found: NarrowTypes) -> None:
@@ -116,7 +117,10 @@ class Widening:
         if kind.startswith(LABELS_REQUEST):
             raise self._failure(side, found, 'start over with --restart', found.columns)
         plan, view = self._state.binding.plan, self._state.view
-        for columns in [found.columns, *[dict.fromkeys(found.columns, ALL_PLACES)] * (kind == FEWER_PLACES)]:
+        attempts = [found.columns]
+        if kind == FEWER_PLACES:
+            attempts.append(dict.fromkeys(found.columns, ALL_PLACES))
+        for columns in attempts:
             wider = self._binding(side, columns)
             assert plan is not None and wider.plan is not None
             is_possible = self._is_alone(wider) and self._keeps_keys(plan, wider.plan) and not view.has_parts
@@ -134,8 +138,9 @@ class Widening:
         declared = self._binding(side, columns)
         assert declared.plan is not None
         commas = [name for name, kind in columns.items() if kind in COMMA_KINDS]
-        if any(name in one.spelling.get('commas', ()) for one in declared.plan.inputs for name in commas):
-            return "read the file with csv(..., decimal := ',') or decimal := '.', and start over with --restart"
+        for table in declared.plan.inputs:
+            if any(name in table.spelling.get('commas', ()) for name in commas):
+                return "read the file with csv(..., decimal := ',') or decimal := '.', and start over with --restart"
         declaration = self._declaration(side, {**columns, **dict.fromkeys(commas, 'string')})
         if self._is_convertible(declared, only_numbers=False) and self._state.view.can_become(declared.plan):
             sent = self._sent_results(declared.plan)
@@ -155,7 +160,7 @@ class Widening:
 
     def _binding(self, side: int, columns: Mapping[str, str]) -> Binding:
         binding = self._state.binding
-        schemas = [replace(one) for one in binding.schemas]
+        schemas = [replace(schema) for schema in binding.schemas]
         schemas[side].widen(columns)
         try:
             plan = compile_final(self._node, schemas, binding.plan)
@@ -178,7 +183,7 @@ class Widening:
     def _is_convertible(self, wider: Binding, only_numbers: bool) -> bool:
         plan = self._state.binding.plan
         assert plan is not None and wider.plan is not None
-        sides = {one.name: side for side, one in enumerate(self._node.tables)}
+        sides = {table.name: side for side, table in enumerate(self._node.tables)}
         needed = needed_spellings(plan, wider.plan)
         is_spelled = all(name in self._state.as_written(sides[table], table) for table, name in needed)  # (4)
         is_possible = is_spelled and self._is_alone(wider) and self._keeps_keys(plan, wider.plan)
@@ -187,40 +192,43 @@ class Widening:
     def _is_alone(self, wider: Binding) -> bool:
         """The other parts of a partitioned query, and a later query, would keep their types."""
         graph = self._context.graph
-        later = reachable([self._node], lambda one: [each for each, _ in graph.consumers[one]])
-        has_reader = any(isinstance(one, Query) and one is not self._node for one in later)
+        later = reachable([self._node], lambda node: [consumer for consumer, _ in graph.consumers[node]])
+        has_reader = any(isinstance(node, Query) and node is not self._node for node in later)
         return self._state.role is None and not (has_reader and self._changes_columns(wider))
 
     def _keeps_keys(self, old: Plan, new: Plan) -> bool:
         """A row that a sink has under the key 7 is not replaced by one with '7', nor in a topic by one with 7.0."""
-        changed = [
-            after.columns.get(name, '')
-            for before, after in zip(old.each_output(), new.each_output())
-            for name in before.key or ()
-            if before.columns[name] != after.columns.get(name) and not before.append_only
-        ]
-        if not changed or not self._has_upserts:
+        new_key_types = []
+        for before, after in zip(old.each_output(), new.each_output()):
+            for name in before.key or ():
+                if before.columns[name] != after.columns.get(name) and not before.append_only:
+                    new_key_types.append(after.columns.get(name, ''))
+        if not new_key_types or not self._has_upserts:
             return True
-        has_topic = any(one.get('isMaintained') and not one['isTable'] for one in self._context.transactions.values())
-        return not has_topic and all(kind.startswith(('int', 'double', 'decimal')) for kind in changed)
+        sink_terms = self._context.transactions.values()
+        has_topic = any(terms.get('isMaintained') and not terms['isTable'] for terms in sink_terms)
+        return not has_topic and all(kind.startswith(('int', 'double', 'decimal')) for kind in new_key_types)
 
     def _types(self, side: int, binding: Binding | None = None) -> dict[str, str]:
         plan = (binding or self._state.binding).plan
         assert plan is not None
-        return next(one.columns for one in plan.inputs if one.name == self._node.tables[side].name)
+        return next(table.columns for table in plan.inputs if table.name == self._node.tables[side].name)
 
     def _declaration(self, side: int, columns: Mapping[str, str]) -> str:
-        known, table = self._state.binding.schemas[side].columns or {}, default_alias(self._node.tables[side].name)
+        known = self._state.binding.schemas[side].columns or {}
+        table = default_alias(self._node.tables[side].name)
         is_sole = len(self._node.tables) == 1
-        names = (name if is_sole and name in known else f'{table}.{name}' for name in columns)
-        # It takes the place of the present declaration.
-        kinds = map(type_with, columns.values())
-        types = {name: sql_type(kind) for name, kind in [*self._node.types.items(), *zip(names, kinds)]}
+        # It takes the place of the present declaration, so it repeats those types.
+        types = {name: sql_type(kind) for name, kind in self._node.types.items()}
+        for name, kind in columns.items():
+            declared_name = name if is_sole and name in known else f'{table}.{name}'
+            types[declared_name] = sql_type(type_with(kind))
         if not OPTIONS['types'].startswith('--'):
             return f'{OPTIONS["types"]}{types!r}'
         from shlex import quote
 
-        return f'{OPTIONS["types"]} {quote(",".join(f"{name}={kind}" for name, kind in types.items()))}'
+        pairs = ','.join(f'{name}={kind}' for name, kind in types.items())
+        return f'{OPTIONS["types"]} {quote(pairs)}'
 
     def _advice_without_type(self, side: int, found: NarrowTypes, error: SqlError) -> str:
         present = {name: kind for name, kind in self._types(side).items() if name in found.columns}
