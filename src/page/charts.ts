@@ -32,16 +32,12 @@ export function chartsOf(
   events: readonly JobEvent[],
   from: number,
 ): JobCharts {
-  // A new leader's clock may be behind that of the old one.
-  const sorted = lines.toSorted((a, b) => a.at - b.at);
-  const points = sorted.flatMap((line, i): Point[] => {
-    const isGap = i > 0 && line.at - sorted[i - 1].at > GAP_MS;
-    return isGap ? [{ at: sorted[i - 1].at + HISTORY_STEP_MS }, line] : [line];
-  });
+  const points = pointsOf(lines);
   const restarts = events.filter(({ kind }) => kind === 'task-restarted').map(({ at }) => at);
   const shown = <T>(values: readonly T[]): T[] => values.filter((_, i) => points[i].at >= from);
   const rate = (name: 'in' | 'out'): Values => shown(ratesOf(points, name, restarts));
-  const gauge = (name: keyof RecentLine): Values => shown(points.map((at) => at[name] ?? null));
+  const gauge = (name: keyof RecentLine): Values =>
+    shown(points.map((point) => point[name] ?? null));
   const charts = [
     chart('Throughput', 'rate', { in: rate('in'), out: rate('out') }),
     chart('Lag', 'count', { unprocessed: gauge('backlog'), 'in Kafka': gauge('unreadRecords') }),
@@ -61,6 +57,21 @@ export function chartsOf(
 
 type Point = Partial<RecentLine> & Pick<RecentLine, 'at'>;
 type Values = (number | null)[];
+
+/** The lines in order of time. A point without values marks each gap. */
+function pointsOf(lines: readonly RecentLine[]): Point[] {
+  // A new leader's clock may be behind that of the old one.
+  const sorted = lines.toSorted((a, b) => a.at - b.at);
+  const points: Point[] = [];
+  for (const line of sorted) {
+    const previous = points.at(-1);
+    if (previous !== undefined && line.at - previous.at > GAP_MS) {
+      points.push({ at: previous.at + HISTORY_STEP_MS });
+    }
+    points.push(line);
+  }
+  return points;
+}
 
 function chart(title: string, unit: Chart['unit'], all: Record<string, Values>): Chart {
   const known = Object.entries(all).filter(([, values]) => values.some((value) => value !== null));
@@ -87,23 +98,33 @@ function ratesOf(
   });
 }
 
-/** Events of one kind that follow each other closely are one mark: a lost node restarts many tasks. */
+/** Restarts that follow each other closely are one mark: a lost node restarts many tasks. */
 function marksOf(events: readonly JobEvent[]): ChartMark[] {
   const groups: { readonly kind: ChartMark['kind']; readonly events: JobEvent[] }[] = [];
-  /** An update starts every task again, which is no restart. These tasks have started since the last one. */
-  let started: Set<string | undefined> | null = null;
-  for (const event of events) {
-    if (event.kind === 'job-updated') started = new Set();
-    const isStart = event.kind === 'task-started' || event.kind === 'task-restarted';
-    const isPlanned = isStart && started?.has(event.task) === false;
-    if (isStart) started?.add(event.task);
-    const kind = isPlanned ? null : kindOf(event);
+  for (const event of withoutPlannedStarts(events)) {
+    const kind = kindOf(event);
+    if (kind === null) continue;
     const last = groups.at(-1);
-    if (kind === 'restart' && last?.kind === kind && event.at - last.events[0].at < HISTORY_STEP_MS)
-      last.events.push(event);
-    else if (kind !== null) groups.push({ kind, events: [event] });
+    const followsRestart =
+      last?.kind === 'restart' && event.at - last.events[0].at < HISTORY_STEP_MS;
+    if (kind === 'restart' && followsRestart) last.events.push(event);
+    else groups.push({ kind, events: [event] });
   }
   return groups.map(({ kind, events: group }) => ({ at: group[0].at, kind, text: textOf(group) }));
+}
+
+/** An update starts every task again, so a task's first start after it is no restart. */
+function* withoutPlannedStarts(events: readonly JobEvent[]): Generator<JobEvent> {
+  let startedSinceUpdate: Set<string | undefined> | null = null;
+  for (const event of events) {
+    if (event.kind === 'job-updated') startedSinceUpdate = new Set();
+    const isStart = event.kind === 'task-started' || event.kind === 'task-restarted';
+    if (isStart && startedSinceUpdate !== null && !startedSinceUpdate.has(event.task)) {
+      startedSinceUpdate.add(event.task);
+    } else {
+      yield event;
+    }
+  }
 }
 
 function kindOf({ kind, text }: JobEvent): ChartMark['kind'] | null {
@@ -114,7 +135,9 @@ function kindOf({ kind, text }: JobEvent): ChartMark['kind'] | null {
 }
 
 function textOf(group: readonly JobEvent[]): string {
-  const tasks = [...new Set(group.flatMap(({ task }) => task?.replace(/^.*\//, '') ?? []))];
+  const shortNames = group.flatMap(({ task }) => task?.replace(/^.*\//, '') ?? []);
+  const tasks = [...new Set(shortNames)];
+  // "job NAME (ID) ..." becomes "NAME ...".
   if (tasks.length === 0) return group[0].text.replace(/^job (\S+) \(\w+\)/, '$1');
   const names = tasks.length > 3 ? `${tasks.length} tasks` : tasks.join(', ');
   const isOperator = group.every(({ kind }) => kind === 'operator-restarted');

@@ -90,7 +90,8 @@ class Aggregate(Node):
         self.origin = self.alignment.origin
         self.has_windows = bool(self.every or self.gap)
         self._check_size(label, size)
-        self._check_windows(label, every, last, (time, every, last, gap, late, idle) != (None,) * 6)
+        wants_windows = any(option is not None for option in (time, every, last, gap, late, idle))
+        self._check_windows(label, every, last, wants_windows)
         self.clock: Timed | None = None
         if time is not None:
             clock = Timed(stream, time, late, idle, time_format, owner=label, skip_idle=skip_idle, ahead=ahead)
@@ -104,13 +105,7 @@ class Aggregate(Node):
             self.is_timed = stream.is_timed and self.clock is None
         else:
             self.is_timed = self.uses_time
-        names = self.fields()
-        if len(set(names)) < len(names):
-            other = 'the key' if names.count(label) < 2 and not isinstance(fn, dict) else 'the function'
-            raise ValueError(
-                f'the results of {label} would have two fields with the same name ({", ".join(names)}); '
-                f'rename {"one of them" if isinstance(fn, dict) else other}'
-            )
+        self._check_field_names(label, is_builtin=isinstance(fn, dict))
 
     @classmethod
     def check_option_names(cls, names: Iterable[str]) -> None:
@@ -122,6 +117,20 @@ class Aggregate(Node):
                     f'aggregate() has no option {name}=; its options are {", ".join(known)}. Built-in aggregations '
                     "go in a dictionary, as in aggregate({'orders': agg.count()}, key='shop')"
                 )
+
+    def _check_field_names(self, label: str, is_builtin: bool) -> None:
+        names = self.fields()
+        if len(set(names)) == len(names):
+            return
+        if is_builtin:
+            culprit = 'one of them'
+        elif names.count(label) > 1:
+            culprit = 'the function'
+        else:
+            culprit = 'the key'
+        raise ValueError(
+            f'the results of {label} would have two fields with the same name ({", ".join(names)}); rename {culprit}'
+        )
 
     def _check_size(self, label: str, size: int | None) -> None:
         if size is not None and (isinstance(size, bool) or not isinstance(size, int) or size < 1):
@@ -144,7 +153,7 @@ class Aggregate(Node):
             )
         if self.ttl and self.has_windows:
             raise ValueError(f'{label}: ttl= cannot be combined with windows, which expire by themselves')
-        count = -(-self.last // self.every) if self.every else 1
+        count = -(-self.last // self.every) if self.every else 1  # rounded up
         cause = f'{label}: last={last!r} with every={every!r} puts each record into {count:,} windows'
         if count > MAX_WINDOWS:
             raise ValueError(f'{cause}, and the limit is {MAX_WINDOWS:,}; use a longer every= or a shorter last=')
@@ -156,7 +165,8 @@ class Aggregate(Node):
 
     def _own_clock(self, clock: Timed, late: Duration | None) -> Timed:
         # Running results do not wait, except for sessions of built-in aggregations, which have no `merge`.
-        clock.sorts = not self.is_running or bool(self.gap) and not self.reducer.steps
+        has_builtin_sessions = bool(self.gap) and not self.reducer.steps
+        clock.sorts = not self.is_running or has_builtin_sessions
         clock.was = self.was and f'the time of {self.was}'
         clock.waits_if_short = late is None and self.on_late is None
         clock.sorts_if_short = bool(self.gap or self.period) and clock.sorts
@@ -182,8 +192,10 @@ class Aggregate(Node):
         if self.clock is not None:
             self.clock.attach()
         super().attach()
-        is_daily = self.calendar is not None or self.every and self.every % DAY == 0
-        for clock in _clocks_before(self.inputs[0]) if self.every else ():
+        if not self.every:
+            return
+        is_daily = self.calendar is not None or self.every % DAY == 0
+        for clock in _clocks_before(self.inputs[0]):
             clock.reader.limit(*self.time_range())
             if is_daily:
                 zone = self.calendar.name if self.calendar else 'UTC'
@@ -232,7 +244,9 @@ class Aggregate(Node):
         if self.gap:
             return f' and sessions with a gap of {seconds(self.gap)}'
         if not self.every:
-            return ' and a ttl' if self.ttl else f' and windows of {self.size} records' if self.size else ''
+            if self.ttl:
+                return ' and a ttl'
+            return f' and windows of {self.size} records' if self.size else ''
         sliding = '' if self.every == self.last else f' every {seconds(self.every)}'
         return f' and windows of {seconds(self.last)}{sliding}{self.alignment.signature()}'
 
@@ -267,7 +281,9 @@ def _period(label: str, emit: Duration) -> int:
 def _calendar(
     label: str, every: Duration | None, last: Duration | None, zone: str | None, offset: Duration | None
 ) -> Calendar | None:
-    if zone is None and not any(isinstance(one, str) and one.endswith(('mo', 'y')) for one in (every, last, offset)):
+    durations = every, last, offset
+    has_months_or_years = any(isinstance(duration, str) and duration.endswith(('mo', 'y')) for duration in durations)
+    if zone is None and not has_months_or_years:
         return None
     if every is None:
         raise ValueError(f"{label}: calendar windows need every=, as in every='1d', zone='Europe/Berlin'")
@@ -281,4 +297,8 @@ def _clocks_before(node: Node) -> list[Timed]:
     """The steps that assign the event times of the node's output."""
     if isinstance(node, Timed):
         return [node]
-    return [clock for upstream in node.inputs if upstream.is_timed for clock in _clocks_before(upstream)]
+    clocks = []
+    for upstream in node.inputs:
+        if upstream.is_timed:
+            clocks += _clocks_before(upstream)
+    return clocks

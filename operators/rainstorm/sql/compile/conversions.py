@@ -21,7 +21,9 @@ from ..script.script import read_script
 from .dependent_nodes import is_joined_by_name, uses_of
 from .tiers import has_tiers
 
+# Functions that only count values or pass them on.
 _OF_ANY_TYPE = frozenset('count first last any_value lag lead first_value last_value'.split())
+# Functions that give equal results for equal numbers of different types.
 _OF_NUMBERS = _OF_ANY_TYPE | frozenset(
     '+ - * / abs round floor ceil least greatest nullif sum avg mean min max arg_min arg_max min_by max_by '
     'stddev stddev_samp stddev_pop variance var_samp var_pop row_number rank dense_rank count_star count_if'.split()
@@ -34,6 +36,7 @@ _TRANSPARENT = ('COLUMN_REF', 'SUBQUERY', 'STAR')
 _NUMERIC_CLASSES = ('COMPARISON', 'BETWEEN', 'CONJUNCTION', 'CASE', 'OPERATOR')
 _NUMBER_TYPE = r'DOUBLE|FLOAT|DECIMAL|NUMERIC|U?(?:TINY|SMALL|BIG|HUGE)INT|U?INTEGER'
 _SCALAR_TYPE = rf'(?:{_NUMBER_TYPE}|VARCHAR|BOOLEAN|DATE|TIME\w*(?: WITH TIME ZONE)?)(?:\(\d+, ?\d+\))?'
+# What a wider type may change in generated SQL: casts, the zeros of 1.0, parentheses, quotes and spaces.
 _CASTS = re.compile(rf"""(?:::| AS )"?{_SCALAR_TYPE}"?(?!\w)|\bCAST\b|(?<=\d)\.0+\b|[()'\s]""")
 _STORE = re.compile(r'\bstore\d+\b')
 
@@ -48,7 +51,19 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
         return list(old.columns) == list(new.columns)
     if _shape(old) != _shape(new):
         return False
-    # The columns with a wider type: numbers that stay numbers, and the rest.
+    widened = _widened_columns(old, new, only_numbers)
+    if widened is None:
+        return False
+    numbers, others = widened
+    with closing(Database()) as database:
+        syntax = Syntax(database)
+        query = read_script(syntax, sql).node
+        is_numeric = all(_is_numeric(use, syntax) for use in uses_of(query, numbers))
+    return is_numeric and all(map(_ignores_type, uses_of(query, others)))
+
+
+def _widened_columns(old: Plan, new: Plan, only_numbers: bool) -> tuple[set[str], set[str]] | None:
+    """The input columns with a wider type: numbers that stay numbers, and the rest. None if any cannot be cast."""
     numbers: set[str] = set()
     others: set[str] = set()
     for before, after in zip(old.inputs, new.inputs):
@@ -59,20 +74,16 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
             wide = parse_type(after.columns[name])
             is_wider = common_type(narrow, wide) == wide or ('int' in narrow[0] and wide[0] == 'decimal')
             if not is_wider:
-                return False
+                return None
             if is_number(narrow) and is_number(wide):
                 numbers.add(name.lower())
             elif only_numbers or not _is_castable(narrow, wide):
-                return False
+                return None
             elif wide[0] == 'string' and has_tiers(old):  # all columns sort them, and 9 would now follow 10
-                return False
+                return None
             else:
                 others.add(name.lower())
-    with closing(Database()) as database:
-        syntax = Syntax(database)
-        query = read_script(syntax, sql).node
-        is_numeric = all(_is_numeric(use, syntax) for use in uses_of(query, numbers))
-    return is_numeric and all(map(_is_blind, uses_of(query, others)))
+    return numbers, others
 
 
 def needed_spellings(old: Plan, new: Plan) -> Iterator[tuple[str, str]]:
@@ -89,18 +100,19 @@ def needed_spellings(old: Plan, new: Plan) -> Iterator[tuple[str, str]]:
 
 
 def can_give_types(sql: str, old: Plan, new: Plan) -> bool:
-    """As `can_convert`, if all that has another type in `new` has had only nulls."""
+    """Like `can_convert`, where every column or field that changes its type has held only nulls so far."""
     if _is_stateless(old) and _is_stateless(new):
         return list(old.columns) == list(new.columns)
     if _shape(old) != _shape(new):
         return False
-    changed = _changed(old, new)
+    changed = _changed_types(old, new)
     with closing(Database()) as database:
         syntax = Syntax(database)
         uses = list(uses_of(read_script(syntax, sql).node, changed))
         dependent = set(map(id, uses))
         if not any(_has_default(use, dependent) for use in uses):
             return True
+        # A default, as in coalesce(x, 0), was stored in the old type. Only a number keeps its value in the new one.
         for before, after in changed.values():
             if not (is_number(parse_type(before)) and is_number(parse_type(after))):
                 return False
@@ -114,7 +126,7 @@ def needs_text(sql: str, old: Plan, new: Plan, empty: Collection[str]) -> bool:
     """
     if _failing_casts(new) > _failing_casts(old):
         return True
-    were_text = {name for name, (before, _) in _changed(old, new).items() if before == 'string'}
+    were_text = {name for name, (before, _) in _changed_types(old, new).items() if before == 'string'}
     texts: set[str] = set()
     for table in new.inputs:
         texts.update(name.lower() for name, kind in table.columns.items() if kind == 'string' and name not in empty)
@@ -125,7 +137,7 @@ def needs_text(sql: str, old: Plan, new: Plan, empty: Collection[str]) -> bool:
         return True
 
     for use in uses_of(query, were_text):
-        for operand in _matched(use):
+        for operand in _operands_cast_together(use):
             is_literal = operand.get('literal', {}).get('kind') == 'STRING'
             # A query that is recomputed whole has not been planned, so `_failing_casts` has not seen its literals.
             if member_name(operand) in texts or (is_literal and new.is_whole):
@@ -133,7 +145,7 @@ def needs_text(sql: str, old: Plan, new: Plan, empty: Collection[str]) -> bool:
     return False
 
 
-def _changed(old: Plan, new: Plan) -> dict[str, tuple[str, str]]:
+def _changed_types(old: Plan, new: Plan) -> dict[str, tuple[str, str]]:
     """Both types of each input column that has another one in `new`, by its name in lower case."""
     changed = {}
     for before, after in zip(old.inputs, new.inputs):
@@ -154,7 +166,7 @@ def _failing_casts(plan: Plan) -> int:
     return len(casts)
 
 
-def _matched(node: Tree) -> list[Tree]:
+def _operands_cast_together(node: Tree) -> list[Tree]:
     """The operands that DuckDB casts to one type."""
     if node.get('class') == 'SUBQUERY' and node['subquery_type'] == 'ANY':
         return [node['child'], *node['subquery']['node'].get('select_list', ())]
@@ -207,7 +219,7 @@ def _is_numeric(node: Tree, syntax: Syntax) -> bool:
     return kind is None or kind in (*_TRANSPARENT, *_NUMERIC_CLASSES)
 
 
-def _is_blind(node: Tree) -> bool:
+def _ignores_type(node: Tree) -> bool:
     """Whether it only passes values on, counts them, or tests them for null."""
     if node.get('class') == 'FUNCTION':
         return function_name(node) in _OF_ANY_TYPE and not node['order_bys']['orders']

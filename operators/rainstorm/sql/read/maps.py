@@ -15,7 +15,9 @@ FIELDS_MAX = 1000
 MANY_KEYS = 200
 # On average, an object has at least this share of the fields of its struct.
 _SHARE_MIN = 0.1
-# So many keys whose values are alike objects are data, if those have many fields in all.
+# Objects repeat their keys if they have at least this share of all keys on average.
+_SHARE_REPEATED = 0.5
+# From this many keys, objects with many nested values may be a catalog, such as {"p1": {...}, "p2": {...}}.
 _ENTRIES_MIN = 20
 
 
@@ -23,16 +25,24 @@ def is_map(objects: Sequence[dict[str, Any]]) -> bool:
     """Whether the objects, which are the values of one column or field, are maps instead of structs."""
     keys = keys_of(objects)
     share = _share(objects)
-    if len(keys) > FIELDS_MAX or (len(keys) > MANY_KEYS and (share < 0.5 or len(objects) == 1)):
+    is_single = len(objects) == 1
+    repeats_keys = share >= _SHARE_REPEATED and not is_single
+    if len(keys) > (FIELDS_MAX if repeats_keys else MANY_KEYS):
         return True
+
+    # A struct is possible, so a map needs both keys that look like data and values of one type.
     are_numbers = all(key[:1].isdigit() for key in keys)
-    has_entries = len(keys) >= _ENTRIES_MIN and (are_numbers or len(objects) == 1) and _size(objects) > MANY_KEYS
-    return (share < _SHARE_MIN or (share < 1 and are_numbers) or has_entries) and are_alike(values_of(objects))
+    is_sparse = share < _SHARE_MIN
+    has_varying_numbers = are_numbers and share < 1
+    is_catalog = len(keys) >= _ENTRIES_MIN and (are_numbers or is_single) and _size(objects) > MANY_KEYS
+    keys_are_data = is_sparse or has_varying_numbers or is_catalog
+    return keys_are_data and are_alike(values_of(objects))
 
 
 def is_large_map(objects: Sequence[dict[str, Any]]) -> bool:
     """Whether whole rows are maps. Rows that repeat their fields have columns, however many."""
-    return (len(objects) == 1 or _share(objects) < _SHARE_MIN) and _size(objects) > FIELDS_MAX and is_map(objects)
+    has_rare_keys = len(objects) == 1 or _share(objects) < _SHARE_MIN
+    return has_rare_keys and _size(objects) > FIELDS_MAX and is_map(objects)
 
 
 def has_known_keys(sample: bytes, column: str, is_whole: bool) -> bool:
@@ -45,7 +55,7 @@ def has_known_keys(sample: bytes, column: str, is_whole: bool) -> bool:
         with suppress(ValueError, RecursionError, AttributeError):  # the line fails again when the job reads it
             values.append(json.loads(line).get(column))
     counts = Counter[str]()
-    for value in values:  # which grows by the members
+    for value in values:  # nested values are appended, so that their keys count too
         if isinstance(value, dict):
             counts.update(value.keys())
             values.extend(value.values())
@@ -75,7 +85,9 @@ def values_of(objects: Sequence[dict[str, Any]]) -> list[Any]:
 def are_alike(values: Sequence[Any]) -> bool:
     """Whether one type holds all values without turning some into text or giving them the fields of others."""
     kinds = {float if type(value) is int else type(value) for value in values}
-    return len(kinds) <= 1 and (kinds != {dict} or _share(values) >= 0.5 or is_map(values))
+    if kinds == {dict}:
+        return _share(values) >= _SHARE_REPEATED or is_map(values)
+    return len(kinds) <= 1
 
 
 def _share(objects: Sequence[dict[str, Any]]) -> float:

@@ -1,6 +1,9 @@
 /**
- * Chooses the values of a column that the copy kernel converts. For each of them, `column-input.ts` would write the same
- * text and `own-table.ts` would change nothing, unless PostgreSQL refuses it, as it does a number that is out of range.
+ * Decides which values of a column may take the fast route, on which the copy kernel turns JSON into the text of COPY.
+ * A column's rule names one form of value, such as an integer or a date. With `CELL.null`, it names none.
+ *
+ * For each value that a rule accepts, the general route must agree: `column-input.ts` would write the same text and
+ * `own-table.ts` would change nothing, unless PostgreSQL refuses the value, as it does a number that is out of range.
  * `test/connectors/postgres/cell-rules.test.ts` compares the two routes.
  */
 import { type DataType, formatType } from '../../../job/index.ts';
@@ -76,6 +79,16 @@ const BYTES: Readonly<Record<string, Form>> = {
 /** Any other type, such as `text`, an enum or `inet`, gets a string as it is. These get it only after a check or a change. */
 const CHECKED = /^(?:date|time|interval|ts(?:multi)?range|money|name|char$|box$)/;
 
+const NO_LIMIT = 2 ** 30;
+
+// Patterns that match at the start of a cell in the text of COPY. A tab or a line feed ends the cell.
+const NULL_CELL = String.raw`\\N`;
+const EMPTY_CELL = '[\t\n]';
+const YEAR_BEFORE_ONE = '-|0000';
+const longerThan = (length: number): string => `[^\t\n]{${length + 1}}`;
+const morePlacesThan = (places: number): string => String.raw`[^\t\n]*\.\d{${places + 1}}`;
+
+/** A column, and what is known about the values that it gets. */
 export interface Cells {
   readonly column: TableColumn;
   readonly typing: Typing | undefined;
@@ -94,7 +107,7 @@ export function cellRule(cells: Cells): CellRule {
   const found = formOf(cells);
   // A length, a precision of seconds, or a scale, which may be negative.
   const modifier = /(-?\d+)\)/.exec(column.sqlType)?.[1];
-  const limit = modifier === undefined ? (found?.limit ?? 2 ** 30) : Number(modifier);
+  const limit = modifier === undefined ? (found?.limit ?? NO_LIMIT) : Number(modifier);
   return {
     label: Buffer.from(`${JSON.stringify(column.name)}:`),
     form: found === undefined || limit < 0 ? CELL.null : found.form,
@@ -115,26 +128,30 @@ export function doubtfulCells(cells: Cells, rule: CellRule, declared: string): s
   const { column, typing, isKey, isAdapted } = cells;
   const type = typing?.type;
   if (type === undefined || formatType(type) !== declared) return null;
-  const doubts = isKey && !column.isNotNull ? [String.raw`\\N`] : [];
+  const doubts = isKey && !column.isNotNull ? [NULL_CELL] : [];
   if (type.kind === 'string') {
-    if (!rule.mayBeEmpty) doubts.push('[\t\n]');
-    if (rule.strings === 'times') doubts.push(String.raw`-|0000|[^\t\n]*\.\d{7}`);
-    if (rule.strings !== undefined) return doubts;
-    if (column.sqlType.includes('(')) doubts.push(`[^\t\n]{${rule.limit + 1}}`);
-    return rule.form === CELL.text && !column.isArray ? doubts : null;
+    if (!rule.mayBeEmpty) doubts.push(EMPTY_CELL);
+    if (rule.strings === 'times') doubts.push(`${YEAR_BEFORE_ONE}|${morePlacesThan(6)}`);
+    const isParsedByServer = rule.strings !== undefined;
+    if (isParsedByServer) return doubts;
+    if (rule.form !== CELL.text || column.isArray) return null;
+    const hasMaxLength = column.sqlType.includes('(');
+    return hasMaxLength ? [...doubts, longerThan(rule.limit)] : doubts;
   }
   if (rule.form === CELL.null) return null;
+  const isSameType = sqlType(type) === column.sqlType;
   const mayWiden = isAdapted && column.sqlType !== 'numeric';
-  if (sqlType(type) === column.sqlType || (NUMBERS.test(type.kind) && !mayWiden)) return doubts;
-  const hasPrecision = sqlType(type) === column.sqlType.replace(/\(\d\)/, '');
-  if (!hasPrecision || !type.kind.startsWith('time')) return null;
-  return [...doubts, String.raw`[^\t\n]*\.\d{${rule.limit + 1}}`];
+  if (isSameType || (NUMBERS.test(type.kind) && !mayWiden)) return doubts;
+  // A column such as timestamp(3) would round a value with more places.
+  const differsOnlyInPrecision = sqlType(type) === column.sqlType.replace(/\(\d\)/, '');
+  if (!differsOnlyInPrecision || !type.kind.startsWith('time')) return null;
+  return [...doubts, morePlacesThan(rule.limit)];
 }
 
 /** The user's own table gets a string as it is, whatever the column's type, as it would from a CSV file. */
 function otherStrings({ column, typing, isAdapted }: Cells): CellRule['strings'] {
-  const isString = [typing?.type, typing?.hint].every((one) =>
-    /^(?:string|date|time|uuid)$/.test(one?.kind ?? 'string'),
+  const isString = [typing?.type, typing?.hint].every((type) =>
+    /^(?:string|date|time|uuid)$/.test(type?.kind ?? 'string'),
   );
   const isRespelled = /^jsonb?$/.test(column.typeName) || column.sqlType.startsWith('interval ');
   const mayDropOffset = column.typeName === 'timestamp'; // `dropped-offsets.ts` must see such a value
@@ -142,24 +159,32 @@ function otherStrings({ column, typing, isAdapted }: Cells): CellRule['strings']
   return /^(?:date|time|interval)/.test(column.typeName) ? 'times' : 'all';
 }
 
-/** In an array, that of an element. */
+/** The type of the column's values, or of their elements if it is an array. */
 function valueType({ column, typing }: Cells): DataType | undefined {
   return (column.isArray && typing ? innerTyping(typing, '') : typing)?.type;
 }
 
+/** Undefined if no form suits the column, the type of its values and the table alike. */
 function formOf(cells: Cells): Form | undefined {
-  const { column, typing, checksFloats, takes } = cells;
-  const [name, type] = [column.typeName.slice(Number(column.isArray)), valueType(cells)];
+  const { column, typing, checksFloats } = cells;
+  // The catalog calls an array of int4 `_int4`.
+  const name = column.isArray ? column.typeName.slice(1) : column.typeName;
+  const type = valueType(cells);
   const found = formByName(name, type);
   if (found === undefined || typing?.encoded !== undefined) return undefined;
   if (type !== undefined && !found.kinds.test(type.kind)) return undefined;
-  if (column.isArray && (found === NESTED || (typing?.type?.kind ?? 'list') !== 'list'))
-    return undefined;
-  const lists = ['', ...found.samples.map(jsonOf)].map((element) => nested(`[${element}]`));
-  const samples = column.isArray ? lists : found.samples;
-  if (!samples.every((sample) => takes(typed(sample, typing)))) return undefined;
+  const mayBeList = (typing?.type?.kind ?? 'list') === 'list';
+  if (column.isArray && (found === NESTED || !mayBeList)) return undefined;
+  if (!takesSamples(cells, found)) return undefined;
   if (found !== NUMBER || !checksFloats) return found;
   return { ...found, form: name === 'float8' ? CELL.double : CELL.float };
+}
+
+/** Asks the general route about the form's samples, so that its rules need not be repeated here. */
+function takesSamples({ column, typing, takes }: Cells, form: Form): boolean {
+  const lists = form.samples.map((sample) => nested(`[${jsonOf(sample)}]`));
+  const samples = column.isArray ? [nested('[]'), ...lists] : form.samples;
+  return samples.every((sample) => takes(typed(sample, typing)));
 }
 
 function formByName(name: string, type: DataType | undefined): Form | undefined {

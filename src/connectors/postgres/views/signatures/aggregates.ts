@@ -35,17 +35,17 @@ const ORDERED = [
   ...'anyarray anyenum bpchar date interval text time timestamp timestamptz'.split(' '),
 ];
 
-function over(name: string, types: readonly string[]): string[] {
+function overloads(name: string, types: readonly string[]): string[] {
   return types.map((type) => `${name}(${type})`);
+}
+
+function sqlOf(values: readonly Value[]): string[] {
+  return values.map(({ sql }) => sql);
 }
 
 /** DuckDB's function of this name, with the same arguments. */
 function same(name: string, cast = ''): AggregateRule {
-  return ({ aggregate, args }) =>
-    aggregate(
-      name,
-      args.map(({ sql }) => sql),
-    ) + cast;
+  return ({ aggregate, args }) => aggregate(name, sqlOf(args)) + cast;
 }
 
 function exactSum({ aggregate }: AggregateCall, value: Value): Value {
@@ -70,16 +70,12 @@ function exactVariance(call: AggregateCall, isSample: boolean): Value {
   call.translation.latitudes.add('quotient');
   const [value] = call.args;
   const number = value.form ? value : fromInteger(value.sql);
-  const [rows, sum] = [count(call), exactSum(call, number)];
-  const spread = combine(
-    '-',
-    multiply(rows, exactSum(call, multiply(number, number))),
-    multiply(sum, sum),
-  );
-  return divide(
-    spread,
-    fromInteger(`nullif(${rows.sql} * (${rows.sql} - ${Number(isSample)}), 0)`),
-  );
+  const rows = count(call);
+  const sum = exactSum(call, number);
+  const sumOfSquares = exactSum(call, multiply(number, number));
+  const spread = combine('-', multiply(rows, sumOfSquares), multiply(sum, sum));
+  const degreesOfFreedom = `${rows.sql} - ${isSample ? 1 : 0}`;
+  return divide(spread, fromInteger(`nullif(${rows.sql} * (${degreesOfFreedom}), 0)`));
 }
 
 function exactDeviation(call: AggregateCall, isSample: boolean): Value {
@@ -109,10 +105,12 @@ function floatSpread(name: string): AggregateRule {
 function floatTotal(name: string, cast = ''): AggregateRule {
   return ({ aggregate, args: [{ sql }], translation }) => {
     translation.latitudes.add('float');
-    const [sum, rows] = [aggregate('sum', [`${sql}::DOUBLE`]), aggregate('count', [sql])];
-    const special = aggregate('count', [`CASE WHEN NOT isfinite(${sql}) THEN 1 END`]);
+    const sum = aggregate('sum', [`${sql}::DOUBLE`]);
+    const rows = aggregate('count', [sql]);
+    const nonFiniteRows = aggregate('count', [`CASE WHEN NOT isfinite(${sql}) THEN 1 END`]);
+    const hasOverflowed = `${nonFiniteRows} = 0 AND NOT isfinite(${sum})`;
     const result = name === 'sum' ? sum + cast : `${sum} / ${rows}`;
-    return `(${failIf(`${special} = 0 AND NOT isfinite(${sum})`, 'value out of range: overflow', result)})`;
+    return `(${failIf(hasOverflowed, 'value out of range: overflow', result)})`;
   };
 }
 
@@ -174,8 +172,10 @@ function percentileDisc(call: AggregateCall): Value {
 function mode(call: AggregateCall): Value {
   const sql = bind([sortedValues(call)], (values) => {
     const isFirst = `__place = 1 OR ${values}[__place] <> ${values}[__place - 1]`;
-    const starts = `list_append(list_filter(range(1, len(${values}) + 1), lambda __place: ${isFirst}), len(${values}) + 1)`;
-    return bind([values, starts], (all, places) => {
+    const end = `len(${values}) + 1`;
+    const starts = `list_filter(range(1, ${end}), lambda __place: ${isFirst})`;
+    // For [a, a, b], the places are [1, 3, 4] and the lengths are [2, 1].
+    return bind([values, `list_append(${starts}, ${end})`], (all, places) => {
       const lengths = mapList(
         `range(1, len(${places}))`,
         (run) => `${places}[${run} + 1] - ${places}[${run}]`,
@@ -189,17 +189,19 @@ function mode(call: AggregateCall): Value {
 export const AGGREGATE_RULES: Rules<AggregateCall> = {
   'count()': ({ aggregate }) => aggregate('count', ['*']),
   'count(any)': same('count'),
-  ...each(over('sum', ['int2', 'int4']), same('sum', '::BIGINT')),
-  ...each<AggregateCall>(over('sum', ['int8', 'numeric']), (call) => exactSum(call, call.args[0])),
+  ...each(overloads('sum', ['int2', 'int4']), same('sum', '::BIGINT')),
+  ...each<AggregateCall>(overloads('sum', ['int8', 'numeric']), (call) =>
+    exactSum(call, call.args[0]),
+  ),
   'sum(float4)': floatTotal('sum', '::FLOAT'),
   'sum(float8)': floatTotal('sum'),
   'sum(interval)': intervalSum,
-  ...each(over('avg', EXACT), exactAverage),
-  ...each(over('avg', FLOATS), floatTotal('avg')),
+  ...each(overloads('avg', EXACT), exactAverage),
+  ...each(overloads('avg', FLOATS), floatTotal('avg')),
   'avg(interval)': (call) =>
     scaleInterval(intervalSum(call), '/', `nullif(${count(call).sql}, 0)::DOUBLE`),
-  ...each(over('min', ORDERED), minOrMax('min')),
-  ...each(over('max', ORDERED), minOrMax('max')),
+  ...each(overloads('min', ORDERED), minOrMax('min')),
+  ...each(overloads('max', ORDERED), minOrMax('max')),
   ...each(['bool_and(bool)', 'every(bool)'], same('bool_and')),
   'bool_or(bool)': same('bool_or'),
   'string_agg(text,text)': stringAgg,
@@ -214,7 +216,8 @@ export const AGGREGATE_RULES: Rules<AggregateCall> = {
 
 for (const suffix of ['', '_samp', '_pop']) {
   const isSample = suffix !== '_pop';
-  const [variance, deviation] = [suffix ? `var${suffix}` : 'variance', `stddev${suffix}`];
+  const variance = suffix ? `var${suffix}` : 'variance';
+  const deviation = `stddev${suffix}`;
   for (const type of EXACT) {
     AGGREGATE_RULES[`${variance}(${type})`] = (call) => exactVariance(call, isSample);
     AGGREGATE_RULES[`${deviation}(${type})`] = (call) => exactDeviation(call, isSample);
@@ -228,30 +231,18 @@ for (const suffix of ['', '_samp', '_pop']) {
 /** A function that tells peers apart, or reads another row. Further arguments must be constants. */
 function positional(name: string, cast = ''): AggregateRule {
   return ({ aggregate, args, sorted, type }) => {
-    sorted();
+    sorted(); // records that the result depends on the order of the rows
+    // The n of ntile(n), nth_value(value, n), or lag and lead(value, n, fallback).
     const numbers = name === 'ntile' ? args : args.slice(1, 2);
     const least = name === 'ntile' || name === 'nth_value' ? 1 : 0;
-    if (
-      numbers.some((number) => !(Number(constantText(number, `the number in ${name}()`)) >= least))
-    )
-      refuse(`${name}() with a number below ${least}`);
-    if (name === 'ntile' || args.length === 0)
-      return {
-        sql:
-          aggregate(
-            name,
-            args.map(({ sql }) => sql),
-          ) + cast,
-        type,
-      };
+    for (const number of numbers) {
+      const isInRange = Number(constantText(number, `the number in ${name}()`)) >= least;
+      if (!isInRange) refuse(`${name}() with a number below ${least}`);
+    }
+    const numbersRows = name === 'ntile' || args.length === 0;
+    if (numbersRows) return { sql: aggregate(name, sqlOf(args)) + cast, type };
     const [value, ...fallback] = unify([args[0], ...args.slice(2)]);
-    return heldIn(
-      aggregate(
-        name,
-        [value, ...numbers, ...fallback].map(({ sql }) => sql),
-      ),
-      value,
-    );
+    return heldIn(aggregate(name, sqlOf([value, ...numbers, ...fallback])), value);
   };
 }
 
@@ -263,11 +254,11 @@ export const WINDOW_RULES: Rules<AggregateCall> = {
   'cume_dist()': same('cume_dist'),
   'ntile(int4)': positional('ntile', '::INTEGER'),
   ...each(
-    over('lag', ['anyelement', 'anyelement,int4', 'anycompatible,int4,anycompatible']),
+    overloads('lag', ['anyelement', 'anyelement,int4', 'anycompatible,int4,anycompatible']),
     positional('lag'),
   ),
   ...each(
-    over('lead', ['anyelement', 'anyelement,int4', 'anycompatible,int4,anycompatible']),
+    overloads('lead', ['anyelement', 'anyelement,int4', 'anycompatible,int4,anycompatible']),
     positional('lead'),
   ),
   'first_value(anyelement)': positional('first_value'),
