@@ -191,6 +191,7 @@ class TypedTables(StatefulOperator):
             accepts=partial(self._accepted.accepts, side),
             rejects_unusable=is_followed and schema.is_inferred,
             plain=guessed.intersection(schema.plain).difference(python_values) if schema.is_inferred else (),
+            typed_later={*schema.empty, *schema.wider},
         )
 
     def _widening(self) -> EmptyColumns:

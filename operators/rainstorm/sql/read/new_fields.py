@@ -85,8 +85,11 @@ def new_fields(database: Database, spec: Input, input_format: Format, limit: int
         return []
     lines = f'read_ndjson_objects({database.lines}, ignore_errors = true)'
     row = "json_extract(json, '$.after')" if isinstance(input_format, Changes) else 'json'
-    paths = f'SELECT DISTINCT unnest({_unknown(row, ("struct", known), ())})::VARCHAR FROM {lines}'
-    return [json.loads(path) for (path,) in database.texts(f'{paths} ORDER BY 1 LIMIT {limit}')]
+    paths = f'SELECT unnest({_unknown(row, ("struct", known), ())})::VARCHAR AS path FROM {lines}'
+    # In the order of their appearance, which is the same wherever a batch ends. Numbering takes a single thread.
+    ordered = f'SELECT path FROM (SELECT path, row_number() OVER () AS n FROM ({paths})) GROUP BY 1 ORDER BY min(n)'
+    found = database.texts(f'SELECT DISTINCT path FROM ({paths}) LIMIT 2')
+    return [json.loads(path) for (path,) in (database.texts(f'{ordered} LIMIT {limit}') if found[1:] else found)]
 
 
 def _unknown(value: str, data_type: DataType, prefix: Path, depth: int = 0) -> str:

@@ -65,7 +65,7 @@ class Batch:
         misfits.check_values(self._problems.values())
         misfits.check_odd_values(self._odd_columns)
         if count is None:
-            misfits.warn_of_nested_values()
+            misfits.check_nested_values()
         self.respelled = misfits.check_watches(self._watches) if count is None else []
         self._reject_problems()
         self._table, self._number = 'staged', 'rowid'

@@ -69,6 +69,7 @@ class Guesses:
         accepts: Whether the query is valid if a column has another type.
         rejects_unusable: Whether a value that needs a type which the query does not accept is rejected.
         plain: Those of `columns` whose types were inferred from the spelling of their values (`read/plain_values.py`).
+        typed_later: The columns whose types come from values after the sample.
     """
 
     columns: Collection[str] = ()
@@ -84,6 +85,7 @@ class Guesses:
     accepts: Callable[[str, str], bool] = field(default=lambda column, kind: True)
     rejects_unusable: bool = False
     plain: Collection[str] = ()
+    typed_later: Collection[str] = ()
 
 
 NO_GUESSES = Guesses()
@@ -169,8 +171,11 @@ class Misfits:
         if columns:
             raise NarrowTypes(columns, problem)
 
-    def warn_of_nested_values(self) -> None:
-        """Text does not widen to JSON, whose quotes would change what LIKE and = make of all other rows."""
+    def check_nested_values(self) -> None:
+        """Sampled text does not widen to JSON, whose quotes would change what LIKE and = make of all other rows.
+
+        Later text does where the query can start over, as it would have if both values had been in one batch.
+        """
         counts = {}
         for n, (name, kind) in enumerate(self._spec.columns.items()):
             if kind == 'string' and name in self._guesses.plain:
@@ -179,6 +184,10 @@ class Misfits:
             return
         (found,) = self._database.rows(f'SELECT {commas(counts.values())} FROM staged')
         for name in filter(self._has_nested_value, compress(counts, found)):
+            guesses = self._guesses
+            is_new = name in guesses.typed_later and 'json' not in guesses.tried.get(name, ())
+            if is_new and guesses.is_open and guesses.accepts(name, 'json'):
+                raise NarrowTypes({name: 'json'}, f'the column {name} has an object or array beside text')
             warn(
                 f'{self._spec.name} {name} nested',
                 f'{self._spec.name}: an object or array in the column {name} is read as text, like the values before '
