@@ -1,4 +1,4 @@
-"""CPU time per record of one job on one machine, on three nodes and on Spark. See README.md.
+"""CPU time per record of a Python job and a query on one machine, on three nodes and on Spark. See README.md.
 
 Each variant runs on a tiny input and on a large one. The first gives the start-up cost, and the difference the cost of
 the records. Orphans such as Spark's Python workers are adopted, so that their time is counted.
@@ -31,7 +31,10 @@ def smoothed(reading, average=0.0):
 
 readings.run()
 """
-SPARK = ['spark.ui.enabled=false', 'spark.driver.host=127.0.0.1']
+QUERY = """
+SELECT sensor, "at" // 3600 AS hour, count(*) AS readings, max(value) AS highest FROM 'in.jsonl' GROUP BY ALL
+"""
+SPARK = ['--spark=local[2]', '--spark-conf=spark.ui.enabled=false', '--spark-conf=spark.driver.host=127.0.0.1']
 
 
 def call(*words: str) -> bytes:
@@ -63,7 +66,15 @@ def on_three_nodes() -> bytes:
 
 
 def on_spark() -> bytes:
-    return call('run', 'job.py', 'in.jsonl', '--spark=local[2]', *(f'--spark-conf={one}' for one in SPARK))
+    return call('run', 'job.py', 'in.jsonl', *SPARK)
+
+
+def query_on_one_machine() -> bytes:
+    return call('sql', QUERY)
+
+
+def query_on_spark() -> bytes:
+    return call('sql', QUERY, *SPARK)
 
 
 def free_port() -> int:
@@ -94,7 +105,7 @@ if __name__ == '__main__':
     RAINSTORM = os.path.abspath(os.environ.get('RAINSTORM_BIN', 'bin/rainstorm'))
     large = 100_000 if '--small' in sys.argv else 2_000_000
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)
-    for variant in (on_one_machine, on_three_nodes, on_spark):
+    for variant in (on_one_machine, on_three_nodes, on_spark, query_on_one_machine, query_on_spark):
         (start, _), (total, digest) = measure(variant, TINY), measure(variant, large)
         each = (total - start) / (large - TINY) * 1e6
-        print(f'{variant.__name__:15} start-up {start:5.1f} s, {each:5.1f} µs per record, results {digest}', flush=True)
+        print(f'{variant.__name__:20} start-up {start:5.1f} s, {each:5.1f} µs per record, results {digest}', flush=True)

@@ -1,6 +1,6 @@
 """Jobs give the same rows on the engine and on real Spark, with two executor processes on loopback.
 
-    against_spark.py RAINSTORM          three Nexmark queries, a CSV job and two SQL files; two have an executor killed
+    against_spark.py RAINSTORM          three Nexmark queries, a CSV job and three SQL files; two lose an executor
     against_spark.py RAINSTORM --all    all queries and cookbook recipes, more formats, and both ways to start a job
 
 Names after --all select single jobs.
@@ -30,6 +30,7 @@ from pyspark.sql import SparkSession
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 NEXMARK = ROOT / 'operators/examples/nexmark'
+LAKE_TOOLS = ROOT / 'test/servers/lake-tools.sh'
 MASTER = 'local-cluster[2,1,1024]'
 SETTINGS = {
     'spark.ui.enabled': 'false',
@@ -71,7 +72,8 @@ rows.run()
 PARQUET = """
 select id, id % 7 as k, cast(id / 8 as decimal(9, 2)) as price, timestamp_micros(id * 250000) as at,
   cast(timestamp_seconds(id) as timestamp_ntz) as local, date_from_unix_date(cast(id % 999 as int)) as day,
-  cast(sha(cast(id as string)) as binary) as data, array(id, null) as list, map(id, 'é') as map,
+  cast(sha(cast(id as string)) as binary) as data, array(id, null) as list, map(id, 'é', -1, '') as map,
+  array(array(id)) as grid, array(named_struct('n', id)) as items,
   named_struct('x', cast(id / 10 as float)) as inner, if(id % 2 = 0, null, true) as flag
 from range(0, 20000, 1, 1)
 """
@@ -90,7 +92,8 @@ FROM 'auction.jsonl' a JOIN 'bid.jsonl' b ON b.auction = a.id GROUP BY 1
 EDGES = """
 SELECT 'nan'::DOUBLE AS nan, '-inf'::FLOAT AS low, 1e-300 AS tiny, -0.0::DOUBLE AS zero, 0.1::FLOAT AS tenth,
   DATE '1500-02-28' AS day, TIMESTAMP '1500-02-28 01:02:03.000004' AS old, '' AS empty, 'a' || chr(10) AS "a.`b",
-  -id::TINYINT AS small, 1234567890123456789012345678.0123456789 AS exact, MAP {'k': [id]} AS map, ''::BLOB AS bytes
+  -id::TINYINT AS small, 1234567890123456789012345678.0123456789 AS exact, MAP {'k': [id]} AS map, ''::BLOB AS bytes,
+  'kept' AS _corrupt_record, 1 AS "${env:HOME}", TIMESTAMPTZ '1800-01-01 00:00:00Z' AS instant
 FROM 'typed' WHERE id < 2
 """
 
@@ -141,10 +144,12 @@ class Comparison:
         if self.only and 'SQL errors' not in self.only:
             return
         Path('failing.sql').write_text(query)
+        earlier = Path('failed.parquet/_SUCCESS')
+        earlier.parent.mkdir(exist_ok=True)
+        earlier.write_text('of an earlier run')
         with unittest.TestCase().assertRaises(SystemExit), redirect_stderr(io.StringIO()) as said:
-            self.in_session('failing.sql', ['--to', 'failed.parquet'])
-        assert message in said.getvalue() and not Path('failed.parquet/_SUCCESS').exists(), said.getvalue()
-        shutil.rmtree('failed.parquet', ignore_errors=True)
+            self.in_session('failing.sql', ['--to', 'failed.parquet', '--overwrite'])
+        assert message in said.getvalue() and earlier.read_text() == 'of an earlier run', said.getvalue()
 
     def in_session(self, script, words):
         variables = {}
@@ -190,7 +195,8 @@ class Comparison:
         subprocess.run([sys.executable, '-m', 'zipfile', '-c', 'rainstorm.zip', 'package/rainstorm'], check=True)
         settings = [word for name, value in SETTINGS.items() for word in ('--conf', f'{name}={value}')]
         command = ['spark-submit', '--master', 'local[2]', *settings, '--py-files', 'rainstorm.zip', script, *words]
-        subprocess.run(command, check=True, env=own_environment())
+        path = os.pathsep.join([os.path.dirname(self.rainstorm), os.environ['PATH']])  # the command has DuckDB
+        subprocess.run(command, check=True, env={**own_environment(), 'PATH': path})
 
 
 def own_environment():
@@ -239,9 +245,17 @@ def check_queries(comparison):
     check_query(comparison, 'SQL with an executor killed', BIDS, run=comparison.with_kill)
 
 
+def check_parquet_types(comparison):
+    subprocess.run([LAKE_TOOLS, 'install'], check=True)
+    subprocess.run([LAKE_TOOLS, 'run', ROOT / 'test/sdk/spark/parquet_inputs.py'], check=True)
+    query = "SELECT *, typeof(t) AS types, doc IS NULL AS a, nested.j IS NULL AS b FROM 'kinds' t"
+    check_query(comparison, 'SQL over all Parquet types', query, failed=1, cause=b'text')
+
+
 def check_more_queries(comparison):
     for kind, folder in (('INT96', 'old'), ('TIMESTAMP_MICROS', 'typed')):
         comparison.spark.conf.set('spark.sql.parquet.outputTimestampType', kind)
+        comparison.spark.conf.set('spark.sql.parquet.writeLegacyFormat', folder == 'old')
         comparison.spark.sql(PARQUET).write.partitionBy('k').parquet(folder)
         check_query(comparison, 'SQL over Parquet', f"SELECT typeof(t), * FROM '{folder}' t WHERE id % 9 = 0")
     for query in ("SELECT * EXCLUDE (map) FROM 'typed'", EDGES):
@@ -254,8 +268,14 @@ def check_more_queries(comparison):
     check_query(comparison, 'rainstorm sql --spark', query, *options, run=comparison.by_command)
     for value in ("'infinity'::DATE", "DATE '0044-03-15 (BC)'", "['-infinity'::TIMESTAMPTZ]", f'{2**127 - 1}'):
         comparison.fails(f"SELECT {value} AS v FROM 'orders.csv' WHERE id = 7", 'cannot write failed.parquet')
-    subprocess.run([comparison.rainstorm, 'sql', "SELECT '[1]'::JSON AS j", '--to', 'json.parquet'], check=True)
-    comparison.fails("FROM 'json.parquet'", 'which Spark reads differently')
+    check_query(comparison, 'SQL over names that differ in case', "FROM 'cases'")
+    comparison.fails("FROM 'damaged'", 'checksum')
+    Path('_orders.csv').write_text('id\n1\n')
+    comparison.fails("FROM '*orders.csv'", 'Spark skips')
+    Path('submitted.py').write_text(f'import rainstorm\nrainstorm.sql({BIDS!r}).run()\n')
+    comparison.check('SQL through spark-submit', 'submitted.py', run=comparison.by_submit)
+    query = "COPY (SELECT count(*) AS n FROM 'kinds' HAVING n = 0) TO 'none.csv'"
+    check_query(comparison, 'SQL without results', query, outputs=('none.csv',))
 
 
 def check_formats(comparison):
@@ -264,6 +284,8 @@ def check_formats(comparison):
         comparison.spark.conf.set('spark.sql.parquet.outputTimestampType', kind)
         comparison.spark.sql(PARQUET).write.option('parquet.block.size', 200_000).parquet(kind)
         comparison.check(f'Parquet with {kind}', 'copy_rows.py', f'{kind}/*.parquet')
+    for number in range(1, 5):
+        comparison.check('all Parquet types', 'copy_rows.py', f'kinds/{number}.parquet')
     check_typed(comparison)
     Path('array.json').write_text('[\n' + ',\n'.join(f'{{"n":\n{n}}}' for n in range(60000)) + ']')
     comparison.check('a JSON array', 'copy_rows.py', 'array.json')
@@ -273,17 +295,12 @@ def check_formats(comparison):
 
 
 def check_typed(comparison):
-    tools, writer = ROOT / 'test/servers/lake-tools.sh', ROOT / 'test/connectors/parquet/column_oracle.py'
-    subprocess.run([tools, 'run', writer, 'trips', 'trips.parquet'], check=True, capture_output=True)
+    writer = ROOT / 'test/connectors/parquet/column_oracle.py'
+    subprocess.run([LAKE_TOOLS, 'run', writer, 'trips', 'trips.parquet'], check=True, capture_output=True)
     for name, options in (('plain', ''), ('typed', 'typed=True'), ('picked', "typed=True, columns=['took', 'trip']")):
         steps = 'rows.transform(lambda row: repr(row))\nrows.run()\n'
         Path(f'{name}.py').write_text(f'import rainstorm\nrows = rainstorm.jsonl({options})\n{steps}')
         comparison.check(f'{name} Parquet of pandas', f'{name}.py', 'trips.parquet')
-    Path('units').mkdir()
-    for unit in ('s', 'ms'):
-        table = f'pa.table({{"took": pa.array([90], pa.duration("{unit}"))}})'
-        code = f'import pyarrow as pa, pyarrow.parquet as pq; pq.write_table({table}, "units/{unit}.parquet")'
-        subprocess.run([tools, 'run', '-c', code], check=True)
     with unittest.TestCase().assertRaises(SystemExit), redirect_stderr(io.StringIO()) as said:
         comparison.in_session('plain.py', ['units', '--to', 'out'])
     assert 'another unit' in said.getvalue(), said.getvalue()
@@ -331,6 +348,7 @@ def check_all(comparison, is_complete):
     subprocess.run([sys.executable, NEXMARK / 'generate.py', '.', '--events', '12000'], check=True)
     assert Path('bid.jsonl').stat().st_size > 512 << 10
     check_csv(comparison, name='CSV', failed=3)
+    check_parquet_types(comparison)
     if is_complete:
         check_formats(comparison)
         check_tables(comparison)
@@ -352,7 +370,7 @@ def main():
     sys.dont_write_bytecode = True
     sys.path.insert(0, str(ROOT / 'operators'))  # not in PYTHONPATH: the executors must receive the package
     os.environ.update(RAINSTORM_SPARK=MASTER, SPARK_LOCAL_IP='127.0.0.1', SPARK_LOCAL_HOSTNAME='127.0.0.1')
-    os.environ.update(SPARK_SCALA_VERSION='2.13', PYSPARK_PYTHON=sys.executable)
+    os.environ.update(SPARK_SCALA_VERSION='2.13', PYSPARK_PYTHON=sys.executable, TZ='America/New_York')
     with tempfile.TemporaryDirectory(prefix='rainstorm-spark-test-') as folder:
         # As on a cluster, Spark's own Python modules then lie outside site-packages.
         Path(folder, 'spark').symlink_to(home)

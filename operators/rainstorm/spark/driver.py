@@ -19,12 +19,11 @@ from ..hosts.standalone import INTERRUPTED, PIPE_CLOSED, dropped_late, take_stdo
 from ..state.slots import SLOTS
 from . import RefusedError, SparkError
 from .dataflow import Dataflow
-from .parquet import spark_schema, wide_columns
 from .planning import EXTENSIONS, check_sink, check_source, check_steps, plan_for_spark
 from .reading import with_fields
 from .shipping import LOADING, MASTER, Loaded, Shipment, job_name
 from .tasks import Job
-from .writing import column_names, csv_blocks
+from .writing import column_names, csv_blocks, spark_schema, wide_members
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -49,9 +48,9 @@ def start(graph: Graph, files: Sequence[str]) -> None:
         raise Loaded(graph)
     try:
         options = _options()
+        check_steps(graph)
         paths = _source_paths(graph, options.input or files, options.source)
         _prepare_sinks(graph, options)
-        check_steps(graph)
         plan_for_spark(graph, True)
         shipment = Shipment(sys.argv[0], options.files.split(',') if options.files else ())
         _check_installation()
@@ -143,6 +142,8 @@ def _run_in_session(
 ) -> None:
     from pyspark.sql import SparkSession
 
+    from .storage import SETTINGS, configured, reporting
+
     builder = SparkSession.builder.appName(options.name or job_name())
     if master := os.environ.get(MASTER):
         builder = builder.master(master)
@@ -153,8 +154,9 @@ def _run_in_session(
     is_own = SparkSession.getActiveSession() is None
     spark = builder.getOrCreate()
     try:
-        shipment.send(spark.sparkContext)
-        _run(spark, graph, options, paths, shipment, out)
+        with reporting(), configured(spark, SETTINGS):
+            shipment.send(spark.sparkContext)
+            _run(spark, graph, options, paths, shipment, out)
     finally:
         if is_own:
             spark.stop()
@@ -176,8 +178,7 @@ def _run(
     job.partitions = options.tasks or min(SLOTS, max(spark.sparkContext.defaultParallelism, wanted))
     job.memory = storage.size_setting('spark.python.worker.memory', '0') or None
     folders = [sink.path for sink in graph.sinks if sink.path is not None]
-    for path in folders:
-        storage.check_output(path, files, options.overwrite)
+    replaced = [path for path in folders if storage.check_output(path, files, options.overwrite)]
     flow = Dataflow(graph, job, spark.sparkContext, storage, StorageLevel.DISK_ONLY)
     tables = [sink for sink in graph.sinks if sink.options['format'] == 'parquet']
     for sink in tables:  # so that a type is refused before the work is done
@@ -187,13 +188,16 @@ def _run(
         types = flow.summary.result_types
         schemas = {sink: _parquet_schema(flow.results(sink), sink, types[graph.names[sink]]) for sink in tables}
         results = {sink: _formatted(flow.results(sink), sink, types.get(graph.names[sink], {})) for sink in graph.sinks}
+        rows = {sink: storage.parsed(flow.results(sink), schemas[sink], sink.path or '') for sink in tables}
+        for path in replaced:  # all at once, so that a failure cannot leave old results beside new ones
+            storage.remove(path)
         for sink, (header, blocks) in results.items():
             if sink.path is None:
                 _print(header, blocks, out)
             elif sink in tables:
-                storage.write_parquet(blocks, schemas[sink], sink.path, options.overwrite)
+                rows[sink].write.parquet(sink.path)
             else:
-                storage.write(blocks, sink.path, options.overwrite)
+                storage.write(blocks, sink.path)
         _conclude(graph, flow, storage, folders, options.strict)
     finally:
         flow.release()
@@ -213,7 +217,7 @@ def list_inputs(graph: Graph, job: Job, storage: Storage, paths: Mapping[str, Se
             form = detected_format(source, files, storage)
         storage.cut(files, form)
         first = next((file for file in files if file.size), None)
-        if form.dialect is not None and first is not None and not first.is_parquet:
+        if form.dialect is not None and first is not None and not first.parquet:
             with storage.opened(first) as stream:  # the dialect notes the names, which files without a header take
                 next(with_fields(pieces_of(stream, first.name, form), first, form), None)
         job.inputs.append((form, files))
@@ -222,8 +226,8 @@ def list_inputs(graph: Graph, job: Job, storage: Storage, paths: Mapping[str, Se
 
 def _parquet_schema(blocks: Rdd, sink: Sink, columns: Mapping[str, str]) -> str:
     """As on the engine, an integer of any size, such as a sum, has 64 bits if all its values fit."""
-    names = [name for name, kind in columns.items() if 'integer' in kind]
-    wide = blocks.mapPartitions(partial(wide_columns, names)).collect() if names else ()
+    integers = {name: kind for name, kind in columns.items() if 'integer' in kind}
+    wide = blocks.mapPartitions(partial(wide_members, integers)).collect() if integers else ()
     return spark_schema(columns, sink.path or '', wide)
 
 
@@ -236,7 +240,8 @@ def _formatted(blocks: Rdd, sink: Sink, declared: Mapping[str, str]) -> tuple[by
         raise SparkError(f'a CSV row needs a dictionary, but a result is {line.decode("utf-8", "replace")[:200]}')
     selected = sink.options.get('columns')
     columns = selected or all_columns(found)
-    return csv_line(columns), blocks.mapPartitions(partial(csv_blocks, columns, bool(selected), sink.path is not None))
+    as_csv = partial(csv_blocks, columns, bool(selected), sink.path is not None)
+    return csv_line(columns), blocks.mapPartitionsWithIndex(as_csv)
 
 
 def _print(header: bytes, blocks: Rdd, out: BinaryIO) -> None:
@@ -254,7 +259,7 @@ def _conclude(graph: Graph, flow: Dataflow, storage: Storage, folders: Sequence[
     report, results, late = Report(), counted('results'), counted('late')
     report.causes.update(counted('failed'))
     if report.causes and folders:
-        storage.write(flow.dead_letters(), f'{folders[0]}/{DEAD_LETTERS}', False)
+        storage.write(flow.dead_letters(), f'{folders[0]}/{DEAD_LETTERS}')
         say(f'the failed records are in {folders[0]}/{DEAD_LETTERS}')
     elif report.causes:
         _print(b'', flow.dead_letters(), sys.stderr.buffer)

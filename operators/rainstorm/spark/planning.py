@@ -6,6 +6,7 @@ import os
 
 from .._memory import memory_of
 from ..graph.planner import Part, connect, place_steps
+from ..graph.query import Query
 from ..graph.routes import is_direct
 from ..graph.time import ARRIVAL, Timed
 from . import RefusedError
@@ -65,6 +66,8 @@ def check_steps(graph: Graph) -> None:
         if variable:
             raise RefusedError(f'{step.name} changes {variable}, which Spark would split among tasks; {STATE_ADVICE}')
     for node in graph.nodes:
+        if isinstance(node, Query) and not node.tables:
+            raise RefusedError('the query reads no file; run it without --spark')
         if isinstance(node, Timed) and node.time is ARRIVAL:
             raise RefusedError(f'{node.step} uses the arrival time, which a batch lacks; use a field of the records')
 

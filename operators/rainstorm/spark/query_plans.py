@@ -95,15 +95,13 @@ class QueryPlans:
             source = table.origin
             if not isinstance(source, Source):
                 continue
-            for column, kind in self._samples.sources[source].get('foreign', {}).items():
-                if plan is None or column in plan.used[table.name]:
-                    problem = f'the column {column} of {table.name} has the type {kind}, which Spark reads differently'
-                    raise RefusedError(f'{problem}; leave the column out, or run the query without --spark')
             for file in self._job.files[self._graph.names[source]]:
                 if table.clock:  # whether a row is late depends on all earlier rows of its file
                     file.is_split = False
-                if plan is not None and self._graph.sole_consumer(source) is query:
-                    file.projection = plan.used[table.name]
+                if file.parquet:
+                    file.parquet.is_queried = True
+                if file.parquet and plan is not None and self._graph.sole_consumer(source) is query:
+                    file.parquet.projection = set(map(str.lower, plan.used[table.name]))
 
     def _sharing(self, query: Query, plan: Plan | None) -> tuple[str, str]:
         """How the tasks share a query, and what the user should know about that."""

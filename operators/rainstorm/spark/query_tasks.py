@@ -58,7 +58,7 @@ class QueryShare(QueryOperator):
         if piece.line_of(piece.size - 1) - piece.line_of(0) != piece.size - 1:
             return False
         form: dict[str, Any] = {'format': 'lines'}
-        if source.form.dialect is not None and not file.is_parquet:
+        if source.form.dialect is not None and not file.parquet:
             layout = source.form.dialect.layout
             partitions = getattr(file.name, 'values', {}).items()
             fields = [{'name': name, 'value': value} for name, value in partitions if name not in layout['names']]

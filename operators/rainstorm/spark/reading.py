@@ -7,24 +7,22 @@ records are skipped, so that the encoding, header and dialect are detected as fo
 from __future__ import annotations
 
 import io
-import json
 import zlib
 from itertools import islice
 
-from .._batch import lines_in
 from .._encoding import Unreadable
 from .._files import PIECE_BYTES, SAMPLE_PIECES, Format, pieces_of
 from .._json_values import is_spread
-from ..hosts.source_readers import LayoutReader, reader_of
 from ..hosts.tables import PartitionFile, with_partition_fields
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator
     from typing import Any
 
     from .._pieces import Piece
     from ..graph.nodes import Source
+    from .parquet_files import ParquetFile
 
 HEAD_BYTES = SAMPLE_PIECES * PIECE_BYTES
 JOINED_LINES = 256
@@ -33,15 +31,11 @@ JOINED_LINES = 256
 class File:
     """`name` is shown to users. `head` is compressed, and is set only for a text file that is read in segments."""
 
-    def __init__(self, name: str, uri: str, size: int, is_parquet: bool = False) -> None:
-        self.name, self.uri, self.size, self.is_parquet = name, uri, size, is_parquet
+    def __init__(self, name: str, uri: str, size: int) -> None:
+        self.name, self.uri, self.size = name, uri, size
         self.head: bytes | None = None
         self.is_split = False
-        # Of Parquet: the types for `typed=True`, the columns to read, and the pandas indexes.
-        self.layout: dict[str, Any] = {}
-        self.columns: Sequence[str] | None = None
-        self.projection: Sequence[str] | None = None  # those that its only reader, a query, needs
-        self.indexes: list[tuple[str, int, int]] = []
+        self.parquet: ParquetFile | None = None
 
 
 def head_of(start: bytes, form: Format) -> bytes | None:
@@ -66,30 +60,14 @@ def with_fields(pieces: Iterator[Piece], file: File, form: Format) -> Iterator[P
     return with_partition_fields(pieces, file.name, form) if isinstance(file.name, PartitionFile) else pieces
 
 
-def segment_pieces(source: Source, file: File, start: int, lines: Iterator[bytes]) -> Iterator[Piece]:
-    """The records of the segment of `file` at byte `start`. The rows of a Parquet file come as lines of JSON."""
-    if file.layout or file.columns:
-        return _declared_pieces(source, file, lines)
+def segment_pieces(source: Source, file: File, start: int, lines: Iterator[Any]) -> Iterator[Piece]:
+    """The records of the segment of `file` at byte `start`. A Parquet file has rows in place of lines."""
+    if file.parquet:
+        return file.parquet.pieces(source, lines)
     return with_fields(_own_pieces(source, file, start, lines), file, source.form)
 
 
-def _declared_pieces(source: Source, file: File, lines: Iterator[bytes]) -> Iterator[Piece]:
-    """The rows of a Parquet file that is read with `typed=` or `columns=`."""
-    reader = LayoutReader(file.layout, source)
-    while batch := list(islice(lines, 4 * JOINED_LINES)):
-        (piece,) = with_fields(iter([lines_in(b'\n'.join(batch).decode() + '\n')]), file, Format('jsonl'))
-        texts = piece.origins
-        if file.columns:
-            texts = [json.dumps({name: row.get(name) for name in file.columns}) for row in map(json.loads, texts)]
-        yield reader.typed_piece('\n'.join(texts) + '\n')
-
-
 def _own_pieces(source: Source, file: File, start: int, lines: Iterator[bytes]) -> Iterator[Piece]:
-    if file.is_parquet:
-        read = reader_of({'format': 'jsonl'}, source)
-        while batch := list(islice(lines, 4 * JOINED_LINES)):
-            yield read(b'\n'.join(batch).decode() + '\n')
-        return
     head = zlib.decompress(file.head) if start and file.head else b''
     raw = _Rejoined(head, lines, file.size)
     try:

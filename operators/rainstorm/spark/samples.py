@@ -10,6 +10,7 @@ from .._table import TableReader
 from .._text_kind import beginning_in, holds_values, kind_of_text
 from ..hosts.tables import PartitionFile
 from ..runtime.query.schema import SAMPLE_BYTES
+from .parquet_files import type_facts
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ SAMPLED_FILES_MAX = 100
 def detected_format(source: Source, files: Sequence[File], storage: Storage) -> Format:
     """For a source that a query names without a format. So far, only its name has been looked at."""
     first = next((file for file in files if file.size), files[0])
-    if first.is_parquet:
+    if first.parquet:
         return Format('jsonl')
     with storage.opened(first) as stream:
         text, is_all = beginning_in(io.BufferedReader(stream), first.name)
@@ -51,8 +52,8 @@ class Samples:
 
     def add(self, source: Source, files: Sequence[File]) -> None:
         facts = {'follow': False, 'envelope': False, 'hasValues': source.form.has_values, **_partitions(files)}
-        if files[0].is_parquet:
-            facts['types'], facts['foreign'] = self._storage.parquet_types(files, source.form)
+        if files[0].parquet:
+            facts.update(type_facts([file.parquet for file in files if file.parquet]))
         elif source.form.kind != 'lines':
             facts.update(self._beginnings(source.form, files))
         self.sources[source] = facts

@@ -7,22 +7,25 @@ import json
 import os
 import re
 from base64 import b64decode
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from datetime import timezone
-from functools import partial
-from posixpath import dirname
+from posixpath import basename, dirname
 
 from py4j.protocol import Py4JJavaError
 from pyspark.errors import PySparkException
 from pyspark.sql import functions
+from pyspark.sql.types import DataType
 
 from .._files import PIECE_BYTES
+from .._warnings import warn
 from ..hosts.inputs import natural_order
 from ..hosts.table_formats import is_partition, uncommitted_files
 from ..hosts.tables import BOOKKEEPING, with_partitions
 from . import RefusedError, SparkError
-from .parquet import FOREIGN_TYPES, duration_units, json_line, layout_of, query_types, quoted, range_indexes
+from .parquet_files import ParquetFile, range_indexes, unite_columns
+from .parquet_schema import physical_type, quoted, stored_columns, with_map_entries
 from .reading import HEAD_BYTES, File, head_of
+from .shipping import QUERY
 from .tasks import normal_uri
 
 TYPE_CHECKING = False
@@ -32,20 +35,34 @@ if TYPE_CHECKING:
 
     from .._files import Format
     from .dataflow import Rdd
-    from .parquet import RangeIndex
-    from .tasks import Line
+    from .parquet_schema import Stored
 
 SETTING = 'spark.sql.files.'
 # Spark's own default, 128 MiB, is meant for tasks that are much faster than Python.
 SEGMENT_DEFAULT = '32m'
 COMPRESSED = ('.bz2', '.deflate', '.gz', '.gzip', '.lz4', '.snappy', '.zst', '.zstd')
-HIDDEN = ('.', '_')  # Spark skips such files
+HIDDEN = ('.', '_')
+OPEN_FOOTERS = 16
+# The results must not depend on the cluster's defaults.
+SETTINGS = {
+    'spark.sql.parquet.enableVectorizedReader': 'false',  # it does not give the stored bytes of every type
+    'parquet.page.verify-checksum.enabled': 'true',
+    'spark.sql.parquet.outputTimestampType': 'TIMESTAMP_MICROS',
+    'spark.sql.parquet.datetimeRebaseModeInWrite': 'CORRECTED',  # the Gregorian calendar, also before 1582
+    f'{SETTING}minPartitionNum': 1,
+    f'{SETTING}maxRecordsPerFile': 0,  # a further CSV file would lack its header
+    # With these, no column name has a special meaning.
+    'spark.sql.caseSensitive': 'true',
+    'spark.sql.variable.substitute': 'false',
+    'spark.sql.columnNameOfCorruptRecord': '\0',
+}
 
 
 class Storage:
     def __init__(self, spark: Any) -> None:
         self._spark = spark
         self._apache = spark.sparkContext._jvm.org.apache
+        self._schemas: dict[tuple[str, str | None], dict[str, Stored]] = {}
         self._segment_bytes = max(2 * HEAD_BYTES, self.size_setting(f'{SETTING}maxPartitionBytes', SEGMENT_DEFAULT))
 
     def files(self, pattern: str, form: Format) -> list[File]:
@@ -63,17 +80,18 @@ class Storage:
         files = [
             File(name, normal_uri(one.getPath().toUri().toString()), one.getLen())
             for name, (one, _) in zip(names, found)
-            if name not in skipped
+            if name not in skipped and _is_readable(name)
         ]
         if not files:
             what = 'the folder has no file' if is_folder else 'no file matches it'
             raise RefusedError(f'cannot read {pattern}: {what}; Spark skips names that start with _ or a dot')
         files.sort(key=lambda file: natural_order(file.name))
-        is_parquet = self._start_of(next((file for file in files if file.size), files[0]), 4) == b'PAR1'
-        for file in files:
-            file.is_parquet = is_parquet
-        if is_parquet:
-            self._describe_parquet(pattern, files, form)
+        if self._start_of(next((file for file in files if file.size), files[0]), 4) == b'PAR1':
+            files = [file for file in files if file.size]
+            with ThreadPoolExecutor(OPEN_FOOTERS) as pool:
+                for file, footer in zip(files, pool.map(self._footer, files)):
+                    file.parquet = self._described(file, footer)
+            unite_columns(pattern, [file.parquet for file in files if file.parquet], form)
         elif form.typed or form.columns is not None:
             raise RefusedError(f'cannot read {pattern} with typed= or columns=: it is not Parquet; remove the option')
         return files
@@ -81,72 +99,21 @@ class Storage:
     def cut(self, files: Sequence[File], form: Format) -> None:
         """Decides which files are read in segments."""
         for file in (file for file in files if file.size > self._segment_bytes):
-            if not file.is_parquet and not file.name.endswith(COMPRESSED):
+            if not file.parquet and not file.name.endswith(COMPRESSED):
                 file.head = head_of(self._start_of(file, HEAD_BYTES + PIECE_BYTES), form)
-            file.is_split = file.is_parquet or file.head is not None
+            file.is_split = bool(file.parquet or file.head)
 
-    def parquet_types(self, files: Sequence[File], form: Format) -> tuple[dict[str, str], dict[str, str]]:
-        """The columns that a query has on the engine, and Parquet's type of those that Spark reads differently."""
-        files = [file for file in files if file.size]
-        by_schema = {self._footer(file).getFileMetaData().getSchema().toString(): file for file in reversed(files)}
-        foreign: dict[str, str] = {}
-        for file in by_schema.values():
-            foreign.update(dict.fromkeys(duration_units(self._arrow_fields(file)), 'duration'))
-            for leaf in self._footer(file).getFileMetaData().getSchema().getColumns():
-                annotation = str(leaf.getPrimitiveType().getLogicalTypeAnnotation())
-                if FOREIGN_TYPES.search(annotation):
-                    foreign[leaf.getPath()[0]] = annotation
-                elif 'MILLIS,true' in annotation or 'MICROS,true' in annotation:
-                    if any(self._has_int96([other]) for other in by_schema.values()):
-                        foreign[leaf.getPath()[0]] = f'{annotation} beside INT96'
-        types = query_types(self._schema(files), self._has_int96(files))
-        for name, _, _ in files[0].indexes:
-            types.setdefault(name, 'int64')
-        return {name: types[name] for name in form.columns or types if name in types}, foreign
+    def _described(self, file: File, footer: Any) -> ParquetFile:
+        about = footer.getFileMetaData()
+        schema, metadata = about.getSchema(), about.getKeyValueMetaData()
+        arrow, pandas = metadata.get('ARROW:schema'), metadata.get('pandas')
+        key = schema.toString(), arrow
+        if key not in self._schemas:  # walking one takes many calls into Java
+            self._schemas[key] = stored_columns(schema, self._arrow_fields(arrow))
+        indexes = range_indexes(pandas, sum(group.getRowCount() for group in footer.getBlocks())) if pandas else {}
+        return ParquetFile(file.name, self._schemas[key], indexes)
 
-    def _schema(self, files: Sequence[File]) -> Any:
-        try:
-            return self._spark.read.option('mergeSchema', 'true').parquet(*map(_literal_path, files)).schema
-        except (Py4JJavaError, PySparkException) as error:
-            problem = f'Spark cannot read the schema of {files[0].name}, or of a file beside it: {_cause(error)}'
-            raise RefusedError(f'{problem}; run the job without --spark') from None
-
-    def _describe_parquet(self, pattern: str, files: Sequence[File], form: Format) -> None:
-        """The largest file stands for all, except that each has its own pandas index."""
-        largest = max(files, key=lambda file: file.size)
-        for file in files if self._indexes_of(largest) else ():
-            file.indexes = self._indexes_of(file) if file.size else []
-        self._check_units(pattern, files, [files[0], largest], form)
-        if not form.typed and form.columns is None:
-            return
-        schema = self._schema(files)
-        known = {*schema.names, *getattr(largest.name, 'values', ()), *(index[0] for index in largest.indexes)}
-        for name in set(form.columns or ()) - known:
-            raise RefusedError(f'cannot read {pattern} with the column {name!r}, which it does not have')
-        layout = layout_of(schema, self._arrow_fields(largest), self._has_int96(files)) if form.typed else {}
-        for file in files:
-            file.layout, file.columns = layout, form.columns
-
-    def _check_units(self, pattern: str, files: Sequence[File], probed: Sequence[File], form: Format) -> None:
-        """Spark reads a duration as a count, whatever its unit. The footers are read only if `probed` has durations."""
-        if not any(duration_units(self._arrow_fields(file)) for file in probed if file.size):
-            return
-        first: dict[str, list[str]] = {}
-        for file in (file for file in files if file.size):
-            for name, units in duration_units(self._arrow_fields(file)).items():
-                if (form.columns is None or name in form.columns) and first.setdefault(name, units) != units:
-                    raise RefusedError(
-                        f'cannot read {pattern} with Spark: the durations of {name!r} have another unit in {file.name} '
-                        'than in an earlier file; run the job without --spark, or leave the column out with columns='
-                    )
-
-    def _indexes_of(self, file: File) -> list[RangeIndex]:
-        footer = self._footer(file)
-        pandas = footer.getFileMetaData().getKeyValueMetaData().get('pandas')
-        return range_indexes(pandas, sum(group.getRowCount() for group in footer.getBlocks())) if pandas else []
-
-    def _arrow_fields(self, file: File) -> list[Any]:
-        stored = self._footer(file).getFileMetaData().getKeyValueMetaData().get('ARROW:schema')
+    def _arrow_fields(self, stored: str | None) -> list[Any]:
         if stored is None:
             return []
         java, ipc = self._spark.sparkContext._jvm.java, self._apache.arrow.vector.ipc
@@ -171,39 +138,35 @@ class Storage:
         return _Input(self._open(file, True))
 
     def lines(self, files: Sequence[File]) -> Rdd:
-        whole = [file for file in files if file.size > self._segment_bytes and not file.is_split]
-        others = list(set(files).difference(whole))
-        groups = [(whole, max((file.size for file in whole), default=0)), (others, self._segment_bytes)]
-        return self._spark.sparkContext.union([self._read(group, size) for group, size in groups if group])
+        """Spark splits exactly the files that are larger than its setting."""
+        groups: dict[tuple[bool, str], list[File]] = {}
+        for file in files:
+            is_whole = file.size > self._segment_bytes and not file.is_split
+            schema = physical_type(('struct', file.parquet.selected())) if file.parquet else ''
+            groups.setdefault((is_whole, schema), []).append(file)
+        rdds = []
+        for (is_whole, schema), group in groups.items():
+            size = max(file.size for file in group) if is_whole else self._segment_bytes
+            with configured(self._spark, {f'{SETTING}maxPartitionBytes': size}):
+                rdds.append(self._read(group, schema))
+        lines = self._spark.sparkContext.union(rdds)
+        return lines if lines.getNumPartitions() else self._spark.sparkContext.parallelize([], 1)  # for a CSV header
 
-    def _read(self, files: Sequence[File], segment_bytes: int) -> Rdd:
-        """Spark splits exactly the files that are larger than `segment_bytes`."""
-        reader = self._spark.read
-        paths = list(map(_literal_path, files))
-        place = '_metadata.file_path', '_metadata.file_block_start'
-        with self._settings({f'{SETTING}maxPartitionBytes': segment_bytes, f'{SETTING}minPartitionNum': 1}):
-            if not files[0].is_parquet:
-                return reader.text(paths, lineSep='\n').select(*place, functions.col('value').cast('binary')).rdd
-            table = reader.option('mergeSchema', 'true').parquet(*paths)
-            wanted = {name for file in files for name in file.columns or table.columns}
-            if files[0].projection is not None:
-                needed = {name.lower() for name in files[0].projection}
-                wanted = {name for name in wanted if name.lower() in needed}
-            record = functions.struct(*(quoted(name) for name in table.columns if name in wanted))
-            indexes = {file.uri: file.indexes for file in files if file.indexes}
-            rows = table.select(*place, '_metadata.row_index' if indexes else functions.lit(0), record)
-            zone = None if self._has_int96(files) else timezone.utc
-            return rows.rdd.map(partial(_json_line, rows.schema.fields[-1].dataType, zone, indexes))
+    def _read(self, files: Sequence[File], schema: str) -> Rdd:
+        reader, paths, parquet = self._spark.read, list(map(_literal_path, files)), files[0].parquet
+        table = reader.schema(DataType.fromDDL(schema)).parquet(*paths) if parquet else reader.text(paths, lineSep='\n')
+        place = table.metadataColumn('_metadata')  # a file may have a column of that name
+        record = functions.col('value').cast('binary')
+        if parquet:
+            values = [with_map_entries(quoted(name), stored) for name, stored in parquet.selected().items()]
+            record = functions.struct(*map(functions.expr, values), place['row_index'])
+        return table.select(place['file_path'], place['file_block_start'], record).rdd
 
-    def _has_int96(self, files: Sequence[File]) -> bool:
-        """Spark takes these old timestamps for instants, but the files give them no time zone."""
-        columns = self._footer(max(files, key=lambda file: file.size)).getFileMetaData().getSchema().getColumns()
-        return any(one.getPrimitiveType().getPrimitiveTypeName().name() == 'INT96' for one in columns)
-
-    def check_output(self, folder: str, inputs: Sequence[File], may_replace: bool) -> None:
+    def check_output(self, folder: str, inputs: Sequence[File], may_replace: bool) -> bool:
+        """True if it has earlier results, which may be removed. Raises RefusedError."""
         system, path = self._locate(folder)
         if not system.exists(path):
-            return
+            return False
         inside = normal_uri(system.makeQualified(path).toUri().toString()) + '/'
         if any(f'{file.uri}/'.startswith(inside) for file in inputs):
             raise RefusedError(f'cannot write {folder}: it holds input of the job; choose another path')
@@ -211,37 +174,28 @@ class Storage:
             raise RefusedError(f'{folder} exists and holds no Spark results; remove it or choose another path')
         if not may_replace:
             raise RefusedError(f'{folder} holds the results of an earlier run; pass --overwrite to replace them')
+        return True
 
-    def write(self, blocks: Rdd, folder: str, may_replace: bool) -> None:
-        self._texts(blocks).write.mode('overwrite' if may_replace else 'error').text(folder)
+    def remove(self, folder: str) -> None:
+        system, path = self._locate(folder)
+        system.delete(path, True)
 
-    def write_parquet(self, blocks: Rdd, schema: str, folder: str, may_replace: bool) -> None:
-        """Spark parses the lines, and fails at a value that it has no form for, such as an infinite date."""
+    def write(self, blocks: Rdd, folder: str) -> None:
+        self._texts(blocks).write.text(folder)
+
+    def parsed(self, blocks: Rdd, schema: str, folder: str) -> Any:
+        """A DataFrame to write as Parquet. A dry run finds any value that Spark lacks, such as an infinite date."""
         options = {'mode': 'FAILFAST', 'dateFormat': 'yyyy-MM-dd', 'enableDateTimeParsingFallback': 'false'}
         lines = self._texts(blocks).select(functions.explode(functions.split('value', '\n')).alias('line'))
-        try:
+        with reporting(f'cannot write {folder} as Parquet: '):
             rows = lines.select(functions.inline(functions.array(functions.from_json('line', schema, options))))
-            with self._settings({'spark.sql.parquet.outputTimestampType': 'TIMESTAMP_MICROS'}):
-                rows.write.mode('overwrite' if may_replace else 'error').parquet(folder)
-        except (Py4JJavaError, PySparkException) as error:
-            raise SparkError(f'cannot write {folder} as Parquet: {_cause(error)}') from None
+            rows.write.save(format='noop', mode='append')
+        return rows
 
     def _texts(self, blocks: Rdd) -> Any:
         """Binary values keep bytes that are not UTF-8. Spark adds the last line feed of each block."""
         table = self._spark.createDataFrame(blocks.map(_without_line_feed), 'value binary', verifySchema=False)
         return table.select(functions.col('value').cast('string'))
-
-    @contextmanager
-    def _settings(self, settings: Mapping[str, object]) -> Iterator[None]:
-        conf = self._spark.conf
-        before = {name: conf.get(name, None) for name in settings}
-        try:
-            for name, value in settings.items():
-                conf.set(name, str(value))
-            yield
-        finally:
-            for name, old in before.items():
-                conf.unset(name) if old is None else conf.set(name, old)
 
     def size_setting(self, name: str, default: str) -> int:
         return int(self._apache.spark.network.util.JavaUtils.byteStringAsBytes(self._spark.conf.get(name, default)))
@@ -291,10 +245,31 @@ class _Input(io.RawIOBase):
         super().close()
 
 
-def _cause(error: Any) -> str:
-    """The first line of the innermost error that Java reports."""
-    causes = re.findall(r'^(?:Caused by)?: [\w.$]+: (.+)', str(error), re.MULTILINE)
-    return str(causes[-1] if causes else error).partition('\n')[0][:500]
+@contextmanager
+def configured(spark: Any, settings: Mapping[str, object]) -> Iterator[None]:
+    conf = spark.conf
+    before = {name: conf.get(name, None) for name in settings}
+    try:
+        for name, value in settings.items():
+            conf.set(name, str(value))
+            spark.sparkContext.setLocalProperty(name, str(value))  # where the tasks of an RDD look for it
+        yield
+    finally:
+        for name, old in before.items():
+            conf.unset(name) if old is None else conf.set(name, old)
+            spark.sparkContext.setLocalProperty(name, None)
+
+
+@contextmanager
+def reporting(prefix: str = '') -> Iterator[None]:
+    """Raises SparkError with the first line of the innermost error that Java reports. Spark has logged the rest."""
+    try:
+        yield
+    except (Py4JJavaError, PySparkException) as error:
+        causes = re.findall(r'^(?:(?:Caused by)?: [\w.$]+|\w+Error): (.+)', str(error), re.MULTILINE) or [str(error)]
+        files = re.findall(r'while reading file (\S+)\.\s', str(error))
+        place = f'cannot read {files[0]}: ' if files else ''
+        raise SparkError(prefix + place + causes[-1].strip().partition('\n')[0][:500]) from None
 
 
 def _walk(system: Any, path: Any, folders: tuple[str, ...]) -> Iterator[tuple[Any, tuple[str, ...]]]:
@@ -304,7 +279,7 @@ def _walk(system: Any, path: Any, folders: tuple[str, ...]) -> Iterator[tuple[An
         if one.isFile():
             if not _is_skipped(name):
                 yield one, folders
-        elif is_partition((*folders, name)[0]) and not _is_skipped(name, is_folder=True):
+        elif is_partition((*folders, name)[0]) and not _is_skipped(name):
             yield from _walk(system, one.getPath(), (*folders, name))
 
 
@@ -314,12 +289,23 @@ def _matches(system: Any, path: Any, pattern: str) -> Iterator[tuple[Any, tuple[
     for one in system.globStatus(path) or ():
         name, *folders = reversed(one.getPath().toString().split('/'))
         guessed = (folder for folder, part in zip(folders, parts) if folder != part and not part.startswith(HIDDEN))
-        if one.isFile() and not _is_skipped(name) and not any(_is_skipped(each, is_folder=True) for each in guessed):
+        if one.isFile() and not _is_skipped(name) and not any(_is_skipped(each) for each in guessed):
             yield one, ()
 
 
-def _is_skipped(name: str, is_folder: bool = False) -> bool:
-    return name.startswith('.' if is_folder else HIDDEN) or bool(BOOKKEEPING.fullmatch(name))
+def _is_skipped(name: str) -> bool:
+    return name.startswith('.') or bool(BOOKKEEPING.fullmatch(name))
+
+
+def _is_readable(path: str) -> bool:
+    """Spark ignores some names that the engine reads. Python jobs have always run without those files."""
+    if not basename(path).startswith('_'):
+        return True
+    problem = f'Spark skips {path} because of its name; rename it, or leave it out with a pattern'
+    if QUERY in os.environ:
+        raise RefusedError(problem)
+    warn('skipped by Spark', problem)
+    return False
 
 
 def _name_of(path: Any) -> str:
@@ -336,9 +322,3 @@ def _literal_path(file: File) -> str:
 
 def _without_line_feed(block: bytes) -> tuple[bytes]:
     return (block[:-1],)
-
-
-def _json_line(schema: Any, zone: timezone | None, indexes: dict[str, list[RangeIndex]], row: Any) -> Line:
-    uri, start, number, record = row
-    values = {name: first + number * step for name, first, step in indexes.get(normal_uri(uri), ())} if indexes else {}
-    return uri, start, json_line(schema, zone, record, values)

@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from .shuffle import Block
 
     Row = tuple[int, Any]
-    Line = tuple[str, int, bytes]  # the URI of a file, the start of a segment, and a line of it
+    Line = tuple[str, int, Any]  # the URI of a file, the start of a segment, and a line or a Parquet row of it
 
 DEAD, SUMMARY = -1, -2
 # Records wait for the shuffle until there are this many, or for this many pieces of input (8 MiB).
@@ -189,7 +189,7 @@ class Task:
         newest: dict[Any, int],
     ) -> Iterator[Row]:
         number, start = place
-        self._file, self._has_lines = file.name, not start and not file.is_parquet
+        self._file, self._has_lines = file.name, not start and not file.parquet
         self.built.lane = self.graph.names[source], number
         if source.form.dialect is not None:
             source.form.dialect.layout = {}

@@ -1,13 +1,37 @@
-"""Converts blocks of JSON Lines to CSV, on the executors."""
+"""Prepares blocks of JSON Lines for CSV and Parquet output."""
 
 from __future__ import annotations
 
+import json
+import re
+
 from ..formats.csv_rows import csv_line, row_values
+from ..formats.data_types import format_type, parse_type
 from ..formats.result_fields import fields_of
+from . import RefusedError
+from .parquet_schema import quoted
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+    from typing import Any
+
+    from ..formats.data_types import DataType
+
+    Member = tuple[str, ...]  # a column, and the fields of the structs in it
+
+# Those that Spark stores as the engine does.
+_SPARK_TYPES = {
+    **{name: name for name in ('boolean', 'float', 'double', 'date', 'string', 'binary')},
+    'int8': 'byte',
+    'int16': 'short',
+    'int32': 'integer',
+    'int64': 'long',
+    'integer': 'long',
+    'timestamptz': 'timestamp',
+    'timestamp': 'timestamp_ntz',
+}
+_LONG_NUMBER = re.compile(rb'\d{19}')
 
 
 def column_names(blocks: Iterable[bytes]) -> Iterator[list[str] | bytes]:
@@ -24,10 +48,57 @@ def column_names(blocks: Iterable[bytes]) -> Iterator[list[str] | bytes]:
 
 
 def csv_blocks(
-    columns: Sequence[str], is_selection: bool, has_header: bool, blocks: Iterable[bytes]
+    columns: Sequence[str], is_selection: bool, has_header: bool, partition: int, blocks: Iterable[bytes]
 ) -> Iterator[bytes]:
     header = csv_line(columns) if has_header else b''
     for block in blocks:
         rows = (row_values(fields_of(line) or {}, columns, is_selection) for line in block.split(b'\n')[:-1])
         yield header + b''.join(map(csv_line, rows))
         header = b''
+    if header and not partition:  # Spark creates the first file even if it has no rows
+        yield header
+
+
+def spark_schema(columns: Mapping[str, str], path: str, wide: Collection[Member] = ()) -> str:
+    """The columns of a query's results in Spark's notation. `wide` are their `wide_members`. Raises RefusedError."""
+
+    def spelled(kind: DataType, *member: str) -> str:
+        if kind[0] == 'struct':
+            fields = [f'{quoted(name)}:{spelled(own, *member, name)}' for name, own in kind[1].items()]
+            return f'struct<{",".join(fields)}>'
+        if kind[0] == 'list':
+            return f'array<{spelled(kind[1], *member)}>'
+        if kind[:2] == ('map', ('string',)):
+            return f'map<string,{spelled(kind[2], *member)}>'
+        if kind[0] == 'decimal':
+            return format_type(kind)
+        if kind[0] == 'integer' and member in wide:
+            return 'decimal(38,0)'
+        if kind[0] not in _SPARK_TYPES:
+            problem = f'Spark cannot write the type {format_type(kind)} to {path}'
+            other = 'DECIMAL(20)' if kind[0] == 'uint64' else 'VARCHAR'
+            raise RefusedError(f'{problem}; cast the column {member[0]} in the query, for example to {other}')
+        return _SPARK_TYPES[kind[0]]
+
+    return ','.join(f'{quoted(name)} {spelled(parse_type(kind), name)}' for name, kind in columns.items())
+
+
+def wide_members(columns: Mapping[str, str], blocks: Iterable[bytes]) -> set[Member]:
+    """Those in which these JSON Lines have an integer of more than 64 bits."""
+    wide: set[Member] = set()
+
+    def search(value: Any, kind: DataType, *member: str) -> None:
+        if value and kind[0] == 'struct':
+            for name, own in kind[1].items():
+                search(value[name], own, *member, name)
+        elif value and kind[0] in ('list', 'map'):
+            for item in value if kind[0] == 'list' else value.values():
+                search(item, kind[-1], *member)
+        elif isinstance(value, int) and not -(1 << 63) <= value < 1 << 63:
+            wide.add(member)
+
+    row = 'struct', {name: parse_type(kind) for name, kind in columns.items()}
+    for block in blocks:
+        for line in filter(_LONG_NUMBER.search, block.split(b'\n')):
+            search(json.loads(line), row)
+    return wide

@@ -123,8 +123,9 @@ class Reading(unittest.TestCase):
     def test_csv_output_has_the_columns_of_all_results(self):
         blocks = [b'{"a": 1.10}\n', b'{"b": "x,y", "a": null}\n']
         self.assertEqual(list(column_names(blocks)), [['a', 'b']])
-        self.assertEqual(b''.join(csv_blocks(['a', 'b'], False, True, blocks)), b'a,b\n1.10,\n,"x,y"\n')
-        self.assertEqual(list(csv_blocks(['geo.city'], True, False, [b'{"geo": {"city": "Ulm"}}\n'])), [b'Ulm\n'])
+        self.assertEqual(b''.join(csv_blocks(['a', 'b'], False, True, 1, blocks)), b'a,b\n1.10,\n,"x,y"\n')
+        self.assertEqual(list(csv_blocks(['a', 'b'], False, True, 0, [])), [b'a,b\n'])
+        self.assertEqual(list(csv_blocks(['geo.city'], True, False, 0, [b'{"geo": {"city": "Ulm"}}\n'])), [b'Ulm\n'])
         self.assertEqual(list(column_names([b'"text"\n'])), [b'"text"'])
 
 
@@ -147,6 +148,7 @@ class Driver(unittest.TestCase):
             (stream + 'seen = []\n@s.filter\ndef f(r):\n    seen.append(r)\ns.run()', 'f changes seen'),
             (stream + 's.timed(rainstorm.ARRIVAL).run()', 'uses the arrival time'),
             (stream + 's.to(print).run()', 'the sink print is not a folder'),
+            ("rainstorm.sql('SELECT 1').run()", 'the query reads no file'),
             (stream + "s.to('out.parquet').run()", 'cannot write out.parquet in this format'),
             (stream + 's.run()', 'PySpark is not installed; run .* pip install pyspark'),
         ):

@@ -14,8 +14,8 @@ from unittest import mock
 from fake_spark import run_job
 from halves import long
 from rainstorm.spark import RefusedError, SparkError
-from rainstorm.spark.parquet import spark_schema, wide_columns
 from rainstorm.spark.planning import BY_KEY, BY_ROW, GATHERED, MERGED, ONE_TASK
+from rainstorm.spark.writing import spark_schema, wide_members
 from rainstorm.sql.run import view
 from sql_model.queries import ordered_tables, random_query, random_script
 
@@ -179,9 +179,21 @@ class Sharing(unittest.TestCase):
             self.assertEqual([(letter['file'], letter['line']) for letter in ran.letters], [('in.csv', 3)])
 
     @long
-    def test_the_first_values_of_an_empty_column_decide_for_later_segments(self):
-        ran = on_spark(step("SELECT DISTINCT v FROM 'in'"), {'in': padded([None] * 39 + ['a', {'b': 1}])})
-        self.assertCountEqual([row['v'] for row in ran.sinks['out']], [None, 'a', '{"b":1}'])
+    def test_late_fields_and_first_values_do_not_depend_on_the_segments(self):
+        later = [{'v': 'a', 'z': 1, 'y': 1}, {'v': {'b': 1}, 'x': 1}, {'v': 7}]
+        files = {'in': jsonl([{'v': None, 'pad': PADDING * 20}] * 2 + later)}
+        for segment_lines in (1, 5):
+            rows = on_spark(step("SELECT * EXCLUDE (pad) FROM 'in'"), files, segment_lines).sinks['out']
+            self.assertEqual(list(rows[0]), ['v', 'z', 'y', 'x'])
+            self.assertCountEqual([row['v'] for row in rows], [None, None, 'a', {'b': 1}, 7])
+
+    @long
+    def test_equal_keys_meet_in_one_task(self):
+        files = {'in': jsonl({'v': text} for text in ('0.0', '-0.0', 'nan', '-nan', None, None))}
+        for key in ('v::DOUBLE', "[{'x': v::FLOAT}]"):
+            query = f"SELECT count(*) AS n FROM source('in', types := {{v: 'VARCHAR'}}) GROUP BY {key}"
+            ran = on_spark(step(query), files, 1)
+            self.assertEqual((ran.job.sharing['out'], ran.sinks['out']), (BY_KEY, [{'n': 2}] * 3))
 
     @long
     def test_what_cannot_give_the_result_of_the_engine_is_an_error(self):
@@ -195,11 +207,14 @@ class Sharing(unittest.TestCase):
                 on_spark(step(query), files)
 
     def test_parquet_gets_only_the_types_that_spark_stores_exactly(self):
-        columns = {'a`b': 'list<struct<n:integer>>', 'sum': 'integer'}
-        wide = wide_columns(list(columns), [jsonl([{'a`b': [{'n': 1 << 63}], 'sum': -1 << 63}])])
-        self.assertEqual(spark_schema(columns, 'out', wide), '`a``b` array<struct<`n`:decimal(38,0)>>,`sum` long')
-        with self.assertRaisesRegex(RefusedError, 'timestamp_ns to out; cast the column at'):
-            spark_schema({'at': 'list<timestamp_ns>'}, 'out')
+        columns = {'a`b': 'list<struct<n:integer,sum:integer>>'}
+        wide = wide_members(columns, [jsonl([{'a`b': [{'n': 1 << 63, 'sum': -1 << 63}]}])])
+        self.assertEqual(spark_schema(columns, 'out', wide), '`a``b` array<struct<`n`:decimal(38,0),`sum`:long>>')
+        with self.assertRaisesRegex(RefusedError, 'Hadoop would replace'):
+            spark_schema({'${user.name}': 'string'}, 'out')
+        for kind in ('timestamp_ns', 'uint64'):
+            with self.assertRaisesRegex(RefusedError, f'{kind} to out; cast the column at'):
+                spark_schema({'at': f'list<{kind}>'}, 'out')
 
 
 if __name__ == '__main__':
