@@ -116,7 +116,7 @@ class Comparison:
         try:
             (run or self.in_session)(str(script), words)
         except (Exception, SystemExit):
-            print(f'{name}: FAILED\n{traceback.format_exc(-1)[:2000]}', flush=True)
+            print(f'{name}: FAILED\n{traceback.format_exc(-1)[:2000]}', file=sys.stderr)
             self.failures += 1
             return
         letters = [line for part in Path(outputs[0]).glob('_dead-letters/part-*') for line in lines_of(part)]
@@ -125,9 +125,10 @@ class Comparison:
         is_same = found == expected and rows > 0 and len(letters) == failed
         is_same = is_same and all(cause in letter for letter in letters)
         verdict = 'same' if is_same else 'DIFFERENT'
-        print(f'{name}: {rows} rows, {len(letters)} failed, {verdict} ({time.monotonic() - began:.0f} s)', flush=True)
+        seconds = time.monotonic() - began
+        print(f'{name}: {rows} rows, {len(letters)} failed, {verdict} ({seconds:.0f} s)', file=sys.stderr)
         for wanted, got in zip(expected, found) if not is_same else ():
-            print(f'  missing {list(wanted - got)[:2]}\n  unexpected {list(got - wanted)[:2]}')
+            print(f'  missing {list(wanted - got)[:2]}\n  unexpected {list(got - wanted)[:2]}', file=sys.stderr)
         self.failures += not is_same
 
     def take_rows(self, path):
