@@ -21,7 +21,6 @@ if TYPE_CHECKING:
 # The end of a key that may have been a number, a boolean or None before it was encoded.
 CONVERTED_KEY = r':(?<=[\del]":)(?:(?<=\d":)|(?<="true":)|(?<="null":)|(?<="false":))'
 SHOWN_LENGTH = 200
-TEMPLATE_RESULTS = 64  # for fewer, a template costs more than it saves
 DICTIONARIES = frozenset((dict, Record))
 
 
@@ -114,12 +113,6 @@ def lines_of(
 def objects_of(results: Sequence[Any]) -> tuple[str, bool]:
     """Encodes dictionaries in one call, which takes two thirds of the time; false if they need `formats/values.py`."""
     try:
-        if len(results) >= TEMPLATE_RESULTS:
-            with kept_bytecode():
-                from .formats.uniform_json import uniform_lines
-
-            if lines := uniform_lines(results):
-                return lines, True
         text = ''.join(encode(results, 0))
     except (TypeError, ValueError, RecursionError):  # something that JSON does not have
         return '', False

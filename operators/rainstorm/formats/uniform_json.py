@@ -1,4 +1,4 @@
-"""Writes flat dictionaries that all have the same fields through one template, in half the time of the JSON encoder."""
+"""Writes a step's records for a query through one template, in half the time of the JSON encoder."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ _WRITERS: dict[type, Callable[[Any], str]] = {
 }
 
 
-def uniform_lines(records: Sequence[dict[Any, Any]], allows_exponents: bool = True) -> str | None:
-    """A line for each record, as the encoder would write it; None if they are not flat and alike."""
+def uniform_lines(records: Sequence[dict[Any, Any]]) -> str | None:
+    """A line for each record, as the encoder would write it; None if they are not flat and alike, or have an exponent."""
     names = list(records[0])
     if not names or any(type(name) is not str or type(records[0][name]) not in _WRITERS for name in names):
         return None
@@ -42,7 +42,7 @@ def uniform_lines(records: Sequence[dict[Any, Any]], allows_exponents: bool = Tr
             form = '%d'
         else:
             texts = [*map(_WRITERS[first], column)] if len(kinds) == 1 else [_WRITERS[type(v)](v) for v in column]
-            if float in kinds and not allows_exponents and _has_exponent(''.join(texts)):
+            if float in kinds and _has_exponent(''.join(texts)):
                 return None
             form, values[place::width] = '%s', texts
         fields.append(f'{encode_basestring(name).replace("%", "%%")}: {form}')

@@ -12,17 +12,19 @@ from rainstorm.runtime.operator import copier_for
 class Writing(unittest.TestCase):
     def test_alike_records_are_written_like_single_ones(self):
         choose, templates = random.Random(1), 0
-        columns = [[1, -7, 10**30], ['a', '%s', 'é{}'], ['"', '\\', '\n', '\x7f'], [0.1, 1e22, -0.0], [True, False]]
-        columns += [[None, 1, True, 1.0, 'x'], [1.5, float('nan')], [1, [2]], ['ok', '\ud800']]
-        for _ in range(60):
+        columns = [[1, -7, 10**30], ['a', '%s', 'é{}'], ['"', '\\', '\n', '\x7f'], [0.1, 1e15, -0.0], [True, False]]
+        columns += [[None, 1, True, 1.0, 'x'], [1.5, float('nan')], [1, [2]], ['ok', '\ud800'], [1e22]]
+        for _ in range(100):
             fields = dict(zip(['n', '100%', 'a"b'], choose.choices(columns, k=3)))
             kind = choose.choice((dict, Record))
             records = [kind({name: choose.choice(values) for name, values in fields.items()}) for _ in range(70)]
             if choose.random() < 0.2:
                 records[-1] = dict(reversed(records[-1].items()))
-            templates += uniform_lines(records) is not None
             singly = b''.join(lines_of([record], False, self.fail)[1] for record in records)
             self.assertEqual(lines_of(records, False, self.fail), (70, singly))
+            if (text := uniform_lines(records)) is not None:
+                templates += 1
+                self.assertEqual(text.encode('utf-8', 'backslashreplace') + b'\n', singly)
         self.assertGreater(templates, 15)
 
 

@@ -232,7 +232,7 @@ def _ordinary_lines(records: Sequence[Any]) -> bytes | None:
         return None
     if data := flat_lines(records):
         return data
-    text = uniform_lines(records, allows_exponents=False)
+    text = uniform_lines(records)
     try:
         return None if text is None else text.encode() + b'\n'
     except UnicodeEncodeError:  # `lines_of` escapes surrogates
