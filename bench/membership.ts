@@ -7,7 +7,7 @@
  * It does not measure a real network, encryption, or processor time under load; those are for the
  * tests with real nodes. Sizes are of packets before they are sealed (47 bytes more each).
  */
-import { type Mode, publishedConfig } from '../src/membership/index.ts';
+import type { Mode } from '../src/membership/index.ts';
 import {
   busyAndLossy,
   crashTimes,
@@ -15,6 +15,7 @@ import {
   firstDetection,
   LIMIT_PERIODS,
   lifeguardVariants,
+  publishedConfig,
   quantile,
   slowMembers,
   traffic,

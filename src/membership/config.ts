@@ -3,7 +3,7 @@
  *
  * The defaults are chosen for this: of ten nodes on one busy machine, one that is killed is in some
  * list within 3 s and in all within 6 s, and 5 % packet loss accuses nobody who lives
- * (bench/membership.ts shows the distribution). `publishedConfig` has those of the Lifeguard paper.
+ * (bench/membership.ts shows the distribution).
  */
 import { assert } from '../core/index.ts';
 
@@ -72,21 +72,6 @@ export const defaultConfig: MembershipConfig = {
   syncIntervalMs: 10_000,
   tombstoneMs: 600_000,
   stallMs: 100,
-};
-
-/** No Lifeguard: SWIM with suspicion as published in 2002. */
-export const noLifeguard: Lifeguard = { health: false, suspicion: false, buddy: false };
-
-/** The settings of the Lifeguard paper: period 1 s, timeout 500 ms, alpha 5, beta 6, K 3. */
-export const publishedConfig: MembershipConfig = {
-  ...defaultConfig,
-  suspicionPeriods: 5,
-  probeIntervalMs: 1000,
-  probeTimeoutMs: 500,
-  probeFailMs: 1000,
-  suspicionMaxFactor: 6,
-  confirmations: 3,
-  syncIntervalMs: 30_000,
 };
 
 /** @throws AssertionFailure when the numbers contradict each other */

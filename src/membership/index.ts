@@ -20,8 +20,6 @@ export {
   defaultConfig,
   type Lifeguard,
   type MembershipConfig,
-  noLifeguard,
-  publishedConfig,
 } from './config.ts';
 export { type CoreOptions, MembershipCore, type MemberView } from './core.ts';
 export { type DatagramReceiver, type Datagrams, openUdp, type UdpOptions } from './datagrams.ts';

@@ -45,11 +45,6 @@ const FIELDS = 10;
 /** CBOR major type of byte strings. */
 const BSTR = 2;
 
-/** Payload bytes of a block: what BLOCK_BYTES limits and windows count. */
-export function payloadBytes(block: Block): number {
-  return block.keys.length + block.values.length;
-}
-
 /** The block as CBOR, in bytes that `allocate` gives: by default a buffer of its own. */
 export function encodeBlock(block: Block, allocate = unsetBytes): Uint8Array<ArrayBuffer> {
   const { count, fan } = block;

@@ -14,7 +14,6 @@ export {
   ANSWER_LINE_BYTES_MAX,
   copyLine,
   EMIT_BYTES,
-  EXPECT_FORWARD_VALUE,
   FILTER_BYTES,
   newlineFrom,
 } from './answer-grammar.ts';
@@ -27,7 +26,6 @@ export {
   decodeBlock,
   encodeBlock,
   LINE_BYTES_MAX,
-  payloadBytes,
 } from './block.ts';
 export type { Block, Fan } from './block-columns.ts';
 export {

@@ -7,7 +7,6 @@ import {
   decodeBlock,
   evenSlots,
   LINE_BYTES_MAX,
-  payloadBytes,
   slotOf,
 } from '../../src/tuples/index.ts';
 import { type Tuple, tuplesOf } from './tuples.ts';
@@ -134,8 +133,8 @@ test('blocks close at their limits', (t) => {
   );
   const wide = split(Buffer.from(`${'x'.repeat(1000)}\n`.repeat(3000)), one).blocks;
   for (const { bytes } of wide) {
-    const payload = payloadBytes(decodeBlock(bytes));
-    t.true(payload <= BLOCK_BYTES);
+    const { keys, values } = decodeBlock(bytes);
+    t.true(keys.length + values.length <= BLOCK_BYTES);
   }
   t.true(wide.length <= Math.ceil((3000 * 1020) / (BLOCK_BYTES - 1020)));
 });

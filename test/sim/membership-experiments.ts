@@ -7,11 +7,24 @@ import {
   type Lifeguard,
   type MembershipConfig,
   type Mode,
-  noLifeguard,
-  publishedConfig,
 } from '../../src/membership/index.ts';
 import type { NetworkConditions } from './membership-network.ts';
 import { World } from './membership-world.ts';
+
+/** No Lifeguard: SWIM with suspicion as published in 2002. */
+const noLifeguard: Lifeguard = { health: false, suspicion: false, buddy: false };
+
+/** The settings of the Lifeguard paper: period 1 s, timeout 500 ms, alpha 5, beta 6, K 3. */
+export const publishedConfig: MembershipConfig = {
+  ...defaultConfig,
+  suspicionPeriods: 5,
+  probeIntervalMs: 1000,
+  probeTimeoutMs: 500,
+  probeFailMs: 1000,
+  suspicionMaxFactor: 6,
+  confirmations: 3,
+  syncIntervalMs: 30_000,
+};
 
 /** SWIM, section 3.1: expected periods until some member probes a crashed one of `nodes`. */
 export function expectedPeriods(nodes: number): number {

@@ -1,12 +1,13 @@
 /** Two published results, small; bench/membership.ts has the whole tables. */
 import test from 'ava';
-import { defaultMode, publishedConfig } from '../../src/membership/index.ts';
+import { defaultMode } from '../../src/membership/index.ts';
 import {
   crashTimes,
   expectedPeriods,
   firstDetection,
   LIMIT_PERIODS,
   lifeguardVariants,
+  publishedConfig,
   quantile,
   slowMembers,
   traffic,
