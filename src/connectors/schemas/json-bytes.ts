@@ -8,13 +8,13 @@ const LF = 10;
 const CR = 13;
 const SPACE = 32;
 
-/** Whether `bytes[at, end)` is a JSON object or array. */
-export function isJsonContainer(bytes: Buffer, at: number, end: number): boolean {
-  return findMember(bytes, at, end, NO_MEMBER);
+/** Whether `bytes` is a JSON object or array. */
+export function isJsonContainer(bytes: Buffer): boolean {
+  return findMember(bytes, 0, bytes.length, NO_MEMBER);
 }
 
 export function isJson(bytes: Buffer): boolean {
-  if (isJsonContainer(bytes, 0, bytes.length)) return true;
+  if (isJsonContainer(bytes)) return true;
   try {
     JSON.parse(bytes.toString());
     return true;

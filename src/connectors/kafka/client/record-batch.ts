@@ -64,17 +64,12 @@ export class PlainValues {
   }
 }
 
-/** A fetched message. Its key and value are only located, because a Buffer for each costs more than decoding. */
+/** A fetched message. */
 export class StoredMessage implements Message {
   readonly time: number;
   readonly offset: number;
-  /** The uncompressed records of its batch. */
-  readonly records: Bytes;
-  /** A length of -1 stands for null. */
-  readonly keyLength: number;
-  readonly keyAt: number;
-  readonly valueLength: number;
-  readonly valueAt: number;
+  readonly key: Buffer | null;
+  readonly value: Buffer | null;
   readonly headers: readonly Header[];
   /** True if it was too large to decompress. It then has no key, value or headers. */
   isOversized = false;
@@ -85,20 +80,9 @@ export class StoredMessage implements Message {
     const timeDelta = cursor.varint();
     this.time = hasOwnTime ? firstTime + timeDelta : firstTime;
     this.offset = firstOffset + cursor.varint();
-    this.records = cursor;
-    this.keyLength = cursor.varint();
-    this.keyAt = cursor.skip(this.keyLength);
-    this.valueLength = cursor.varint();
-    this.valueAt = cursor.skip(this.valueLength);
+    this.key = cursor.field();
+    this.value = cursor.field();
     this.headers = cursor.headers();
-  }
-
-  get key(): Buffer | null {
-    return fieldAt(this.records.bytes, this.keyAt, this.keyLength);
-  }
-
-  get value(): Buffer | null {
-    return fieldAt(this.records.bytes, this.valueAt, this.valueLength);
   }
 }
 
@@ -345,17 +329,12 @@ class Cursor implements Bytes {
     return isNegative ? -value - 1 : value;
   }
 
-  /** Moves past a field, and returns where it begins. */
-  skip(length: number): number {
+  field(): Buffer | null {
+    const length = this.varint();
     const { at } = this;
     if (length > 0) this.at += length;
     if (this.at > this.bytes.length) throw new UnreadableBatch('a message exceeds its batch');
-    return at;
-  }
-
-  field(): Buffer | null {
-    const length = this.varint();
-    return fieldAt(this.bytes, this.skip(length), length);
+    return length < 0 ? null : this.bytes.subarray(at, this.at);
   }
 
   headers(): readonly Header[] {
@@ -406,10 +385,6 @@ class Cursor implements Bytes {
     for (; rest >= 128; rest = Math.floor(rest / 128)) this.bytes[this.at++] = (rest % 128) | 0x80;
     this.bytes[this.at++] = rest;
   }
-}
-
-function fieldAt(bytes: Buffer, at: number, length: number): Buffer | null {
-  return length < 0 ? null : bytes.subarray(at, at + length);
 }
 
 function zigzag(value: number): number {

@@ -1,5 +1,4 @@
 /** Turns fetched messages into records of one line: their values, or with `envelope` a JSON object for each. */
-import { isUtf8 } from 'node:buffer';
 import {
   type DataType,
   type FieldTypes,
@@ -7,11 +6,11 @@ import {
   type SourceSpec,
   type SourceTable,
 } from '../../../job/index.ts';
-import { type ByteSink, type Bytes, bytesOf, textOfBytes } from '../../../kernels/index.ts';
+import { type ByteSink, textOfBytes } from '../../../kernels/index.ts';
 import { LINE_BYTES_MAX } from '../../../tuples/index.ts';
 import type { ConnectorContext, DeclaredFields, RegisteredFields } from '../../connector.ts';
 import { BadData, within } from '../../schemas/bad-data.ts';
-import { isJsonContainer, oneLineJson } from '../../schemas/json-bytes.ts';
+import { oneLineJson } from '../../schemas/json-bytes.ts';
 import type { RejectedRecord } from '../../source.ts';
 import {
   type DataFormat,
@@ -28,7 +27,6 @@ import { SourceSchemas } from './source-schemas.ts';
 import { timeJson, withTimeField } from './time-field.ts';
 
 const LF = 10;
-const CR = 13;
 /** With a schema, a few bytes can become a record of 16 MiB. So few messages are decoded at a time, up to a total. */
 const SCHEMA_MESSAGES = 4;
 const DECODED_BYTES = 16 * 1024 * 1024;
@@ -91,7 +89,7 @@ export class MessageDecoder {
     const schemas = Object.values(this.#schemas);
     if (schemas.length === 0) {
       const messages = queue.take(most - decoded.count, bytes);
-      if (!this.#copyValues(messages, decoded)) this.#convert(queue, messages, decoded);
+      this.#convert(queue, messages, decoded);
       return;
     }
     for (const each of schemas) each.forgetMissing();
@@ -137,33 +135,6 @@ export class MessageDecoder {
     });
   }
 
-  /** The usual case, in which every value is a record as it is. Otherwise it adds nothing, and returns false. */
-  #copyValues(messages: readonly StoredMessage[], decoded: Decoded): boolean {
-    const { options, spec } = this.#context;
-    const isJsonRead = this.#formats.value === 'json';
-    const isTextRead = this.#formats.value === 'text' && spec.format !== 'json';
-    const isChanged = options.envelope || options.timeField !== undefined;
-    if (isChanged || !(isJsonRead || isTextRead)) return false;
-    const { text } = decoded;
-    const start = text.length;
-    const isCopied = messages.every(({ records, valueAt: at, valueLength: length }) => {
-      if (length < 0 || length > LINE_BYTES_MAX) return false;
-      if (isJsonRead && !isJsonContainer(records.bytes, at, at + length)) return false;
-      appendLine(text, records, at, length);
-      return true;
-    });
-    const lines = text.bytes.subarray(start, text.length);
-    const areLines = (): boolean =>
-      (isTextRead || (isUtf8(lines) && !lines.includes(CR))) &&
-      countOf(LF, lines) === messages.length;
-    if (isCopied && areLines()) {
-      decoded.count += messages.length;
-      return true;
-    }
-    text.length = start;
-    return false;
-  }
-
   #convert(queue: PartitionQueue, messages: readonly StoredMessage[], decoded: Decoded): void {
     for (const message of messages) {
       try {
@@ -186,7 +157,11 @@ export class MessageDecoder {
   #add(line: Buffer | null, message: Parts, decoded: Decoded): void {
     if (line === null) return;
     if (this.#context.spec.typed) this.#noteTypes(message, decoded);
-    appendLine(decoded.text, bytesOf(line), 0, line.length);
+    const { text } = decoded;
+    text.reserve(line.length + 1);
+    text.bytes.set(line, text.length);
+    text.length += line.length;
+    text.bytes[text.length++] = LF;
     decoded.count += 1;
   }
 
@@ -214,7 +189,7 @@ export class MessageDecoder {
 
   #line(queue: PartitionQueue, message: StoredMessage): Buffer | null {
     const { envelope } = this.#context.options;
-    const size = envelope ? sizeOf(message) : message.valueLength;
+    const size = envelope ? sizeOf(message) : (message.value?.length ?? 0);
     if (size <= LINE_BYTES_MAX && !message.isOversized) {
       const line = envelope
         ? this.#envelope(queue, message)
@@ -285,18 +260,6 @@ export class MessageDecoder {
   }
 }
 
-function sizeOf({ keyLength, valueLength }: StoredMessage): number {
-  return Math.max(0, keyLength) + Math.max(0, valueLength);
-}
-
-function appendLine(text: ByteSink, from: Bytes, at: number, length: number): void {
-  text.reserve(length + 1);
-  text.append(from, at, length);
-  text.bytes[text.length++] = LF;
-}
-
-function countOf(byte: number, bytes: Buffer): number {
-  let count = 0;
-  for (let at = bytes.indexOf(byte); at >= 0; at = bytes.indexOf(byte, at + 1)) count += 1;
-  return count;
+function sizeOf({ key, value }: StoredMessage): number {
+  return (key?.length ?? 0) + (value?.length ?? 0);
 }

@@ -91,7 +91,7 @@ export class PartitionQueue {
       const message = this.#rest.left > 0 ? this.#rest.next() : null;
       if (message !== null && message.offset >= this.#takenTo && message.offset < this.end) {
         messages.push(message);
-        size += 1 + Math.max(0, message.keyLength) + Math.max(0, message.valueLength);
+        size += 1 + (message.key?.length ?? 0) + (message.value?.length ?? 0);
         this.#takenTo = message.offset + 1;
       }
       if (this.#rest.left > 0 && this.#takenTo < this.end) continue;

@@ -16,7 +16,7 @@ export function timeJson(time: number): string {
 /** The JSON object `json` with the last member `name`. @throws BadData */
 export function withTimeField(json: Buffer, name: string, time: number): Buffer {
   const value = json.subarray(afterSpace(json, 0));
-  if (value[0] !== OPENING || !isJsonContainer(value, 0, value.length))
+  if (value[0] !== OPENING || !isJsonContainer(value))
     throw new BadData('value: is not a JSON object, which timeField needs');
   if (memberOf(value, name) !== undefined)
     throw new BadData(`value: already has the field ${name}; choose another name for timeField`);

@@ -1,0 +1,43 @@
+/** Which fetched values become records, without a broker. */
+import test from 'ava';
+import {
+  decodeBatch,
+  encodeBatch,
+  splitBatches,
+} from '../../../src/connectors/kafka/client/record-batch.ts';
+import {
+  type Decoded,
+  MessageDecoder,
+} from '../../../src/connectors/kafka/source/message-decoder.ts';
+import { ByteSink } from '../../../src/kernels/index.ts';
+
+const options = { producerId: 7n, producerEpoch: 1, sequence: 3, compression: 'none' } as const;
+
+async function decode(format: string, texts: readonly (string | null)[]): Promise<object> {
+  const values = texts.map((text) => (text === null ? null : Buffer.from(text, 'latin1')));
+  const messages = values.map((value) => ({ key: null, value, headers: [], time: 0 }));
+  const [batch] = splitBatches(encodeBatch(messages, options));
+  const context = { url: 'kafka://localhost/orders', options: {}, spec: { format } };
+  const queue = { topic: 'orders', index: 0, take: () => decodeBatch(batch) };
+  const decoded: Decoded = { text: new ByteSink(4), count: 0, rejected: [], runs: [] };
+  await new MessageDecoder(context as never).decode(
+    queue as never,
+    { most: 99, bytes: 999 },
+    decoded,
+  );
+  const lines = Buffer.from(decoded.text.take()).toString('latin1');
+  return { lines, rejected: decoded.rejected.length };
+}
+
+test('each value becomes one line or a dead letter, and a tombstone neither', async (t) => {
+  const valid = ['[1.10]', '7', null, '[\r\n1]', '["\xc3\xa9"]'];
+  const invalid = ['', '{', '{}x', '["\xff"]', '{}\n{}'];
+  t.deepEqual(await decode('json', [...invalid, ...valid]), {
+    lines: '[1.10]\n7\n[  1]\n["\xc3\xa9"]\n',
+    rejected: invalid.length,
+  });
+  t.deepEqual(await decode('lines', ['', 'a\n', 'b\nc', null, '\xff']), {
+    lines: '\na\n\xff\n',
+    rejected: 1,
+  });
+});
