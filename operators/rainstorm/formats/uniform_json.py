@@ -23,7 +23,7 @@ _WRITERS: dict[type, Callable[[Any], str]] = {
 
 
 def uniform_lines(records: Sequence[dict[Any, Any]]) -> str | None:
-    """A line for each record, as the encoder would write it; None if they are not flat and alike, or have an exponent."""
+    """A line for each record, as the encoder writes it; None unless they are flat, alike and without exponents."""
     names = list(records[0])
     if not names or any(type(name) is not str or type(records[0][name]) not in _WRITERS for name in names):
         return None
