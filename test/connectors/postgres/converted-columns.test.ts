@@ -24,23 +24,22 @@ function run(t: ExecutionContext, statements: string) {
 for (const count of [6, 3000]) {
   testUnless(
     postgresMissing,
-    `JSON columns parse the declared text of ${count} rows @long`,
+    `JSON columns parse the text of ${count} rows only after a cast, and warn otherwise @long`,
     async (t) => {
       const source = `texts_${count}`;
       await server.sql(String.raw`CREATE TABLE ${source} (id int PRIMARY KEY, v text, n numeric(4,2), f float8);
-      INSERT INTO ${source} SELECT i, (ARRAY[E'{"a":\n1.10}', '12', 'null', '"x"', 'plain', NULL])[i % 6 + 1],
+      INSERT INTO ${source} SELECT i, (ARRAY[E'{"a":\n1.10}', '12', 'null', '"x"', '[1]', NULL])[i % 6 + 1],
         1.25, CASE i WHEN ${count} THEN 1.5e15 ELSE 2 END FROM generate_series(1, ${count}) i`);
-      const parsed = "CASE v WHEN 'plain' THEN to_jsonb(v) ELSE v::jsonb END";
       const expected = {
-        mirror: parsed,
-        copy: parsed,
-        query: parsed,
-        quoted: 'to_jsonb(v)',
+        mirror: 'to_jsonb(v)',
+        copy: 'to_jsonb(v)',
+        query: 'to_jsonb(v)',
+        parsed: 'v::jsonb',
         step: 'to_jsonb(v)',
       };
       for (const name of Object.keys(expected))
         await server.sql(
-          `CREATE TABLE ${name}_${count} (id int PRIMARY KEY, v jsonb, n json, f bigint)`,
+          `CREATE TABLE ${name}_${count} (id int PRIMARY KEY, v jsonb, n numeric, f bigint)`,
         );
       const { code, stderr } = await run(
         t,
@@ -48,7 +47,7 @@ for (const count of [6, 3000]) {
 rainstorm.changes(source).to(url('mirror_${count}'), apply=True)
 rainstorm.jsonl(source).to(url('copy_${count}'))
 rainstorm.sql('FROM t', t=rainstorm.jsonl(source)).to(url('query_${count}'))
-rainstorm.sql('SELECT id, to_json(v) AS v, n, f FROM t', t=rainstorm.jsonl(source)).to(url('quoted_${count}'))
+rainstorm.sql('SELECT id, v::JSON AS v, n, f FROM t', t=rainstorm.jsonl(source)).to(url('parsed_${count}'))
 rows = rainstorm.jsonl(source)
 rows.transform(lambda row: {**row, 'n': 1.25})
 rows.to(url('step_${count}'))`,
@@ -59,6 +58,8 @@ rows.to(url('step_${count}'))`,
           await server.sql(`SELECT id, (${value})::text, n::text, f::bigint FROM ${source}
         EXCEPT SELECT id, v::text, n::text, f FROM ${name}_${count} LIMIT 6`);
         t.deepEqual(different, [], name);
+        const hasWarned = stderr.includes(`/${name}_${count} gets text that looks like JSON`);
+        t.is(hasWarned, name !== 'parsed', `${name}: ${stderr}`);
       }
     },
   );

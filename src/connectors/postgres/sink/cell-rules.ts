@@ -154,7 +154,7 @@ function otherStrings({ column, typing, isAdapted }: Cells): CellRule['strings']
     /^(?:string|date|time|uuid)$/.test(type?.kind ?? 'string'),
   );
   const isRespelled = /^jsonb?$/.test(column.typeName) || column.sqlType.startsWith('interval ');
-  const mayDropOffset = column.typeName === 'timestamp'; // `dropped-offsets.ts` must see such a value
+  const mayDropOffset = column.typeName === 'timestamp'; // `value-warnings.ts` must see such a value
   if (isAdapted || !isString || isRespelled || mayDropOffset) return undefined;
   return /^(?:date|time|interval)/.test(column.typeName) ? 'times' : 'all';
 }

@@ -15,10 +15,6 @@ import { bytesIn, intervalOf, isEmptyCell, unicodeOf } from '../../types/values.
 import type { TableColumn } from '../client/catalog.ts';
 import { createdType, fits, fitsMicroseconds } from './sink-types.ts';
 
-interface InputColumn extends TableColumn {
-  readonly parsesText: boolean;
-}
-
 const NANOS_PER_DAY = 86_400_000_000_000n;
 
 const COPY_ESCAPES: Readonly<Record<string, string>> = {
@@ -30,20 +26,18 @@ const COPY_ESCAPES: Readonly<Record<string, string>> = {
 
 /**
  * @param isOwn whether the sink chose the columns' types, so that the user has not asked for conversions
- * @param parsesText whether a JSON column takes the JSON that declared text contains, as it does from COPY
  * @throws RowRejected
  */
 export function rowInputs(
   rows: readonly Row[],
   columns: readonly TableColumn[],
   isOwn: boolean,
-  parsesText = false,
 ): (string | null)[][] {
-  const inputs = columns.map((column) => columnInput({ ...column, parsesText }, isOwn));
+  const inputs = columns.map((column) => columnInput(column, isOwn));
   return rows.map((row) => columns.map(({ name }, i) => inputs[i](row.get(name) ?? NULL)));
 }
 
-function columnInput(column: InputColumn, isOwn: boolean): (field: Field) => string | null {
+function columnInput(column: TableColumn, isOwn: boolean): (field: Field) => string | null {
   const { typeName, name, holdsEmpty } = column;
   const created = isOwn ? createdType(column) : null;
   return (field) => {
@@ -74,7 +68,7 @@ function wouldConvert(field: Field, typeName: string, created: DataType | null):
   return !isSpecialNumber;
 }
 
-function scalarInput(field: Field, typeName: string, column: InputColumn): string | null {
+function scalarInput(field: Field, typeName: string, column: TableColumn): string | null {
   const { kind, type } = field;
   const { name, sqlType } = column;
   if (kind === 'null' || (field === JSON_NULL && !isJson(typeName))) return null;
@@ -89,11 +83,7 @@ function scalarInput(field: Field, typeName: string, column: InputColumn): strin
       `the field '${name}' has nanoseconds, which PostgreSQL cannot store; round it, or use a text column`,
     );
   }
-  if (kind === 'string' && isJson(typeName)) {
-    // A source spells a decimal as a string, to keep its digits.
-    const isDeclared = type?.kind === 'string' || type?.kind === 'decimal';
-    return column.parsesText && isDeclared && isValidJson(text) ? text : JSON.stringify(text);
-  }
+  if (kind === 'string' && isJson(typeName)) return JSON.stringify(text);
   if (typeName === 'interval') {
     const converted = kind === 'string' ? undefined : intervalInput(field);
     return converted ?? withUnits(text, sqlType);
@@ -109,16 +99,6 @@ function integerInput(text: string): string {
   if (match === undefined) return text.replace(/\.0+$/, '');
   const isExact = fraction.length <= Number(exponent) && Number.isSafeInteger(Number(text));
   return isExact ? String(Number(text)) : text;
-}
-
-function isValidJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch (error) {
-    if (error instanceof SyntaxError) return false;
-    throw error;
-  }
 }
 
 /** ISO 8601 calls 1 BC the year 0, and 2 BC the year -1. PostgreSQL reads neither. */
@@ -157,7 +137,7 @@ function withUnits(text: string, sqlType: string): string {
   return /(?:^|\s)[+-]?[\d.]+\s*$/.test(text) ? `${text} ${last}` : text;
 }
 
-function arrayInput(array: Field, typeName: string, column: InputColumn): string {
+function arrayInput(array: Field, typeName: string, column: TableColumn): string {
   const elements = elementsOf(array).map((element) => {
     const isDimension = element.kind === 'nested' && element.text[0] === '[' && !isJson(typeName);
     if (isDimension) return arrayInput({ ...array, ...element }, typeName, column);

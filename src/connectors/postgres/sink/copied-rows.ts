@@ -26,7 +26,6 @@ export interface CopyTarget {
   readonly keys: readonly string[];
   /** As for `rowInputs`. */
   readonly isOwn: boolean;
-  readonly parsesText?: boolean;
   readonly isAdapted: boolean;
   readonly checksFloats: boolean;
   readonly kernels: KernelPool | undefined;
@@ -156,9 +155,9 @@ export class CopiedRows {
 
   /** Null unless the table takes the row as it is. */
   #inputs(row: Row, columns: readonly TableColumn[]): (string | null)[] | null {
-    const { needsChange, isOwn, parsesText } = this.#target;
+    const { needsChange, isOwn } = this.#target;
     try {
-      return needsChange(row) ? null : rowInputs([row], columns, isOwn, parsesText)[0];
+      return needsChange(row) ? null : rowInputs([row], columns, isOwn)[0];
     } catch (error) {
       if (error instanceof RowRejected) return null;
       throw error;

@@ -18,11 +18,11 @@ import { Alterations } from './alterations.ts';
 import { CatalogCache } from './catalog-cache.ts';
 import { type CheckedTarget, checkSink } from './check-sink.ts';
 import { CrashMarker } from './crash-marker.ts';
-import { DroppedOffsets } from './dropped-offsets.ts';
 import { createSharedTable } from './own-table.ts';
 import { PostgresTable } from './postgres-table.ts';
 import { readingTable } from './readable-table.ts';
 import { TableLocks } from './table-locks.ts';
+import { ValueWarnings } from './value-warnings.ts';
 
 /** The schema is fixed at submission, so that a changed search path cannot move the table. */
 export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
@@ -105,7 +105,7 @@ async function connectTables(
     const alterations = new Alterations(context, session, target, (column) =>
       locks.take(target, column),
     );
-    const table = new PostgresTable(session, target, marker, new DroppedOffsets(context), {
+    const table = new PostgresTable(session, target, marker, new ValueWarnings(context), {
       alterations,
       locks,
     });

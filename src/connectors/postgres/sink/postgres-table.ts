@@ -21,7 +21,6 @@ import type { Alterations } from './alterations.ts';
 import { CopiedRows } from './copied-rows.ts';
 import { type CrashMarker, isUnlogged } from './crash-marker.ts';
 import { deleteAll } from './delete-rows.ts';
-import type { DroppedOffsets } from './dropped-offsets.ts';
 import { foreignKeys, isReferredTo, selfReferences } from './foreign-keys.ts';
 import { copyRows, fitsArrays, takesCopy, upsertRows } from './load-rows.ts';
 import { changesFor, isOwnTable, widenedColumns } from './own-table.ts';
@@ -34,6 +33,7 @@ import type { TableLocks } from './table-locks.ts';
 import { commitIfUnchanged } from './table-objects.ts';
 import { TableShape } from './table-shape.ts';
 import { rowsOf } from './upsert.ts';
+import type { ValueWarnings } from './value-warnings.ts';
 import { BEGIN } from './write-transaction.ts';
 
 export class PostgresTable implements SqlTable {
@@ -46,18 +46,18 @@ export class PostgresTable implements SqlTable {
   readonly #marker: CrashMarker;
   readonly #target: Target;
   readonly #shape: TableShape;
-  readonly #offsets: DroppedOffsets;
+  readonly #warnings: ValueWarnings;
 
   constructor(
     session: Session,
     target: Target,
     marker: CrashMarker,
-    offsets: DroppedOffsets,
+    warnings: ValueWarnings,
     { alterations, locks }: Pick<PostgresTable, 'alterations' | 'locks'>,
   ) {
     this.locks = locks;
     this.alterations = alterations;
-    this.#offsets = offsets;
+    this.#warnings = warnings;
     this.#session = session;
     this.#marker = marker;
     this.#target = target;
@@ -137,7 +137,7 @@ export class PostgresTable implements SqlTable {
       if (isOwnTable(this.#shape.definition)) await this.#shape.makeRoomFor(rows);
       const writer = this.#rows;
       await writer.write(rows);
-      await this.#offsets.check(writer.writable, rows);
+      await this.#warnings.check(writer.writable, rows);
     } catch (error) {
       await this.#shape.reject(error);
     }
@@ -147,7 +147,7 @@ export class PostgresTable implements SqlTable {
     const [{ table, keys }, target] = [this.#shape.keyed, this.#target];
     if (!takesCopy(table)) return 0;
     await this.#shape.checkViewTypes();
-    const { writable, isAlwaysSet, isReplaced, parsesText } = this.#rows;
+    const { writable, isAlwaysSet, isReplaced } = this.#rows;
     const fields = [...puts.typings.keys()];
     const named = table.columns.filter(({ name }) => fields.includes(name));
     if (this.#readBack.checksRowsWith(named)) return 0;
@@ -159,7 +159,6 @@ export class PostgresTable implements SqlTable {
       columns,
       keys,
       isOwn: isReplaced,
-      parsesText,
       isAdapted,
       checksFloats: isAdapted && (isReplaced || !target.hasSourceColumns),
       kernels: target.kernels,
@@ -174,7 +173,7 @@ export class PostgresTable implements SqlTable {
       this.#shape.emptyIn = null;
       await this.#shape.reject(error);
     }
-    await this.#offsets.check(columns, rows.unusual);
+    await this.#warnings.check(columns, rows.unusual);
     return rows.count;
   }
 
@@ -302,10 +301,7 @@ export class PostgresTable implements SqlTable {
   }
 
   get #rows(): RowWriter {
-    const { isMirror, context } = this.#target;
-    const hasDeclaredText =
-      context.spec.keepsRecords === true || context.takesQueryResults === true;
-    const options = { isMirror, hasDeclaredText, readBack: this.#readBack };
+    const options = { isMirror: this.#target.isMirror, readBack: this.#readBack };
     return new RowWriter(this.#connection, this.#shape.keyed, options);
   }
 

@@ -11,19 +11,10 @@ import { isOwnTable } from './own-table.ts';
 import type { ReadBack } from './read-back.ts';
 import { rowsOf, upsert, type Values } from './upsert.ts';
 
-interface WriterOptions {
-  readonly isMirror: boolean;
-  /** The rows come straight from a typed source or a query, so no string is one that a step has returned. */
-  readonly hasDeclaredText: boolean;
-  readonly readBack: ReadBack;
-}
-
 /** Its methods throw the server's errors, RowRejected, or what `ReadBack` throws. */
 export class RowWriter {
   /** The results alone decide the columns, their types and their values. */
   readonly isReplaced: boolean;
-  /** As for `rowInputs`. In a table that the sink created, a JSON column holds values of any type unchanged. */
-  readonly parsesText: boolean;
   readonly writable: readonly TableColumn[];
   readonly #connection: Connection;
   readonly #keyed: KeyedTable;
@@ -32,10 +23,9 @@ export class RowWriter {
   constructor(
     connection: Connection,
     keyed: KeyedTable,
-    { isMirror, hasDeclaredText, readBack }: WriterOptions,
+    { isMirror, readBack }: { readonly isMirror: boolean; readonly readBack: ReadBack },
   ) {
     this.isReplaced = isOwnTable(keyed.table) && !isMirror;
-    this.parsesText = hasDeclaredText && !isOwnTable(keyed.table);
     this.writable = keyed.table.columns.filter(({ isGenerated }) => !isGenerated);
     this.#connection = connection;
     this.#keyed = keyed;
@@ -56,7 +46,7 @@ export class RowWriter {
       keys.length === 0 ? rows : latestPerKey(rows, keys, writable.filter(isAlwaysSet));
     for (const group of groupRows(latest, writable, isAlwaysSet)) {
       const columns = writable.filter(({ name }) => group.columns.includes(name));
-      const values = rowInputs(group.rows, columns, this.isReplaced, this.parsesText);
+      const values = rowInputs(group.rows, columns, this.isReplaced);
       if (columns.length === 0) throw new RowRejected('no field of the record has a column');
       if (keys.length > 0 || !takesCopy(table)) {
         await upsert(this.#connection, { table, columns, keys }, values);
@@ -92,7 +82,7 @@ export class RowWriter {
       if (column === undefined) throw new RowRejected(`the table has no column '${key}'`);
       return column;
     });
-    return rowInputs(rows, columns, this.isReplaced, this.parsesText);
+    return rowInputs(rows, columns, this.isReplaced);
   }
 
   /** Only the fields of a row are compared, so a trigger may fill the user's own columns. */
@@ -102,10 +92,7 @@ export class RowWriter {
     for (const group of groupRows(rows, all, () => false)) {
       const columns = all.filter(({ name }) => group.columns.includes(name));
       if (!this.#readBack.checksRowsWith(columns)) continue;
-      await this.#readBack.checkWritten(
-        columns,
-        rowInputs(group.rows, columns, this.isReplaced, this.parsesText),
-      );
+      await this.#readBack.checkWritten(columns, rowInputs(group.rows, columns, this.isReplaced));
     }
   }
 
@@ -114,7 +101,7 @@ export class RowWriter {
     for (const group of groupRows(rows, this.writable, () => false)) {
       const columns = this.writable.filter(({ name }) => group.columns.includes(name));
       if (columns.length === 0) throw new RowRejected('no field of the record has a column');
-      const values = rowInputs(group.rows, columns, false, this.parsesText);
+      const values = rowInputs(group.rows, columns, false);
       if (!(await deleteCopies(this.#connection, { table, columns }, values))) {
         const problem = 'the table has no key, and no row equals the old row of this change';
         throw new RowRejected(problem + this.#readBack.otherCauses);
