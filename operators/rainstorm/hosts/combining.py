@@ -10,13 +10,16 @@ if TYPE_CHECKING:
 
 # About the most output of one answer.
 OUTPUT_BYTES_MAX = 16 << 20
-# The most input.
+# The most input of one answer.
 INPUT_BYTES_MAX = 28 << 20
-# Batches that have to be read record by record fill those slowly.
+# Batches that have to be read record by record reach those limits slowly, so time has a limit too.
 SECONDS_MAX = 0.5
 # A batch of this size comes from a source that is behind, so the next one is worth a short wait.
 BACKLOG_BYTES = 256 << 10
 BACKLOG_SECONDS = 0.02
+# A batch with one of these flags is not flushed, or not absorbed, together with the next.
+_FLUSHED_ALONE = ('partial', 'retry', 'retried', 'caughtUp')
+_ABSORBED_ALONE = ('partial', 'retry', 'retried', 'closing', 'ended')
 
 
 class Combination:
@@ -28,26 +31,29 @@ class Combination:
     """
 
     def __init__(self, is_allowed: bool, may_absorb: bool = False) -> None:
-        self.is_allowed, self.may_absorb = is_allowed, may_absorb and not is_allowed
+        self.is_allowed = is_allowed
+        self.may_absorb = may_absorb and not is_allowed
         self.records = 0
         self._bytes = 0
         self._since = 0.0
         self._bytes_max = 0  # the first answer shows how much the query enlarges its input
 
     def accepts(self, head: dict[str, Any]) -> bool:
-        return self.is_allowed and not any(map(head.get, ('partial', 'retry', 'retried', 'caughtUp')))
+        return self.is_allowed and not any(map(head.get, _FLUSHED_ALONE))
 
     def absorbs(self, head: dict[str, Any], size: int) -> bool:
         """Whether a batch may be absorbed with the next. When time is up, the end of a transaction is left to flush."""
         transaction = (head.get('notice') or {}).get('transaction')
-        if not self.may_absorb or any(map(head.get, ('partial', 'retry', 'retried', 'closing', 'ended'))):
+        if not self.may_absorb or any(map(head.get, _ABSORBED_ALONE)):
             return False
         has_time = not self.records or monotonic() < self._since + SECONDS_MAX
-        return self._bytes + size < BACKLOG_BYTES and (transaction == 'open' or (transaction == 'end' and has_time))
+        can_wait = transaction == 'open' or (transaction == 'end' and has_time)
+        return can_wait and self._bytes + size < BACKLOG_BYTES
 
     def add(self, size: int) -> bool:
         """Count the bytes of a batch. True if there is room for another."""
-        self._since = self._since if self.records else monotonic()
+        if not self.records:
+            self._since = monotonic()
         self._bytes += size
         return self._bytes < self._bytes_max and monotonic() < self._since + SECONDS_MAX
 
@@ -56,6 +62,7 @@ class Combination:
         return BACKLOG_SECONDS if is_in_transaction or self._bytes >= BACKLOG_BYTES else 0
 
     def answered(self, size: int) -> None:
+        """Start again after an answer of `size` bytes, which shows how much input the next one has room for."""
         if self._bytes:
             self._bytes_max = min(INPUT_BYTES_MAX, OUTPUT_BYTES_MAX * self._bytes // max(size, 1))
         self.records = self._bytes = 0

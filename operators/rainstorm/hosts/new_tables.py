@@ -1,4 +1,8 @@
-"""Finds the schema of a query's table from what the engine knows about its source, and from a sample."""
+"""Finds the schema of a query's table from what the engine knows about its source, and from a sample.
+
+The engine sends *facts* about each source. PostgreSQL and Parquet declare their types there. For CSV and JSON, the
+fact `sample` is a range of bytes in `samples`, such as [0, 4096], and `further` has the same facts for other files.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +48,8 @@ class NewTable:
     def __init__(
         self, graph: Graph, node: Query, table: TableInput, sources: Mapping[str, Head], samples: bytes
     ) -> None:
-        self.table, self.facts = table, sources.get(graph.names[table.origin], {})
+        self.table = table
+        self.facts = sources.get(graph.names[table.origin], {})
         self.fields: dict[str, set[str]] = {}  # by sampled file, where the engine does not warn of missing ones
         with about_table(table.name):
             self.schema = _schema(graph, node, table, sources, samples, self.fields)
@@ -72,41 +77,24 @@ def _schema(
         raise SqlError(f'{table.name} would miss the deletions of its table. Read it with rainstorm.changes().')
     if facts.get('connector') == 'postgres' and facts['envelope']:
         schema.form = CHANGES
-    schema.is_csv, schema.is_partitioned = 'csv' in facts, facts.get('isPartitioned', False)
+    schema.is_csv = 'csv' in facts
+    schema.is_partitioned = facts.get('isPartitioned', False)
     if schema.is_csv:
         schema.take_layout(table, facts['csv'])
     declared = row_types(facts, 'types', schema.form)
     schema.is_log = table.is_log = facts.get('isLog', False)
     schema.has_values = schema.form == ROWS and facts.get('hasValues', False)
     if table.has_lines:
-        for file in (facts, *facts.get('further', ())):
-            if 'sample' not in file:
-                continue
-            text = samples[slice(*file['sample'])].decode('latin-1')
-            if problem := line_end_problem(text, table.name if file is facts else file['file']):
-                raise SqlError(problem)
+        _check_line_ends(table, facts, samples)
         schema.columns = {'line': 'string'}
     elif declared and facts.get('connector') != 'sqlite':  # in which a column need not have a type
-        schema.columns, schema.meanings = declared, facts.get('meanings', {})
-        # Only PostgreSQL enforces that a primary key is never null, and only among the rows of one table.
-        if facts.get('connector') == 'postgres' and facts['isSole']:
-            schema.key = _key_of(table, facts)
-            table.not_null = tuple(facts.get('notNull', schema.key))
-            # The table of another query may have a null group.
-            lacks_key = not schema.key or not (table.key or set(schema.key) <= set(table.not_null))
-            schema.has_old_rows = schema.form == CHANGES and lacks_key and facts.get('identity') is None
-        if facts.get('connector') != 'postgres':
-            schema.guessed = [name for name, kind in declared.items() if _EXCEEDS_DUCKDB.search(kind)]
-        if facts.get('isFolder') and schema.form == ROWS:
-            unite_schemas(schema, facts)
-        if facts.get('connector') not in ('postgres', 'kafka') and schema.form == ROWS:  # Parquet
-            schema.meanings = {name: asdict(meaning) for name, meaning in json_meanings(schema.columns).items()}
+        _take_declared(table, schema, facts, declared)
     elif 'sample' in facts:
         data, types = _sample(table, schema, facts, samples, fields)
         schema.detect_maps(node, table, data)
         if schema.has_values:
             fields.clear()
-        has_all = all(file.get('isAll') for file in (facts, *facts.get('further', ())))
+        has_all = all(file.get('isAll') for file in _files(facts))
         is_whole = has_all and not facts['follow'] and len(data) < SAMPLE_BYTES
         schema.sample(data, declared or types, table.spelling, node.text, is_whole=is_whole)
         if schema.columns is None and schema.is_csv and not facts['follow']:
@@ -114,21 +102,67 @@ def _schema(
     return schema
 
 
+def _files(facts: Head) -> list[Head]:
+    """The facts about each file. Those about the source describe the first."""
+    return [facts, *facts.get('further', ())]
+
+
+def _check_line_ends(table: TableInput, facts: Head, samples: bytes) -> None:
+    for file in _files(facts):
+        if 'sample' not in file:
+            continue
+        text = samples[slice(*file['sample'])].decode('latin-1')
+        name = table.name if file is facts else file['file']
+        if problem := line_end_problem(text, name):
+            raise SqlError(problem)
+
+
+def _take_declared(table: TableInput, schema: Schema, facts: Head, declared: dict[str, str]) -> None:
+    connector = facts.get('connector')
+    schema.columns = declared
+    schema.meanings = facts.get('meanings', {})
+    if connector != 'postgres':
+        schema.guessed = [name for name, kind in declared.items() if _EXCEEDS_DUCKDB.search(kind)]
+    elif facts['isSole']:
+        _take_key(table, schema, facts)
+    if schema.form != ROWS:
+        return
+    if facts.get('isFolder'):
+        unite_schemas(schema, facts)
+    is_parquet = connector not in ('postgres', 'kafka')
+    if is_parquet:
+        schema.meanings = {name: asdict(meaning) for name, meaning in json_meanings(schema.columns).items()}
+
+
+def _take_key(table: TableInput, schema: Schema, facts: Head) -> None:
+    """Only PostgreSQL enforces that a primary key is never null, and only among the rows of one table."""
+    schema.key = _key_of(table, facts)
+    table.not_null = tuple(facts.get('notNull', schema.key))
+    # The table of another query may have a null group.
+    is_key_trusted = table.key or set(schema.key) <= set(table.not_null)
+    lacks_key = not (schema.key and is_key_trusted)
+    schema.has_old_rows = schema.form == CHANGES and lacks_key and facts.get('identity') is None
+
+
 def _sample(
     table: TableInput, schema: Schema, facts: Head, samples: bytes, fields: dict[str, set[str]]
 ) -> tuple[bytes, dict[str, str]]:
     """The rows of all sampled files, and the types that they declare. Notes the names in each file in `fields`."""
-    data, types, names = b'', dict[str, str](), tuple[str, ...]()
-    for file in (facts, *facts.get('further', ())):
+    data = b''
+    types: dict[str, str] = {}
+    names: tuple[str, ...] = ()  # of the CSV columns so far, whose spelling later files adopt
+    for file in _files(facts):
         if layout := file.get('csv'):
             own = as_columns(tuple(layout['names']), names)
-            file, names = {**file, 'csv': {**layout, 'names': own}}, tuple(dict.fromkeys((*names, *own)))
+            file = {**file, 'csv': {**layout, 'names': own}}
+            names = tuple(dict.fromkeys((*names, *own)))
         records = _records(file, samples[slice(*file['sample'])], schema.has_values)
         if schema.has_values:
             data += values_of(records).data
             continue
         rows, declared = sample_of(records, table, schema.form, schema.is_csv)
-        data, types = data + rows, {**declared, **types}
+        data += rows
+        types = {**declared, **types}
         is_known = facts['follow'] if layout else file['isAll'] and schema.form == ROWS
         if is_known and facts.get('further') and not file.get('isPicked'):
             fields[file['file']] = _names_in(rows)
@@ -139,7 +173,9 @@ def _names_in(rows: bytes) -> set[str]:
     names: set[str] = set()
     for line in rows.splitlines():
         with suppress(ValueError, RecursionError):  # the line fails again when the job reads it
-            names.update(map(str.lower, row) if isinstance(row := json.loads(line), dict) else ())
+            row = json.loads(line)
+            if isinstance(row, dict):
+                names.update(map(str.lower, row))
     return names
 
 
@@ -164,7 +200,8 @@ def _key_of(table: TableInput, facts: Head) -> list[str]:
 
 def _csv_records(layout: Head, text: str, is_all: bool) -> list[Any]:
     reader = TableReader(Dialect(), 'the source')
-    reader.delimiter, reader.decimals = layout['delimiter'], layout['decimals']
+    reader.delimiter = layout['delimiter']
+    reader.decimals = layout['decimals']
     reader.name_columns(tuple(layout['names']))
     reader.header = layout.get('repeated', [])
     try:
@@ -176,8 +213,9 @@ def _csv_records(layout: Head, text: str, is_all: bool) -> list[Any]:
 
 
 def _records(facts: Head, sample: bytes, has_values: bool = False) -> list[Any]:
-    """Those of the beginning of a source, which may end inside a record."""
-    sample = sample if facts['isAll'] else sample[: sample.rfind(b'\n') + 1] or sample
+    """The records at the beginning of a source. The sample may end inside one."""
+    if not facts['isAll'] and b'\n' in sample:
+        sample = sample[: sample.rfind(b'\n') + 1]
     if layout := facts.get('csv'):
         return _csv_records(layout, sample.decode('utf-8', 'replace'), facts['isAll'])
     text = sample.decode('utf-8', 'surrogateescape')

@@ -55,9 +55,11 @@ if TYPE_CHECKING:
     from .stored import StoredState
 
 
+# A batch that takes longer than this is answered in parts.
 PART_SECONDS = 0.2
 # What a slice should take; the very first one has a single record.
 SLICE_SECONDS = 0.05
+# A slice has at most so many times the records of the previous one.
 GROWTH = 8
 # The steps of a slice take at least so many times as long as its queries (4).
 QUERY_FACTOR = 10
@@ -88,9 +90,10 @@ class Worker(Answering):
         progress: ref[Progress] = ref(self)
         start_new_thread(send_heartbeats, (progress,))
         while not self.may_continue and (frame := self.connection.read()):
-            self.handle(*frame)
-            if 'replicas' in frame[0]:
-                return frame[0]
+            head, data = frame
+            self.handle(head, data)
+            if 'replicas' in head:
+                return head
         return None
 
     def handle(self, head: Head, data: bytes, await_turn: Callable[[], None] | None = None) -> None:
@@ -110,8 +113,9 @@ class Worker(Answering):
     def on_open(self, head: Head, _: bytes) -> None:
         self.pause.write = self.connection.write if head.get('mayPause') else None
         self.pause.set(True)
-        graph, self.codec = self.graph, Codec()
-        is_current = 'part' in head
+        graph = self.graph
+        self.codec = Codec()
+        is_current = 'part' in head  # otherwise the job was stored in format 2
         self._use_views(head)
         if graph.fusions:
             graph.fusions.use(head.get('queries', ()))
@@ -124,15 +128,18 @@ class Worker(Answering):
                 from ..old_formats.format2 import open_chain
 
             builder, self.codec = open_chain(graph, head, self._failed, self._unsent.sink)
-        self.built, self.context = builder, builder.context
-        self.context.can_retry, self.context.returns_results = is_current, self.returns_results
+        self.built = builder
+        self.context = builder.context
+        self.context.can_retry = is_current
+        self.context.returns_results = self.returns_results
         self.context.unhurried = self.pause
         has_functions = any(query.node.python_functions for query in builder.queries)
         self._has_user_code = not builder.queries or has_functions or bool(graph.user_steps())
         self.context.undo = head.get('undo') if is_current else None
         self.store = store = self.context.store
         if is_current and store.is_logged and 'spill' in head:
-            store.memory, store.folder = head['spill']['memory'], head['spill']['folder']
+            store.memory = head['spill']['memory']
+            store.folder = head['spill']['folder']
         formats = [(given or {}).get('records', {'format': 'lines'}) for given in head.get('inputs', [head])]
         self._readers = SourceReaders(formats, self.context.inputs, self.graph)
         self._delimiters = {index: form['delimiter'] for index, form in enumerate(formats) if 'delimiter' in form}
@@ -186,9 +193,13 @@ class Worker(Answering):
             self.finish_restore()
             self._migration.check_inputs()
             check_fields(self.built.operators)
-        edited = (query.edits for query in self.built.queries if head.get('reportsEdits'))
-        reports = [edits.report() for edits in edited if edits and edits.is_pending]
-        self.connection.write('checked', b'', **({'edits': reports} if reports else {}))
+        reports = []
+        if head.get('reportsEdits'):
+            for query in self.built.queries:
+                if query.edits and query.edits.is_pending:
+                    reports.append(query.edits.report())
+        members: Head = {'edits': reports} if reports else {}
+        self.connection.write('checked', b'', **members)
 
     def on_stored(self, head: Head, data: bytes) -> None:
         from .stored import StoredState
@@ -202,18 +213,35 @@ class Worker(Answering):
         return worker
 
     def on_batch(self, head: Head, data: bytes) -> None:
-        combination, is_combinable = self._combination, self._combination.accepts(head)
+        combination = self._combination
+        is_combinable = self._combination.accepts(head)
         is_absorbed = self._is_absorbed_with_next(head, len(data))
         if combination.records and not (is_combinable or is_absorbed):
             self._settle(is_whole=True, flushes=combination.is_allowed)
             self._answer(combination.records)
-        self._answered, self._blanks, self._is_opaque = -combination.records, (), False
-        self.context.unanswered = combination.records
+        self._begin_batch(head)
+        self._run_batch(head, data)
+
+        records = head['records']
+        has_room = combination.add(len(data))
+        is_unanswered = self._answered <= 0  # no part of this batch has been answered on the way
+        can_share = has_room and is_combinable and is_unanswered and not self._blanks
+        if (can_share and self._awaits_next_batch(head)) or (is_absorbed and is_unanswered):
+            combination.records += records
+        else:
+            self._settle(is_whole=True, is_closing=head.get('closing', False))
+            self._answer(records - self._answered)
+        self.done = None
+        self._blanks_at_end = self._blanks_before(records)
+
+    def _begin_batch(self, head: Head) -> None:
+        self._answered = -self._combination.records  # earlier batches may still wait for their answer
+        self._blanks = ()
+        self._is_opaque = False
+        self.context.unanswered = self._combination.records
         self.built.route(head)
         if self._sampler or 'sample' in head:
             self._sample(head.get('sample'))
-        index = -1 if head.get('retry') or head.get('retried') else head.get('input', 0)
-        notice, records = head.get('notice'), head['records']
         self.done = self.runner.done
         self._locate(head)
         self.context.generation = head.get('generation', 0)
@@ -221,6 +249,12 @@ class Worker(Answering):
             self.context.received_at = head['receivedAt'] * 1000
         if self.built.queries:
             self.runner.apply_edits()
+
+    def _run_batch(self, head: Head, data: bytes) -> None:
+        """Pass the records to the steps, and tell them of the batch's notice before and afterwards."""
+        is_retry = head.get('retry') or head.get('retried')
+        index = -1 if is_retry else head.get('input', 0)  # a retried record belongs to no input
+        notice = head.get('notice')
         gate = self._await_turn and self._run_ahead(index, head, data, self._await_turn)
         self.runner.notify(index, notice or {}, False)
         if gate:
@@ -228,7 +262,8 @@ class Worker(Answering):
         elif head.get('retry'):
             self._retry(head, data)
         elif head.get('marker'):
-            self._marks += not (head.get('ended') or head.get('restored'))  # these are not counted as inputs
+            if not (head.get('ended') or head.get('restored')):  # these are not counted as inputs
+                self._marks += 1
         else:
             self._take(index, head, data)
         if notice is not None:
@@ -237,17 +272,13 @@ class Worker(Answering):
             self.runner.catch_up()
         if head.get('ended') or (notice and 'complete' in notice):
             self.runner.end_input(index)
-        has_room = combination.add(len(data)) and is_combinable and self._answered <= 0 and not self._blanks
-        is_awaiting = has_room and not (self.runner.is_flush_overdue or head.get('closing'))
+
+    def _awaits_next_batch(self, head: Head) -> bool:
+        """Wait briefly for a batch that can share this one's answer. False if none comes, or the answer is urgent."""
+        if self.runner.is_flush_overdue or head.get('closing'):
+            return False
         is_in_transaction = any(query.has_open_transaction for query in self.built.queries)
-        if is_awaiting and self.connection.has_batch(combination.patience(is_in_transaction), True):
-            combination.records += records
-        elif is_absorbed and self._answered <= 0:
-            combination.records += records
-        else:
-            self._settle(is_whole=True, is_closing=head.get('closing', False))
-            self._answer(records - self._answered)
-        self.done, self._blanks_at_end = None, self._blanks_before(records)
+        return self.connection.has_batch(self._combination.patience(is_in_transaction), True)
 
     def _is_absorbed_with_next(self, head: Head, size: int) -> bool:
         if not self._combination.absorbs(head, size) or self.runner.has_parts or self._guard.state():
@@ -260,7 +291,8 @@ class Worker(Answering):
         self._take(index, head, data)
         done, self.done = self.done, None  # while it waits, the heartbeats are those of another process
         await_turn()
-        self.done, self._keys = done, None
+        self.done = done
+        self._keys = None
         return gate
 
     def _settle(self, is_whole: bool, is_closing: bool = False, flushes: bool = True) -> None:
@@ -275,9 +307,14 @@ class Worker(Answering):
 
     def on_end(self, head: Head, _: bytes) -> None:
         self.built.route(head)
-        self._is_ending, self._answered, self._blanks, self.context.commits_parts = True, 0, (), False
-        self.context.position, self.context.store.has_ended = LAST_POSITION, True
-        self.done, self._unsent.on_full = EndProgress(self.runner.done), self._send_results
+        self._is_ending = True
+        self._answered = 0
+        self._blanks = ()
+        self.context.commits_parts = False
+        self.context.position = LAST_POSITION
+        self.context.store.has_ended = True
+        self.done = EndProgress(self.runner.done)
+        self._unsent.on_full = self._send_results
         self.runner.finish()
         self._answer(0)
         self.done = None
@@ -305,14 +342,17 @@ class Worker(Answering):
         self.context.position = (head.get('position', 0) + done) * ENDS_PER_POSITION + offset
 
     def _take(self, index: int, head: Head, data: bytes) -> None:
-        producer, records = head.get('input', 0), head['records']
+        producer = head.get('input', 0)
+        records = head['records']
         if copy := head.get('layout', {}).get('copy'):
             if self.runner.take_copy(index, data, records, copy):
                 return
             from ..formats.copy_text import json_lines
 
-            head, data = {**head, 'layout': {}}, json_lines(data, copy, bool(self.built.queries))
-        (form, read), usual = self._readers.of_batch(head, data), self._readers.usual[producer]
+            head = {**head, 'layout': {}}
+            data = json_lines(data, copy, bool(self.built.queries))
+        form, read = self._readers.of_batch(head, data)
+        usual = self._readers.usual[producer]
         if index >= 0 and self.runner.take_text(index, data, records, form, read or (lambda: usual(data.decode()))):
             return
         open_batch = Batch if self.context.inputs[producer].source is not None else self.built.open_batch
@@ -323,32 +363,42 @@ class Worker(Answering):
 
     def _work(self, head: Head, batch: Batch) -> None:
         """Process a batch. If that takes long, all but the last part of it are answered on the way."""
-        records, index = head['records'], head.get('input', 0)
+        records = head['records']
+        index = head.get('input', 0)
         self._is_opaque = self.context.inputs[index].source is None
         self._blanks = batch.piece.blanks  # a CSV batch is one piece
         self._recycler.keep(batch.piece.origins)
         self.done = lambda: batch.done(self.runner.done)
-        part = begin = self._busy_time()
-        before, queried = batch.left(), self._query_seconds()
-        while before:
-            self._locate(head, records - before)
+        part_start = slice_start = self._busy_time()
+        left = batch.left()
+        queried = self._query_seconds()
+        while left:
+            self._locate(head, records - left)
             piece = batch.next_piece()
             self.context.detach = origins_in(index, head.get('line'), piece)
-            size = min(before, max(self._slice_records, self.context.least_records))
+            size = min(left, max(self._slice_records, self.context.least_records))
             if self._is_opaque:
                 self._marks += self.runner.receive(index, piece, size, head.get('retried', False))
             else:
                 self.runner.take(index, piece, size, head.get('retried', False))
-            now, after = self._busy_time(), batch.left()
+            now = self._busy_time()
+            taken = left - batch.left()
+            left -= taken
             stretch = self._stretch(self._query_seconds() - queried)
-            fitting = int((before - after) * SLICE_SECONDS * stretch / max(now - begin, 1e-6))
-            self._slice_records = max(1, min(fitting, GROWTH * max(before - after, self._slice_records)))
-            begin, before = now, after
-            if now - part >= PART_SECONDS * stretch and after and self._answered >= 0 and not self._await_turn:
+            self._resize_slices(taken, now - slice_start, stretch)
+            slice_start = now
+            can_answer_part = left and self._answered >= 0 and not self._await_turn
+            if can_answer_part and now - part_start >= PART_SECONDS * stretch:
                 self._settle(is_whole=False)
-                self._answer(records - after - self._answered)
-                part = begin = self._busy_time()  # logging a large state must not make the slices shrink
+                self._answer(records - left - self._answered)
+                part_start = slice_start = self._busy_time()  # logging a large state must not make the slices shrink
             queried = self._query_seconds()
+
+    def _resize_slices(self, records: int, seconds: float, stretch: float) -> None:
+        """Choose the size of the next slice from the records and the duration of the last one (2)."""
+        fitting = int(records * SLICE_SECONDS * stretch / max(seconds, 1e-6))
+        largest = GROWTH * max(records, self._slice_records)
+        self._slice_records = max(1, min(fitting, largest))
 
     def _retry(self, head: Head, data: bytes) -> None:
         from binascii import a2b_base64
@@ -362,7 +412,8 @@ class Worker(Answering):
                 error = LookupError(f'cannot retry the record: the step {saved[0][0]} has been changed or removed')
                 for retry in saved:
                     failure = Failure(error, retry[2][0], {})
-                    failure.line, failure.retry = index, retry
+                    failure.line = index
+                    failure.retry = retry
                     self._failed(failure)
 
     def _busy_time(self) -> float:

@@ -59,7 +59,7 @@ from .read.whole_values import are_maps, as_column
 from .read.wider_types import common_type, is_number, with_text_for_null
 from .run.absorbing import Horizon, Split
 from .run.event_times import undeclared_times
-from .run.misfits import FirstValues, Guesses, NarrowTypes
+from .run.guesses import FirstValues, Guesses, NarrowTypes
 from .run.view import View
 from .run.view_input import Absorbed
 from .script.loads import Load

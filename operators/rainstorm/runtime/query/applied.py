@@ -59,7 +59,8 @@ class AppliedResults(Transactions):
 
     def begin(self, plan: Plan, is_first: bool) -> None:
         """Call this before each part of the results of a flush."""
-        view, key = self._state.view, self.sink.key
+        view = self._state.view
+        key = self.sink.key
         if isinstance(key, str):
             raise UnsupportedError(f'apply=True cannot delete: {key}')
         if not key and plan.key is None:
@@ -68,7 +69,8 @@ class AppliedResults(Transactions):
         if not (plan.append_only or is_proven(self.sink.key, plan)):
             self._keys = SinkKeys(self._state, self.name, self.sink.key)
         self._given = {name: set() for name in self.sink.key if name in plan.columns and not plan.append_only}
-        self._has_rows, self._stores_keys = plan.append_only, view.has_parts and not is_first
+        self._has_rows = plan.append_only
+        self._stores_keys = view.has_parts and not is_first
         is_replacing = is_first and self.terms.get('isMaintained') and self.terms['replaces']
         if view.has_parts or is_replacing:
             self._open()
@@ -94,7 +96,8 @@ class AppliedResults(Transactions):
             self._keys.check()
         if self._is_open:
             self.sink.push(0, Chunk([END]))
-        self._is_open, self._written = False, set()
+        self._is_open = False
+        self._written = set()
         if not self._stored.is_empty():
             self._stored.fetch([key for key, _ in self._stored.items()])  # some may have spilled
             self._stored.clear()
@@ -116,7 +119,8 @@ class AppliedResults(Transactions):
     def _results(self, change: Any) -> list[Any]:
         if not isinstance(change, dict) or change.get('op') not in _OPERATIONS:
             raise ValueError("the results of this query are changes; alter change['after'], and return the change")
-        results, op = [], change['op']
+        results = []
+        op = change['op']
         if op != 'delete':
             results.append(change.get('after'))
             written = self._text(self._key(results[0], "change['after']"))

@@ -108,7 +108,8 @@ class Edits:
 
     def apply(self) -> None:
         """Call this before each batch, and after each flush."""
-        state, query = self._state, self._query
+        state = self._state
+        query = self._query
         if not self.is_pending:
             return
         if self._is_postponed and (state.view.has_changed or query.has_parts):

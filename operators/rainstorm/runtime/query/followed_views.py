@@ -13,7 +13,8 @@ if TYPE_CHECKING:
     from ...graph.query import Query
 
 _DECODER = json.JSONDecoder()
-_BEFORE, _AFTER = b',"before":', b',"after":'
+_BEFORE = b',"before":'
+_AFTER = b',"after":'
 
 
 def view_tables(node: Query) -> dict[str, Table]:
@@ -45,7 +46,8 @@ def view_failure(node: Query, cause: str, has_flushed: bool) -> NarrowTypesError
 
 def rows_of_changes(changes: bytes) -> tuple[list[bytes], list[bytes]]:
     """The old and the new rows in lines of `op`, `before` and `after`, with their text unchanged."""
-    old_rows, new_rows = [], []
+    old_rows = []
+    new_rows = []
     for line in changes.split(b'\n')[:-1]:
         images = line[line.index(_BEFORE) + len(_BEFORE) : -1]
         if line.startswith(b'{"op":"insert"'):

@@ -1,10 +1,8 @@
-"""The batches that wait in the store until a query has a plan.
-
-Each is a tuple of its table's side, its JSON Lines, whether they come from CSV, the types that they declare, their
-given type, and their split in the table's clock. Earlier releases did not store the last two.
-"""
+"""The batches that wait in the store until a query has a plan."""
 
 from __future__ import annotations
+
+from typing import Any, NamedTuple
 
 from ...sql.api import NOT_GIVEN, merged_given
 from .schema import SAMPLE_BYTES
@@ -12,28 +10,42 @@ from .schema import SAMPLE_BYTES
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
-    from typing import Any
 
     from ...formats.data_types import DataType
     from ..split_tracker import SplitId
 
 
-def joined(held: Iterable[tuple[Any, ...]]) -> Iterator[tuple[int, SplitId | None, bytes, DataType]]:
+class HeldBatch(NamedTuple):
+    """Stored as a plain tuple, so the order of the fields is fixed. Earlier releases did not store the last two."""
+
+    side: int  # the number of its table in the query
+    lines: bytes  # JSON Lines
+    is_csv: bool
+    declared_types: dict[str, str]
+    given: DataType = NOT_GIVEN  # see `python_values.py`
+    split_id: SplitId | None = None  # in the table's clock
+
+
+def held_sizes(stored: Iterable[tuple[Any, ...]], side: int) -> list[int]:
+    """The bytes in each batch of a table. This runs whenever one is added, so it creates no `HeldBatch`."""
+    return [len(fields[1]) for fields in stored if fields[0] == side]
+
+
+def joined(held: Iterable[HeldBatch]) -> Iterator[tuple[int, SplitId | None, bytes, DataType]]:
     """The side, split, lines and given type of each. Small ones are joined, because each costs a statement."""
-    owner: tuple[int, SplitId | None] = 0, None
-    data, given = b'', NOT_GIVEN
+    side = 0
+    split_id: SplitId | None = None
+    lines = b''
+    given = NOT_GIVEN
     for batch in held:
-        side, lines = batch[:2]
-        split = batch[5] if len(batch) > 5 else None
-        if data and ((side, split) != owner or len(data) >= SAMPLE_BYTES):
-            yield *owner, data, given
-            data, given = b'', NOT_GIVEN
-        owner = side, split
-        data += lines
-        given = merged_given(given, given_of(batch))
-    if data:
-        yield *owner, data, given
-
-
-def given_of(held: tuple[Any, ...]) -> DataType:
-    return held[4] if len(held) > 4 else NOT_GIVEN
+        can_join = batch.side == side and batch.split_id == split_id and len(lines) < SAMPLE_BYTES
+        if lines and not can_join:
+            yield side, split_id, lines, given
+            lines = b''
+            given = NOT_GIVEN
+        side = batch.side
+        split_id = batch.split_id
+        lines += batch.lines
+        given = merged_given(given, batch.given)
+    if lines:
+        yield side, split_id, lines, given

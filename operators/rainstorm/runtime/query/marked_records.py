@@ -21,7 +21,8 @@ def marked_records(chunk: Chunk, schema: Schema, context: Context) -> Sequence[A
 
     All chunks of a table get the same form, because a clock merges them, and a batch must not mix two spellings.
     """
-    piece, records = context.taken, chunk.values
+    piece = context.taken
+    records = chunk.values
     if piece is None or context.is_retried or not records or isinstance(records[0], str):
         return records
     may_have_marks = any(Meaning.from_json(meaning).is_marked for meaning in schema.meanings.values())

@@ -125,9 +125,11 @@ class MergedKeys:
 
     def _error(self, key: bytes) -> UnsupportedError:
         if self._json:
-            cause, remedy = 'some JSON values', f'cast {", ".join(self._json)} to VARCHAR'
+            cause = 'some JSON values'
+            remedy = f'cast {", ".join(self._json)} to VARCHAR'
         else:
-            cause, remedy = "NULL and the text 'null'", 'replace one of them with coalesce() or nullif()'
+            cause = "NULL and the text 'null'"
+            remedy = 'replace one of them with coalesce() or nullif()'
         shown = key.decode().replace('\t', '')
         return UnsupportedError(
             f'two results have the key {shown} in the sink {self._sink}, which would lose one, because it cannot tell '

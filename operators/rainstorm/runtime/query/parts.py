@@ -40,7 +40,8 @@ if TYPE_CHECKING:
     from ..operator import Operator
 
 # The kind of the message that ends a round, and the codec of rows (native-proto/batch.md).
-ROUND_END, PARQUET_ROWS = 4, 2
+ROUND_END = 4
+PARQUET_ROWS = 2
 ROUND_BYTES = 8
 # Each may add 32 MiB of state and as many results to one commit.
 FLUSHES_PER_ANSWER = 3
@@ -61,7 +62,8 @@ class Reader(QueryOperator):
         _send_blocks(self, self.port, self.port.table, 0)
         if self.has_parts or (clocks := self.state.view.clocks()) is None:
             return
-        owners, number = set(self.port.table or [0]), self.state.task.data.get('round', 0) + 1
+        owners = set(self.port.table or [0])
+        number = self.state.task.data.get('round', 0) + 1
         self.state.task.put('round', number)
         end = json.dumps({'round': number, 'clocks': clocks, 'owners': len(owners)}).encode()
         for task in owners:  # (1)
@@ -123,7 +125,8 @@ class KeyedTask(Receiver):
 
     def _end_round(self, payload: bytes) -> bool:
         """False if its flush needs further answers."""
-        end, view = json.loads(payload), self.state.view
+        end = json.loads(payload)
+        view = self.state.view
         self._round = end['round']
         view.follow(end['clocks'])
         with refusing():
@@ -146,7 +149,8 @@ class KeyedTask(Receiver):
 
     def release(self, shares: Sequence[Sequence[int]]) -> Iterator[tuple[int, Changes]]:
         """As `Store.release`. The rows are removed with the last piece, so that a successor has all or none."""
-        view, owners = self.state.view, list['int | None']([None] * SLOTS)
+        view = self.state.view
+        owners = list['int | None']([None] * SLOTS)
         with refusing():
             used = view.slots_in_use()
             leaving = [sorted(used.intersection(slots)) for slots in shares]
@@ -166,7 +170,8 @@ class KeyedTask(Receiver):
         yield previous
 
     def _pieces(self, leaving: list[list[int]], owners: list[int | None]) -> Iterator[tuple[int, Changes]]:
-        move, numbers = os.urandom(8), [0] * len(leaving)
+        move = os.urandom(8)
+        numbers = [0] * len(leaving)
         for share, slots in enumerate(leaving):
             if slots:
                 yield share, self.state.as_changes({'move': move, 'number': 0, 'removed': slots})
@@ -208,7 +213,9 @@ class BlockPiece(Piece):
 
     def __init__(self, data: bytes, records: int) -> None:
         super().__init__(range(records), int)
-        self._data, self._offset, self._end = memoryview(data), 0, 0
+        self._data = memoryview(data)
+        self._offset = 0
+        self._end = 0
 
     def read(self, limit: int) -> Iterator[tuple[int, bytes]]:
         """The kind and payload of those that end within the next `limit` inputs."""
@@ -217,7 +224,8 @@ class BlockPiece(Piece):
             found = Message(self._data, self._offset)
             if self._end + found.stop - found.start > self.size - length_hint(self.cursor):
                 return
-            self._offset, self._end = found.end, self._end + found.stop - found.start
+            self._offset = found.end
+            self._end += found.stop - found.start
             if found.stop == found.size:
                 yield found.kind, bytes(found.payload)
 

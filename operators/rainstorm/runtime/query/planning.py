@@ -164,7 +164,8 @@ def _meanings(schema: Schema, columns: Mapping[str, str], inferred: Sequence[str
 
 def _comma_columns(schema: Schema, declared: Mapping[str, str]) -> tuple[list[str], list[str]]:
     """Those that are read with decimal commas, and those for which the query decides that."""
-    commas, lists = list[str](), list[str]()
+    commas = list[str]()
+    lists = list[str]()
     for name, kind in (schema.commas or {}).items():
         if kind == COMMAS_IN_TEXT:
             commas.append(name)

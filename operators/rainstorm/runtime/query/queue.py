@@ -36,7 +36,8 @@ class Queue:
         readers: dict[int, Callable[[int], Any]] = {}
         for row, error in rejected:
             number = bisect_right(firsts, row) - 1
-            batch, index = self.batches[number], row - firsts[number]
+            batch = self.batches[number]
+            index = row - firsts[number]
             if number not in readers:
                 readers[number] = batch.open_records()
             yield batch.start + index, error, readers[number](index)

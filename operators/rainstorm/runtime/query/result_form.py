@@ -75,7 +75,10 @@ class ResultReaders:
     """The steps and sinks after a query. `keeps_rows` says that its stored job has given plain rows (1)."""
 
     def __init__(self, graph: Graph, query: Query, sinks: SinkFacts, keeps_rows: bool) -> None:
-        self._graph, self._query, self._sinks, self._keeps_rows = graph, query, sinks, keeps_rows
+        self._graph = graph
+        self._query = query
+        self._sinks = sinks
+        self._keeps_rows = keeps_rows
 
     def wanted_form(self, plan: Plan) -> str:
         queries = getattr(self._query, 'members', [self._query])
@@ -182,7 +185,8 @@ def _form_for(names: Collection[str], columns: Collection[str]) -> str | None:
 
 def _forms_of_sink(sink: Mapping[str, Any], columns: Collection[str], plan: Plan | None) -> Iterator[str]:
     """Nothing if both forms suit it (4)."""
-    key, is_table = sink.get('keyBy') or (), bool(_TABLE.match(sink['path']))
+    key = sink.get('keyBy') or ()
+    is_table = bool(_TABLE.match(sink['path']))
     if sink.get('ofQuery'):
         yield ROWS  # (2)
     elif plan is None:

@@ -103,7 +103,8 @@ class Results:
 
     def drain(self, view: View, is_first: bool) -> int:
         """Return the number of results. They form one transaction in each sink, even if they take several calls."""
-        total, forms = 0, self.forms
+        total = 0
+        forms = self.forms
         for number, output in enumerate(self._outputs):
             if output.needs_unique_nulls and not view.has_begun_results:
                 self._count_null_keys(number, view.null_keys(number))
@@ -277,7 +278,8 @@ class _Output:
                 self._changes.append(lines.data)
 
     def end(self, view: View) -> None:
-        changes, self._changes = self._changes, []
+        changes = self._changes
+        self._changes = []
         if changes:
             self._apply(self._upserting, changes, previewed=self.rekeyed if self._is_in_parts else ())
         if not view.has_parts:

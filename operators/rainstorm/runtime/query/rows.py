@@ -176,7 +176,8 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, 
     envelopes = Envelopes(is_change=form == CHANGES)
     is_text = table.has_lines
     if form == ROWS and not (is_text or is_csv) and (data := _ordinary_lines(records)):
-        rows.data, rows.picks = data, list(range(len(records)))
+        rows.data = data
+        rows.picks = list(range(len(records)))
         return rows
     origin = table.origin  # the results of a function are written as JSON, in which NaN is null
     has_floats = form == ROWS and not is_csv and isinstance(origin, Source) and origin.function is None
@@ -201,7 +202,8 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, 
         if fields is not None:
             objects.append(fields)
             rows.picks.append(index)
-    rows.types, rows.versions = envelopes.columns(), envelopes.versions
+    rows.types = envelopes.columns()
+    rows.versions = envelopes.versions
     written = _write_lines(rows, objects, records)
     if not is_csv:
         rows.given = given_type([fields for fields in written if type(fields) is not str], form != ROWS)

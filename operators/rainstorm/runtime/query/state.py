@@ -52,7 +52,8 @@ class ViewState(StepState):
         self._removed: list[int] = []  # since the last changes
         self._last_moved: tuple[bytes, int] | None = None
         self._is_binding_logged = binding.plan is not None  # the job has stored it
-        self._rows, self._next_count = 0, 0.0
+        self._rows = 0
+        self._next_count = 0.0
         self._seconds = 0.0
         self._conversions: list[ViewChange] = []  # since the last changes
         self._snapshot_view: PartView | None = None  # while a snapshot reads it
@@ -69,7 +70,8 @@ class ViewState(StepState):
             self._view = PartView(self.binding.plan, self.role, self._threads, memory, folder, **options)
             self._close_view = weakref.finalize(self, self._view.close)
         if self._unrestored:
-            entries, self._unrestored = bytes(self._unrestored), bytearray()
+            entries = bytes(self._unrestored)
+            self._unrestored = bytearray()
             self._view.restore(entries)
         return self._view
 
@@ -85,7 +87,8 @@ class ViewState(StepState):
     def close_view(self) -> None:
         if self._view is not None:
             self._close_view()
-            self._view, self._unrestored = None, bytearray()
+            self._view = None
+            self._unrestored = bytearray()
 
     def convert(self, wider: Binding) -> bool:
         """Continue with a plan of which `can_convert` approves. False if a stored value would not survive that."""
@@ -106,11 +109,14 @@ class ViewState(StepState):
 
     def begin_with(self, binding: Binding) -> None:
         """Replace the binding of a query that has no view yet."""
-        self.binding, self._is_binding_logged = binding, False
+        self.binding = binding
+        self._is_binding_logged = False
 
     def _become(self, wider: Binding, origins: Mapping[str, str] | None = None) -> None:
-        narrower, close = self.view, self._close_view
-        self.binding, self._view = wider, None
+        narrower = self.view
+        close = self._close_view
+        self.binding = wider
+        self._view = None
         if origins is None:
             self.view.take_over(narrower)
         else:
@@ -169,7 +175,8 @@ class ViewState(StepState):
 
     def rows(self) -> int:
         if self._view is not None and monotonic() >= self._next_count:
-            self._rows, self._next_count = self.view.state_rows, monotonic() + COUNT_SECONDS
+            self._rows = self.view.state_rows
+            self._next_count = monotonic() + COUNT_SECONDS
         return self._rows
 
     def is_loading(self) -> bool:
@@ -197,8 +204,10 @@ class ViewState(StepState):
         if self.has_view and (packages := self._pinned_packages()):
             for key, version in packages.newly_loaded().items():
                 self.task.put(key, version)
-        changes, values = super().changes(), self._view_changes()
-        operations, self._conversions = [*self._conversions, *([ViewChange(values)] if values else [])], []
+        changes = super().changes()
+        values = self._view_changes()
+        operations = [*self._conversions, *([ViewChange(values)] if values else [])]
+        self._conversions = []
         if operations:
             changes[VIEW] = {}, [*operations]
         return changes
@@ -206,18 +215,21 @@ class ViewState(StepState):
     def _view_changes(self) -> dict[str, Any]:
         values: dict[str, Any] = {}
         if self.binding.plan is not None and not self._is_binding_logged:
-            values['binding'], self._is_binding_logged = self.binding.encode(), True
+            values['binding'] = self.binding.encode()
+            self._is_binding_logged = True
         if self._view is not None and (entry := self.view.checkpoint()):
             values['piece'] = entry
         if self._removed:
-            values['removed'], self._removed = self._removed, []
+            values['removed'] = self._removed
+            self._removed = []
         return values
 
     def parts(self, name: Any) -> Iterator[dict[Any, Any]]:
         if name != VIEW:
             yield from super().parts(name)
         elif self.binding.plan is not None:
-            pieces, self._snapshot_view = self.view.snapshot(), self.view
+            pieces = self.view.snapshot()
+            self._snapshot_view = self.view
             yield {'binding': self.binding.encode()}
             yield from ({'piece': piece} for piece in pieces)
             self._snapshot_view = None
@@ -236,7 +248,8 @@ class ViewState(StepState):
         if 'binding' in values:
             logged = self._decoded(values['binding'])
             if self.binding.plan is None or logged.generation > self.binding.generation:
-                self.binding, self._is_binding_logged = logged, True
+                self.binding = logged
+                self._is_binding_logged = True
         if 'piece' in values and not self.skips_rows:
             self._restore(values['piece'])
         if not self.skips_rows and not self._is_repeated(values):
@@ -268,7 +281,8 @@ class ViewState(StepState):
         """
         if 'move' not in values:
             return False
-        before, self._last_moved = self._last_moved, (values['move'], values['number'])
+        before = self._last_moved
+        self._last_moved = (values['move'], values['number'])
         return before == self._last_moved
 
     def _apply_moved(self, values: Mapping[str, Any]) -> None:

@@ -45,7 +45,8 @@ FLUSH_SECONDS = 0.05
 # Without a backlog, the host does not wait for this much of the time until the next flush is due (3).
 SKIPPED_REST_SECONDS = 0.2
 # Results that change are postponed for so many times the last flush, within this limit (3).
-BACKLOG_REST_FACTOR, BACKLOG_REST_SECONDS_MAX = 9, 3.0
+BACKLOG_REST_FACTOR = 9
+BACKLOG_REST_SECONDS_MAX = 3.0
 # So much input for one answer shows a backlog. A steady stream also has a batch waiting, but a small one.
 BACKLOG_BYTES = 256 << 10
 
@@ -278,14 +279,16 @@ class QueryOperator(QueryTables):
 
     def _schedule_next_flush(self, began: float) -> None:
         """After a flush that `began` at this input time, which is then the present one again (3)."""
-        seconds, plan = self._input_time() - began, self.state.binding.plan
+        seconds = self._input_time() - began
+        plan = self.state.binding.plan
         self.context.flush_seconds += seconds
         queries = sum(isinstance(node, Query) for node in self.context.graph.nodes)
         rest = backlog_rest = seconds * queries
         if plan and not plan.append_only:
             backlog_rest = max(rest, min(BACKLOG_REST_FACTOR * rest, BACKLOG_REST_SECONDS_MAX))
         self._pending_since = None
-        self._rests_until, self._yields_until = began + rest, began + backlog_rest
+        self._rests_until = began + rest
+        self._yields_until = began + backlog_rest
 
     def _flush_view(self, in_parts: bool = True) -> None:
         try:
@@ -318,7 +321,8 @@ class QueryOperator(QueryTables):
         return self._results
 
     def _drain(self) -> None:
-        binding, results = self.state.binding, self._current_results()
+        binding = self.state.binding
+        results = self._current_results()
         assert binding.plan is not None
         is_first = 'has flushed' not in self.state.task.data
         for sink in self.applied:

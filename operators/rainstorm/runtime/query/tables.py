@@ -1,5 +1,9 @@
 """Collects the records of an SQL query's tables into batches for `view_feeder.py`. `step.py` adds the flushes.
 
+A table's *side* is its number in the query: in `FROM orders JOIN shops`, 0 and 1. Its rows arrive in one of two ways.
+`take_text` and `take_copy` accept the bytes of a source if DuckDB can read them as they are. Otherwise `push` gets
+Python records, and writes them as JSON Lines.
+
 1. Until the columns of all tables are known, their records wait in the store.
 2. The text of batches that are answered together is queued, and absorbed at once before anything that follows it.
 """
@@ -30,12 +34,12 @@ from ..chunk import FOREVER, Chunk
 from ..context import Failure
 from .csv_checks import may_have_stray_quote, retried_row
 from .empty_strings import mark_empty_strings
-from .held_batches import joined
+from .held_batches import HeldBatch, held_sizes, joined
 from .held_sample import sample_held
 from .later_queries import LaterQueries
 from .marked_records import marked_records
 from .queue import Queue, QueuedBatch
-from .rows import csv_format, is_plain_json, plain_csv, rows_of, values_of
+from .rows import Rows, csv_format, is_plain_json, plain_csv, rows_of, values_of
 from .schema import SAMPLE_BYTES
 from .state import ViewState
 from .type_choices import compile_sampled
@@ -44,7 +48,7 @@ from .view_feeder import RowError, ViewFeeder
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
+    from collections.abc import Callable, Iterator, Mapping, Sequence
     from typing import Any
 
     from ..._pieces import Piece
@@ -56,6 +60,12 @@ if TYPE_CHECKING:
 
 # Takes the place of the split of held records that their clock has found to be late.
 _LATE_ROWS = ('late',)
+# More records than any batch has, so that the host does not slice it.
+_WHOLE_BATCH = 1 << 30
+
+
+def _csv_layout(form: Mapping[str, Any]) -> Mapping[str, Any] | None:
+    return form if form['format'] == 'csv' else form.get('csv')
 
 
 def _undecoded(index: int) -> str:
@@ -69,7 +79,8 @@ class QueryTables(ViewFeeder):
         self._queues: dict[int, Queue] = {}  # (2)
         self._held_split: SplitId | None = None  # see `holding`
         context.chunk_records = None
-        context.least_records = 1 << 30 if not context.graph.user_steps() else context.least_records
+        if not context.graph.user_steps():
+            context.least_records = _WHOLE_BATCH
 
     def take_text(self, side: int, data: bytes, count: int, form: Mapping[str, Any], read: Callable[[], Piece]) -> bool:
         """Queue a batch of a source without creating its records. False if they must be read one by one."""
@@ -79,36 +90,51 @@ class QueryTables(ViewFeeder):
         if self._is_satisfied(side):
             self.count(self.node, count, 0)
             return True
-        schema = self.state.binding.schemas[side]
-        layout: Format
         if form['format'] == 'columns':
             self._take_columns(side, data, count, read)
             return True
-        if csv := form if form['format'] == 'csv' else form.get('csv'):
-            if schema.form != ROWS or (plain := plain_csv(data, csv)) is None:
-                return False
-            has_line_breaks = b'"' in plain and (b'\r' in plain or plain.count(b'\n') != count)
-            if has_line_breaks and may_have_stray_quote(plain, csv['delimiter'][0], len(csv['names'])):
-                return False
-            data, layout = plain, csv_format(csv, self.columns(side), has_line_breaks, self._empty_strings(side))
-        elif schema.is_csv or schema.has_values or not is_plain_json(data, schema.form):
+        if _csv_layout(form):
+            return self._take_csv(side, data, count, form, read)
+        return self._take_json(side, data, count)
+
+    def _take_csv(self, side: int, data: bytes, count: int, form: Mapping[str, Any], read: Callable[[], Piece]) -> bool:
+        csv = _csv_layout(form)
+        assert csv is not None
+        if self.state.binding.schemas[side].form != ROWS:
             return False
-        else:
-            layout = JSON_LINES if schema.form == ROWS else self._changes(side)
+        plain = plain_csv(data, csv)
+        if plain is None:
+            return False
+        has_line_breaks = b'"' in plain and (b'\r' in plain or plain.count(b'\n') != count)
+        if has_line_breaks and may_have_stray_quote(plain, csv['delimiter'][0], len(csv['names'])):
+            return False
 
         def open_records() -> Callable[[int], Any]:
-            return (read().origins if csv else data.decode().split('\n')).__getitem__
+            return read().origins.__getitem__
 
         def read_rows() -> list[Any]:
-            return list(self.with_empty_strings(side, read(), data, form).records)
+            return list(self.with_empty_strings(side, read(), plain, form).records)
 
-        batch = QueuedBatch(data, count, self.context.unanswered, open_records, read_rows if csv else None)
-        self._queue(side, layout, batch)
+        layout = csv_format(csv, self.columns(side), has_line_breaks, self._empty_strings(side))
+        self._queue(side, layout, QueuedBatch(plain, count, self.context.unanswered, open_records, read_rows))
+        return True
+
+    def _take_json(self, side: int, data: bytes, count: int) -> bool:
+        schema = self.state.binding.schemas[side]
+        if schema.is_csv or schema.has_values or not is_plain_json(data, schema.form):
+            return False
+
+        def open_records() -> Callable[[int], Any]:
+            return data.decode().split('\n').__getitem__
+
+        layout = JSON_LINES if schema.form == ROWS else self._changes(side)
+        self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, open_records))
         return True
 
     def take_copy(self, side: int, data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
-        """The same for a snapshot in the text of COPY."""
-        binding, copy_text = self.state.binding, CopyText(layout['columns'])
+        """Like `take_text`, for a snapshot in the text of COPY."""
+        binding = self.state.binding
+        copy_text = CopyText(layout['columns'])
         schema = binding.schemas[side]
         reads_columns = layout['envelope'] == (schema.form != ROWS) and not self.node.tables[side].has_lines
         if binding.plan is None or not reads_columns or not copy_text.can_read(data, self._spec(side)):
@@ -121,8 +147,8 @@ class QueryTables(ViewFeeder):
         return True
 
     def with_empty_strings(self, side: int, piece: Piece, data: bytes, form: Mapping[str, Any]) -> Piece:
-        """Call it for a batch of a source whose records are read one by one."""
-        csv = form if form['format'] == 'csv' else form.get('csv')
+        """Tell quoted empty fields from missing ones, in a batch of a source whose records are read one by one."""
+        csv = _csv_layout(form)
         if csv and b'""' in data and (kept := self._empty_strings(side)):
             mark_empty_strings(piece, data, csv['delimiter'], csv_format(csv, self.columns(side), True, kept))
         return piece
@@ -132,7 +158,8 @@ class QueryTables(ViewFeeder):
         """What is taken meanwhile belongs to this split, and is absorbed at the end unless it is malformed."""
         self.absorb_queues()
         counts = list(self.context.counts[self.node])
-        self._split, self._horizon = split, horizon
+        self._split = split
+        self._horizon = horizon
         try:
             yield
             self.absorb_queues()
@@ -164,7 +191,8 @@ class QueryTables(ViewFeeder):
             if len(self._queues[side].batches) == GROUP_FILES:
                 self.absorb_queues()
             return
-        schema, piece = self.state.binding.schemas[side], read()
+        schema = self.state.binding.schemas[side]
+        piece = read()
         layout = ColumnBlocks.of(block, self._types(side)) if schema.form == ROWS and not schema.is_csv else None
         if layout is None:
             self.push(side, Chunk(list(map(piece.original, range(count)))), first=0)
@@ -173,26 +201,31 @@ class QueryTables(ViewFeeder):
             self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, lambda: piece.original))
 
     def _queue(self, side: int, layout: Format, batch: QueuedBatch) -> None:
-        queue, is_ordered = self._queues.get(side), self._is_ordered(side)
+        queue = self._queues.get(side)
+        is_ordered = self._is_ordered(side)
         if queue is not None and (queue.format, queue.is_ordered) != (layout, is_ordered):
             self.absorb_queues()
         self._queues.setdefault(side, Queue(layout, is_ordered)).batches.append(batch)
         self.count(self.node, batch.count, 0)
 
     def absorb_queues(self) -> None:
-        queues, self._queues = self._queues, {}
+        queues = self._queues
+        self._queues = {}
         for side, queue in queues.items():
             self._absorb_queue(side, queue)
 
     def _absorb_queue(self, side: int, queue: Queue) -> None:
-        blocks, (first, *others) = [batch.data for batch in queue.batches], queue.batches
-        repairs = not (others or first.read_rows or self._split)
+        """A queue with a malformed row is absorbed batch by batch. The package's own reader then takes over for CSV."""
+        blocks = [batch.data for batch in queue.batches]
+        first = queue.batches[0]
+        is_single = len(queue.batches) == 1
+        repairs = is_single and not first.read_rows and not self._split
         try:
             rejected = self._absorb(side, blocks, queue.format, queue.is_ordered, repairs)
         except MalformedError:  # finding such rows is slow, so it is done only in the batches that have one
             if self._split is not None:
                 raise
-            if first.read_rows and not others:
+            if is_single and first.read_rows:
                 self.count(self.node, -first.count, 0)
                 self.push(side, Chunk(first.read_rows()), first.start - self.context.unanswered)
                 return
@@ -204,50 +237,72 @@ class QueryTables(ViewFeeder):
 
     def _reject(self, line: int | None, error: Exception, record: Any) -> None:
         failure = Failure(error, record, {0: self.node.rejects_as})
-        failure.line, failure.is_whole = line, True
+        failure.line = line
+        failure.is_whole = True
         self.context.failed(failure)
 
     def push(self, side: int, chunk: Chunk, first: int | None = None) -> None:
-        """With `first`, the chunk has exactly the records of a batch, whose first has that index in the current one."""
+        """Absorb or hold records, and report those that fail.
+
+        `first` is given if the chunk is a whole batch of a source. It is the index of the chunk's first record, counted
+        from the start of the host's current batch.
+        """
         if side >= len(self.node.tables):
             return
         self.absorb_queues()
-        records = chunk.values
-        table, schema = self.node.tables[side], self.state.binding.schemas[side]
-        self.count(self.node, len(records), 0)
+        self.count(self.node, len(chunk.values), 0)
         if self.state.binding.plan is None:
             self._take_upstream_plans()
-        if schema.columns is None and records:
-            schema.is_csv = isinstance(records[0], Row) and not getattr(getattr(table.origin, 'form', 0), 'typed', 0)
-        if self.context.is_retried and schema.is_csv:
-            records = [retried_row(one, self.columns(side)) for one in records]
-        if schema.meanings and isinstance(table.node, Source):
-            records = marked_records(chunk, schema, self.context)
-        if schema.has_values:
-            rows = values_of(records)
-        else:
-            rows = rows_of(records, table, schema.form, schema.is_csv, self.columns(side))
-        if self.context.is_retried and (reason := self._obstacle_to_retry(side)):
-            rows.data, rows.failed = b'', [(index, RowError(reason), one) for index, one in enumerate(records)]
-        if rows.data and rows.versions:
-            self._check_schemas(side, rows.versions)
-        if rows.data and self.state.binding.plan is None:
-            held = side, rows.data, schema.is_csv, rows.types, rows.given, self._held_split
-            self._held.put(len(self._held.data), held)
-            if self._held_split != _LATE_ROWS:  # the other held records must not be absorbed as late ones
-                self._bind()
-        elif rows.data:
-            rejected = self._absorb_lines(side, rows.data, rows.given)
-            known = {index for index, *_ in rows.failed}  # a rejected message leaves a delete, which may fail too
-            picked = ((rows.picks[at], error) for at, error in rejected)
-            rows.failed += [(index, error, records[index]) for index, error in picked if index not in known]
+        records = self._records_of(side, chunk)
+        rows = self._rows_of(side, records)
+        if rows.data:
+            if rows.versions:
+                self._check_schemas(side, rows.versions)
+            if self.state.binding.plan is None:
+                self._hold(side, rows)
+            else:
+                self._absorb_rows(side, rows, records)
         if first is not None:
             for index, problem, record in rows.failed:
                 self._reject(first + index, problem, record)
         elif rows.failed:
             self.side = side
-            failed = sorted(rows.failed, key=lambda one: one[0])
-            self.report(chunk, failed, {0: self.node.rejects_as})
+            by_index = sorted(rows.failed, key=lambda failure: failure[0])
+            self.report(chunk, by_index, {0: self.node.rejects_as})
+
+    def _records_of(self, side: int, chunk: Chunk) -> Sequence[Any]:
+        """The records as the table reads them. While its columns are unknown, they also decide whether it is CSV."""
+        table = self.node.tables[side]
+        schema = self.state.binding.schemas[side]
+        records = chunk.values
+        if schema.columns is None and records:
+            source_format = getattr(table.origin, 'form', None)
+            schema.is_csv = isinstance(records[0], Row) and not getattr(source_format, 'typed', False)
+        if self.context.is_retried and schema.is_csv:
+            records = [retried_row(record, self.columns(side)) for record in records]
+        if schema.meanings and isinstance(table.node, Source):
+            records = marked_records(chunk, schema, self.context)
+        return records
+
+    def _rows_of(self, side: int, records: Sequence[Any]) -> Rows:
+        schema = self.state.binding.schemas[side]
+        if schema.has_values:
+            rows = values_of(records)
+        else:
+            rows = rows_of(records, self.node.tables[side], schema.form, schema.is_csv, self.columns(side))
+        if self.context.is_retried and (reason := self._obstacle_to_retry(side)):
+            rows.data = b''
+            rows.failed = [(index, RowError(reason), record) for index, record in enumerate(records)]
+        return rows
+
+    def _absorb_rows(self, side: int, rows: Rows, records: Sequence[Any]) -> None:
+        """Adds the records that the view rejects to `rows.failed`."""
+        rejected = self._absorb_lines(side, rows.data, rows.given)
+        already_failed = {index for index, *_ in rows.failed}  # a rejected message leaves a delete, which may fail too
+        for line, error in rejected:
+            index = rows.picks[line]
+            if index not in already_failed:
+                rows.failed.append((index, error, records[index]))
 
     def _obstacle_to_retry(self, side: int) -> str | None:
         table = self.node.tables[side]
@@ -257,7 +312,15 @@ class QueryTables(ViewFeeder):
 
     # Tables whose columns were unknown at submission (1).
 
+    def _hold(self, side: int, rows: Rows) -> None:
+        is_csv = self.state.binding.schemas[side].is_csv
+        batch = HeldBatch(side, rows.data, is_csv, rows.types, rows.given, self._held_split)
+        self._held.put(len(self._held.data), tuple(batch))
+        if self._held_split != _LATE_ROWS:  # the other held records must not be absorbed as late ones
+            self._bind()
+
     def _take_upstream_plans(self) -> None:
+        """A table that is the result of another query takes its columns from that query's plan."""
         for table, schema in zip(self.node.tables, self.state.binding.schemas):
             name = self.context.graph.state_names.get(table.origin) if isinstance(table.origin, Query) else None
             upstream = self.context.store.steps.get(name or '')
@@ -266,17 +329,16 @@ class QueryTables(ViewFeeder):
 
     def _bind(self, is_due: bool = False) -> None:
         """Compile the query once each table has a sample. With `is_due`, a followed one takes what has come."""
-        binding, ended = self.state.binding, self._task('ended')
+        binding = self.state.binding
+        ended = self._task('ended')
         self._take_upstream_plans()
-        samples: dict[int, list[tuple[Any, ...]]] = {}
-        for side, schema in enumerate(binding.schemas):
-            if schema.columns is None:
-                samples[side] = held = [one for one in self._held.data.values() if one[0] == side]
-                is_enough = sum(len(one[1]) for one in held) >= SAMPLE_BYTES or (is_due and schema.followed and held)
-                if not (is_enough or side in ended):
-                    return
+        unknown_sides = [side for side, schema in enumerate(binding.schemas) if schema.columns is None]
+        if not all(side in ended or self._has_sample(side, is_due) for side in unknown_sides):
+            return
+        batches = [HeldBatch(*stored) for stored in self._held.data.values()]
         with refusing(), self.context.unhurried, locating(self.node):
-            for side, held in samples.items():
+            for side in unknown_sides:
+                held = [batch for batch in batches if batch.side == side]
                 if not sample_held(self.node, side, binding.schemas[side], held, side in ended):
                     return
             binding.plan = compile_sampled(self.node, binding.schemas, LaterQueries.running(self.context, self.node))
@@ -284,7 +346,22 @@ class QueryTables(ViewFeeder):
             self._check_schemas(side, [])
         for number, message in enumerate(binding.plan.warnings):
             warn(f'{self.name} {number}', message)
-        for side, split_id, data, given in joined(one for _, one in sorted(self._held.clear().items())):
+        self._absorb_all_held()
+        for side in ended:
+            self._advance_view(side, FOREVER)
+        for clock in self._clocks.values():
+            clock.settle()
+
+    def _has_sample(self, side: int, is_due: bool) -> bool:
+        sizes = held_sizes(self._held.data.values(), side)
+        if sizes and is_due and self.state.binding.schemas[side].followed:
+            return True
+        return sum(sizes) >= SAMPLE_BYTES
+
+    def _absorb_all_held(self) -> None:
+        """In the order of their arrival, each under the split that it came from."""
+        batches = (HeldBatch(*stored) for _, stored in sorted(self._held.clear().items()))
+        for side, split_id, data, given in joined(batches):
             if split_id == _LATE_ROWS:
                 with self.taking_late_rows():
                     self._absorb_held(side, data, given)
@@ -292,16 +369,12 @@ class QueryTables(ViewFeeder):
                 self._absorb_held(side, data, given)
             else:
                 self._clocks[side].absorb_held(split_id, partial(self._absorb_held, side, data, given))
-        for side in ended:
-            self._advance_view(side, FOREVER)
-        for clock in self._clocks.values():
-            clock.settle()
 
     @property
     def _clocks(self) -> dict[int, QueryClock]:
-        """By side, those that run in this process."""
-        clocks = {one.clock for one in self.node.tables}
-        return {side: cast('QueryClock', one) for side, one in self.upstream.items() if one.node in clocks}
+        """The clocks of the tables, by side, if they run in this process."""
+        clocks = {table.clock for table in self.node.tables}
+        return {side: cast('QueryClock', step) for side, step in self.upstream.items() if step.node in clocks}
 
     def _absorb_held(self, side: int, data: bytes, given: DataType) -> bool:
         for index, error in self._absorb_lines(side, data, given):

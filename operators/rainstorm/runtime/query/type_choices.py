@@ -112,7 +112,8 @@ def _warnings(
         _swap(schemas, [column])
     if other is None or (choice.shows == 'in types' and other.columns == plan.columns):
         return []
-    own, alternative = _shown(schema.columns[name]), _shown(choice.kind)
+    own = _shown(schema.columns[name])
+    alternative = _shown(choice.kind)
     return [
         f'{name} of {default_alias(node.tables[side].name)} is read as {own}, but could be {alternative}; '
         f'choose by declaring one of these types for {name} with {OPTIONS["types"]}'

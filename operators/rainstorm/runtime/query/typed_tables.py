@@ -75,13 +75,16 @@ class TypedTables(StatefulOperator):
         self._stored_binding = binding
         first = binding if binding.origin is None else Binding.decode(binding.origin.binding)
         self.state = ViewState(context.store, self.state.name, signature, first, stored.get('threads', 1))
-        self.state.role, context.store.steps[self.state.name] = self.role, self.state
-        self.state.functions, self.state.newest_revision = node.python_functions, binding.revision
+        self.state.role = self.role
+        context.store.steps[self.state.name] = self.state
+        self.state.functions = node.python_functions
+        self.state.newest_revision = binding.revision
         self.state.writes_lines = context.logs_rows_as_lines
         self._accepted = AcceptedTypes(context, node, first)
 
     def _open_schemas(self) -> list[Schema]:
-        graph, followed = self.context.graph, self.context.followed
+        graph = self.context.graph
+        followed = self.context.followed
         schemas = []
         for table in self.node.tables:
             is_followed = not set(followed).isdisjoint(graph.upstream(table.node))
@@ -115,12 +118,14 @@ class TypedTables(StatefulOperator):
         return (*(binding.schemas[side].columns or ()), *used)
 
     def _empty_strings(self, side: int) -> frozenset[str]:
-        table, schema = self.node.tables[side], self.state.binding.schemas[side]
+        table = self.node.tables[side]
+        schema = self.state.binding.schemas[side]
         types = self._types(side) if schema.loaded and self.state.binding.plan else {}
         return columns_with_empty_strings(self.node, table, schema, types)
 
     def _check_schemas(self, side: int, versions: list[Version]) -> None:
-        binding, name = self.state.binding, self.node.tables[side].name
+        binding = self.state.binding
+        name = self.node.tables[side].name
         known = self.state.task.data.get('column history', {})
         history = extended(known.get(side, {}), versions, binding.schemas[side].is_partitioned)
         if history != known.get(side, {}):
@@ -128,7 +133,8 @@ class TypedTables(StatefulOperator):
         check_columns(history, name, binding.plan.used.get(name, ()) if binding.plan else ())
 
     def _warn_of_doubles(self, side: int, given: DataType) -> None:
-        table, types = self.node.tables[side], self._types(side)
+        table = self.node.tables[side]
+        types = self._types(side)
         for name in guessed_columns(self.node, table, self.state.binding.schemas[side]).intersection(types, given[1]):
             if rounds_given(parse_type(types[name]), given[1][name]):
                 warn(
@@ -170,7 +176,8 @@ class TypedTables(StatefulOperator):
 
     def _guesses(self, side: int, given: DataType) -> Guesses:
         binding = self.state.binding
-        table, schema = self.node.tables[side], binding.schemas[side]
+        table = self.node.tables[side]
+        schema = binding.schemas[side]
         guessed = guessed_columns(self.node, table, schema).difference(self._fixed_columns(side))
         may_grow = bool(schema.guessed) and schema.schema_id is None
         is_followed = any(other.followed for other in binding.schemas)

@@ -123,7 +123,8 @@ class SampleNarrowing:
 
     def _narrowings(self, side: int) -> list[Narrowing]:
         """They take a while to find, and most queries never ask."""
-        table, schema = self._node.tables[side], self._sampled[side]
+        table = self._node.tables[side]
+        schema = self._sampled[side]
         if schema.sampled_lines and schema.is_inferred:
             guessed = guessed_columns(self._node, table, schema).difference(schema.wider)
             text = f'{self._node.text} {self._later_text}'.lower()

@@ -23,7 +23,9 @@ class Versions:
     """The task stores, by table, the version that is `arriving`, and the generation of the `complete` one."""
 
     def __init__(self, context: Context, node: Query, state: ViewState) -> None:
-        self._context, self._node, self._state = context, node, state
+        self._context = context
+        self._node = node
+        self._state = state
 
     def _stored(self, name: str) -> dict[int, Any]:
         return dict(self._state.task.data.get(f'{name} versions', {}))
@@ -65,7 +67,8 @@ class Versions:
                 self._store('held', side, False)
 
     def _generations(self) -> dict[int, int | None]:
-        schemas, complete = self._state.binding.schemas, self._stored('complete')
+        schemas = self._state.binding.schemas
+        complete = self._stored('complete')
         return {side: complete.get(side) for side, schema in enumerate(schemas) if schema.is_versioned}
 
     @property

@@ -50,7 +50,8 @@ class ViewFeeder(TypedTables):
 
     def _changes(self, side: int) -> Format:
         """The format of a table's changes, which depends on whether their snapshot is one transaction."""
-        graph, table = self.context.graph, self.node.tables[side]
+        graph = self.context.graph
+        table = self.node.tables[side]
         if not self._spec(side).is_timed or self.state.binding.schemas[side].form == MESSAGES:
             return CHANGES
         announced = self._task('snapshot') | self._task('held snapshot')
@@ -129,7 +130,8 @@ class ViewFeeder(TypedTables):
     def _advance_view(self, side: int, watermark: int) -> None:
         if side >= len(self.node.tables):
             return
-        spec, is_followed = self._spec(side), self.state.binding.schemas[side].followed
+        spec = self._spec(side)
+        is_followed = self.state.binding.schemas[side].followed
         if watermark == FOREVER:
             self.state.view.end(spec.name)
         elif spec.is_timed and spec.late is None and (is_followed or not spec.keeps_late):

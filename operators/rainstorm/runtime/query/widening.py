@@ -49,7 +49,10 @@ class Widening:
     """`has_upserts` says that a sink keeps the results by their key."""
 
     def __init__(self, context: Context, node: Query, state: ViewState, has_upserts: bool) -> None:
-        self._context, self._node, self._state, self._has_upserts = context, node, state, has_upserts
+        self._context = context
+        self._node = node
+        self._state = state
+        self._has_upserts = has_upserts
 
     def apply_declared(self) -> None:
         """Call this if the job has been resumed with other declared types (3)."""
@@ -116,7 +119,8 @@ class Widening:
         name, kind = next(iter(found.columns.items()))
         if kind.startswith(LABELS_REQUEST):
             raise self._failure(side, found, 'start over with --restart', found.columns)
-        plan, view = self._state.binding.plan, self._state.view
+        plan = self._state.binding.plan
+        view = self._state.view
         attempts = [found.columns]
         if kind == FEWER_PLACES:
             attempts.append(dict.fromkeys(found.columns, ALL_PLACES))

@@ -55,9 +55,11 @@ class ColumnBlocks(Parquet):
         numbers: dict[str, tuple[str, bytes]] = {}
         texts: list[memoryview] = []
         selected: list[str] = []
-        values, typed = [], set()
+        values = []
+        typed = set()
         for n, (kind, data_type) in enumerate(zip(self.kinds, wanted.values())):
-            value, parts = f'v{n}', [columns[n].data for _, columns in blocks]
+            value = f'v{n}'
+            parts = [columns[n].data for _, columns in blocks]
             if kind in _NUMBERS:
                 numbers[value] = _NUMBERS[kind], b''.join(parts)
             else:

@@ -91,7 +91,8 @@ def converted(
     """
     if is_nested(data_type):
         return _nested(raw, data_type, is_inferred, depth, only_plain)
-    kind, duck = data_type[0], to_duck(data_type)
+    kind = data_type[0]
+    duck = to_duck(data_type)
     if duck == 'VARCHAR':
         return raw
     if kind == 'binary':
@@ -109,7 +110,8 @@ def converted(
 
 def _calendar(raw: str, data_type: DataType) -> str:
     """DuckDB's cast reads neither the ends of a range nor the plus sign that ISO 8601 puts before a long year."""
-    duck, text = to_duck(data_type), f"replace({raw}, '+00:00', '')"
+    duck = to_duck(data_type)
+    text = f"replace({raw}, '+00:00', '')"
     lowest, highest = (f'list_contains([{commas(map(literal, ends))}], {text})' for ends in zip(*RANGE_ENDS.values()))
     early = rf"regexp_replace({raw}, '^(\d{{4,}}-\d\d-\d\d)( \S+)? BC$', '\1 (BC)\2')"  # as PostgreSQL writes it
     return (
@@ -124,7 +126,8 @@ def checked_cast(raw: str, value: str, data_type: DataType, is_inferred: bool) -
 
     This casts only once, and may refuse unusual spellings. None if the type needs more than a cast.
     """
-    kind, duck = data_type[0], to_duck(data_type)
+    kind = data_type[0]
+    duck = to_duck(data_type)
     if is_nested(data_type) or kind == 'binary' or duck in ('VARCHAR', 'INTERVAL'):
         return None
     exact = f'{value}::VARCHAR = {raw}' if duck in INTEGERS else _is_exact(raw, value, data_type, is_inferred)
@@ -132,7 +135,8 @@ def checked_cast(raw: str, value: str, data_type: DataType, is_inferred: bool) -
 
 
 def _is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> str | None:
-    kind, duck = data_type[0], to_duck(data_type)
+    kind = data_type[0]
+    duck = to_duck(data_type)
     # In a column that only looked numeric, 01234 is a code whose zero matters.
     is_code = f"regexp_matches({raw}, '^\\s*[+-]?0\\d')" if is_inferred else 'false'
     if duck in INTEGERS:
@@ -181,7 +185,8 @@ def _begins_with_year(raw: str) -> str:
 
 def _keeps_time(raw: str, kind: str) -> str:
     """Whether the cast has dropped no digit and no time zone. Usual spellings avoid the slow regular expression."""
-    lost, text = [f'\\.\\d{{{9 if kind.endswith("_ns") else 6}}}\\d*[1-9]'], raw
+    lost = [f'\\.\\d{{{9 if kind.endswith("_ns") else 6}}}\\d*[1-9]']
+    text = raw
     if 'tz' in kind:
         longest = f"CASE WHEN suffix({raw}, 'Z') THEN 27 WHEN suffix({raw}, ':00') THEN 32 ELSE 26 END"
         usual = [f"NOT contains({raw}, '.')", f"strlen({raw}) <= {longest} AND {raw} GLOB '{'?' * 19}.*'"]
@@ -297,7 +302,9 @@ def pointers(paths: Iterable[Path]) -> str:
 
 def _struct(json: str, data_type: DataType, is_inferred: bool, depth: int, only_plain: bool) -> str:
     """An object with the objects in it, or null if a field does not fit or is there twice."""
-    found, value, tree = f'found{depth}', f'value{depth}', dict(tree_of(data_type))
+    found = f'found{depth}'
+    value = f'value{depth}'
+    tree = dict(tree_of(data_type))
     structs = [path for path, kind in tree.items() if is_struct(kind)]
     reads: dict[str, tuple[list[Path], Callable[[str], str]]] = {
         'keys': (structs, lambda paths: f'json_keys(whole, {paths})'),
@@ -339,14 +346,18 @@ def _struct(json: str, data_type: DataType, is_inferred: bool, depth: int, only_
 
 def _collection(json: str, data_type: DataType, is_inferred: bool, depth: int, only_plain: bool) -> str:
     """The elements of a list or the entries of a map, or null if one does not fit."""
-    item, read = f'item{depth}', _READERS[_reader_of(data_type[-1], only_plain)]
+    item = f'item{depth}'
+    read = _READERS[_reader_of(data_type[-1], only_plain)]
     values = 'list_transform(entries, lambda entry: entry.value)'
     if data_type[0] == 'map':
         items = _opened(json, '{', f"list_zip(json_keys(whole), {read(literal('$.*'))})")
-        raw, key = f'{item}[2]', f', key := {converted(f"{item}[1]", data_type[1])}'
+        raw = f'{item}[2]'
+        key = f', key := {converted(f"{item}[1]", data_type[1])}'
         result = f'map(list_transform(entries, lambda entry: entry.key), {values})'
     else:
-        items, raw, key = _opened(json, '[', read(literal('$[*]'))), item, ''
+        items = _opened(json, '[', read(literal('$[*]')))
+        raw = item
+        key = ''
         result = values
     value = converted(raw, data_type[-1], is_inferred, depth + 1, only_plain)
     entry = f'struct_pack(is_given := {raw} IS NOT NULL, value := {value}{key})'

@@ -48,9 +48,11 @@ def member_type(data_type: DataType, known: DataType, path: str) -> DataType:
     while known != NULL:
         if known[0] == 'struct':
             name = names.pop(0)
-            known, data_type = known[1][name], data_type[1][name]
+            known = known[1][name]
+            data_type = data_type[1][name]
         else:  # a list or a map, which adds nothing to a path
-            known, data_type = known[-1], data_type[-1]
+            known = known[-1]
+            data_type = data_type[-1]
     return data_type
 
 
@@ -60,7 +62,8 @@ def first_value_conditions(spec: Input, empty: Mapping[str, bool]) -> dict[str, 
     conditions = {}
     for path, has_markers in empty.items():
         if (name := column_of_path(path)) in positions:
-            value, kind = f'c{positions[name]}', parse_type(spec.columns[name])
+            value = f'c{positions[name]}'
+            kind = parse_type(spec.columns[name])
             conditions[path] = f'{value} NOT IN ({MARKERS})' if has_markers else has_value(value, kind, [path])
     return conditions
 

@@ -84,7 +84,8 @@ def _values_at(values: list[Any], kind: DataType, path: Path) -> tuple[list[Any]
             kind = kind[1]
         else:
             values = [value.get(path[0]) for value in values if isinstance(value, dict)]
-            kind, path = kind[1][path[0]], path[1:]
+            kind = kind[1][path[0]]
+            path = path[1:]
     if kind[0] == 'map':
         return None, is_listed
     return [value for value in values if value is not None], is_listed

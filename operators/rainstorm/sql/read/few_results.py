@@ -55,5 +55,10 @@ def _sides(cells: list[bytes]) -> tuple[dict[bytes, bytes], dict[bytes, bytes]]:
 
 
 def _change(old: bytes | None, new: bytes | None) -> bytes:
-    op = b'insert' if old is None else b'delete' if new is None else b'update'
+    if old is None:
+        op = b'insert'
+    elif new is None:
+        op = b'delete'
+    else:
+        op = b'update'
     return b'{"op":"%b","before":%b,"after":%b}' % (op, old or b'null', new or b'null')

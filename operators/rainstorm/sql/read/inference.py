@@ -213,7 +213,8 @@ def _text_types(
 
 def _json_columns(rows: list[dict[str, Any]], struct_keys: int) -> dict[str, DataType]:
     """A marker of a missing value does not make text of a column of numbers."""
-    types, missing = _json_fields(rows, struct_keys), ('', *MISSING)
+    types = _json_fields(rows, struct_keys)
+    missing = ('', *MISSING)
     for name in types:
         if types[name] not in (('string',), ('double',)):
             continue

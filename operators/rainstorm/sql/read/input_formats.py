@@ -141,7 +141,8 @@ class CopyText:
     def read(self, database: Database, blocks: Blocks, wanted: Columns) -> Raw:
         fields = dict.fromkeys(self.types, 'VARCHAR')
         has_escapes = any(b'\\' in block for block in blocks)
-        values, typed = [], set()
+        values = []
+        typed = set()
         for position, (name, data_type) in enumerate(wanted.items()):
             field = f'f{list(fields).index(name)}'
             if self.types[name] == data_type[0] and data_type[0] in _EXACT_KINDS:
@@ -213,7 +214,8 @@ class JsonLines:
         marked = mark_lines(data, exact, keeps_spelling=False)
         is_marked = marked is not data
         lines = [line for line in marked.split(b'\n') if line.strip()]
-        rows, shape = text_variable(f'[{b",".join(lines).decode()}]'), literal(json.dumps([self._columns(wanted)]))
+        rows = text_variable(f'[{b",".join(lines).decode()}]')
+        shape = literal(json.dumps([self._columns(wanted)]))
         table = f'(SELECT unnest(from_json({rows}, {shape}), max_depth := 2)) AS raw'
         _, fields = self._layout(wanted)
         values = [self._column(name, field, wanted[name], is_marked, True) for name, field in zip(wanted, fields)]
@@ -324,7 +326,8 @@ class Parquet:
         database.input.write(*blocks)
         table = f'read_parquet({literal(database.input.path)})'
         found = {name: parse_duck(kind) for name, kind in database.describe(f'FROM {table}')}
-        values, typed = [], set()
+        values = []
+        typed = set()
         for n, (name, data_type) in enumerate(wanted.items()):
             if name not in found:
                 values.append('NULL::VARCHAR')
@@ -341,7 +344,8 @@ Format = Union[Csv, CopyText, JsonLines, Parquet]
 JSON_LINES = JsonLines()
 # The rows of a CSV file as objects of strings.
 CSV_OBJECTS = JsonLines(is_empty_null=True)
-CHANGES, RELAYED_CHANGES = Changes(), RelayedChanges()
+CHANGES = Changes()
+RELAYED_CHANGES = RelayedChanges()
 PARQUET = Parquet()
 
 
@@ -390,7 +394,8 @@ def _without_escapes(cell: str) -> str:
 
 def _part_bytes(blocks: Blocks) -> int | None:
     """A size of which each line takes less than half, or None if the batch would then have a single part."""
-    step, size = PART_BYTES // 4, size_of(blocks)
+    step = PART_BYTES // 4
+    size = size_of(blocks)
     while 4 * step < size:
         if all(_has_newline_every(step, block) for block in blocks):
             return 4 * step

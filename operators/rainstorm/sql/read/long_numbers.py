@@ -73,10 +73,13 @@ def mark_lines(data: bytes, wanted: Mapping[str, DataType], keeps_spelling: bool
         return data
     numbers = f'{_LONG}|{_RESPELLED}' if is_text else _LONG
     data = data.replace(b'\\\\', b'\\u005c').replace(b'\\"', b'\\u0022')
-    parts, start = [], 0
-    quotes, counted = 0, 0
+    parts = []
+    start = 0
+    quotes = 0
+    counted = 0
     for found in re.finditer((_VALUE % numbers).encode(), data):
-        quotes, counted = quotes + data.count(b'"', counted, found.start()), found.start()
+        quotes = quotes + data.count(b'"', counted, found.start())
+        counted = found.start()
         if quotes % 2 == 0 and _is_number(found[1]):
             parts += [data[start : found.start(1)], b'"%b%b"' % (_MARK.encode(), found[1])]
             start = found.end()

@@ -33,7 +33,8 @@ def read_marks(spec: Input, blocks: Blocks, keeps_arrays: bool = False) -> Block
         return blocks
 
     def read(found: re.Match[bytes]) -> bytes:
-        name, text = labels[found[1]], found[2].decode()
+        name = labels[found[1]]
+        text = found[2].decode()
         if spec.meanings[name].depth and (text.startswith(' ') or '\t' not in text):
             _check_array(spec, name, text, keeps_arrays)
         if spec.columns[name] == 'json':
@@ -52,7 +53,8 @@ def _has_typed_nulls(spec: Input, name: str, text: str) -> bool:
 
 
 def _check_array(spec: Input, name: str, text: str, keeps_arrays: bool) -> None:
-    meaning, kind = spec.meanings[name], sql_type(spec.columns[name])
+    meaning = spec.meanings[name]
+    kind = sql_type(spec.columns[name])
     is_needed = meaning.needs_bounds or (meaning.is_copied and keeps_arrays)
     if not text.removeprefix(' ').startswith('[' * (meaning.depth + 1)):
         problem = f'bounds of its own; to read it as a list that begins at 1, declare the column as {kind}'

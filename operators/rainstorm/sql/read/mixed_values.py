@@ -32,7 +32,9 @@ _ScalarRule = Callable[[Place, DataType, list[Any]], DataType]
 _TEXT: DataType = ('string',)
 _JSON: DataType = ('json',)
 _SHAPES = {'struct': dict, 'map': dict, 'list': list}
+# The start of a number, after white space that may be escaped as in JSON.
 _LIKE_NUMBER = re.compile(r'(?i)(\s|\\[tnr])*[+-]?([\d.]|nan|inf)')
+# Digits around a separator, as in 2026-03 or 9:30.
 _LIKE_TIME = re.compile(r'\d[-/: ]\d')
 _EXAMPLE_CHARS_MAX = 40
 # A time of day with nanoseconds is text, unless the query needs a time.
@@ -130,7 +132,7 @@ class _SampledColumn:
         for kind in self._shown_types(table):
             data_type = parse_type(kind)
             misfits = _misfits(self._database, table, data_type, self._spelling)
-            family = 'number' if is_number(data_type) else 'time' if kind in _TIMES else kind
+            family = _family_of(kind)
             if family not in best or len(misfits) < best[family][0]:
                 example = _example(misfits[0]) if misfits else ''
                 best[family] = len(misfits), Narrowing(self._name, place, kind, example)
@@ -194,28 +196,38 @@ class UsableTypes:
                 return is_plain_text(json.dumps(value), kind)
             return not (is_json and is_bare(kind)) and is_plain_text(value, kind)
 
-        best, odd = data_type, [value for value in values if not is_plain(value, data_type)]
+        best = data_type
+        odd = [value for value in values if not is_plain(value, data_type)]
         for candidate in wider_types(data_type):
             if candidate != _TEXT and pattern_of(candidate) is None:
                 continue
             left = [value for value in odd if not is_plain(value, candidate)]
             if len(left) < len(odd) and self._accepts_at(place, candidate):
-                best, odd = candidate, left
+                best = candidate
+                odd = left
         return best
 
     def _wider_scalar(self, place: Place, data_type: DataType, values: list[Any]) -> DataType:
         table = _table_of(self._database, values)
-        best, misfits = data_type, _misfits(self._database, table, data_type, {})
+        best = data_type
+        misfits = _misfits(self._database, table, data_type, {})
         for candidate in replacements(data_type, misfits, is_inferred=True):
             if not any(may_fit(text, candidate) for text in misfits) or not self._accepts_at(place, candidate):
                 continue
             left = _misfits(self._database, table, candidate, {})
             if len(left) < len(misfits):
-                best, misfits = candidate, left
+                best = candidate
+                misfits = left
         if best == ('time_ns',) and self._accepts_at(place, _TEXT):
             best = _TEXT
         has_nested = any(isinstance(value, (dict, list)) for value in values)
         return _JSON if best == _TEXT and has_nested and self._accepts_at(place, _JSON) else best
+
+
+def _family_of(kind: str) -> str:
+    if is_number(parse_type(kind)):
+        return 'number'
+    return 'time' if kind in _TIMES else kind
 
 
 def _members(data_type: DataType, values: list[Any]) -> Iterator[tuple[str | None, DataType, list[Any]]]:

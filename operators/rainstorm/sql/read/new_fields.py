@@ -33,14 +33,18 @@ def reads_as_json(query: Tree, table: Table) -> bool:
         objects.update(object_names(name, parse_type(table.columns[name])))
     if not objects:
         return False
-    for node in walk(query):
-        is_json_call = 'json' in function_name(node) or function_name(node) == '->>'
-        # `o->'a'` is parsed as a lambda.
-        operand = {'CAST': node.get('child'), 'LAMBDA': node.get('lhs')}.get(node.get('class', ''))
-        operands = arguments(node) if is_json_call else [operand] if operand else []
-        if objects.intersection(map(member_name, operands)):
-            return True
-    return False
+    return any(objects.intersection(map(member_name, _json_operands(node))) for node in walk(query))
+
+
+def _json_operands(node: Tree) -> list[Tree]:
+    """The expressions that a node may read as JSON or text."""
+    if 'json' in function_name(node) or function_name(node) == '->>':
+        return arguments(node)
+    if node.get('class') == 'CAST':
+        return [node['child']]
+    if node.get('class') == 'LAMBDA':  # `o->'a'` is parsed as a lambda
+        return [node['lhs']]
+    return []
 
 
 def widened(table: Table) -> dict[str, DataType]:
@@ -89,7 +93,9 @@ def new_fields(database: Database, spec: Input, input_format: Format, limit: int
     # In the order of their appearance, which is the same wherever a batch ends. Numbering takes a single thread.
     ordered = f'SELECT path FROM (SELECT path, row_number() OVER () AS n FROM ({paths})) GROUP BY 1 ORDER BY min(n)'
     found = database.texts(f'SELECT DISTINCT path FROM ({paths}) LIMIT 2')
-    return [json.loads(path) for (path,) in (database.texts(f'{ordered} LIMIT {limit}') if found[1:] else found)]
+    if len(found) > 1:
+        found = database.texts(f'{ordered} LIMIT {limit}')
+    return [json.loads(path) for (path,) in found]
 
 
 def _unknown(value: str, data_type: DataType, prefix: Path, depth: int = 0) -> str:

@@ -74,14 +74,19 @@ class NumberedRows:
     """
 
     def __init__(self, database: Database, columns: str, rows: str, order: str, size: int) -> None:
-        self._database, self._bytes = database, max(size, 1)
+        self._database = database
+        self._bytes = max(size, 1)
         ((count, first, last),) = database.rows(f'SELECT count(*), min(rowid), max(rowid) {rows}')
         self.count: int = count
-        self._is_copied = bool(order) or not count or last - first >= count
-        self._query, self._first = f'SELECT {columns} {rows}', first
+        # Parts are ranges of row ids, so the rows are copied unless their ids are consecutive and in order.
+        has_gaps = not count or last - first >= count
+        self._is_copied = bool(order) or has_gaps
+        self._query = f'SELECT {columns} {rows}'
+        self._first = first
         if self._is_copied:
             database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {self._query}{order}')
-            self._query, self._first = 'FROM lines WHERE true', 0
+            self._query = 'FROM lines WHERE true'
+            self._first = 0
 
     def part(self, start: int, size: int) -> Iterator[Lines]:
         """About `size` bytes, before compression, from row `start` on."""
@@ -106,16 +111,20 @@ class NumberedRows:
 
     def for_one_commit(self, size: int) -> list[Lines] | None:
         """All parts. None as soon as they seem to take too much room."""
-        parts, rows, length = [], 0, 0
+        parts = []
+        rows = 0
+        length = 0
         for lines in self.parts(size):
             parts.append(lines)
-            rows, length = rows + lines.count, length + len(lines.data)
+            rows += lines.count
+            length += len(lines.data)
             if length * self.count // rows > _COMMIT_PARTS * size:
                 return None
         return parts
 
     def _read(self, start: int, end: int) -> Lines:
-        query, file = f'{self._query} AND rowid >= {start} AND rowid < {end}', self._database.file
+        query = f'{self._query} AND rowid >= {start} AND rowid < {end}'
+        file = self._database.file
         count = self._database.run(f'COPY ({query}) TO {literal(file.path)} ({_OPTIONS})')
         assert count == end - start, 'the rows have not moved'
         return Lines('put', count, b'%d %s' % (count, b2a_base64(file.read())), encoding=PARQUET)

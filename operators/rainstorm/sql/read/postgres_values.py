@@ -31,7 +31,8 @@ def _fraction(text: str) -> str:
 
 def as_numeric(text: str, size: int) -> str:
     """A number without an exponent, in the spelling of a 'numeric'."""
-    whole, fraction = f"split_part({text}, '.', 1)", _fraction(text)
+    whole = f"split_part({text}, '.', 1)"
+    fraction = _fraction(text)
     if size == 0:
         return f"rtrim({whole} || '.' || {fraction}, '.')"
     padded = f"{whole} || '.' || {fraction} || repeat('0', {size} - strlen({fraction}))"
@@ -83,7 +84,8 @@ def misfit_of(value: str, meaning: Meaning) -> tuple[str, str] | None:
         conditions = [f'NOT list_contains([{commas(map(literal, meaning.labels))}]::VARCHAR[], {item})']
         name = f'{meaning.type}, as it was when the job began'
     elif meaning.kind == 'numeric':
-        conditions, name = [], meaning.arithmetic
+        conditions = []
+        name = meaning.arithmetic
         if meaning.arithmetic:
             spare = _SPARE_DIGITS * (_scale(meaning) == SCALE_MAX and not meaning.is_widened)
             digits = f"strlen(ltrim(split_part({item}, '.', 1), '-'))"

@@ -23,10 +23,12 @@ _WHOLE_PIECES = 6
 ROWS_AT_ONCE = 100_000
 # A decimal of up to so many digits has 64 bits, and is written four times as fast.
 _NARROW_DIGITS = 18
-# In place of a type of DuckDB, with the least number of decimal places.
+# The next kinds take the place of a type of DuckDB. PostgreSQL's numeric comes with its least number of decimal places.
 _NUMERIC = 'numeric'
-# The same for what is marked as in `marked_values.py`: a JSON column, a nested column, and the JSON in that.
-_MARKED_JSON, _MARKED_NESTED, _INNER_JSON = 'marked json', 'marked nested', 'inner json'
+# Values that are marked as in `marked_values.py`: a JSON column, a nested column, and the JSON in that.
+_MARKED_JSON = 'marked json'
+_MARKED_NESTED = 'marked nested'
+_INNER_JSON = 'inner json'
 # Precedes the key of a deleted row. No row begins like this, in JSON or in the text of COPY.
 DELETED = b'\\-'
 # How these types are written to a table depends on its columns.
@@ -56,7 +58,8 @@ class Lines:
 
 def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
     """An expression for the JSON text of a value, which is null for null."""
-    kind, item = duck[0], f'item{depth}'
+    kind = duck[0]
+    item = f'item{depth}'
     if kind == 'LIST':
         return f"'[' || {_joined(value, item, _or_null(item, duck[1], depth + 1))} || ']'"
     if kind == 'MAP':
@@ -69,9 +72,7 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
     if kind == _NUMERIC:
         return number_json(value, duck[1])
     if kind == _MARKED_JSON:
-        is_marked = _is_json_null(value) + f' OR {has_fragile_number(value)}' * duck[1]
-        plain = f'json({value})::VARCHAR' if duck[1] else json_text(value, ('JSON',))
-        return f'CASE WHEN {is_marked} THEN chr(9) || {minified(value)} || chr(9) ELSE {plain} END'
+        return _marked_json(value, marks_numbers=duck[1])
     if kind == _MARKED_NESTED:
         return rf"regexp_replace({json_text(value, duck[1])}, '^.*\t.*', chr(9) || '\0' || chr(9))"
     if kind == _INNER_JSON:
@@ -79,7 +80,8 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
     if kind in INTEGERS or kind in ('BOOLEAN', 'BIGNUM'):
         return f'{value}::VARCHAR'
     if kind.startswith('DECIMAL'):
-        return _decimal_text(value, *map(int, kind[8:-1].split(',')))
+        digits, scale = kind.removeprefix('DECIMAL(').removesuffix(')').split(',')
+        return _decimal_text(value, int(digits), int(scale))
     if kind in ('DOUBLE', 'FLOAT'):
         return _float_text(value, kind)
     if kind.startswith('TIMESTAMP'):
@@ -93,6 +95,17 @@ def json_text(value: str, duck: DuckType, depth: int = 0) -> str:
     if kind in ('VARIANT', 'TUPLE', 'UNION'):
         return f'json(to_json({value}))::VARCHAR'
     return f'to_json({value}::VARCHAR)::VARCHAR'
+
+
+def _marked_json(value: str, marks_numbers: bool) -> str:
+    """Puts tabs around a JSON null, and optionally around JSON with a number that parsing would change."""
+    is_marked = _is_json_null(value)
+    if marks_numbers:
+        is_marked += f' OR {has_fragile_number(value)}'
+        plain = f'json({value})::VARCHAR'
+    else:
+        plain = json_text(value, ('JSON',))
+    return f'CASE WHEN {is_marked} THEN chr(9) || {minified(value)} || chr(9) ELSE {plain} END'
 
 
 def _is_json_null(value: str) -> str:
@@ -112,7 +125,7 @@ def _decimal_text(value: str, digits: int, scale: int) -> str:
 def _float_text(value: str, kind: str, quote: str = '"') -> str:
     name = f"CASE WHEN isnan({value}) THEN 'NaN' WHEN {value} > 0 THEN 'Infinity' WHEN {value} < 0 THEN '-Infinity' END"
     # The JSON writer takes a third of the cast's time, and spells a double without an exponent in the same way.
-    plain = f'WHEN abs({value}) BETWEEN 1e-4 AND 1e15 THEN to_json({value})::VARCHAR ' * (kind == 'DOUBLE')
+    plain = f'WHEN abs({value}) BETWEEN 1e-4 AND 1e15 THEN to_json({value})::VARCHAR ' if kind == 'DOUBLE' else ''
     return f"CASE {plain}WHEN isfinite({value}) THEN {value}::VARCHAR ELSE '{quote}' || {name} || '{quote}' END"
 
 
@@ -122,7 +135,8 @@ def _timestamp_text(value: str, kind: str, quote: str = '"') -> str:
     if kind not in ('TIMESTAMP', 'TIMESTAMPTZ', 'TIMESTAMP WITH TIME ZONE'):
         return f"'{quote}' || replace({text}, ' ', 'T') || '{quote}'"
     # Without a calendar and without replacing characters, it takes a third of the time.
-    utc, end = f'make_timestamp(epoch_us({value}))', f'Z{quote}' if has_zone else quote
+    utc = f'make_timestamp(epoch_us({value}))'
+    end = f'Z{quote}' if has_zone else quote
     # ISO 8601 calls 1 BC the year 0, and 2 BC the year -1.
     year = f"printf(CASE WHEN year({utc}) = 0 THEN '%04d' ELSE '%07d' END, year({utc}))"
     early = rf"{year} || regexp_replace({text}, '^\d+(.*) \(BC\)', '\1')"
@@ -134,9 +148,11 @@ def _timestamp_text(value: str, kind: str, quote: str = '"') -> str:
 
 def _utc_text(value: str, kind: str) -> str:
     """A cast would give the time in the job's zone."""
-    finite, utc = value, f'make_timestamp(epoch_us({value}))'
+    finite = value
+    utc = f'make_timestamp(epoch_us({value}))'
     if kind.endswith('_NS'):  # few functions accept these
-        finite, utc = f'{value}::TIMESTAMP_NS', f'make_timestamp_ns(epoch_ns({value}))'
+        finite = f'{value}::TIMESTAMP_NS'
+        utc = f'make_timestamp_ns(epoch_ns({value}))'
     return f"CASE WHEN isfinite({finite}) THEN {utc}::VARCHAR || 'Z' ELSE {value}::VARCHAR END"
 
 
@@ -163,7 +179,9 @@ def _joined(items: str, item: str, text: str) -> str:
 def json_object(fields: Sequence[tuple[str, str, DuckType]], depth: int = 0) -> str:
     parts = []
     for n, (name, value, duck) in enumerate(fields):
-        parts += [literal(f'{"," * (n > 0)}{json.dumps(name, ensure_ascii=False)}:'), _or_null(value, duck, depth)]
+        separator = ',' if n > 0 else ''
+        parts.append(literal(f'{separator}{json.dumps(name, ensure_ascii=False)}:'))
+        parts.append(_or_null(value, duck, depth))
     return f'concat({commas([literal("{"), *parts, literal("}")])})'
 
 
@@ -189,7 +207,8 @@ def _reads_json(plan: Plan) -> bool:
 
 
 def _written_type(plan: Plan, name: str, position: int) -> DuckType:
-    meaning, stored = plan.meanings.get(name), parse_duck(plan.stores[-1].types[position])
+    meaning = plan.meanings.get(name)
+    stored = parse_duck(plan.stores[-1].types[position])
     if meaning is not None and meaning.is_marked and (marked := _with_inner_marks(stored)) != stored:
         # Marks slow down a load, so numbers get them only if those of an input may have had them.
         marks_numbers = _reads_json(plan)
@@ -211,7 +230,8 @@ def copy_row(plan: Plan) -> str | None:
     """An expression for a result in the text of PostgreSQL's COPY, with values spelled as in JSON; or None."""
     cells = []
     for name, value, duck in written_fields(plan):
-        kind, text = plan.columns[name], json_text(value, duck)
+        kind = plan.columns[name]
+        text = json_text(value, duck)
         if duck[0] == _NUMERIC or kind.startswith(_NOT_COPIED):  # a 'numeric' may exceed its declared type
             return None
         if kind == 'boolean':
@@ -238,7 +258,8 @@ def _unquoted(value: str, duck: DuckType) -> str:
 
 
 def _escaped(text: str) -> str:
-    escaped, needs_escape = text, []
+    escaped = text
+    needs_escape = []
     for character, letter in zip('\\\t\n\r', '\\tnr'):
         escaped = f"replace({escaped}, chr({ord(character)}), '\\{letter}')"
         needs_escape.append(f'contains({text}, chr({ord(character)}))')
@@ -270,12 +291,15 @@ def lines_query(
     key = key_fields(plan, fields)
     values = [value for _, value, _ in key]
     net = consolidated(f'SELECT {commas(values, f"{row} AS json", "w")} FROM ({rows})', [*values, 'json'])
-    old, new = 'CASE WHEN w < 0 THEN json END', 'CASE WHEN w > 0 THEN json END'
+    old = 'CASE WHEN w < 0 THEN json END'
+    new = 'CASE WHEN w > 0 THEN json END'
     if plan.key is None or (plan.is_key_optional and form == 'changes'):
-        pairs, ties = expanded(f'SELECT {old} AS old, {new} AS new, abs(w) AS w FROM ({net})'), ['old', 'new']
+        pairs = expanded(f'SELECT {old} AS old, {new} AS new, abs(w) AS w FROM ({net})')
+        ties = ['old', 'new']
     else:
         sides = commas(values, f'any_value({old}) AS old', f'any_value({new}) AS new')
-        pairs, ties = f'SELECT {sides} FROM ({net}) GROUP BY {commas(values) or "()"} HAVING count(*) > 0', values
+        pairs = f'SELECT {sides} FROM ({net}) GROUP BY {commas(values) or "()"} HAVING count(*) > 0'
+        ties = values
     if form == 'upserts':
         line = f'coalesce(new, {literal(DELETED.decode())} || {json_object(key)})'
     else:
@@ -289,7 +313,8 @@ def order_clause(plan: Plan, times: Sequence[str], is_repeatable: bool) -> str:
     """For the rows of an append-only plan. It is empty if they keep the order of the store."""
     by_time = commas(f'c{list(plan.columns).index(name)}' for name in times)
     order = (by_time or plan.order) if plan.is_sorted_by_parts else (plan.order or by_time)
-    order += ', rowid' if order and is_repeatable else ''
+    if order and is_repeatable:
+        order += ', rowid'
     if not order and plan.time is not None and plan.statements:  # threads and splits mix up the closed windows
         order = f'c{plan.time}, rowid'
     return f' ORDER BY {order}' if order else ''
@@ -335,7 +360,8 @@ class NumberedLines:
     """The lines of a query for each output, for reading them in parts. Those in `copied` use `copy_row`."""
 
     def __init__(self, database: Database, queries: Sequence[str], copied: Container[int]) -> None:
-        self._database, self._copied = database, copied
+        self._database = database
+        self._copied = copied
         self._ends = [database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {queries[0]}')]
         for query in queries[1:]:
             self._ends.append(self._ends[-1] + database.run(f'INSERT INTO lines {query}'))
@@ -368,15 +394,23 @@ def _copied(database: Database, query: str) -> tuple[int, bytes]:
 
 
 def pieces_of(count: int, data: bytes, size: int) -> Iterator[Lines]:
-    """`count` lines in pieces of about `size` bytes."""
+    """`count` lines in pieces of about `size` bytes. Deleted keys come first, and get pieces of their own."""
     if count and len(data) <= size and not data.startswith(DELETED):
         yield Lines('put', count, data)
         return
+    deletes_end = 0
+    if data.startswith(DELETED):
+        last_delete = data.rfind(b'\n' + DELETED) + 1
+        deletes_end = data.find(b'\n', last_delete) + 1
     start = 0
-    puts = data.find(b'\n', data.rfind(b'\n' + DELETED) + 1) + 1 if data.startswith(DELETED) else 0
     while start < len(data):
-        limit = puts if start < puts else len(data)
+        is_delete = start < deletes_end
+        limit = deletes_end if is_delete else len(data)
         end = data.find(b'\n', min(start + size, limit) - 1) + 1
-        piece = data[start + len(DELETED) : end].replace(b'\n' + DELETED, b'\n') if start < puts else data[start:end]
-        yield Lines('delete' if start < puts else 'put', piece.count(b'\n'), piece)
+        if is_delete:
+            keys = data[start + len(DELETED) : end].replace(b'\n' + DELETED, b'\n')
+            yield Lines('delete', keys.count(b'\n'), keys)
+        else:
+            rows = data[start:end]
+            yield Lines('put', rows.count(b'\n'), rows)
         start = end

@@ -51,12 +51,16 @@ class RowGroups(Parquet):
         for number, block in enumerate(blocks):
             database.group_files[number].write(memoryview(block)[_file_start(block) :])
             paths.append(literal(database.group_files[number].path))
-        table, problems = self._table(paths, 'f', 'strict'), []
+        table = self._table(paths, 'f', 'strict')
+        problems = []
         if self.has_invalid_text:
-            marked, stripped = self._table(paths, 'f', 'replace'), self._table(paths, 'g', 'ignore')
-            table, problems = f'(FROM {marked}) POSITIONAL JOIN (FROM {stripped})', self._invalid_text()
+            marked = self._table(paths, 'f', 'replace')
+            stripped = self._table(paths, 'g', 'ignore')
+            table = f'(FROM {marked}) POSITIONAL JOIN (FROM {stripped})'
+            problems = self._invalid_text()
         stored = {name: (f'f{n}', to_duck(parse_type(kind))) for n, (name, kind) in enumerate(self.types)}
-        values, typed = [], set()
+        values = []
+        typed = set()
         for n, (name, data_type) in enumerate(wanted.items()):
             constant = f'{literal(dict(self.constants).get(name, "null"))}::JSON'
             column, duck = stored.get(name, (constant, 'JSON'))
@@ -96,9 +100,11 @@ def _raw(value: str, duck: str, data_type: DataType) -> str:
     if duck in ('FLOAT', 'DOUBLE') and data_type[0] in ('string', 'json'):
         return float_text(value) if data_type[0] == 'string' else f'{float_json(value)}::JSON'
     if duck == 'FLOAT':
-        value, duck = f'{value}::DOUBLE', 'DOUBLE'
+        value = f'{value}::DOUBLE'
+        duck = 'DOUBLE'
     if duck == 'DATE' or duck.startswith('TIMESTAMP'):
-        value, duck = _iso_text(value, duck), 'VARCHAR'
+        value = _iso_text(value, duck)
+        duck = 'VARCHAR'
     if is_nested(data_type):
         return f"nullif({json_text(value, parse_duck(duck))}, 'null')::JSON"
     if duck == 'JSON':

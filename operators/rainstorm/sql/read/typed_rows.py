@@ -181,7 +181,8 @@ class TypedRows:
         return parts.kept, parts.problems, f'SELECT {commas("*", parts.values)} FROM ({raw_rows})'
 
     def _add_column(self, parts: _Parts, raw: Raw, n: int, name: str) -> None:
-        data_type, spelling = self.types[name], self._spec.spelling
+        data_type = self.types[name]
+        spelling = self._spec.spelling
         text = raw.values[n]
         written = f'r{n}'
         if n not in raw.typed and name in spelling.get('commas', ()):
@@ -222,7 +223,8 @@ class TypedRows:
 
     def _missing_values(self) -> list[str]:
         """The WHEN clauses for a row without its key or event time."""
-        spec, names = self._spec, list(self.types)
+        spec = self._spec
+        names = list(self.types)
         problems = []
         if spec.changing and not spec.has_null_keys:
             for n in spec.key:
@@ -262,7 +264,8 @@ class TypedRows:
         return f"CASE WHEN {problem} IS NOT NULL THEN error('unusual row') END::VARCHAR" if self._is_strict else problem
 
     def _typed(self, name: str, raw: str) -> str:
-        data_type, is_inferred = self.types[name], name in self._spec.inferred
+        data_type = self.types[name]
+        is_inferred = name in self._spec.inferred
         if name in self._spec.meanings and (value := typed_value(raw, data_type, self._spec.meanings[name])):
             return value
         cast = checked_cast(raw, '', data_type, is_inferred) if self._is_strict else None
@@ -334,7 +337,8 @@ class TypedRows:
         For a table without a key, `k0, k1, ...` are the whole old row, and `had_row` says whether the table took it.
         """
         assert isinstance(self._format, Changes)
-        names, is_keyless = list(self.types), self._spec.is_keyless
+        names = list(self.types)
+        is_keyless = self._spec.is_keyless
         key = range(len(names)) if is_keyless else self._spec.key
         parts.raws += ['lower(raw.op) AS op', 'raw.unchanged']
         misfits = []

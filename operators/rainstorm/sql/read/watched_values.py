@@ -38,12 +38,14 @@ def watchable_columns(spec: Input, is_followed: bool) -> list[str]:
 
 def watches(spec: Input, columns: Collection[str]) -> list[Watch]:
     """`columns` are those of `watchable_columns` that have had no such value."""
-    found, texts = [], _unconverted_texts(spec)
+    found = []
+    texts = _unconverted_texts(spec)
     for n, name in enumerate(spec.columns):
         if name in texts:
             from ..._decimals import SURE
 
-            is_number, sure = is_comma_number(f'r{n}'), SURE.pattern.replace(r'\u00a0\u202f', '\u00a0\u202f')
+            is_number = is_comma_number(f'r{n}')
+            sure = SURE.pattern.replace(r'\u00a0\u202f', '\u00a0\u202f')
             found.append(Watch(name, f'{is_number} AND regexp_matches(r{n}, {literal(sure)})', is_comma=True))
             if name in columns:
                 found.append(Watch(name, rf"{is_number} AND regexp_matches(r{n}, '\d\D')"))

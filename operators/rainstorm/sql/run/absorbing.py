@@ -15,7 +15,7 @@ from ..duckdb.text import bind, commas, variable
 from ..plan import Input
 from ..read.postgres_values import requests_after_overflow
 from .batch import SNAPSHOT_NUMBERS, Batch
-from .misfits import NarrowTypes
+from .guesses import NarrowTypes
 from .state import State
 
 # Finding out why a row fails takes a statement, so further rows of a batch get a general message.
@@ -108,11 +108,14 @@ def find_late(
     database: Database, batch: Batch, spec: Input, known: Times, watermark: int | None, split: Split | None
 ) -> tuple[int, int | None]:
     """Counts the rows below the watermark of their split or table, as `LATE_NUMBERS`. Also returns the highest time."""
-    times, lowest, highest = known.query, known.lowest, known.highest
+    times = known.query
+    lowest = known.lowest
+    highest = known.highest
     if lowest is None or highest is None:
         return 0, None
     limits = [] if watermark is None else [watermark]
-    conditions, earlier = [], None if split is None else split.newest
+    conditions = []
+    earlier = None if split is None else split.newest
     if split is not None and batch.has_snapshot:
         times = counted_times(times, split, has_snapshot=True)
         conditions.append(f'time < max(newest) OVER (ORDER BY n) - {split.late}')
@@ -121,7 +124,8 @@ def find_late(
         if lowest < highest - split.late:
             conditions.append(f'time < max(time) OVER (ORDER BY n ROWS UNBOUNDED PRECEDING) - {split.late}')
     if split is not None:
-        split.newest, split.has_times = highest if split.newest is None else max(highest, split.newest), True
+        split.newest = highest if split.newest is None else max(highest, split.newest)
+        split.has_times = True
         split.counted = database.value(f'SELECT max(newest) FROM ({times})') if batch.has_snapshot else split.newest
     if limits and lowest < max(limits):
         conditions.append(f'time < {max(limits)}')
@@ -138,8 +142,12 @@ def find_late(
 
 class Insertion:
     def __init__(self, database: Database, state: State, spec: Input, index: int, batch: Batch) -> None:
-        self._database, self._state, self._spec, self._batch = database, state, spec, batch
-        self._parameter, self._values = f'batch{index}', state.progress.parameters()
+        self._database = database
+        self._state = state
+        self._spec = spec
+        self._batch = batch
+        self._parameter = f'batch{index}'
+        self._values = state.progress.parameters()
 
     def run(self) -> dict[str, int]:
         """Inserts the batch, and returns the number of rows added to each store."""
@@ -152,7 +160,8 @@ class Insertion:
     @cached_property
     def times(self) -> str:
         """As `times_of`. The rows to which a view gives no time are rejected."""
-        times, computed = times_of(self._spec, self._batch), self._spec.computed_time
+        times = times_of(self._spec, self._batch)
+        computed = self._spec.computed_time
         if computed is None:
             return times
         self._database.run(f'CREATE OR REPLACE TEMP TABLE times AS {times}')
@@ -186,7 +195,8 @@ class Insertion:
 
     def _attempt(self, numbers: range | None, counts: dict[str, int] | None, is_checked: bool = True) -> str | None:
         """Inserts all of these rows or none, and returns why not. Without `counts` it is only a trial."""
-        database, rows = self._database, self._batch.rows
+        database = self._database
+        rows = self._batch.rows
         if numbers is not None:
             # LIMIT keeps DuckDB from evaluating the query's own conditions before this one.
             rows = f'(FROM {rows} WHERE n >= {numbers.start} AND n < {numbers.stop} LIMIT {2 * len(numbers)})'

@@ -17,7 +17,8 @@ from ..read.input_formats import Blocks, Changes, CommittedChanges, Format, Parq
 from ..read.row_groups import RowGroups
 from ..read.typed_rows import DELETES, INSERTS, SNAPSHOT_ROWS, TRUNCATIONS, TypedRows, misfit_column
 from ..read.watched_values import strict_conditions, watches
-from .misfits import NO_GUESSES, Guesses, Misfits
+from .guesses import NO_GUESSES, Guesses
+from .misfits import Misfits
 
 SNAPSHOT_NUMBERS = f'SELECT rowid FROM staged WHERE op IN {SNAPSHOT_ROWS}'
 
@@ -43,7 +44,10 @@ class Batch:
         guesses: Guesses = NO_GUESSES,
     ) -> None:
         input_format = CommittedChanges() if spec.has_commits else input_format
-        self._database, self._spec, self._blocks, self._format = database, spec, blocks, input_format
+        self._database = database
+        self._spec = spec
+        self._blocks = blocks
+        self._format = input_format
         self._problems: dict[int, str] = {}
         self._malformed: list[tuple[int, str]] = []
         # The position in the batch of each staged row, if that has been worked out.
@@ -68,7 +72,8 @@ class Batch:
             misfits.check_nested_values()
         self.respelled = misfits.check_watches(self._watches) if count is None else []
         self._reject_problems()
-        self._table, self._number = 'staged', 'rowid'
+        self._table = 'staged'
+        self._number = 'rowid'
         is_put = 'problem IS NULL' if spec.changing else 'true'
         self.rows = f'(SELECT rowid AS n, *, {is_put} AS is_put FROM staged)'
         if spec.other_changes:
@@ -117,7 +122,8 @@ class Batch:
         return b''.join(row + b'\n' for _, row in rows if isinstance(row, bytes))
 
     def _stage(self, blocks: Blocks, is_strict: bool = False, has_odd_members: bool = False) -> int:
-        database, threads = self._database, threads_for(blocks, self._format)
+        database = self._database
+        threads = threads_for(blocks, self._format)
         watched = self._watches
         unusual = strict_conditions(self._spec, watched) if is_strict else [watch.condition for watch in watched]
         typed = TypedRows(self._spec, self._format, is_strict, self._plain, has_odd_members)
@@ -148,7 +154,9 @@ class Batch:
         if not self._spec.other_changes:
             self.rows = split_changes(self._spec, self.last_truncation, has_unchanged=True)
         self._database.run(f'CREATE OR REPLACE TEMP TABLE changes AS FROM {self.rows}')
-        self.rows, self._table, self._number = 'changes', 'changes', 'n'
+        self.rows = 'changes'
+        self._table = 'changes'
+        self._number = 'n'
 
     def _reject_problems(self) -> None:
         if self._problems and not self._spec.changing:
@@ -162,7 +170,9 @@ class Batch:
         """The rows whose numbers a query selects, in a table of their own. What it rejects counts for this batch."""
         self._database.run(f'CREATE OR REPLACE TEMP TABLE copied AS FROM {self.rows} WHERE n IN ({numbers}) ORDER BY n')
         other = copy(self)
-        other.rows, other._table, other._number = 'copied', 'copied', 'n'
+        other.rows = 'copied'
+        other._table = 'copied'
+        other._number = 'n'
         return other
 
     def reject(self, problems: dict[int, str]) -> None:
@@ -199,7 +209,8 @@ def split_changes(spec: Input, last: int | None = None, has_unchanged: bool = Fa
         rows = f'FROM staged WHERE NOT coalesce(op IN {TRUNCATIONS}, false)'
     is_delete = f'coalesce(op IN {DELETES}, false)'
     if spec.is_keyless:
-        new, old = columns(len(spec.columns)), (f'k{n}' for n in range(len(spec.columns)))
+        new = columns(len(spec.columns))
+        old = (f'k{n}' for n in range(len(spec.columns)))
         return (
             f'(SELECT rowid AS n, {commas(new)}, true AS is_put {rows} AND NOT {is_delete} AND problem IS NULL '
             f'UNION ALL SELECT rowid, {commas(old)}, false {rows} AND had_row)'

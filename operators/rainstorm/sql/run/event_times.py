@@ -10,7 +10,7 @@ from ..plan import Input
 from ..read.input_formats import CSV_OBJECTS, JSON_LINES
 from .absorbing import times_of
 from .batch import Batch
-from .misfits import NO_GUESSES, Guesses
+from .guesses import NO_GUESSES, Guesses
 
 
 def event_times(database: Database, spec: Input, data: bytes, guesses: Guesses = NO_GUESSES) -> list[tuple[int, int]]:

@@ -17,12 +17,14 @@ from ..read.input_formats import Blocks, Changes, CommittedChanges, Format, Json
 from ..read.typed_rows import TRUNCATIONS, TypedRows
 from ..read.watched_values import strict_conditions, watches
 from .batch import split_changes
+from .guesses import Guesses
 from .intake import Intake
-from .misfits import Guesses, Misfits
+from .misfits import Misfits
 from .state import State
 
 # Python checks the shape of each line. For more input, that takes longer than planning.
-LINES_MAX, _BYTES_MAX = 256, 48 << 10
+LINES_MAX = 256
+_BYTES_MAX = 48 << 10
 # Each statement parses the lines again.
 _STATEMENTS_MAX = 4
 # Planning these statements pays off only for a table that keeps getting small batches.
@@ -32,7 +34,10 @@ BATCHES_BEFORE_PLANNING = 3
 class FewRows:
     def __init__(self, database: Database, state: State, plan: Plan, index: int) -> None:
         spec = plan.inputs[index]
-        self._database, self._state, self._spec, self._index = database, state, spec, index
+        self._database = database
+        self._state = state
+        self._spec = spec
+        self._index = index
         needs_table = spec.is_timed or spec.other_changes or len(spec.inserts) + len(spec.checks) > _STATEMENTS_MAX
         self._is_possible = bool(spec.inserts) and not needs_table and not plan.functions
         self._small_batches = 0
@@ -50,7 +55,9 @@ class FewRows:
         """Returns how many rows each store has gained. If that list is empty, the batch needs the usual route."""
         if not self._accepts(intake, blocks, input_format):
             return []
-        database, spec, progress = self._database, self._spec, self._state.progress
+        database = self._database
+        spec = self._spec
+        progress = self._state.progress
         input_format = CommittedChanges() if spec.has_commits else input_format
         assert isinstance(input_format, JsonLines)
         typed = TypedRows(spec, input_format, is_strict=True, plain=guesses.plain)

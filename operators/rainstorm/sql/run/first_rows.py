@@ -21,12 +21,14 @@ from .stores import StoredRows
 
 _BITMAP_TYPES = ('int16', 'int32', 'int64')
 # Such a bitmap is smaller than a hash table. The second limit is DuckDB's.
-_BITS_PER_ROW_MAX, _BITS_MAX = 64, 999_999_999
+_BITS_PER_ROW_MAX = 64
+_BITS_MAX = 999_999_999
 
 
 def first_query(database: Database, plan: Plan, stores: Mapping[str, StoredRows], position: int) -> str:
     """A query that makes the same change as the statement at `position`, if it runs now."""
-    statement, table = plan.statements[position], _upserted_table(plan, position)
+    statement = plan.statements[position]
+    table = _upserted_table(plan, position)
     if table is not None and not stores[statement.store].count:
         return _latest_upserts(database, plan, table, statement.causes[0])
     shorter = with_retractions(statement.query, are_possible=False)
@@ -39,7 +41,8 @@ def first_query(database: Database, plan: Plan, stores: Mapping[str, StoredRows]
 
 def _upserted_table(plan: Plan, position: int) -> int | None:
     """The number of the table, if the statement is that of `_upserts`."""
-    emptying, filling = plan.statements[position - 1], plan.statements[position]
+    emptying = plan.statements[position - 1]
+    filling = plan.statements[position]
     if plan.needs_order or position == 0 or emptying.store != filling.store:
         return None
     for table, spec in enumerate(plan.inputs):
@@ -51,8 +54,10 @@ def _upserted_table(plan: Plan, position: int) -> int | None:
 
 def _latest_upserts(database: Database, plan: Plan, table: int, pending: str) -> str:
     spec = plan.inputs[table]
-    names, position = columns(len(spec.columns)), f'c{len(spec.columns)}'
-    key, types = [names[n] for n in spec.key], list(spec.columns.values())
+    names = columns(len(spec.columns))
+    position = f'c{len(spec.columns)}'
+    key = [names[n] for n in spec.key]
+    types = list(spec.columns.values())
     waiting = f'FROM {pending} WHERE step > {parameter("flushed")} AND {position} >= {parameter(f"cut{table}")}'
     upserts = f'SELECT {commas("h", names, "w")} FROM ({waiting} AND w > 0) AS waiting'
     if len(key) == 1 and types[spec.key[0]] in _BITMAP_TYPES and _is_dense_and_distinct(database, pending, key[0]):

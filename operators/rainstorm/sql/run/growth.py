@@ -27,7 +27,8 @@ class GrowthLimit:
     def __init__(self, database: Database, plan: Plan) -> None:
         self._database = database
         products = [operator.name.endswith('join') and not operator.key for operator in plan.operators]
-        self._has_product, self._is_product = plan.is_whole or any(products), all(products)
+        self._has_product = plan.is_whole or any(products)
+        self._is_product = all(products)
 
     def insert(self, store: StoredRows, query: str, step: int, stored_rows: int) -> int:
         """Like `StoredRows.insert`, in a flush that began with `stored_rows`."""

@@ -26,13 +26,15 @@ class HotKeys:
     """Those of one table, until it is replaced. A key is given by its hash `h`."""
 
     def __init__(self, database: Database, table: str, checked: int) -> None:
-        self._database, self._table = database, table
+        self._database = database
+        self._table = table
         self._checked = checked  # the first row id that no check has seen
         self._merged_rows: dict[int, int] = {}  # by key, at the last attempt
 
     def due(self, end: int) -> dict[int, int]:
         """The keys to merge, each with the number of its rows. `end` is the next row id."""
-        start, self._checked = max(self._checked, end - _CHECKED_ROWS_MAX), end
+        start = max(self._checked, end - _CHECKED_ROWS_MAX)
+        self._checked = end
         if end - start < HOT_ROWS_MIN:
             return {}
         recent = f'FROM {self._table} WHERE rowid >= {variable(start)}'

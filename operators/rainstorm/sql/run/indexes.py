@@ -63,7 +63,8 @@ class _Lookup:
 
 class Indexes:
     def __init__(self, database: Database, stores: Mapping[str, StoredRows]) -> None:
-        self._database, self._stores = database, stores
+        self._database = database
+        self._stores = stores
         self._new_rows: Counter[str] = Counter()  # since the last flush, by store
         self._scans: Counter[str] = Counter()  # that an index would have saved, by store
         self._lacks_memory = False  # for an index that was due
@@ -121,9 +122,11 @@ def with_lookups_first(query: str, stores: frozenset[str]) -> str:
     keys = with_lookups_first(query[lookup.keys], stores)
     found = f'(FROM {lookup.store} SEMI JOIN (SELECT h FROM {keys}) USING (h) OFFSET 0)'
     if lookup.semi_join:
-        kept, rest = query[lookup.name.stop : lookup.semi_join.start], query[lookup.semi_join.stop :]
+        kept = query[lookup.name.stop : lookup.semi_join.start]
+        rest = query[lookup.semi_join.stop :]
     else:
-        kept, rest = '', query[lookup.name.stop :]
+        kept = ''
+        rest = query[lookup.name.stop :]
     return query[: lookup.name.start] + found + kept + with_lookups_first(rest, stores)
 
 
@@ -136,7 +139,8 @@ def _lookups(query: str) -> tuple[_Lookup, ...]:
 
 def _find_lookups(query: str) -> Iterator[_Lookup]:
     for rows in _JOINED_ROWS.finditer(query):
-        name, keys = slice(*rows.span('store')), slice(rows.end(), _end_of_parentheses(query, rows.end()))
+        name = slice(*rows.span('store'))
+        keys = slice(rows.end(), _end_of_parentheses(query, rows.end()))
         if rows['join'] != ' SEMI JOIN':
             if _ON_HASH.match(query, keys.stop):
                 yield _Lookup(rows['store'], name, keys, None)

@@ -20,7 +20,9 @@ class Inspector:
     def __init__(
         self, database: Database, plan: Plan, stores: Mapping[str, StoredRows], values: Mapping[str, str]
     ) -> None:
-        self._database, self._stores, self._values = database, stores, values
+        self._database = database
+        self._stores = stores
+        self._values = values
         self._merges = {store.name: store.merge for store in plan.stores}
 
     def has_rows(self, store: ShownStore) -> bool:
@@ -56,8 +58,12 @@ class Inspector:
         if not parts:
             return 'false'
         types = [kind for _, kind in self._database.describe(f'SELECT {commas(as_columns(parts))} FROM ({rows})')]
-        readings = (reading for reading in ([key], _parts_of(key)) if 0 < len(reading) <= len(parts))
-        return ' OR '.join(f'({" AND ".join(map(_equals, parts, types, reading))})' for reading in readings)
+        alternatives = []
+        for reading in ([key], _parts_of(key)):
+            if 0 < len(reading) <= len(parts):
+                equalities = ' AND '.join(map(_equals, parts, types, reading))
+                alternatives.append(f'({equalities})')
+        return ' OR '.join(alternatives)
 
 
 def _parts_of(key: str) -> list[str | None]:
@@ -73,7 +79,12 @@ def _equals(expression: str, kind: str, text: str | None) -> str:
     if text is None:
         return f'({expression}) IS NULL'
     # A cast would round 1.5 to an integer, and cut a timestamp to a date.
-    wider = 'DOUBLE' if kind in INTEGERS or kind.startswith('DECIMAL(') else 'TIMESTAMP' if kind == 'DATE' else kind
+    if kind in INTEGERS or kind.startswith('DECIMAL('):
+        wider = 'DOUBLE'
+    elif kind == 'DATE':
+        wider = 'TIMESTAMP'
+    else:
+        wider = kind
     value = literal(text)
     return ' AND '.join(
         f'TRY_CAST(({expression}) AS {type_name}) = TRY_CAST({value} AS {type_name})' for type_name in (kind, wider)

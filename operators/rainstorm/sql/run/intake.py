@@ -16,7 +16,8 @@ from ..read.empty_columns import first_value_conditions
 from ..read.input_formats import Blocks, Format, Parquet, size_of
 from ..read.typed_rows import TypedRows
 from ..read.watched_values import strict_conditions, watches
-from .misfits import Guesses, Misfits
+from .guesses import Guesses
+from .misfits import Misfits
 from .state import State
 
 # If only parsing may use several threads, the batch must be staged. For a smaller one, that costs more than they save.
@@ -25,7 +26,10 @@ STAGED_BYTES_MIN = 8 << 20
 
 class Intake:
     def __init__(self, database: Database, state: State, spec: Input, index: int) -> None:
-        self._database, self._state, self._spec, self._index = database, state, spec, index
+        self._database = database
+        self._state = state
+        self._spec = spec
+        self._index = index
         self.had_problems = False  # after a batch with rejected rows, the strict statement would probably fail
 
     def _values(self, rows: str) -> dict[str, str]:
@@ -58,7 +62,8 @@ class Intake:
 
     def insert_directly(self, blocks: Blocks, input_format: Format, guesses: Guesses) -> tuple[str, int] | None:
         """Returns the store and the number of its new rows. None if a row is unusual; nothing is inserted then."""
-        database, ((store, query),) = self._database, self._spec.inserts
+        database = self._database
+        ((store, query),) = self._spec.inserts
         unusual = strict_conditions(self._spec, watches(self._spec, guesses.as_written))
         unusual += first_value_conditions(self._spec, guesses.empty).values()
         try:

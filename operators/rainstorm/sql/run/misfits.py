@@ -1,14 +1,15 @@
 """Finds the types that a batch needs, if its values do not fit those that were guessed.
 
+If `price` was sampled as an integer and a batch has 2.5, it raises `NarrowTypes` with a double for `price`.
 This runs only for a batch in which a row has a problem or a field is new, or a column has its first values.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from itertools import compress
 from typing import Any
 
@@ -44,6 +45,7 @@ from ..read.postgres_values import request_for
 from ..read.typed_rows import TypedRows, is_ambiguity, is_misfit, misfit_column, misfit_of_guess, misfit_value
 from ..read.watched_values import Watch
 from ..read.wider_types import common_type, is_number, replacements, with_text_for_null
+from .guesses import FirstValues, Guesses, NarrowTypes
 
 # So many values of a column decide the type that is tried next.
 SAMPLED_VALUES = 1000
@@ -51,80 +53,15 @@ SAMPLED_VALUES = 1000
 FIELDS_MAX = 1000
 
 
-@dataclass(frozen=True)
-class Guesses:
-    """What has only been guessed about a table.
-
-    Attributes:
-        columns: Those whose types may widen. A value that does not fit any other column is rejected.
-        is_open: Whether a new field becomes a column. Otherwise it gets a warning.
-        is_csv: Whether all values are text, from which numbers are recognized.
-        empty: The paths, as in `Table.doubts`, that have had no value. True if a marker such as NA was read as text.
-        tried: The types that a column has had. It never returns to one.
-        are_commas_usual: As in `comma_kind`. None unless decimal commas are to be detected.
-        named: The columns with members that only the query has named (`read/empty_objects.py`).
-        is_sampled: False if a first file has declared the types. Its decimals are exact, and never become doubles.
-        as_written: The `watchable_columns` that have had no value which another reading would take differently.
-        given: The type of the Python values in the rows of the batch (`read/given_types.py`).
-        accepts: Whether the query is valid if a column has another type.
-        rejects_unusable: Whether a value that needs a type which the query does not accept is rejected.
-        plain: Those of `columns` whose types were inferred from the spelling of their values (`read/plain_values.py`).
-        typed_later: The columns whose types come from values after the sample.
-    """
-
-    columns: Collection[str] = ()
-    is_open: bool = False
-    is_csv: bool = False
-    empty: Mapping[str, bool] = field(default_factory=dict)
-    tried: Mapping[str, Collection[str]] = field(default_factory=dict)
-    are_commas_usual: bool | None = None
-    named: Collection[str] = ()
-    is_sampled: bool = True
-    as_written: Collection[str] = ()
-    given: DataType = NOT_GIVEN
-    accepts: Callable[[str, str], bool] = field(default=lambda column, kind: True)
-    rejects_unusable: bool = False
-    plain: Collection[str] = ()
-    typed_later: Collection[str] = ()
-
-
-NO_GUESSES = Guesses()
-
-
-class NarrowTypes(Exception):
-    """A batch needs these types for some columns of its table. `problem` describes a value that shows it.
-
-    A member that has had no value has the type 'null'. One of `COMMA_KINDS` may stand for a type.
-    """
-
-    def __init__(self, columns: dict[str, str], problem: str) -> None:
-        super().__init__(problem)
-        self.columns, self.problem = columns, problem
-
-
-@dataclass
-class FirstValues(Exception):
-    """A batch has something other than null at paths in `Guesses.empty`.
-
-    Attributes:
-        columns: The types that it needs, as in `NarrowTypes`.
-        paths: For each of those columns, the paths that get a type.
-        texts: The paths that have text, each with a value if that may mean a number or time.
-        markers: The columns that have only markers of missing values.
-    """
-
-    columns: dict[str, str] = field(default_factory=dict)
-    paths: dict[str, list[str]] = field(default_factory=dict)
-    texts: dict[str, str] = field(default_factory=dict)
-    markers: list[str] = field(default_factory=list)
-
-
 class Misfits:
     """`blocks` have no malformed rows."""
 
     def __init__(self, database: Database, spec: Input, blocks: Blocks, input_format: Format, guesses: Guesses) -> None:
-        self._database, self._spec, self._blocks = database, spec, blocks
-        self._format, self._guesses = input_format, guesses
+        self._database = database
+        self._spec = spec
+        self._blocks = blocks
+        self._format = input_format
+        self._guesses = guesses
         self._nested_types: dict[str, list[DataType]] = {}
 
     def check_values(self, problems: Iterable[str]) -> None:
@@ -138,7 +75,8 @@ class Misfits:
         first_misfits = _by_column([[problem] for problem in found], names)
         if all(self._are_unusable(name, misfits) for name, misfits in first_misfits.items()):
             return
-        types, first = dict(self._spec.columns), ''
+        types = dict(self._spec.columns)
+        first = ''
         while misfits := self._misfits(types, names):
             self._check_commas(misfits)
             wider, left = self._widened(types, names, misfits)
@@ -146,7 +84,8 @@ class Misfits:
             unfit = next((name for name in names if name in left), None)
             for name in misfits if unfit is None else [unfit]:
                 if wider[name] != types[name]:
-                    types[name], first = wider[name], first or misfits[name][0]
+                    types[name] = wider[name]
+                    first = first or misfits[name][0]
             if unfit is None:
                 break
             names.remove(unfit)
@@ -159,7 +98,8 @@ class Misfits:
             return
         rows = 'FROM staged WHERE problem IS NULL'
         (counts,) = self._database.rows(f'SELECT {commas(f"count({odd})" for odd in odd_columns.values())} {rows}')
-        columns, problem = {}, ''
+        columns = {}
+        problem = ''
         for name, odd in compress(odd_columns.items(), counts):
             values = self._parsed(f'SELECT {odd} {rows} AND {odd} IS NOT NULL GROUP BY 1 ORDER BY min(rowid)')
             kind = self._spec.columns[name]
@@ -228,7 +168,8 @@ class Misfits:
         self, types: Mapping[str, str], names: Sequence[str], misfits: Mapping[str, list[str]]
     ) -> tuple[dict[str, str], dict[str, list[str]]]:
         """The narrowest types that leave the fewest misfits, and those. All columns try their next type at once."""
-        wider, left = dict(types), dict(misfits)
+        wider = dict(types)
+        left = dict(misfits)
         candidates = {name: self._candidates(name, problems) for name, problems in misfits.items()}
         while tried := {name: format_type(candidates[name].pop(0)) for name in left if candidates[name]}:
             found = self._misfits({**wider, **tried}, names)
@@ -257,7 +198,8 @@ class Misfits:
 
     def _comma_kind(self, name: str) -> str | None:
         """That of a column of numbers, or without values, whose first decimal commas are in this batch."""
-        kind, are_usual = parse_type(self._spec.columns[name]), self._guesses.are_commas_usual
+        kind = parse_type(self._spec.columns[name])
+        are_usual = self._guesses.are_commas_usual
         is_empty = name in self._guesses.empty
         if are_usual is None or name in self._spec.spelling.get('commas', ()) or not (is_empty or is_number(kind)):
             return None
@@ -265,7 +207,9 @@ class Misfits:
         values = f'FROM (SELECT {raw.values[0]} AS value FROM {raw.table}) WHERE value NOT IN ({MARKERS})'
         order = "contains(value, ',') DESC, contains(value, '.') DESC"
         first = f'SELECT value {values} ORDER BY {order} LIMIT {SAMPLED_VALUES}'
-        earlier = [] if is_empty else ['0' if 'int' in kind[0] else '0.5']
+        earlier = []
+        if not is_empty:  # one value stands for those of the earlier batches
+            earlier.append('0' if 'int' in kind[0] else '0.5')
         return comma_kind([*earlier, *(value for (value,) in self._database.texts(first))], are_usual)
 
     def _check_meanings(self, problems: Sequence[str]) -> None:
@@ -287,7 +231,9 @@ class Misfits:
         if not is_nested(kind):
             values = [misfit_value(problem, name) for problem in problems if is_misfit(problem, name)]
             is_sampled = self._guesses.is_sampled and name in self._spec.inferred
-            kinds = replacements(kind, values, is_sampled)[: -1 if self._is_event_time(name) else None]
+            kinds = replacements(kind, values, is_sampled)
+            if self._is_event_time(name):
+                kinds = kinds[:-1]  # without text
             if is_sampled and (exact := given_replacement(kind, given_member(self._guesses.given, name))):
                 kinds.insert(0, exact)
             if name in self._guesses.plain and ('string',) in kinds:
@@ -369,7 +315,8 @@ class Misfits:
     def _add_first_values(self, name: str, seen: list[str], found: FirstValues) -> None:
         """`seen` are the paths at which the column's present type has read a value."""
         if with_commas := self._comma_kind(name):
-            found.columns[name], found.paths[name] = with_commas, [name]
+            found.columns[name] = with_commas
+            found.paths[name] = [name]
             return
         kind = parse_type(self._spec.columns[name])
         known = with_nulls(kind, name, self._guesses.empty)
@@ -423,7 +370,8 @@ class Misfits:
                     raise NarrowTypes({name: format_type(filled(spelled, found))}, problem)
 
     def _with_fields(self, paths: Sequence[Sequence[str]]) -> dict[str, str]:
-        known, wider = self._spec.known_fields, {}
+        known = self._spec.known_fields
+        wider = {}
         for name in dict.fromkeys(path[0] for path in paths):
             keys = [json.dumps(path[-1], ensure_ascii=False) for path in paths if path[0] == name and path[1:]]
             has_keys = ' OR '.join(f'contains(value, {literal(key)})' for key in keys) or 'true'

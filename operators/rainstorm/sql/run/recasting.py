@@ -16,8 +16,10 @@ def is_lossless(database: Database, old: Plan, new: Plan) -> bool:
     """Whether each value in the stores of `old` survives its cast, and each hash can be computed again."""
     hashes = _hashes(old)
     for before, after in zip(old.stores, new.stores):
-        changed = ((f'c{n}', *kinds) for n, kinds in enumerate(zip(before.types, after.types)) if kinds[0] != kinds[1])
-        lost = [f'{c} IS DISTINCT FROM TRY_CAST(TRY_CAST({c} AS {wide}) AS {narrow})' for c, narrow, wide in changed]
+        lost = []
+        for n, (narrow, wide) in enumerate(zip(before.types, after.types)):
+            if narrow != wide:
+                lost.append(f'c{n} IS DISTINCT FROM TRY_CAST(TRY_CAST(c{n} AS {wide}) AS {narrow})')
         lost.append(f'h <> {hashes.get(before.name, 0)}')
         if database.value(f'SELECT count(*) FROM {before.name} WHERE {" OR ".join(lost)}'):
             return False
@@ -36,8 +38,11 @@ def copy_state(old: State, new: State, database: Database, plan: Plan) -> None:
 
 def copy_rows(old: State, new: State, name: str, target: str | None = None) -> None:
     """Adds the rows of a store that are still needed to `target` in `new`, or to the store of the same name."""
-    store, values = old.stores[name], old.progress.parameters()
-    for start in range(0, 0 if old.is_spent(name, old.progress) else store.count, _ROWS_AT_ONCE):
+    store = old.stores[name]
+    values = old.progress.parameters()
+    if old.is_spent(name, old.progress):
+        return
+    for start in range(0, store.count, _ROWS_AT_ONCE):
         if data := store.export(f'rowid >= {start} AND rowid < {start + _ROWS_AT_ONCE}', values):
             new.stores[target or name].load(memoryview(data))
 

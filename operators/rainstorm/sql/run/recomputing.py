@@ -84,7 +84,8 @@ def recompute(old: State, old_plan: Plan, new: State, plan: Plan, database: Data
 def _flush_all(old: State, new: State, plan: Plan, database: Database) -> None:
     """Fills empty stores as a first flush would, with the current rows of `old` as its changes."""
     first = replace(old.progress, flushed=0, released=0, clock=old.progress.flushed_clock, flushed_clock=None)
-    step, values = old.progress.flushed, first.parameters()
+    step = old.progress.flushed
+    values = first.parameters()
     tables = [current for _, current in _table_stores(plan) or ()]
     for name in tables:
         copy_rows(old, new, name)

@@ -12,7 +12,8 @@ from collections.abc import Sequence
 from ..duckdb.text import columns, commas, literal
 
 # For more rows or bytes, Parquet is smaller and faster.
-ROWS_MAX, BYTES_MAX = 200, 64 << 10
+ROWS_MAX = 200
+BYTES_MAX = 64 << 10
 # Each value of these types is restored exactly from its cast to text.
 _CAST_EXACTLY = re.compile(
     r'U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL\([\d, ]+\)|VARCHAR|UUID|DATE|TIME|TIMESTAMP'

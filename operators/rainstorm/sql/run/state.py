@@ -43,7 +43,8 @@ _SLACK_BETWEEN_FLUSHES = 25
 _SLACK_OF_DYING_ROWS = 4
 # A join pairs each change with all unmerged versions of its key, so a small store with hot keys must not use up its
 # slack. Each merge makes DuckDB plan all statements again, so these stores are merged together, after so many steps.
-MERGE_STEPS, _MERGE_SLACK_ROWS = 128, 500
+MERGE_STEPS = 128
+_MERGE_SLACK_ROWS = 500
 # Counting the rows that the clock has passed reads all of them.
 _EXPIRY_CHECK_MICROSECONDS = 60_000_000
 # Restoring an entry of the changelog takes as long as restoring so many rows.
@@ -105,9 +106,11 @@ class Progress:
     def parameters(self) -> dict[str, str]:
         values = {'flushed': variable(self.flushed), 'released': variable(self.released)}
         values['arrived'] = variable(sum(table.position for table in self.tables))
-        values[f'{NOW}.clock'], values[f'{BEFORE}.clock'] = _time(self.clock), _time(self.flushed_clock)
+        values[f'{NOW}.clock'] = _time(self.clock)
+        values[f'{BEFORE}.clock'] = _time(self.flushed_clock)
         for n, table in enumerate(self.tables):
-            values[f'position{n}'], values[f'cut{n}'] = variable(table.position), variable(table.cut)
+            values[f'position{n}'] = variable(table.position)
+            values[f'cut{n}'] = variable(table.cut)
             clocks = (NOW, table.watermark, table.has_ended), (BEFORE, table.flushed_watermark, table.had_ended)
             for when, watermark, has_ended in clocks:
                 values[f'{when}.watermark{n}'] = _time(watermark)
@@ -141,7 +144,8 @@ class LargeFlush:
             for old, new in zip(self.before.tables, now.tables)
         ]
         causes = list(dict.fromkeys(self.before.causes + now.causes))
-        flushed, clock = self.before.flushed, self.before.flushed_clock
+        flushed = self.before.flushed
+        clock = self.before.flushed_clock
         return replace(now, tables=tables, flushed=flushed, flushed_clock=clock, causes=causes, sent=None)
 
 
@@ -152,7 +156,8 @@ class State:
         self.stores = {layout.name: StoredRows(database, layout, plan.needs_order) for layout in plan.stores}
         self.indexes = Indexes(database, self.stores)
         self.progress = Progress([TableProgress() for _ in plan.inputs])
-        self._fingerprint, self._slack = plan.fingerprint, slack
+        self._fingerprint = plan.fingerprint
+        self._slack = slack
         self._logged_progress = self.progress.copy()
         self._unlogged: Counter[str] = Counter()  # rows, by store
         self._writes_lines = writes_lines
@@ -194,7 +199,8 @@ class State:
             if follows_flush and not 0 < progress.logged < progress.flushed:
                 self._note_expired()
             is_pinned = any(getattr(snapshot, 'gi_frame', None) for snapshot in self._snapshots)  # (4)
-            values, boundaries = progress.parameters(), {progress.flushed, progress.logged, progress.step}
+            values = progress.parameters()
+            boundaries = {progress.flushed, progress.logged, progress.step}
             merges = follows_flush and not is_pinned and progress.logged >= max(progress.flushed, self._next_merge)
             if merges:
                 self._next_merge = progress.logged + MERGE_STEPS
@@ -221,7 +227,8 @@ class State:
         clock = self.progress.flushed_clock
         if clock is None or clock < self._next_expiry_check:
             return
-        self._next_expiry_check, values = clock + _EXPIRY_CHECK_MICROSECONDS, self.progress.parameters()
+        self._next_expiry_check = clock + _EXPIRY_CHECK_MICROSECONDS
+        values = self.progress.parameters()
         timed = [store for store in self.stores.values() if store.expires_by_clock and store.count > self._slack]
         if any(2 * store.live_count(values) < store.count for store in timed):
             for store in self.stores.values():  # later ones have the retractions of those rows
@@ -241,12 +248,14 @@ class State:
         """For a change between two entries that the caller repeats on a restore. Gives the step for its new rows."""
         progress = self.progress
         if progress.logged <= progress.flushed:
-            progress.logged, progress.step = progress.step, progress.step + 1
+            progress.logged = progress.step
+            progress.step += 1
         yield progress.logged
         self._logged_progress = progress.copy()
 
     def continue_from(self, progress: Progress) -> None:
-        self.progress, self._logged_progress = progress.copy(), progress.copy()
+        self.progress = progress.copy()
+        self._logged_progress = progress.copy()
 
     def _durable_progress(self) -> Progress:
         return self.large_flush.undone(self.progress) if self.large_flush else self.progress
@@ -264,12 +273,15 @@ class State:
         for name in sorted(self._unlogged):
             if not self.is_spent(name, durable):
                 files.update(self._unlogged_rows(name, durable, flush))
-        self.progress.logged, self.progress.step = self.progress.step, self.progress.step + 1
-        self._unlogged, self._logged_progress = Counter(), self.progress.copy()
+        self.progress.logged = self.progress.step
+        self.progress.step += 1
+        self._unlogged = Counter()
+        self._logged_progress = self.progress.copy()
         return self._framed({**header, 'progress': self._durable_progress().to_json()}, files)
 
     def _unlogged_rows(self, name: str, durable: Progress, flush: LargeFlush | None) -> dict[str, bytes]:
-        store, unlogged = self.stores[name], f'step > {variable(durable.logged)}'
+        store = self.stores[name]
+        unlogged = f'step > {variable(durable.logged)}'
         # Lines keep the rows that have died at once, so that the statement need not know the watermarks.
         if self._writes_lines and store.has_texts and not flush and self._unlogged[name] <= row_texts.ROWS_MAX:
             with self.keeping_plans():
@@ -282,7 +294,8 @@ class State:
         files = {}
         for name, rows in flush.rows.items():
             if rows.has_parts:
-                start, rows.logged = rows.logged, min(rows.end, rows.logged + rows.rows_per_part)
+                start = rows.logged
+                rows.logged = min(rows.end, rows.logged + rows.rows_per_part)
                 data = self.stores[name].export(_between(start, rows.logged), self.progress.parameters())
                 files[_STAGED + name] = data
                 break
@@ -301,7 +314,8 @@ class State:
     def snapshot(self) -> Iterator[bytes]:
         if self._has_unlogged_changes():
             raise RuntimeError('a snapshot must directly follow a checkpoint')
-        flush, progress = self.large_flush, self._durable_progress()
+        flush = self.large_flush
+        progress = self._durable_progress()
         ranges = [
             (name, 0, store.count, _apart_from(flush, name))
             for name, store in self.stores.items()
@@ -324,12 +338,14 @@ class State:
     ) -> Generator[bytes, None, None]:
         number = 0
         for name, start, count, condition in ranges:
-            store, rows = self.stores[name.removeprefix(_STAGED)], _FIRST_PIECE_ROWS
+            store = self.stores[name.removeprefix(_STAGED)]
+            rows = _FIRST_PIECE_ROWS
             while start < count:
                 rows = min(rows, _PIECE_ROWS_BETWEEN_SMALL_CHANGES) if store.has_small_changes else rows
                 end = min(count, start + rows)
                 data = store.export(f'{_between(start, end)} AND {condition}', values)
-                start, rows = end, max(1, min(4 * rows, rows * PIECE_BYTES // max(len(data), 1), _PIECE_ROWS_MAX))
+                start = end
+                rows = max(1, min(4 * rows, rows * PIECE_BYTES // max(len(data), 1), _PIECE_ROWS_MAX))
                 if data:
                     yield self._framed({**header, 'piece': number}, {name: data})
                     number += 1
@@ -343,7 +359,8 @@ class State:
 
     def restore(self, data: bytes) -> None:
         """Entries that come in one call are loaded together, which is much faster."""
-        rest, progress = memoryview(data), self.progress
+        rest = memoryview(data)
+        progress = self.progress
         while rest:
             start = 4 + int.from_bytes(rest[:4], 'little')
             if start > len(rest):
@@ -362,7 +379,8 @@ class State:
 
     def _load(self) -> None:
         for name, unloaded in self._unloaded.items():
-            store, count = self.stores[name], self.stores[name].count
+            store = self.stores[name]
+            count = self.stores[name].count
             for are_lines, run in groupby(unloaded, key=lambda export: export[0]):
                 load = store.load_lines if are_lines else store.load
                 load(*(data for _, data in run))

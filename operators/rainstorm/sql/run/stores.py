@@ -32,6 +32,7 @@ LOADING_ROWS_MIN = 100_000
 _LOADING_SLACK = 16
 # A smaller store is compacted so often that no key collects many rows.
 HOT_KEYS_ROWS_MIN = 2000
+# Numbers, booleans and times, but not lists of them, such as INTEGER[].
 _FIXED_SIZE = re.compile(r'(U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL|DATE|TIME)[^[]*')
 
 
@@ -43,8 +44,14 @@ class StoredRows:
 
     def __init__(self, database: Database, layout: StoreLayout, keeps_order: bool) -> None:
         database.run(layout.creation)
-        self._database, self._layout = database, layout
-        self._order = 'step, h' if layout.merge else 'h, rowid' if keeps_order else 'h'
+        self._database = database
+        self._layout = layout
+        if layout.merge:
+            self._order = 'step, h'
+        elif keeps_order:
+            self._order = 'h, rowid'
+        else:
+            self._order = 'h'
         self.count = 0
         self._begin_table()
         self.row_bytes_min = 8 * (len(layout.types) + 3)  # with h, w and step
@@ -54,7 +61,8 @@ class StoredRows:
         self.has_dying_rows = layout.dead is not None
         self.expires_by_clock = parameter('before.clock') in (layout.dead or '')
         self._count_after_compaction = 0
-        self._compacted_rows, self._has_kept_most = 0, False  # of the latest compaction
+        self._compacted_rows = 0  # the rows that the latest compaction read
+        self._has_kept_most = False  # of those rows
         self._first_run = 0  # the rows that were last sorted together; newer ones form a second sorted run
         self._sorts = False  # whether the latest compaction does
         self._last_inserted = 0
@@ -65,7 +73,8 @@ class StoredRows:
             f'c{n}::{parquet_safe(parse_duck(kind))} AS c{n}' if _is_inexact(kind) else f'c{n}'
             for n, kind in enumerate(layout.types)
         ]
-        self.has_texts, self._line = have_texts(layout.types), line_of_row(layout.types)
+        self.has_texts = have_texts(layout.types)
+        self._line = line_of_row(layout.types)
         self._exported = commas('h', exact, 'w', 'step')
 
     def _begin_table(self) -> None:
@@ -155,7 +164,8 @@ class StoredRows:
 
     def stage(self, data: memoryview) -> None:
         """Keeps restored rows aside, until it is known whether their flush was logged to its end."""
-        name, file = self._layout.name, self._database.file
+        name = self._layout.name
+        file = self._database.file
         file.write(data)
         self._database.run(f'CREATE TABLE IF NOT EXISTS staged_{name} AS FROM {name} LIMIT 0')
         self._database.run(f'INSERT INTO staged_{name} FROM read_parquet({literal(file.path)})')
@@ -163,8 +173,10 @@ class StoredRows:
 
     def end_staging(self, keeps_rows: bool) -> None:
         if self._has_staged:
-            name, self._has_staged = self._layout.name, False
-            self.count += self._database.run(f'INSERT INTO {name} FROM staged_{name}') if keeps_rows else 0
+            name = self._layout.name
+            self._has_staged = False
+            if keeps_rows:
+                self.count += self._database.run(f'INSERT INTO {name} FROM staged_{name}')
             self._database.run(f'DROP TABLE staged_{name}')
 
     @property
@@ -182,8 +194,9 @@ class StoredRows:
         return self._layout.is_sorted and (self.has_small_changes or self.count > PRESORTED_ROWS_MIN)
 
     def _is_due(self, slack: int, has_flushed: bool) -> bool:
-        layout, kept = self._layout, self._count_after_compaction
-        unsorted = self.count - kept * self._sorts
+        layout = self._layout
+        kept = self._count_after_compaction
+        unsorted = self.count - kept if self._sorts else self.count
         if layout.is_sorted and self.has_small_changes and not self.is_indexed:
             if unsorted > max(kept // 8, UNSORTED_ROWS_MIN, slack):
                 return True
@@ -202,11 +215,13 @@ class StoredRows:
         A large store is copied in the background. A later call adds the newer rows to the copy, and switches to it.
         While the table `is_pinned`, such a copy may begin, but no row moves.
         """
-        layout, database = self._layout, self._database
+        layout = self._layout
+        database = self._database
         may_wait = bool(layout.merge or layout.is_sorted) and self.count >= BACKGROUND_ROWS_MIN
         if self._compaction is not None:
             statement, count = self._compaction
-            if is_pinned or (not statement.is_done and self.count <= 2 * count + slack):
+            has_doubled = self.count > 2 * count + slack  # the query then waits for the copy
+            if is_pinned or not (statement.is_done or has_doubled):
                 return
             may_wait = self._switch_to_copy(statement, count) and may_wait
         has_flushed = values['flushed'] != variable(0)
@@ -217,7 +232,8 @@ class StoredRows:
             return
         if is_pinned and not may_wait:
             return
-        self._sorts, self._compacted_rows = self._wants_sorting, self.count
+        self._sorts = self._wants_sorting
+        self._compacted_rows = self.count
         if not self._first_run < self.count <= 2 * self._first_run:
             self._first_run = 0
         rows = self._compacted(boundaries, values)
@@ -230,22 +246,26 @@ class StoredRows:
     def _has_kept(self, count: int) -> None:
         self._has_kept_most = 2 * count > self._compacted_rows >= LOADING_ROWS_MIN
         self.count = self._count_after_compaction = count
-        self._first_run = self._first_run or count * self._sorts
+        if self._sorts and not self._first_run:
+            self._first_run = count
         self._begin_table()
 
     def _compacted(self, boundaries: set[int], values: Mapping[str, str]) -> str:
         layout = self._layout
-        table, start = f'FROM {layout.name}', self._first_run
+        table = f'FROM {layout.name}'
+        start = self._first_run
         rows = bind(f'{table} WHERE rowid >= {start} AND rowid < {self.count} AND {self._is_live}', values)
         if layout.merge:
             rows = self._merged(rows, boundaries)
-        rows += f' ORDER BY {self._order}' * self._sorts
+        if self._sorts:
+            rows += f' ORDER BY {self._order}'
         return union_all([f'{table} WHERE rowid < {start}', rows]) if start else rows
 
     def _merged(self, rows: str, boundaries: set[int]) -> str:
         """`rows` is a FROM clause with a WHERE clause."""
         assert self._layout.merge is not None
-        steps, parts = sorted(boundaries), []
+        steps = sorted(boundaries)
+        parts = []
         for after, until in zip([-1, *steps], steps):
             part = f'SELECT * EXCLUDE (step) {rows} AND step > {after} AND step <= {until}'
             parts.append(f'SELECT *, {until}::BIGINT AS step FROM ({bind(self._layout.merge, {"rows": part})})')
@@ -253,7 +273,8 @@ class StoredRows:
 
     def merge_hot_keys(self, boundaries: set[int]) -> None:
         """Replaces the rows of the keys that `hot_keys.py` finds, and copies no others. Not while it is pinned."""
-        name, database = self._layout.name, self._database
+        name = self._layout.name
+        database = self._database
         if not (self.can_merge and self._layout.is_sorted) or self._compaction or self.count < HOT_KEYS_ROWS_MIN:
             return
 
@@ -283,7 +304,8 @@ class StoredRows:
 
     def _switch_to_copy(self, statement: BackgroundStatement, count: int) -> bool:
         """The copy replaces the first `count` rows. False if there was not enough memory to make it."""
-        name, self._compaction = self._layout.name, None
+        name = self._layout.name
+        self._compaction = None
         kept = statement.result()
         if kept is None:
             return False

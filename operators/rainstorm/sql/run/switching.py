@@ -29,7 +29,9 @@ class SwitchingView(View):
     def fill_constants(self, carried: Collection[str]) -> None:
         """Gives the other stores the rows that come from no table, as the first flush would."""
         progress = self._state.progress
-        for statement in self._plan.statements if START not in progress.causes else ():
+        if START in progress.causes:  # the first flush is still to come
+            return
+        for statement in self._plan.statements:
             if statement.causes == [START] and statement.store not in (RESULT, *carried):
                 with reported():
                     self._insert(statement.store, bind(statement.query, progress.parameters()))
@@ -66,9 +68,11 @@ class SwitchingView(View):
             if is_held and is_beyond and not table.had_ended:
                 held.append((table, table.watermark, table.has_ended))
                 flushed = limit if table.flushed_watermark is None else table.flushed_watermark
-                table.watermark, table.has_ended = max(limit, flushed), False
+                table.watermark = max(limit, flushed)
+                table.has_ended = False
         self._state.cause(TIME)
         self.flush()
         for table, watermark, has_ended in held:
-            table.watermark, table.has_ended = watermark, has_ended
+            table.watermark = watermark
+            table.has_ended = has_ended
             self._state.cause(TIME)

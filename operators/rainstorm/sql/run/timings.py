@@ -29,12 +29,14 @@ class Timings:
 
     def take_duckdb_seconds(self) -> float:
         """The time that DuckDB itself has taken since the last call."""
-        before, self._reported = self._reported, self._database.seconds
+        before = self._reported
+        self._reported = self._database.seconds
         return self._reported - before
 
     @contextmanager
     def charging(self, accounts: dict[int, float], position: int) -> Iterator[None]:
-        began, duckdb_before = monotonic(), self._database.seconds
+        began = monotonic()
+        duckdb_before = self._database.seconds
         yield
         seconds = monotonic() - began
         accounts[position] += seconds

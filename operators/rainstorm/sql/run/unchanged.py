@@ -15,10 +15,13 @@ _IS_OPEN = 'len(unchanged) > 0'
 
 def fill_unchanged(database: Database, spec: Input, known: str) -> dict[int, str]:
     """Completes the table `changes`, and returns the problem of each row that has no previous version."""
-    old_key, key, names = [f'k{n}' for n in spec.key], [f'c{n}' for n in spec.key], columns(len(spec.columns))
+    old_key = [f'k{n}' for n in spec.key]
+    key = [f'c{n}' for n in spec.key]
+    names = columns(len(spec.columns))
     if not database.value(f'SELECT count(*) FROM changes WHERE {_IS_OPEN}'):
         return {}
-    position, everything = f'c{len(names)}', f'range({len(names)})'
+    position = f'c{len(names)}'
+    everything = f'range({len(names)})'
     stored = (
         f'SELECT {commas("-row_number() OVER () AS id", names, "w > 0 AS is_put", "[]::BIGINT[]", key)} FROM '
         f'(FROM ({known}) QUALIFY {position} = max({position}) OVER (PARTITION BY {commas(key)}))'

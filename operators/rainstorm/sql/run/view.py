@@ -128,9 +128,11 @@ class View(ViewInput):
         """
         if not self.needs_flush:
             return
-        state, progress = self._state, self._state.progress
+        state = self._state
+        progress = self._state.progress
         values = progress.parameters()
-        before, counts = progress.copy(), {name: store.count for name, store in state.stores.items()}
+        before = progress.copy()
+        counts = {name: store.count for name, store in state.stores.items()}
         # In the first flush no side of a join is known to be small.
         is_large = self._plan.is_whole or (START in progress.causes and bool(self._plan.statements))
         with reported():
@@ -153,13 +155,18 @@ class View(ViewInput):
             for name, query in self._plan.late_counts.items():
                 if name in progress.causes:
                     self._late_changes += self._database.value(bind(query, values))
-            progress.flushed, progress.step, progress.causes = progress.step, progress.step + 1, []
+            progress.flushed = progress.step
+            progress.step += 1
+            progress.causes = []
             progress.flushed_clock = progress.clock
             for table in progress.tables:
-                table.flushed_watermark, table.had_ended, table.cut = table.watermark, table.has_ended, -1
+                table.flushed_watermark = table.watermark
+                table.had_ended = table.has_ended
+                table.cut = -1
             if in_parts:
                 self._divide_if_large(before, counts)
-            self._threads, self._has_unlogged_flush = 1, not is_last
+            self._threads = 1
+            self._has_unlogged_flush = not is_last
             if not is_last:
                 state.compact(follows_flush=True)
                 state.indexes.end_flush()
@@ -181,20 +188,23 @@ class View(ViewInput):
 
     def take_late_changes(self) -> int:
         """How many changes the flushes since the last call have ignored, because their windows had been emitted."""
-        count, self._late_changes = self._late_changes, 0
+        count = self._late_changes
+        self._late_changes = 0
         return count
 
     def _run(self, statement: Statement, values: dict[str, str], stored_rows: int) -> None:
         # On one thread, DuckDB never ends an as-of right or full join that has no left rows. The rules generate none.
         may_hang = self._plan.is_whole and ' ASOF ' in statement.query
         with self._database.at_least(2 if may_hang else 1):
-            store, step = self._state.stores[statement.store], self._state.progress.step
+            store = self._state.stores[statement.store]
+            step = self._state.progress.step
             query = bind(self._state.indexes.query_to_run(statement), values)
             self._added(statement.store, self._growth.insert(store, query, step, stored_rows))
 
     def _divide_if_large(self, before: Progress, counts: dict[str, int]) -> None:
         """`counts` has the rows of each store before the flush."""
-        state, progress = self._state, self._state.progress
+        state = self._state
+        progress = self._state.progress
         if max([progress.unreleased, *added_rows(state, counts).values()]) < MEASURED_ROWS_MIN:
             return
         has_only_results = self._has_results and set(added_rows(state, counts)) <= {RESULT}
@@ -206,7 +216,8 @@ class View(ViewInput):
                 return
         label_bytes = sum(map(len, self._plan.columns)) if self._has_results else None
         if rows := divided(state, counts, label_bytes, PART_BYTES):
-            state.large_flush, progress.sent = LargeFlush(before, rows), 0
+            state.large_flush = LargeFlush(before, rows)
+            progress.sent = 0
         else:
             self._small_flush = progress.flushed
 
@@ -290,7 +301,9 @@ class View(ViewInput):
                 if progress.sent < numbered.count:
                     return
                 numbered.close()
-                self._lines, progress.sent, progress.previewed = None, None, 0
+                self._lines = None
+                progress.sent = None
+                progress.previewed = 0
             progress.released = progress.flushed
             if RESULT not in progress.causes:
                 progress.unreleased = 0
@@ -298,7 +311,8 @@ class View(ViewInput):
 
     def _lines_of(self, output: int, form: str, times: Sequence[str], encoding: str) -> Iterator[Lines]:
         """All the next results of an output."""
-        progress, plan = self._state.progress, self._outputs[output]
+        progress = self._state.progress
+        plan = self._outputs[output]
         row = self._copy_row(output, encoding)
         if progress.released and are_few(plan, form, progress.unreleased):
             with self._state.keeping_plans():
@@ -310,7 +324,8 @@ class View(ViewInput):
             yield lines.of(output, bool(row))
 
     def _numbered_lines(self, forms: Sequence[tuple[str, Sequence[str], str]]) -> NumberedLines:
-        queries, copied = [], []
+        queries = []
+        copied = []
         for output, (form, times, encoding) in enumerate(forms):
             row = self._copy_row(output, encoding)
             queries.append(self._lines_query(output, form, times, row))
@@ -324,12 +339,14 @@ class View(ViewInput):
         return copy_row(self._outputs[output]) if encoding == 'copy' and are_many else None
 
     def _lines_query(self, output: int, form: str, times: Sequence[str], row: str | None) -> str:
-        is_repeatable, table = self._state.progress.sent is not None, self._plan.rows_of_output(output)
+        is_repeatable = self._state.progress.sent is not None
+        table = self._plan.rows_of_output(output)
         return lines_query(self._outputs[output], form, self._next_results, times, is_repeatable, table, row)
 
     def _numbered_rows(self, form: str, times: Sequence[str], encoding: str) -> NumberedRows | None:
         """The next results for reading as row groups. None if they go as lines."""
-        progress, plan = self._state.progress, self._outputs[0]
+        progress = self._state.progress
+        plan = self._outputs[0]
         if encoding != PARQUET or form != 'rows' or len(self._outputs) > 1 or progress.unreleased < GROUP_ROWS_MIN:
             return None
         rows = f'FROM {self._plan.rows_of_output(0)} WHERE {self._next_results}'
@@ -404,7 +421,8 @@ class View(ViewInput):
 
     def held_rows(self) -> dict[str, int]:
         """By store, how many rows it holds, including those that compaction will drop. This runs no statement."""
-        state, held = self._state, {}
+        state = self._state
+        held = {}
         for name, store in state.stores.items():
             is_scratch = store.is_transient and state.progress.flushed  # it has mostly rows of past flushes
             if not (is_scratch or state.is_spent(name, state.progress)):

@@ -17,9 +17,9 @@ from .batch import Batch
 from .event_times import event_times
 from .failures import reported
 from .few_rows import FewRows
+from .guesses import NO_GUESSES, Guesses
 from .history import rises_query, truncations_query
 from .intake import Intake
-from .misfits import NO_GUESSES, Guesses
 from .state import State
 from .timings import Timings
 from .unchanged import fill_unchanged
@@ -46,8 +46,10 @@ class Absorbed:
 
 class ViewInput:
     def __init__(self, database: Database, state: State, plan: Plan) -> None:
-        self._database, self._state = database, state
-        self._plan, self._indexes = plan, {spec.name: n for n, spec in enumerate(plan.inputs)}
+        self._database = database
+        self._state = state
+        self._plan = plan
+        self._indexes = {spec.name: n for n, spec in enumerate(plan.inputs)}
         self.timings = Timings(database)
         # By the name of a timed table, the number of the input for its late rows.
         self._late_inputs = {spec.late_of: index for index, spec in enumerate(plan.inputs) if spec.late_of}
@@ -87,17 +89,21 @@ class ViewInput:
             FirstValues: A column that was empty has values. Nothing has been absorbed.
         """
         index = self._indexes[table]
-        spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
-        if progress.has_ended or (isinstance(format, Changes) and not (spec.changing or spec.other_changes)):
-            raise ValueError(f'{table} {"has ended" if progress.has_ended else "is not a changing table"}')
+        spec = self._plan.inputs[index]
+        progress = self._state.progress.tables[index]
+        if progress.has_ended:
+            raise ValueError(f'{table} has ended')
+        if isinstance(format, Changes) and not (spec.changing or spec.other_changes):
+            raise ValueError(f'{table} is not a changing table')
         blocks = [data] if isinstance(data, bytes) else data
         if not any(blocks):
             return Absorbed(0, [], None)
         blocks = blocks if isinstance(format, CopyText) else read_marks(spec, blocks)
         with reported(), self.timings.charging(self.timings.tables, index):
-            intake, may_reorder = self._intakes[index], may_reorder and not self._plan.needs_order
+            intake = self._intakes[index]
+            may_reorder = may_reorder and not self._plan.needs_order
             # A small batch must not take the threads from the flush of the large ones before it.
-            self._threads = max(threads_for(blocks, format), self._threads * may_reorder)
+            self._threads = max(threads_for(blocks, format), self._threads if may_reorder else 0)
             is_direct = intake.prepare(blocks, self._threads, may_reorder)
             if counts := self._few_rows[index].insert(intake, blocks, format, guesses):
                 for store, count in counts:
@@ -115,33 +121,59 @@ class ViewInput:
             if may_omit and any(b'\\' in block or contains(block, b'unchanged') for block in blocks):
                 batch.store_changes()
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
-            late, highest, insertion = 0, None, Insertion(self._database, self._state, spec, index, batch)
-            if spec.is_timed:
-                if spec.late is not None and is_ordered:
-                    split = Split(spec.late, progress.highest)
-                late, highest = self._judge_times(index, batch, insertion.times, split, horizon, is_ordered)
-            for store, count in insertion.run().items():
-                self._added(store, count)
-            if spec.history and batch.last_truncation is not None:
-                self._truncate_within(index, batch.last_truncation)
-            progress.position += 2 * batch.count if spec.changing else batch.count * spec.is_numbered
-            if spec.late is not None and highest is not None:
-                earlier = progress.highest if split is None else split.newest
-                progress.highest = highest if earlier is None else max(highest, earlier)
-                # Unordered rows are one transaction, which no flush interrupts.
-                counted = split.counted if split else progress.highest if spec.other_changes else None
-                if counted is not None:
-                    self.advance(table, counted - spec.late)
+            late, highest = self._insert_batch(index, batch, split, horizon, is_ordered)
             self._state.compact()
         rejected = batch.rejected()
         intake.had_problems = bool(rejected)
         return Absorbed(late, rejected, highest, batch.is_truncating, batch.respelled)
 
+    def _insert_batch(
+        self, index: int, batch: Batch, split: Split | None, horizon: Horizon | None, is_ordered: bool
+    ) -> tuple[int, int | None]:
+        """Adds a staged batch to the stores. Returns the number of its late rows, and its highest event time."""
+        spec = self._plan.inputs[index]
+        progress = self._state.progress.tables[index]
+        late = 0
+        highest = None
+        insertion = Insertion(self._database, self._state, spec, index, batch)
+        if spec.is_timed:
+            if spec.late is not None and is_ordered:
+                split = Split(spec.late, progress.highest)
+            late, highest = self._judge_times(index, batch, insertion.times, split, horizon, is_ordered)
+        for store, count in insertion.run().items():
+            self._added(store, count)
+        if spec.history and batch.last_truncation is not None:
+            self._truncate_within(index, batch.last_truncation)
+        if spec.changing:
+            progress.position += 2 * batch.count  # a change has an old and a new row
+        elif spec.is_numbered:
+            progress.position += batch.count
+        if highest is not None:
+            self._advance_own_clock(index, highest, split)
+        return late, highest
+
+    def _advance_own_clock(self, index: int, highest: int, split: Split | None) -> None:
+        """Raises the watermark after a batch, unless the caller keeps the table's clock."""
+        spec = self._plan.inputs[index]
+        progress = self._state.progress.tables[index]
+        if spec.late is None:
+            return
+        earlier = progress.highest if split is None else split.newest
+        progress.highest = highest if earlier is None else max(highest, earlier)
+        counted = None
+        if split:
+            counted = split.counted
+        elif spec.other_changes:  # unordered rows are one transaction, which no flush interrupts
+            counted = progress.highest
+        if counted is not None:
+            self.advance(spec.name, counted - spec.late)
+
     def _judge_times(
         self, index: int, batch: Batch, query: str, split: Split | None, horizon: Horizon | None, is_ordered: bool
     ) -> tuple[int, int | None]:
         """Takes the late rows out of a staged batch, whose times `query` selects. Returns what `find_late` does."""
-        spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
+        spec = self._plan.inputs[index]
+        progress = self._state.progress.tables[index]
         times = Times.of(self._database, query)
         if horizon is not None and (split is not None or spec.late is not None):
             newest = progress.highest if split is None else split.newest
@@ -160,7 +192,8 @@ class ViewInput:
         spec = self._plan.inputs[index]
         for store, count in Insertion(self._database, self._state, spec, index, rows).run().items():
             self._added(store, count)
-        self._state.progress.tables[index].position += rows.count * spec.is_numbered
+        if spec.is_numbered:
+            self._state.progress.tables[index].position += rows.count
 
     def _with_late_rows(self, table: str) -> list[int]:
         """The number of a table, and that of the input for its late rows if it has one."""
@@ -197,7 +230,8 @@ class ViewInput:
 
     def _truncate_within(self, index: int, last: int) -> None:
         """For a table with a history, whose staged batch has its `last` truncation in that row."""
-        spec, progress = self._plan.inputs[index], self._state.progress.tables[index]
+        spec = self._plan.inputs[index]
+        progress = self._state.progress.tables[index]
         self._insert(spec.history, truncations_query(spec, progress.position))
         progress.cut = progress.position + 2 * last
         self._state.cause(truncation(index))
@@ -209,7 +243,8 @@ class ViewInput:
     def end_version(self, table: str) -> None:
         """The rows since `begin_version` replace those of the table in the next flush."""
         progress = self._state.progress.tables[self._indexes[table]]
-        progress.cut, progress.position = progress.position, progress.position + 1
+        progress.cut = progress.position
+        progress.position += 1
         self._state.cause(truncation(self._indexes[table]))
 
     def advance(self, table: str, watermark: int) -> None:

@@ -1,0 +1,78 @@
+"""What has been guessed about a table's types, and the exceptions by which `misfits.py` corrects a guess."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field
+
+from ..duckdb.types import DataType
+from ..read.given_types import NOT_GIVEN
+
+
+@dataclass(frozen=True)
+class Guesses:
+    """What has only been guessed about a table.
+
+    Attributes:
+        columns: Those whose types may widen. A value that does not fit any other column is rejected.
+        is_open: Whether a new field becomes a column. Otherwise it gets a warning.
+        is_csv: Whether all values are text, from which numbers are recognized.
+        empty: The paths, as in `Table.doubts`, that have had no value. True if a marker such as NA was read as text.
+        tried: The types that a column has had. It never returns to one.
+        are_commas_usual: As in `comma_kind`. None unless decimal commas are to be detected.
+        named: The columns with members that only the query has named (`read/empty_objects.py`).
+        is_sampled: False if a first file has declared the types. Its decimals are exact, and never become doubles.
+        as_written: The `watchable_columns` that have had no value which another reading would take differently.
+        given: The type of the Python values in the rows of the batch (`read/given_types.py`).
+        accepts: Whether the query is valid if a column has another type.
+        rejects_unusable: Whether a value that needs a type which the query does not accept is rejected.
+        plain: Those of `columns` whose types were inferred from the spelling of their values (`read/plain_values.py`).
+        typed_later: The columns whose types come from values after the sample.
+    """
+
+    columns: Collection[str] = ()
+    is_open: bool = False
+    is_csv: bool = False
+    empty: Mapping[str, bool] = field(default_factory=dict)
+    tried: Mapping[str, Collection[str]] = field(default_factory=dict)
+    are_commas_usual: bool | None = None
+    named: Collection[str] = ()
+    is_sampled: bool = True
+    as_written: Collection[str] = ()
+    given: DataType = NOT_GIVEN
+    accepts: Callable[[str, str], bool] = field(default=lambda column, kind: True)
+    rejects_unusable: bool = False
+    plain: Collection[str] = ()
+    typed_later: Collection[str] = ()
+
+
+NO_GUESSES = Guesses()
+
+
+class NarrowTypes(Exception):
+    """A batch needs these types for some columns of its table. `problem` describes a value that shows it.
+
+    A member that has had no value has the type 'null'. One of `COMMA_KINDS` may stand for a type.
+    """
+
+    def __init__(self, columns: dict[str, str], problem: str) -> None:
+        super().__init__(problem)
+        self.columns = columns
+        self.problem = problem
+
+
+@dataclass
+class FirstValues(Exception):
+    """A batch has something other than null at paths in `Guesses.empty`.
+
+    Attributes:
+        columns: The types that it needs, as in `NarrowTypes`.
+        paths: For each of those columns, the paths that get a type.
+        texts: The paths that have text, each with a value if that may mean a number or time.
+        markers: The columns that have only markers of missing values.
+    """
+
+    columns: dict[str, str] = field(default_factory=dict)
+    paths: dict[str, list[str]] = field(default_factory=dict)
+    texts: dict[str, str] = field(default_factory=dict)
+    markers: list[str] = field(default_factory=list)
