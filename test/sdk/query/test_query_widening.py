@@ -17,7 +17,7 @@ from rainstorm.formats.data_types import format_type, parse_type
 from rainstorm.runtime.query import widening
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.state import ViewState
-from rainstorm.sql.api import JSON_LINES, Csv, Guesses, NarrowTypes, Table, View, compile_query
+from rainstorm.sql.api import JSON_LINES, Csv, Guesses, NarrowTypes, Plan, Table, View, compile_query
 from rainstorm.sql.read.wider_types import common_type
 from rainstorm.state.store import IncompatibleStateError
 
@@ -207,6 +207,29 @@ class Followed(unittest.TestCase):
         with mock.patch.object(widening, 'warn') as warn:
             task.declare({'price': 'BIGINT'}).send(priced(8))
         self.assertRegex(warn.call_args.args[1], 'with price in the earlier type$')
+
+    @long
+    def test_an_unsigned_integer_is_an_exact_number_and_an_interval_is_not(self) -> None:
+        cases = [('UBIGINT', 8, 'in the earlier type$'), ('INTERVAL', 'P1D', 'with --restart$')]
+        for declared, value, ending in cases:
+            with self.subTest(declared):
+                task = Task('SELECT price FROM t', WHOLE, {'price': 'INTEGER'}).send(priced(7))
+                with mock.patch.object(widening, 'warn') as warn:
+                    task.declare({'price': declared}).send(priced(value))
+                self.assertRegex(warn.call_args.args[1], ending)
+
+    @long
+    def test_the_key_of_a_sink_may_become_an_unsigned_integer_but_no_interval(self) -> None:
+        def plan_with(key_type: str) -> Plan:
+            task = Task('SELECT price, count(*) AS n FROM t GROUP BY 1', WHOLE, {'price': key_type})
+            plan = Binding.decode(task.stored['sql']['binding']).plan
+            assert plan is not None
+            return plan
+
+        rules = widening.Widening(mock.Mock(transactions={}), mock.Mock(), mock.Mock(), has_upserts=True)
+        old = plan_with('INTEGER')
+        accepted = [kind for kind in ('UBIGINT', 'DOUBLE', 'INTERVAL') if rules._keeps_keys(old, plan_with(kind))]
+        self.assertEqual(accepted, ['UBIGINT', 'DOUBLE'])
 
     @long
     def test_a_declaration_does_not_convert_an_order(self) -> None:

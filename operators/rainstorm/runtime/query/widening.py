@@ -42,7 +42,12 @@ if TYPE_CHECKING:
     from .state import ViewState
 
 _DECIMAL = 'decimal(38,9)'
+_INTEGERS = ('int8', 'int16', 'int32', 'int64', 'uint64', 'integer')
 _TO_REDO = 'if the input is still there, get every row as it was written with --restart'
+
+
+def _is_exact_number(kind: str) -> bool:
+    return kind in _INTEGERS or kind.startswith('decimal')
 
 
 class Widening:
@@ -88,8 +93,7 @@ class Widening:
         example = ' (which may have lost the original spelling, such as a trailing zero)' if becomes_text else ''
         sent = f'the results that were already sent, with {", ".join(changed)} in the earlier type{example}'
         # Starting over gains nothing for exact numbers, and a lookup would join old rows with today's table.
-        exact = 'int', 'decimal'
-        is_exact = all(old.startswith(exact) and new.startswith(exact) for old, new in changed.values())
+        is_exact = all(_is_exact_number(old) and _is_exact_number(new) for old, new in changed.values())
         has_lookup = any(operator.name == 'lookup join' for operator in plan.operators)
         return sent if is_exact or has_lookup else f'{sent}; {_TO_REDO}'
 
@@ -211,7 +215,7 @@ class Widening:
             return True
         sink_terms = self._context.transactions.values()
         has_topic = any(terms.get('isMaintained') and not terms['isTable'] for terms in sink_terms)
-        return not has_topic and all(kind.startswith(('int', 'double', 'decimal')) for kind in new_key_types)
+        return not has_topic and all(_is_exact_number(kind) or kind == 'double' for kind in new_key_types)
 
     def _types(self, side: int, binding: Binding | None = None) -> dict[str, str]:
         plan = (binding or self._state.binding).plan
