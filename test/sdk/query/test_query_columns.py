@@ -122,6 +122,28 @@ class NewFields(unittest.TestCase):
         change = b'{"op": "c", "after": {"id": 1, "hail": true}}\n{"op": "d", "before": {"id": 1}}\n'
         self.assertEqual(self.warned('FROM t', change, CHANGES, key=('id',), changing=True), ['hail'])
 
+    def test_a_field_is_reported_if_the_query_prints_or_compares_its_row_or_object(self):
+        row = b'{"id": 1, "hail": true, "wind": [{"speed": 3, "gust": 9}]}'
+        for query in (
+            'SELECT to_json(t) FROM t',
+            'SELECT md5(r::VARCHAR) FROM t AS r',
+            'SELECT to_json(list(b)) FROM (SELECT a[1] AS b FROM (SELECT wind AS a FROM t))',
+            'SELECT hash(*COLUMNS(*)) AS line FROM t',
+            'SELECT count(DISTINCT wind) FROM t',
+            'SELECT count(*) FROM t GROUP BY wind',
+            'SELECT count(*) OVER (PARTITION BY wind) FROM t',
+            'SELECT count(*) FROM (SELECT DISTINCT * FROM t)',
+            'SELECT count(*) FROM (FROM t EXCEPT FROM t WHERE id > 1)',
+            'SELECT id FROM t WHERE wind[1] = wind[2]',
+        ):
+            self.assertEqual(self.warned(query, row), ['hail', 'wind.gust'], query)
+        for query in (
+            'SELECT count(*) FROM (FROM t UNION ALL FROM t) WHERE wind IS NOT NULL AND len(wind) > 0',
+            'SELECT DISTINCT id, wind[1].speed::VARCHAR FROM t AS id',
+            'SELECT id AS t, count(wind), count(*) OVER () FROM t GROUP BY 1 HAVING t > 0',
+        ):
+            self.assertEqual(self.warned(query, row), [], query)
+
     def test_a_type_with_a_table_adds_a_column(self):
         rows = [{'id': n, 'note': 'x' * 9000} for n in range(40)] + [{'id': 40, 'hail': 7}]
         total = rainstorm.sql('SELECT sum(hail) AS hail FROM t', types={'t.hail': 'INTEGER'}, t=rainstorm.jsonl())

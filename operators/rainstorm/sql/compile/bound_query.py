@@ -15,7 +15,7 @@ from ..duckdb.syntax import Syntax, Tree, member_name, walk
 from ..duckdb.text import commas, distinct_names, identifier
 from ..duckdb.types import DataType, to_duck
 from ..plan import Table
-from ..read.new_fields import reads_as_json, widened
+from ..read.new_fields import widened
 from ..script.window_calls import explained
 from ..translate.followed_views import HiddenViews
 from ..translate.translation import Translation, stored_table, translate
@@ -30,6 +30,7 @@ from .outputs import output_columns
 from .references import Query, Reference, input_name
 from .suspects import is_about_text, with_owners, with_type
 from .timed_tables import check_passed_time, check_time_type, spell_view_times, with_time
+from .whole_uses import reads_whole_values
 
 _UNKNOWN_FUNCTION = re.compile(r'\w+ Function with name \S+ (does not exist|is not in the catalog)')
 
@@ -147,7 +148,7 @@ class BoundQuery:
         self._create(name)
 
     def tables_with_visible_fields(self) -> set[str]:
-        """The open tables of which a further field would change the columns of the result, or could be read as JSON."""
+        """The open tables of which a further field would change the columns of the result, or its values."""
         found = set()
         for name, table in self.tables.items():
             if table.is_open:
@@ -157,7 +158,7 @@ class BoundQuery:
                 except DuckError:
                     is_same = False  # such as a UNION of two stars
                 self._create(name)
-                if not is_same or reads_as_json(self.query.node, table):
+                if not is_same or reads_whole_values(self.query.node, table, self.tables.values()):
                     found.add(name)
         return found
 

@@ -7,13 +7,11 @@ import json
 from ..._warnings import warn
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
-from ..duckdb.syntax import Tree, arguments, function_name, member_name, walk
 from ..duckdb.text import commas, json_pointer, literal
 from ..duckdb.types import DataType
 from ..plan import Input, Table
 from .conversion import Path, is_struct, naming, pointers, tree_of
 from .input_formats import Changes, CopyText, Csv, Format, JsonLines
-from .members import object_names
 
 # Bounds the warnings about objects whose keys are data.
 REPORTED_MAX = 10
@@ -24,27 +22,6 @@ _reported: set[str] = set()
 def known_fields(table: Table) -> dict[str, str]:
     """A declared type may leave out fields on purpose, so it stands for any value."""
     return {name: kind if name in table.inferred else 'json' for name, kind in table.columns.items()}
-
-
-def reads_as_json(query: Tree, table: Table) -> bool:
-    """Whether the query turns an inferred object into JSON or text. It is recognized by name, in any scope."""
-    objects: set[str] = set()
-    for name in table.inferred:
-        objects.update(object_names(name, parse_type(table.columns[name])))
-    if not objects:
-        return False
-    return any(objects.intersection(map(member_name, _json_operands(node))) for node in walk(query))
-
-
-def _json_operands(node: Tree) -> list[Tree]:
-    """The expressions that a node may read as JSON or text."""
-    if 'json' in function_name(node) or function_name(node) == '->>':
-        return arguments(node)
-    if node.get('class') == 'CAST':
-        return [node['child']]
-    if node.get('class') == 'LAMBDA':  # `o->'a'` is parsed as a lambda
-        return [node['lhs']]
-    return []
 
 
 def widened(table: Table) -> dict[str, DataType]:
