@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator
 from contextlib import closing
+from typing import NamedTuple
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
@@ -108,13 +109,13 @@ def can_give_types(sql: str, old: Plan, new: Plan) -> bool:
     changed = _changed_types(old, new)
     with closing(Database()) as database:
         syntax = Syntax(database)
-        uses = list(uses_of(read_script(syntax, sql).node, changed))
+        uses = list(uses_of(read_script(syntax, sql).node, {change.name for change in changed}))
         dependent = set(map(id, uses))
         if not any(_has_default(use, dependent) for use in uses):
             return True
         # A default, as in coalesce(x, 0), was stored in the old type. Only a number keeps its value in the new one.
-        for before, after in changed.values():
-            if not (is_number(parse_type(before)) and is_number(parse_type(after))):
+        for change in changed:
+            if not (is_number(parse_type(change.before)) and is_number(parse_type(change.after))):
                 return False
         return all(_is_numeric(use, syntax) for use in uses)
 
@@ -126,7 +127,7 @@ def needs_text(sql: str, old: Plan, new: Plan, empty: Collection[str]) -> bool:
     """
     if _failing_casts(new) > _failing_casts(old):
         return True
-    were_text = {name for name, (before, _) in _changed_types(old, new).items() if before == 'string'}
+    were_text = {change.name for change in _changed_types(old, new) if change.before == 'string'}
     texts: set[str] = set()
     for table in new.inputs:
         texts.update(name.lower() for name, kind in table.columns.items() if kind == 'string' and name not in empty)
@@ -145,14 +146,20 @@ def needs_text(sql: str, old: Plan, new: Plan, empty: Collection[str]) -> bool:
     return False
 
 
-def _changed_types(old: Plan, new: Plan) -> dict[str, tuple[str, str]]:
-    """Both types of each input column that has another one in `new`, by its name in lower case."""
-    changed = {}
+class _TypeChange(NamedTuple):
+    name: str  # of the column, in lower case
+    before: str
+    after: str
+
+
+def _changed_types(old: Plan, new: Plan) -> list[_TypeChange]:
+    """The input columns that have another type in `new`. Those of different tables may share a name."""
+    changed = []
     for before, after in zip(old.inputs, new.inputs):
         for name, old_type in before.columns.items():
             new_type = after.columns.get(name, old_type)
             if new_type != old_type:
-                changed[name.lower()] = old_type, new_type
+                changed.append(_TypeChange(name.lower(), old_type, new_type))
     return changed
 
 
