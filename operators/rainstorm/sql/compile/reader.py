@@ -1,10 +1,13 @@
-"""Reads the optimized plan, which DuckDB prints as SQL with resolved names, and applies the rules."""
+"""Reads the optimized plan, which DuckDB prints as SQL with resolved names, and applies the rules.
+
+Each clause turns one `Relation` into the next. In `SELECT k, sum(v) FROM t WHERE v > 0 GROUP BY k`, `from_clause.py`
+gives the changes of t, `filtered` applies the condition, and `aggregate` adds the store for the sums.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from itertools import count
 
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import (
@@ -16,35 +19,30 @@ from ..duckdb.syntax import (
     replaced,
     walk,
 )
-from ..duckdb.text import as_columns, columns, commas, identifier
-from ..plan import LEVEL_COST, Input
-from ..script.lookups import is_lookup
+from ..duckdb.text import columns
+from ..plan import LEVEL_COST
 from . import rules, window_functions
 from .aggregates import aggregate
 from .builder import Builder
 from .clock import filtered, with_outcomes
 from .clock_calls import has_marker
-from .clock_pins import is_pin
 from .frames import direction_of
-from .join_order import Side, is_inner, is_lateral, join_chain
-from .join_rule import MARKER, Join
-from .joins import join
+from .from_clause import FromReader, NamedRows
+from .join_order import is_lateral
 from .lookups import Lookups
 from .ordered_windows import first_of_each_key, ordered_window
 from .picks import is_pick
 from .relation import Relation, Step
-from .scopes import Scope, name_of, references, resolved, scope_of
+from .scopes import name_of, references, resolved, scope_of
 from .select_kinds import depends_on_order, has_window, is_aggregate, is_grouped, is_window, source_of_aggregate
 from .sessions import gap_of, sessions, without_marker_casts
 from .sliding import is_unnest
 from .sorted_rows import Sorted
-from .sources import numbered, with_view_time
+from .sources import with_view_time
 from .spelling_keys import spelling_calls, with_spelling_key
 from .ties import shows_ties, with_tiebreakers
 
 _MODIFIERS = {'DISTINCT_MODIFIER', 'ORDER_MODIFIER', 'LIMIT_MODIFIER'}
-# In a join, the name of a tiebreaker begins with this, and the rest sorts by precedence.
-_TIEBREAKER = '\0'
 
 
 def used_columns(plan: Tree, table: str) -> set[int]:
@@ -62,10 +60,10 @@ class PlanReader:
         self, builder: Builder, tables: Mapping[str, tuple[Relation, list[int]]], lookups: Lookups | None = None
     ) -> None:
         """`tables` has the changes of each input, in their order, and the positions in the table of their columns."""
-        self._builder, self._syntax, self._lookups = builder, builder.syntax, lookups
-        self._is_static = all(relation.is_static for relation, _ in tables.values())
-        self._tables = {name: (Sorted(relation), kept) for name, (relation, kept) in tables.items()}
-        self._sources, self._tiebreaker_numbers = list(tables), count()
+        self._builder = builder
+        self._syntax = builder.syntax
+        self._from = FromReader(builder, tables, lookups, self.query)
+        self._is_static = self._from.is_static
         self._aggregated: set[int] = set()  # the ids of the nodes that `source_of_aggregate` has found
 
     def query(self, node: Tree, wanted: Tree | None = None, shows_order: bool = False) -> Sorted:
@@ -74,21 +72,20 @@ class PlanReader:
         With `shows_order`, the result depends on their order. Over static tables, a UNION ALL then keeps it.
         Otherwise the rows have tiebreakers; see `ties.py`.
         """
-        outer = dict(self._tables)
+        outer = dict(self._from.tables)
         for cte in node['cte_map']['map']:
             self._define(cte, node, shows_order)
         modifiers = {modifier['type']: modifier for modifier in node['modifiers']}
         shows_order = shows_order or (self._is_static and 'LIMIT_MODIFIER' in modifiers)
         is_set_operation = node['type'] == 'SET_OPERATION_NODE' and node['setop_type'] != 'UNION_BY_NAME'
+        is_plain_select = node['type'] == 'SELECT_NODE' and not (node['sample'] or node['qualify'])
         if is_set_operation and modifiers.keys() <= {'LIMIT_MODIFIER'}:
             rows = self._set_operation(node, shows_order)
-        elif (
-            node['type'] == 'SELECT_NODE' and modifiers.keys() <= _MODIFIERS and not (node['sample'] or node['qualify'])
-        ):
+        elif is_plain_select and modifiers.keys() <= _MODIFIERS:
             rows = self._select(node, modifiers, None if modifiers else wanted, shows_order)
         else:
             raise UnreadablePlan('a recursive CTE' if node['type'] == 'RECURSIVE_CTE_NODE' else 'this kind of query')
-        self._tables = outer
+        self._from.tables = outer
         return self._limit(rows, modifiers['LIMIT_MODIFIER']) if 'LIMIT_MODIFIER' in modifiers else rows
 
     def outputs(self, node: Tree, names: Sequence[str], shows_order: bool) -> list[Sorted]:
@@ -115,11 +112,13 @@ class PlanReader:
     def _define(self, cte: Tree, owner: Tree, shows_order: bool) -> None:
         is_ordered = not self._is_static and (shows_order or any(map(self._has_ties, walk(owner))))
         rows = self._cte(cte, is_ordered)
-        shared = replace(rows, relation=self._builder.shared(with_view_time(self._builder, cte['key'], rows.relation)))
-        self._tables[cte['key']] = shared, list(range(rows.width))
+        timed = with_view_time(self._builder, cte['key'], rows.relation)
+        shared = replace(rows, relation=self._builder.shared(timed))
+        self._from.tables[cte['key']] = NamedRows(shared, list(range(rows.width)))
 
     def _set_operation(self, node: Tree, shows_order: bool) -> Sorted:
-        kind, keeps_duplicates = node['setop_type'], node['setop_all']
+        kind = node['setop_type']
+        keeps_duplicates = node['setop_all']
         if not (shows_order and kind == 'UNION' and keeps_duplicates):
             inputs = [self.query(child).unsorted() for child in node['children']]
             return Sorted(rules.set_operation(self._builder, kind, keeps_duplicates, inputs))
@@ -166,8 +165,7 @@ class PlanReader:
 
         def reorders(part: Tree) -> bool:
             if part.get('type') == 'BASE_TABLE':
-                name = part['table_name']
-                return name not in self._sources or not self._tables[name][0].relation.append_only
+                return not self._from.is_append_only_input(part['table_name'])
             if part.get('type') == 'SET_OPERATION_NODE' and not (part['setop_type'] == 'UNION' and part['setop_all']):
                 return True
             is_join = part.get('type') == 'JOIN' and not is_lateral(part)
@@ -193,7 +191,7 @@ class PlanReader:
         is_ordered = self._input_shows_order(node, modifiers, shows_order)
         if self._builder.edition >= LEVEL_COST and (aggregated := source_of_aggregate(node)):
             self._aggregated.add(id(aggregated))
-        source, scope = self._from(node['from_table'], references(node), node['where_clause'], is_ordered)
+        source, scope = self._from.read(node['from_table'], references(node), node['where_clause'], is_ordered)
         orders = modifiers.get('ORDER_MODIFIER', {}).get('orders', [])
         targets = modifiers.get('DISTINCT_MODIFIER', {}).get('distinct_on_targets', [])
         is_distinct = 'DISTINCT_MODIFIER' in modifiers
@@ -202,10 +200,12 @@ class PlanReader:
         outputs, having, groups = resolved([computed, node['having'], node['group_expressions']], scope)
         relation = filtered(self._builder, source.relation, resolved(node['where_clause'], scope))
 
-        directions, is_stable = tuple(map(direction_of, orders)), False
+        directions = tuple(map(direction_of, orders))
+        is_stable = False
         if source.directions and any(map(depends_on_order, walk(outputs))):
             raise UnreadablePlan('a function that depends on the order of a subquery')
-        ties, is_total = list(source.tiebreakers), source.is_total
+        ties = list(source.tiebreakers)
+        is_total = source.is_total
         if groups or any(map(is_aggregate, walk([outputs, having]))):
             values = columns_in([part for part in walk([outputs, having]) if shows_ties(part)])
             order = _total(relation, ties, is_total, values) if is_ordered and not self._is_static else []
@@ -214,11 +214,13 @@ class PlanReader:
                 spellings = spelling_calls(self._syntax, node['from_table'], scope, groups, calls)
                 relation, outputs = with_spelling_key(relation, outputs, spellings)
             # From here on the groups break ties, first those that follow the event time.
-            ties, is_total = sorted(range(len(groups)), key=lambda n: n not in relation.floors), False
+            ties = sorted(range(len(groups)), key=lambda n: n not in relation.floors)
+            is_total = False
         elif not orders:
             # The order of the source survives, so its sort columns are passed on.
             outputs[shown:shown] = map(column, range(source.width, source.tiebreakers.start))
-            directions, is_stable = source.directions, source.is_stable
+            directions = source.directions
+            is_stable = source.is_stable
 
         if any(map(is_window, walk(outputs))):
             order = [] if self._is_static else _total(relation, ties, is_total, range(relation.width))
@@ -255,7 +257,8 @@ class PlanReader:
         return [self._syntax.parse(f'SELECT unnest(range(len({items})))')['select_list'][0] for items in lists]
 
     def _distinct(self, rows: Sorted, key: list[int], texts: list[str], shown: int) -> Sorted:
-        relation, order = rows.relation, [f'c{shown + n} {direction}' for n, direction in enumerate(rows.directions)]
+        relation = rows.relation
+        order = [f'c{shown + n} {direction}' for n, direction in enumerate(rows.directions)]
         order += columns(rows.ties, shown + len(order))
         if set(texts) <= {texts[n] for n in key}:
             relation = rules.distinct(self._builder, relation)
@@ -271,11 +274,15 @@ class PlanReader:
         bounds = [modifier['limit'], modifier['offset']]
         if modifier['limit_type'] != 'ROW_COUNT' or references(bounds):
             raise UnreadablePlan('a LIMIT that is not a constant number of rows')
-        values = [bound and self._syntax.evaluate(self._syntax.text(bound)) for bound in bounds]
-        most, offset, relation = int(values[0]) if values[0] else None, int(values[1] or 0), rows.relation
+        limit_text, offset_text = (bound and self._syntax.evaluate(self._syntax.text(bound)) for bound in bounds)
+        most = int(limit_text) if limit_text else None
+        offset = int(offset_text or 0)
+        relation = rows.relation
         if most is not None and rows.is_stable:
             relation = rules.limit_each_table(self._builder, relation, most + offset, rows.sorted_tables)
-        order = rows.order + ['row_number() OVER ()'] * rows.is_stable
+        order = list(rows.order)
+        if rows.is_stable:
+            order.append('row_number() OVER ()')
         return replace(rows, relation=rules.limit(self._builder, relation, order, most, offset))
 
     def _aggregate(
@@ -288,7 +295,8 @@ class PlanReader:
         ties: list[int],
     ) -> tuple[Relation, list[Tree], list[Tree]]:
         """The groups and aggregates, the calls of the latter, and `outputs` as expressions of these."""
-        texts, calls = [self._syntax.text(group) for group in groups], list[Tree]()
+        texts = [self._syntax.text(group) for group in groups]
+        calls: list[Tree] = []
         lift_call = self._lifting(calls, len(groups))
 
         def lifted(node: Tree) -> Tree | None:
@@ -336,94 +344,11 @@ class PlanReader:
 
         return lift
 
-    def _from(
-        self, table: Tree, used: set[tuple[str, ...]], where: Tree | None = None, shows_order: bool = False
-    ) -> tuple[Sorted, Scope]:
-        """The rows of a FROM clause, with only the `used` columns, and the names of these."""
-        if table.get('sample'):
-            raise UnreadablePlan('a sample')
-        if table['type'] == 'JOIN':
-            relation, scope = self._join(table, used, shows_order and not self._is_static)
-            ties = sorted(name for name in scope if name[0] == _TIEBREAKER)
-            shown = [n for n, name in enumerate(scope) if name not in ties]
-            rows = Sorted(relation.pick([*shown, *map(scope.index, ties)]), ties=len(ties))
-            scope = [scope[n] for n in shown]
-        elif table['type'] == 'BASE_TABLE':
-            rows, positions = self._tables[table['table_name']]
-            if not shows_order:
-                rows = rows.without_tiebreakers()
-            elif table['table_name'] in self._sources and not self._is_static:
-                rows = _with_tiebreakers(rows.relation, self._builder.inputs[self._sources.index(table['table_name'])])
-            names = scope_of(table)
-            scope = [names[n] for n in positions]
-        elif table['type'] == 'SUBQUERY' and any(part.get('type') == 'BASE_TABLE' for part in walk(table)):
-            scope = scope_of(table)
-            rows = self.query(table['subquery']['node'], resolved(where, scope), shows_order)
-        else:
-            scope = scope_of(table)
-            selected = commas(as_columns([*map(_quoted, scope), 'true']))
-            source = '' if table['type'] == 'EMPTY' else f' FROM {self._syntax.table(table)}'
-            constant = self._builder.static(f'SELECT {selected}{source}', [name for _, name in scope] + [''])
-            constant = replace(constant, keys=(frozenset(),)) if is_pin(table) else constant
-            rows = Sorted(constant.pick(range(len(scope))))
-        kept = [n for n, name in enumerate(scope) if name in used]
-        relation = rows.relation.pick([*kept, *range(rows.width, rows.relation.width)])
-        return replace(rows, relation=relation), [scope[n] for n in kept]
-
-    def _side(self, table: Tree, used: set[tuple[str, ...]], shows_order: bool) -> Side:
-        rows, scope = self._from(table, used, shows_order=shows_order)
-        names = [self._tiebreaker_name(rows.relation) for _ in rows.tiebreakers]
-        return rows.relation.pick([*range(rows.width), *rows.tiebreakers]), [*scope, *names]
-
-    def _tiebreaker_name(self, rows: Relation) -> tuple[str, str]:
-        return _TIEBREAKER, f'{"later" if rows.is_static else "earlier"}{next(self._tiebreaker_numbers):09}'
-
-    def _lateral(self, left: Relation, ours: Scope, function: Tree, shows_order: bool) -> Side:
-        """A lateral function, such as unnest, works on each change by itself. Its rows keep their order."""
-        theirs = scope_of(function)
-        selected = list(map(_quoted, theirs))
-        if shows_order:
-            if function['with_ordinality'] != 'WITH_ORDINALITY':
-                aliases = [*function['column_name_alias'], 'ordinality']
-                function = {**function, 'with_ordinality': 'WITH_ORDINALITY', 'column_name_alias': aliases}
-            selected.append(_quoted(scope_of(function)[-1]))
-            theirs.append(self._tiebreaker_name(left))
-        joined = f' CROSS JOIN {self._syntax.table(resolved(function, ours))}'
-        step = Step((*columns(left.width), *selected), joined=joined)
-        return replace(left.then(step, [*left.labels, *(['item'] * len(theirs))]), keys=()), ours + theirs
-
-    def _join(self, table: Tree, used: set[tuple[str, ...]], shows_order: bool) -> Side:
-        if is_inner(table):
-            return join_chain(self._builder, table, lambda side: self._side(side, used, shows_order))
-        kind, other = table['join_type'], table['right']
-        if table['ref_type'] not in ('REGULAR', 'CROSS', 'ASOF') or table['using_columns']:
-            raise UnreadablePlan(f'a {table["ref_type"].lower()} join')
-        left, ours = self._side(table['left'], used, shows_order)
-        if is_lateral(table):
-            return self._lateral(left, ours, other, shows_order)
-        shows_order = shows_order and kind not in ('SEMI', 'ANTI', 'MARK', 'SINGLE') and not is_lookup(other)
-        right, theirs = self._side(other, used, shows_order)
-        condition = resolved(table['condition'], ours + theirs)
-        spec = Join(left, right, 'FULL' if kind == 'OUTER' else kind, condition, table['ref_type'] == 'ASOF')
-        added: dict[str, Scope] = {'SEMI': [], 'ANTI': [], 'MARK': [(MARKER,)]}
-        joined = self._lookups.join(spec) if self._lookups and is_lookup(other) else join(self._builder, spec)
-        return joined, ours + added.get(kind, theirs)
-
-
-def _with_tiebreakers(table: Relation, spec: Input) -> Sorted:
-    if spec.changing or spec.is_versioned:
-        return Sorted(table.pick([*range(table.width), *spec.key]), ties=len(spec.key), is_total=bool(spec.key))
-    return Sorted(numbered(table), ties=1, is_total=True)
-
 
 def _total(relation: Relation, ties: list[int], is_total: bool, values: Sequence[int]) -> list[int]:
     """The tiebreakers, and the columns `values` if two rows may agree in those."""
     is_total = is_total or any(key <= set(ties) for key in relation.keys)
     return ties if is_total else list(dict.fromkeys([*ties, *values]))
-
-
-def _quoted(name: tuple[str, ...]) -> str:
-    return '.'.join(map(identifier, name))
 
 
 def _with_unselected(select_list: list[Tree], orders: list[Tree], targets: list[Tree]) -> list[Tree]:
