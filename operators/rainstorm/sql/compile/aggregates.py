@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import chain
+from typing import NamedTuple
 
 from ..duckdb.syntax import Tree, column, columns_in, function_name, substituted
 from ..duckdb.text import as_columns, columns, commas, parameter
@@ -28,6 +29,15 @@ from .tiers import RULE
 GROUPING_SETS_MAX = 16
 # Sums of these types do not depend on the order, and equal values look the same, unlike 0.0 and -0.0.
 _EXACT = re.compile(r'U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|DECIMAL\(.*\)|BOOLEAN|VARCHAR|UUID|DATE|TIMESTAMP[A-Z_ ]*')
+# The argument of an aggregate over a partial result or the weight, as in sum(p0) and sum(w).
+_STORED_ARGUMENT = r'\((p\d+|w)\)'
+
+
+class _Totals(NamedTuple):
+    """The partial results of each change, and the operator that combines them."""
+
+    operator: Recomputation
+    partials: Relation
 
 
 def aggregate(
@@ -134,7 +144,8 @@ def _from_rows(
                  UNION ALL
                  SELECT k, median, -w FROM all(O)[new(T)])
     """
-    text, used = builder.syntax.text, columns_in(calls)
+    text = builder.syntax.text
+    used = columns_in(calls)
     group_texts = [text(group) for group in groups]
 
     def moved(call: Tree) -> Tree:
@@ -192,10 +203,12 @@ def _from_partials(
 
     The second formula is the general rule. For exact types, `_difference` replaces it.
     """
-    grouped, width = builder.project(relation, groups), len(groups)
+    grouped = builder.project(relation, groups)
+    width = len(groups)
     is_level = builder.may_level(grouped, range(width))
     may_rank = is_level and not relation.append_only
-    may_pick = may_rank or (builder.allows_final_rows and relation.append_only and not relation.is_static)
+    is_growing = relation.append_only and not relation.is_static
+    may_pick = may_rank or (builder.allows_final_rows and is_growing)
     picks = [pick_of(builder.syntax, call) if may_pick else None for call in calls]
     operands = [pick.operands if pick else operand_of(builder.syntax, call) for call, pick in zip(calls, picks)]
     if not all(operands):
@@ -204,30 +217,38 @@ def _from_partials(
     step = Step((*map(builder.syntax.text, groups), *expressions))
     rows = replace(relation.then(step), floors=grouped.floors)
     types = builder.expression_types(rows, rows.columns)
-    kinds = builder.expression_types(relation, [*map(builder.syntax.text, calls)])
+    result_types = builder.expression_types(relation, [*map(builder.syntax.text, calls)])
 
-    split, extremes = Partials(relation.append_only), Extremes(width)
+    # Each call is computed from one of three inputs: ranked rows, distinct values, or the rows themselves.
+    split = Partials(relation.append_only)
+    extremes = Extremes(width)
     counted: list[int] = []  # the columns of `distinct_values.py`
-    finals, reads_rows = [], False
-    for call, pick, own, kind in zip(calls, picks, operands, kinds):
-        positions = [width + expressions.index(expression) for expression in own]
-        name, first = function_name(call), positions[0]
+    reads_rows = False
+    finals = []
+    for call, pick, call_operands, result_type in zip(calls, picks, operands, result_types):
+        positions = [width + expressions.index(expression) for expression in call_operands]
+        name = function_name(call)
+        first = positions[0]
         final: str | None
         if may_rank and pick:
             final = extremes.picked(pick, positions)
         elif may_rank and is_extreme(name):
             final = extremes.extreme(name, first)
         elif is_level and call['distinct'] and is_additive(name, types[first]):
-            counted += [first] * (first not in counted)
-            final = split.final({**call, 'distinct': False}, f'c{rows.width + counted.index(first)}', types[first])
+            if first not in counted:
+                counted.append(first)
+            distinct_column = f'c{rows.width + counted.index(first)}'
+            final = split.final({**call, 'distinct': False}, distinct_column, types[first])
         else:
-            names, reads_rows = [f'c{position}' for position in positions], True
+            reads_rows = True
+            names = [f'c{position}' for position in positions]
             final = split.picked(pick, names) if pick else split.final(call, names[0], types[first])
         if final is None:
             return None
-        finals.append(f'({final})::{kind}')
+        finals.append(f'({final})::{result_type}')
 
-    if sum(map(bool, (extremes.parts, counted, reads_rows))) > 1:
+    reader_count = sum(map(bool, (extremes.parts, counted, reads_rows)))
+    if reader_count > 1:
         rows = builder.shared(rows)
     if counted:
         summed = with_distinct_values(builder, rows, width, counted, reads_rows)
@@ -237,14 +258,15 @@ def _from_partials(
         operator, partials = _combine(builder, summed, width, split, finals, labels)
         return recompute(builder, operator, partials)
     totals = _combine(builder, summed, width, split, finals, labels) if counted or reads_rows else None
-    return _with_extremes(builder, side_by_side(rows, width, extremes.parts), extremes, totals, split, finals, labels)
+    ranked = side_by_side(rows, width, extremes.parts)
+    return _with_extremes(builder, ranked, extremes, totals, split, finals, labels)
 
 
 def _with_extremes(
     builder: Builder,
     ranked: Relation,
     extremes: Extremes,
-    totals: tuple[Recomputation, Relation] | None,
+    totals: _Totals | None,
     split: Partials,
     finals: Sequence[str],
     labels: list[str],
@@ -263,25 +285,30 @@ def _with_extremes(
         return f'SELECT {commas(as_columns([*key, *finals]))} FROM ({rows}) GROUP BY {commas(key) or "()"}'
 
     def read() -> Reading:
-        stores = [extremes.store(builder, ranked)]
+        head = extremes.store(builder, ranked)
+        stores = [head]
         if totals:
-            stores.append(builder.store(totals[1], key, merge=totals[0].merge))
-            note = builder.notes.stores[stores[1].name]
-            note.labels, note.repeated = labels, frozenset()
-            note.finals = body(stores[0].merge(stores[0].all), parameter('rows'))
+            partials = builder.store(totals.partials, key, merge=totals.operator.merge)
+            stores.append(partials)
+            note = builder.notes.stores[partials.name]
+            note.labels = labels
+            note.repeated = frozenset()
+            note.finals = body(head.merge(head.all), parameter('rows'))
         reading = Reading.of(stores, key)
         return replace(reading, rows=[store.merge(rows) for store, rows in zip(stores, reading.rows)])
 
-    grows = totals[0].grows if totals else ''
+    grows = totals.operator.grows if totals else ''
+    inputs = [ranked, totals.partials] if totals else [ranked]
     operator = Recomputation('aggregate', body, labels, range(len(key)), rule=RULE, read=read, grows=grows)
-    return recompute(builder, replace(operator, is_orderless=True), ranked, *totals[1:] if totals else ())
+    return recompute(builder, replace(operator, is_orderless=True), *inputs)
 
 
 def _combine(
     builder: Builder, rows: Relation, groups: int, split: Partials, finals: Sequence[str], labels: list[str]
-) -> tuple[Recomputation, Relation]:
-    """The operator, and its input, which has the partial results of each change."""
-    key, by = columns(groups), columns(groups + len(split.values))
+) -> _Totals:
+    """Aggregates each change of `rows`, whose first `groups` columns are the groups, before it is stored."""
+    key = columns(groups)
+    by = columns(groups + len(split.values))
     stored = columns(len(split.partials), len(by))
     weight = 'count(*)' if split.append_only else 'sum(w)::BIGINT'
     firsts = commas(key, split.values, [first for first, _ in split.partials], weight)
@@ -299,6 +326,7 @@ def _combine(
     types = builder.expression_types(partials, by + stored)[len(by) :]
 
     def by_panes(term: Term) -> str | None:
+        """For sliding windows, aggregates the rows before they are copied to each window (`panes.py`)."""
         panes = panes_of(builder.syntax, term, groups) if split.append_only else None
         if panes is None or not all(map(_EXACT.fullmatch, builder.types_of(panes.rows)[:groups])):
             return None
@@ -309,20 +337,24 @@ def _combine(
         return grouped(selected, f'({source}){panes.joined}')
 
     terms = tuple(replace(term, query=by_panes(row) or term.query) for term, row in zip(terms, rows.terms))
-    return _combining(builder, partials, groups, split, finals, labels), replace(partials, terms=terms)
+    operator = _combining(builder, partials, groups, split, finals, labels)
+    return _Totals(operator, replace(partials, terms=terms))
 
 
 def _combining(
     builder: Builder, partials: Relation, groups: int, split: Partials, finals: Sequence[str], labels: list[str]
 ) -> Recomputation:
     """The operator for a relation that has the groups, and then the columns of `split`."""
-    key, by = columns(groups), columns(groups + len(split.values))
+    key = columns(groups)
+    by = columns(groups + len(split.values))
     stored = columns(len(split.partials), len(by))
     all_types = builder.expression_types(partials, by + stored)
     by_types = [] if split.append_only else all_types[: len(by)]
-    combined = list(map('{}::{} AS {}'.format, split.combined(stored), all_types[len(by) :], stored))
+    totals = zip(split.combined(stored), all_types[len(by) :], stored)
+    combined = [f'{total}::{kind} AS {name}' for total, kind, name in totals]
     # An update leaves the count alone and changes a sum, so a row is dropped only if all of it is zero.
-    remains = ' OR '.join(f'sum(t.{name}) <> 0' for name in ['w', *([] if split.append_only else stored)])
+    tested = ['w'] if split.append_only else ['w', *stored]
+    remains = ' OR '.join(f'sum(t.{name}) <> 0' for name in tested)
 
     def merge(stored_rows: str) -> str:
         selected = commas('h', by, combined, 'sum(w)::BIGINT AS w')
@@ -359,7 +391,7 @@ def _difference(rows: str, key: list[str], partials: int, finals: Sequence[str])
     """
     names = commas('h', key, [f'p{n}' for n in range(partials)], 'w')
     news = [*finals, 'sum(w) > 0']
-    olds = [re.sub(r'\((p\d+|w)\)', r'(CASE WHEN is_old THEN \1 END)', final) for final in news]
+    olds = [re.sub(_STORED_ARGUMENT, r'(CASE WHEN is_old THEN \1 END)', final) for final in news]
     sides = [f'{final} AS old{n}' for n, final in enumerate(olds)]
     sides += [f'{final} AS new{n}' for n, final in enumerate(news)]
     groups = f'SELECT {commas(key, sides)} FROM ({rows}) t({names}) GROUP BY {commas(key)}'

@@ -5,13 +5,21 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import NamedTuple
 
 from ..duckdb.types import INTEGERS
 from .relation import Relation, smallest_keys
 
-_TIMES = ('TIMESTAMP_S', 'TIMESTAMP_MS', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE', 'TIMESTAMP_NS', 'TIMESTAMPTZ_NS')
-# A date fits any timestamp. The time zone of a query is UTC.
-_TIME_PLACES = {'DATE': -1, **dict(zip(_TIMES, (0, 3, 6, 6, 9, 9)))}
+# The decimal places of a second. A date fits any timestamp. The time zone of a query is UTC.
+_TIME_PLACES = {
+    'DATE': -1,
+    'TIMESTAMP_S': 0,
+    'TIMESTAMP_MS': 3,
+    'TIMESTAMP': 6,
+    'TIMESTAMP WITH TIME ZONE': 6,
+    'TIMESTAMP_NS': 9,
+    'TIMESTAMPTZ_NS': 9,
+}
 _SMALL_INTEGERS = ('TINYINT', 'UTINYINT', 'SMALLINT', 'USMALLINT')
 # The types that have no more digits than these floats keep.
 _FITTING = {'FLOAT': _SMALL_INTEGERS, 'DOUBLE': (*_SMALL_INTEGERS, 'INTEGER', 'UINTEGER', 'FLOAT')}
@@ -19,7 +27,7 @@ _DOUBLE_DIGITS = 15
 
 
 def keeps_distinct(before: str, after: str) -> bool:
-    """For two types of DuckDB."""
+    """Whether the cast between two DuckDB types does so. INTEGER to DOUBLE does, but BIGINT to DOUBLE rounds."""
     places = _places(before)
     if before == after or before in _FITTING.get(after, ()):
         return True
@@ -28,24 +36,31 @@ def keeps_distinct(before: str, after: str) -> bool:
     if before in _TIME_PLACES and after in _TIME_PLACES:
         return _TIME_PLACES[before] <= _TIME_PLACES[after]
     if after == 'DOUBLE' and (shape := _decimal_shape(before)):
-        return shape[0] <= _DOUBLE_DIGITS
+        return shape.precision <= _DOUBLE_DIGITS
     kept = None if after == 'BOOLEAN' else _places(after)
     return places is not None and kept is not None and places <= kept
 
 
-def _decimal_shape(kind: str) -> tuple[int, int] | None:
+class _DecimalShape(NamedTuple):
+    precision: int
+    scale: int
+
+
+def _decimal_shape(kind: str) -> _DecimalShape | None:
     found = re.fullmatch(r'DECIMAL\((\d+), ?(\d+)\)', kind)
-    return None if found is None else (int(found[1]), int(found[2]))
+    return None if found is None else _DecimalShape(int(found[1]), int(found[2]))
 
 
 def _places(kind: str) -> int | None:
-    """None unless the type has exact numbers."""
-    shape = _decimal_shape(kind)
-    return shape[1] if shape else 0 if kind in INTEGERS or kind == 'BOOLEAN' else None
+    """The decimal places of a type with exact numbers. None for any other type."""
+    if shape := _decimal_shape(kind):
+        return shape.scale
+    return 0 if kind in INTEGERS or kind == 'BOOLEAN' else None
 
 
 def with_cast_keys(before: Relation, after: Relation, sources: Mapping[int, int]) -> Relation:
     """`sources` has, for some columns of `after`, the column of `before` that each copies, perhaps with such a cast."""
+    # In reverse order, so that the first copy of a column wins.
     moved = {old: new for new, old in sorted(sources.items(), reverse=True)}
     keys = []
     for key in before.keys:

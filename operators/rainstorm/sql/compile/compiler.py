@@ -1,4 +1,8 @@
-"""Compiles a query into a `Plan`."""
+"""Compiles a query into a `Plan`.
+
+DuckDB optimizes the query, and `reader.py` applies a rule to each clause, which adds stores and statements. If no rule
+covers some part, such as a recursive CTE, the plan stores all input and recomputes the whole query instead.
+"""
 
 from __future__ import annotations
 
@@ -148,8 +152,10 @@ def compile_with_notes(
     with closing(Database(time_zone=like.time_zone or UTC)) as database:
         PythonCalls(database, functions)
         compiler = trying_money_as_text(lambda typed: _Compiler(database, sql, typed), timed_like(sql, tables, like))
-        query, syntax = compiler.query, compiler.syntax
-        compiler.like, compiler.edition = like, like.edition
+        query = compiler.query
+        syntax = compiler.syntax
+        compiler.like = like
+        compiler.edition = like.edition
         views = [cte['key'] for cte in query.node['cte_map']['map'] if cte['key'] in query.script.texts]
         names = {view: cte_columns(database, syntax, query.node, view) for view in views}
         names.update((output_name(n), own) for n, own in enumerate(compiler.names))
@@ -191,10 +197,11 @@ class _Compiler(BoundQuery):
     def compile(self) -> Plan:
         volatile = self.query.volatile(self._column_names)
         if volatile and self.is_followed:
+            call, place = volatile
             raise self.query.error(
-                f'{volatile[0]} cannot be used on followed input, because the result would depend on when a row is '
+                f'{call} cannot be used on followed input, because the result would depend on when a row is '
                 'processed. Use a column of the input or a constant.',
-                volatile[1],
+                place,
             )
         if self.is_followed and (collation := self.query.collated_key()):
             raise self.query.error(
@@ -211,7 +218,8 @@ class _Compiler(BoundQuery):
             return self.compile()
         except (UnreadablePlan, DuckError) as error:
             reason = error.summary if isinstance(error, DuckError) else str(error)
-            reason = 'a query of this depth' if 'max_expression_depth' in reason else reason
+            if 'max_expression_depth' in reason:
+                reason = 'a query of this depth'
         refuse_recomputing(self.query, self.is_followed, reason)
         if self.has_clock and self.is_followed:
             problem = f'the whole query would be recomputed at each tick of now(), because no rule covers {reason}'
@@ -330,12 +338,12 @@ class _Compiler(BoundQuery):
             selected.append(f'{name} COLLATE "binary" AS {name}' if kind == 'VARCHAR' else name)
 
         def body(*inputs: str) -> str:
-            ctes = commas(
-                f'{input_name(n)}({commas(_column_names(table))}) '
-                f'AS (SELECT {commas(with_unread_columns(table, kept))} FROM ({rows}))'
-                for n, (table, (_, kept), rows) in enumerate(zip(tables, sources, inputs))
-            )
-            return f'{"WITH " if ctes else ""}{ctes} SELECT {commas(selected)} FROM ({text}) AS q({commas(names)})'
+            ctes = []
+            for n, (table, (_, kept), rows) in enumerate(zip(tables, sources, inputs)):
+                values = commas(with_unread_columns(table, kept))
+                ctes.append(f'{input_name(n)}({commas(_column_names(table))}) AS (SELECT {values} FROM ({rows}))')
+            with_clause = f'WITH {commas(ctes)}' if ctes else ''
+            return f'{with_clause} SELECT {commas(selected)} FROM ({text}) AS q({commas(names)})'
 
         labels = [*chain.from_iterable(self.names), '(output)'][: len(names)]
         relation = recompute(builder, Recomputation('whole query', body, labels), *(rows for rows, _ in sources))
@@ -351,14 +359,11 @@ class _Compiler(BoundQuery):
         described = []
         types = [kind for _, kind in self.described]
         for rows, names in zip(outputs, self.names):
-            own, types = types[: len(names)], types[len(names) :]
+            own = types[: len(names)]
+            types = types[len(names) :]
             result, time = with_event_time(with_types(builder, rows.relation, own))
-            keys = [key for key in result.keys if key.issubset(range(len(names)))]
-            joined = None if keys or result.joined_key is None else result.joined_key.columns
-            if may_repeat_nulls := joined is not None and max(joined) < len(names):
-                keys = [frozenset(joined or ())]
-            key = tuple(names[n] for n in sorted(keys[0])) if keys else None
-            order = commas(rows.order, [ARRIVAL] * rows.is_stable)
+            key, may_repeat_nulls = _result_key(result, names)
+            order = commas(rows.order, ARRIVAL) if rows.is_stable else commas(rows.order)
             relations.append(result)
             described.append(Output(names, [], key, result.append_only, order, time, may_repeat_nulls))
         if len(outputs) == 1:
@@ -378,7 +383,8 @@ class _Compiler(BoundQuery):
         if not builder.operators:
             builder.describe('select', 'applies to each change', (), 'none')
         if len(outputs) == 1:
-            whole, outputs = outputs[0], []
+            whole = outputs[0]
+            outputs = []
             decision = builder.partitioner.decide(result, builder.stores[self._table_stores :], builder.scratch)
         else:
             names = []
@@ -420,6 +426,17 @@ class _Compiler(BoundQuery):
             edition=self.edition,
             floors=result_floors(result, whole.names) if self.is_followed and self.edition >= LEVEL_COST else {},
         )
+
+
+def _result_key(result: Relation, names: Sequence[str]) -> tuple[tuple[str, ...] | None, bool]:
+    """A key among the columns that the result shows, and whether two rows may share it if it has a null."""
+    for key in result.keys:
+        if key.issubset(range(len(names))):
+            return tuple(names[n] for n in sorted(key)), False
+    joined = result.joined_key.columns if result.joined_key is not None else None  # that of a full join
+    if joined is not None and max(joined) < len(names):
+        return tuple(names[n] for n in sorted(set(joined))), True
+    return None, False
 
 
 def _column_names(table: Table) -> list[str]:

@@ -25,12 +25,14 @@ from ..script.window_bounds import RISING
 from .time_zones import has_local_days, may_fall_in_zone
 
 # The watermarks of the running flush, and those of the previous one.
-NOW, BEFORE = 'now', 'before'
+NOW = 'now'
+BEFORE = 'before'
 WATERMARK = parameter('watermark')
 
 _TIMES = ('DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE', 'TIMESTAMPTZ', 'TIMESTAMP_US', 'TIMESTAMP_NS')
 _ROUND_DOWN = ('time_bucket', 'date_trunc', 'datetrunc')
 _RISING = ('epoch', 'epoch_ms', 'epoch_us', 'to_timestamp', 'make_timestamp', 'year', 'floor', 'ceil', 'trunc')
+# Formats whose text sorts as the time does: '%Y', '%Y-%m', and so on up to '%Y-%m-%d %H:%M:%S'.
 _SORTABLE_FORMAT = re.compile(r'%Y([-/]?%m([-/]?%d([ T]?%H(:?%M(:?%S|:00)?|:00(:00)?)?)?)?)?')
 
 
@@ -83,11 +85,15 @@ def floor_of(syntax: Syntax, expression: Tree, floors: Mapping[int, Floor]) -> F
     if column_index(expression) is not None:
         return floors[used[0]]
     step = rising_step(syntax, expression)
-    inner = step and floor_of(syntax, step[0], floors)
-    if step is None or inner is None:
+    if step is None:
         return None
-    sample = inner.bounds[0][1].replace(WATERMARK, '0::BIGINT')
-    return None if may_fall_in_zone(syntax, step[1], sample) else inner.computed(step[1])
+    operand, function = step
+    inner = floor_of(syntax, operand, floors)
+    if inner is None:
+        return None
+    _, bound = inner.bounds[0]
+    sample = bound.replace(WATERMARK, '0::BIGINT')
+    return None if may_fall_in_zone(syntax, function, sample) else inner.computed(function)
 
 
 def rising_step(syntax: Syntax, expression: Tree) -> tuple[Tree, str] | None:
@@ -96,7 +102,8 @@ def rising_step(syntax: Syntax, expression: Tree) -> tuple[Tree, str] | None:
         return _rising_cast(syntax, expression)
     if declared := _declared_rising(syntax, expression):
         return declared
-    name, given = function_name(expression), arguments(expression)
+    name = function_name(expression)
+    given = arguments(expression)
     variable = [n for n, argument in enumerate(given) if columns_in(argument)]
     # x - x % size rounds x to a multiple of the size, although it reads x twice.
     if name == '-' and variable == [0, 1] and function_name(given[1]) == '%':
@@ -145,6 +152,7 @@ def _without_casts(expression: Tree) -> Tree:
 
 
 def _is_rising(syntax: Syntax, name: str, given: list[Tree], position: int) -> bool:
+    """Whether a function never falls when its argument at `position` rises. The others are constants."""
     constants = [syntax.text(operand) for n, operand in enumerate(given) if n != position]
     if any(syntax.evaluate(operand) is None for operand in constants):
         return False
@@ -172,14 +180,17 @@ def column_floor(syntax: Syntax, expression: Tree, floor: Floor) -> tuple[int, F
     """Given that `expression` is not below `floor`, a column and what that column is not below."""
     if (index := column_index(expression)) is not None:
         return index, floor
-    name, given = function_name(expression), arguments(expression)
+    name = function_name(expression)
+    given = arguments(expression)
     if len(given) != 2:
         return None
-    if name in _ROUND_DOWN and not columns_in(given[0]):
-        return column_floor(syntax, given[1], floor)
-    if name in ('+', '-') and not columns_in(given[1]) and _is_fixed_length(syntax, syntax.text(given[1])):
-        if has_local_days(syntax, syntax.text(given[1])):
-            return None
-        inverse = '-' if name == '+' else '+'
-        return column_floor(syntax, given[0], floor.mapped(f'(c0 {inverse} {syntax.text(given[1])})'))
-    return None
+    left, right = given
+    if name in _ROUND_DOWN and not columns_in(left):
+        return column_floor(syntax, right, floor)
+    if name not in ('+', '-') or columns_in(right):
+        return None
+    offset = syntax.text(right)
+    if not _is_fixed_length(syntax, offset) or has_local_days(syntax, offset):
+        return None
+    inverse = '-' if name == '+' else '+'
+    return column_floor(syntax, left, floor.mapped(f'(c0 {inverse} {offset})'))

@@ -43,7 +43,8 @@ def store_extents(builder: Builder, spec: Sessions, held: Store, contents: Conte
     """The store X for the rows in `held`. Its new rows with a negative weight are the sessions that a flush closes."""
     contents = contents or Contents()
     floor = spec.rows.floors[spec.time]
-    time, gap = f'c{spec.time}', f'to_microseconds({spec.gap})'
+    time = f'c{spec.time}'
+    gap = f'to_microseconds({spec.gap})'
     key = columns(len(spec.key))
     groups = columns(len(contents.groups), len(key))
     partials = columns(len(contents.split.partials), len(key + groups))
@@ -59,9 +60,11 @@ def store_extents(builder: Builder, spec: Sessions, held: Store, contents: Conte
     key_labels = [spec.rows.labels[position] for position in spec.key]
     extents = Relation((fresh,), (*key_labels, *hidden, START, END), False)
     types = builder.expression_types(extents, partials)
-    combined = list(map('{}::{} AS {}'.format, contents.split.combined(partials), types, partials))
+    totals = zip(contents.split.combined(partials), types, partials)
+    combined = [f'{total}::{kind} AS {name}' for total, kind, name in totals]
 
     def joined(rows: str) -> str:
+        """join(): an extent opens a session if it begins at least a gap after all earlier ones have ended."""
         earlier = f'{in_order(key, first)} ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING'
         opens = f'coalesce(max({last}) OVER ({earlier}) + {gap} <= {first}, true)'
         start = f'max(CASE WHEN opens THEN {first} END) OVER ({in_order(key, first)})'
@@ -83,6 +86,7 @@ def store_extents(builder: Builder, spec: Sessions, held: Store, contents: Conte
 
     builder.notes.stores[held.name].title = 'waiting rows'
     note = builder.notes.stores[store.name]
-    note.title, note.labels = 'open sessions', (*key_labels, START, END)
+    note.title = 'open sessions'
+    note.labels = (*key_labels, START, END)
     note.finals = f'SELECT DISTINCT {commas(as_columns([*key, first, last]))} FROM ({parameter("rows")})'
     return store

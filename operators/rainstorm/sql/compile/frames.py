@@ -27,12 +27,15 @@ _FRAMED = AGGREGATES | {'first_value', 'last_value', 'nth_value'}
 
 def looks_only_back(syntax: Syntax, call: Tree) -> bool:
     """Whether no row that sorts later can change the result of a call."""
-    name, edges = call['function_name'], (call['start'], call['end'])
+    name = call['function_name']
+    edges = (call['start'], call['end'])
     if name in (*RANKS, 'lag'):
-        return not call.get('arg_orders') and all(_is_distance(syntax, offset) for offset in arguments(call)[1:2])
+        offsets = arguments(call)[1:2]  # only lag(x, n) has one
+        return not call.get('arg_orders') and all(_is_distance(syntax, offset) for offset in offsets)
     if name not in _FRAMED or any('FOLLOWING' in edge for edge in edges):
         return False
-    if 'ROWS' in call['start'] + call['end'] and call['exclude_clause'] in ('GROUP', 'TIES'):
+    is_by_rows = any('ROWS' in edge for edge in edges)
+    if is_by_rows and call['exclude_clause'] in ('GROUP', 'TIES'):
         return False  # tiebreakers would change its peers, so its rows have no fixed order
     return all(_is_distance(syntax, offset) for offset in (call['start_expr'], call['end_expr']) if offset)
 
@@ -40,6 +43,7 @@ def looks_only_back(syntax: Syntax, call: Tree) -> bool:
 def _is_distance(syntax: Syntax, expression: Tree) -> bool:
     """Whether it is a constant that is not negative."""
     text = syntax.text(expression)
+    # x - x is the zero of its type, which may be a number or an interval.
     return not columns_in(expression) and syntax.evaluate(f'{text} >= {text} - {text}') == 'true'
 
 
@@ -62,7 +66,8 @@ def needed_rows(syntax: Syntax, call: Tree) -> str | None:
 
     The call has its tiebreakers, and neither totals nor a `reach_in_time`.
     """
-    name, given = call['function_name'], arguments(call)
+    name = call['function_name']
+    given = arguments(call)
     present = [f'{syntax.text(given[0])} IS NOT NULL'] if call['ignore_nulls'] else []
     if name == 'lag':
         count = _count(syntax, given[1]) if given[1:] else 1
@@ -131,6 +136,12 @@ def _order(syntax: Syntax, orders: Sequence[Tree], is_reversed: bool = False) ->
 
 
 def direction_of(order: Tree, is_reversed: bool = False) -> str:
-    is_descending, are_nulls_first = order['type'] == 'DESCENDING', 'FIRST' in order['null_order']
-    direction = 'ASC' if is_descending == is_reversed else 'DESC'
-    return f'{direction} NULLS {"LAST" if are_nulls_first == is_reversed else "FIRST"}'
+    """The keywords after a sort key, such as `DESC NULLS LAST`."""
+    is_descending = order['type'] == 'DESCENDING'
+    are_nulls_first = 'FIRST' in order['null_order']
+    if is_reversed:
+        is_descending = not is_descending
+        are_nulls_first = not are_nulls_first
+    direction = 'DESC' if is_descending else 'ASC'
+    nulls = 'FIRST' if are_nulls_first else 'LAST'
+    return f'{direction} NULLS {nulls}'

@@ -87,30 +87,36 @@ def recompute(builder: Builder, operator: Recomputation, *inputs: Relation) -> R
 
 
 def _recomputed(builder: Builder, operator: Recomputation, key: list[str], inputs: Sequence[Relation]) -> Relation:
+    """Chooses the form of the rule by how long a key can get further rows."""
     shown = [operator.labels[n] for n in operator.key]
     if all(relation.is_static for relation in inputs):
         builder.describe(operator.name, ONCE, shown, 'bounded')
-        query = operator.body(
-            *(builder.once(relation, key, operator.merge, operator.needs_merge) for relation in inputs)
-        )
-        return builder.static(query, operator.labels, *inputs)
+        rows = [builder.once(relation, key, operator.merge, operator.needs_merge) for relation in inputs]
+        return builder.static(operator.body(*rows), operator.labels, *inputs)
     if len(inputs) == 1 and any(whole_key.issubset(operator.key) for whole_key in inputs[0].complete):
         builder.describe(operator.name, 'emits each key once, with its session', shown, 'none')
         return _at_once(builder, operator, key, inputs[0])
     if len(inputs) == 1 and any(n in inputs[0].floors for n in operator.key):
         builder.describe(operator.name, 'emits each key once, when the watermark has passed it', shown, 'bounded')
         return _when_closed(builder, operator, key, builder.stamps.on_time(inputs[0], operator.key))
-    rule = operator.rule if operator.key or operator.merge or operator.read else 'recomputes everything'
+    reads_everything = not (operator.key or operator.merge or operator.read)
+    rule = 'recomputes everything' if reads_everything else operator.rule
     state = 'bounded' if operator.is_small and not shown else 'unbounded'
     all_rows = 'the rows of its key' if key else 'all its rows'
     builder.describe(operator.name, rule, shown, state, all_rows if operator.grows is None else operator.grows)
+    return _on_each_change(builder, operator, key, inputs)
+
+
+def _on_each_change(builder: Builder, operator: Recomputation, key: list[str], inputs: Sequence[Relation]) -> Relation:
+    """The formula of `recompute`, for keys that can always get further rows."""
     if operator.read:
         reading = operator.read()
         rows = reading.rows
     else:
         reading = Reading.of([builder.store(relation, key, merge=operator.merge) for relation in inputs], key)
         rows = [_body_rows(operator, *stored) for stored in zip(inputs, reading.stores, reading.rows)]
-    stores, changed = reading.stores, reading.changed
+    stores = reading.stores
+    changed = reading.changed
 
     def affected(store: Store) -> str:
         return with_keys_of(store.all, changed) if key else store.all
@@ -119,7 +125,9 @@ def _recomputed(builder: Builder, operator: Recomputation, key: list[str], input
         aged = f'SELECT *, step <= {FLUSHED} AS is_old FROM {stores[0].name}'
         term = Term(operator.difference(with_keys_of(aged, changed)), frozenset({stores[0].name}), is_costly=True)
         return Relation((term,), tuple(operator.labels), operator.only_adds)
-    causes = frozenset([store.name for store in stores] + [START] * (not key))
+    causes = frozenset(store.name for store in stores)
+    if not key:  # count(*) has a result even before the first row
+        causes |= {START}
     fresh = Term(f'SELECT *, 1::BIGINT AS w FROM ({operator.body(*rows)})', causes)
     output = builder.replacing(fresh, len(operator.labels), key, affected, operator.only_adds)
     term = Term(expanded(output.new) if operator.only_adds else output.new, frozenset({output.name}))
@@ -161,13 +169,15 @@ def _when_closed(builder: Builder, operator: Recomputation, key: list[str], rela
     floors = {n: relation.floors[n] for n in operator.key if n in relation.floors}
 
     def closed(when: str) -> str:
-        return f'({" OR ".join(floor.exceeds(f"c{n}", when) for n, floor in floors.items())})'
+        tests = [floor.exceeds(f'c{n}', when) for n, floor in floors.items()]
+        return f'({" OR ".join(tests)})'
 
     store = builder.store(relation, key, merge=operator.merge, dead=closed(BEFORE), is_hashed=False)
     builder.closings[store.name] = [floor.closing for floor in floors.values()]
     rows = _body_rows(operator, relation, store, f'{store.all} WHERE {closed(NOW)} AND NOT {closed(BEFORE)}')
     query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(rows)})'
-    return Relation((Term(query, frozenset({TIME}), is_costly=True),), tuple(operator.labels), True, floors=floors)
+    term = Term(query, frozenset({TIME}), is_costly=True)
+    return Relation((term,), tuple(operator.labels), append_only=True, floors=floors)
 
 
 def _note_results(operator: Recomputation, notes: Sequence[StoreNote]) -> None:
@@ -176,9 +186,12 @@ def _note_results(operator: Recomputation, notes: Sequence[StoreNote]) -> None:
     for note in notes:
         if note.is_output:
             keeps_columns = (len(notes) == 2 or bool(operator.read)) and not is_aggregate
-            note.labels, note.repeated = operator.labels, notes[0].repeated if keeps_columns else frozenset()
+            note.labels = operator.labels
+            note.repeated = notes[0].repeated if keeps_columns else frozenset()
         elif is_aggregate and operator.merge and not operator.read:
-            note.labels, note.finals, note.repeated = operator.labels, operator.body(parameter('rows')), frozenset()
+            note.labels = operator.labels
+            note.finals = operator.body(parameter('rows'))
+            note.repeated = frozenset()
 
 
 def _body_rows(operator: Recomputation, relation: Relation, store: Store, rows: str) -> str:

@@ -8,6 +8,7 @@ from .builder import Builder, Store
 from .relation import Relation, Term
 from .stamps import Stamped, stamp
 
+# Later than any position or commit.
 _END = f'{(1 << 63) - 1}::BIGINT'
 
 
@@ -16,8 +17,11 @@ class History:
 
     def __init__(self, builder: Builder, table: int) -> None:
         spec = builder.inputs[table]
-        self._builder, self._table, self._spec = builder, table, spec
-        self._names, self._position, self._commit = columns(len(spec.columns)), *columns(2, len(spec.columns))
+        self._builder = builder
+        self._table = table
+        self._spec = spec
+        self._names = columns(len(spec.columns))
+        self._position, self._commit = columns(2, len(spec.columns))
         if not spec.history:
             spec.history = builder.store(self._changes(), [f'c{n}' for n in spec.key], dead='true').name
             builder.scratch.append(spec.history)
@@ -25,9 +29,12 @@ class History:
         self._variants = builder.variants(self._changes().pick(range(len(spec.columns))))
 
     def _changes(self) -> Relation:
-        """Those of a batch. A rejected row has values that could fail an expression."""
-        spec, table = self._spec, self._table
-        values = [c if n in spec.key else f'CASE WHEN is_put THEN {c} END AS {c}' for n, c in enumerate(self._names)]
+        """The changes of a batch. A rejected row has values that could fail an expression."""
+        spec = self._spec
+        table = self._table
+        values = []
+        for position, name in enumerate(self._names):
+            values.append(name if position in spec.key else f'CASE WHEN is_put THEN {name} END AS {name}')
         values.append(f'{parameter(f"position{table}")} + 2 * n + is_put::BIGINT AS {self._position}')
         values.append(f'{COMMIT if spec.has_commits else "0::BIGINT"} AS {self._commit}')
         weight = '(CASE WHEN is_put THEN 1 ELSE -1 END)::BIGINT AS w'
@@ -46,7 +53,7 @@ class History:
 
     @property
     def first_truncation(self) -> str:
-        """Its commit, or one that is later than any."""
+        """The commit of the first truncation, or one that is later than any."""
         return f'(SELECT coalesce(min({self._commit}), {_END}) FROM ({self._new}) WHERE w = 0)'
 
     def versions(self, changes: str) -> str:
@@ -65,16 +72,26 @@ class History:
 
             stamped = net(versions, at M(valid_from) - versions, at M(valid_until))
         """
-        builder, names, (term,) = self._builder, self._names, rows.terms
+        builder = self._builder
+        (term,) = rows.terms
         current = Store(min(term.causes), lambda rows: rows)
         shape = Term('SELECT 0::BIGINT AS c0, 0::BIGINT AS c1, 1::BIGINT AS w', frozenset())
         rises = builder.store(Relation((shape,), ('', ''), True), dead='true')
         self._spec.rises = rises.name
+        query = self._stamped_query(current, rises)
+        store = builder.store(Relation((Term(query, frozenset({self._spec.history})),), rows.labels, True), dead='true')
+        builder.scratch += [rises.name, store.name]
+        builder.stamps.add(term, Stamped(self._table, store.new, store.name))
+
+    def _stamped_query(self, current: Store, rises: Store) -> str:
+        names = self._names
         start = 'min(place) OVER (PARTITION BY valid_from)' if self._spec.has_commits else 'place'
         changes = f'SELECT * REPLACE ({start} AS valid_from) FROM ({self.by_commit})'
+        # A truncation ends all earlier rows, and not only those of the changed keys.
         truncated = f'{parameter(f"cut{self._table}")} >= 0'
         all_old = consolidated(f'{current.old} AND {truncated}', names, self._variants)
         touched = union_all([f'FROM ({all_old})', f'FROM ({self.touched(current)}) WHERE NOT {truncated}'])
+        # Each version is an insert at its start and a delete at its end.
         bounds = commas(names, 'unnest([valid_from, valid_until]) AS place', 'unnest([1, -1]) AS w')
         marks = f'SELECT c0 AS since, max(c1) OVER (ORDER BY c0) AS watermark FROM ({rises.new})'
         marked = (
@@ -82,7 +99,4 @@ class History:
             f'ASOF LEFT JOIN ({marks}) ON place >= since WHERE place >= 0 AND place < {_END}'
         )
         net = consolidated(marked, [*names, 'watermark'], self._variants)
-        query = f'WITH touched AS ({touched}) SELECT {commas(names, stamp("watermark", "w"))} FROM ({net})'
-        store = builder.store(Relation((Term(query, frozenset({self._spec.history})),), rows.labels, True), dead='true')
-        builder.scratch += [rises.name, store.name]
-        builder.stamps.add(term, Stamped(self._table, store.new, store.name))
+        return f'WITH touched AS ({touched}) SELECT {commas(names, stamp("watermark", "w"))} FROM ({net})'

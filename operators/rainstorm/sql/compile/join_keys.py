@@ -27,9 +27,11 @@ class Comparison:
 
 
 def cross_comparisons(condition: Tree | None, left_width: int) -> list[Comparison]:
+    """The comparisons in a join's condition that have one side's columns on the left, and the other's on the right."""
     found = []
     for left, operator, right in comparisons(condition):
-        ours, theirs = columns_in(left), columns_in(right)
+        ours = columns_in(left)
+        theirs = columns_in(right)
         if not (ours and theirs):  # a comparison with a constant does not link the sides
             continue
         if max(ours) < left_width <= min(theirs):
@@ -41,6 +43,7 @@ def cross_comparisons(condition: Tree | None, left_width: int) -> list[Compariso
 def joined_keys(
     builder: Builder, left: Relation, right: Relation, kind: str, is_asof: bool, compared: list[Comparison]
 ) -> tuple[frozenset[int], ...]:
+    """The sets of columns that identify a row of the join."""
     if kind in ('SEMI', 'ANTI', 'MARK', 'SINGLE') or is_asof:
         return left.keys
     pairs = []
@@ -78,21 +81,20 @@ def joined_keys(
 
 def full_join_key(builder: Builder, left: Relation, right: Relation, condition: Tree | None) -> JoinedKey | None:
     """For a join on nothing but the keys of both sides. With another condition, two rows of a key might not match."""
-    compared, pairs, may_repeat_nulls = cross_comparisons(condition, left.width), [], False
+    compared = cross_comparisons(condition, left.width)
+    pairs = []
+    may_repeat_nulls = False
     for comparison in compared:
-        ours, theirs = (
-            _distinct_column(builder, left, comparison.left),
-            _distinct_column(builder, right, comparison.right),
-        )
+        ours = _distinct_column(builder, left, comparison.left)
+        theirs = _distinct_column(builder, right, comparison.right)
         if comparison.operator not in ('=', 'is') or ours is None or theirs is None:
             return None
-        if any(
-            side['class'] == side.get('child', {}).get('class') == 'CAST'
-            for side in (comparison.left, comparison.right)
-        ):
+        if _is_cast_twice(comparison.left) or _is_cast_twice(comparison.right):
             return None  # the result could convert two values that do not match to the same one
         pairs.append((ours, theirs))
-        may_repeat_nulls |= comparison.operator == '=' and ours not in left.not_null and theirs not in right.not_null
+        are_both_nullable = ours not in left.not_null and theirs not in right.not_null
+        if comparison.operator == '=' and are_both_nullable:  # nulls do not match, so each side keeps its own
+            may_repeat_nulls = True
     if not pairs or len(pairs) != len(conjuncts(condition)):
         return None
     sides = (left, {ours for ours, _ in pairs}), (right, {theirs for _, theirs in pairs})
@@ -107,6 +109,10 @@ def full_join_key(builder: Builder, left: Relation, right: Relation, condition: 
     return JoinedKey(parts, may_repeat_nulls, types <= INTEGERS, compared_as)
 
 
+def _is_cast_twice(expression: Tree) -> bool:
+    return bool(expression['class'] == 'CAST' and expression['child']['class'] == 'CAST')
+
+
 def _compared_type(builder: Builder, comparison: Comparison) -> str:
     """As in `JoinedKey.compared_as`."""
     for operand in (comparison.left, comparison.right):
@@ -117,7 +123,8 @@ def _compared_type(builder: Builder, comparison: Comparison) -> str:
 
 def is_on_key(builder: Builder, left: Relation, right: Relation, equalities: list[Comparison]) -> bool:
     """Whether the equalities cover a key of one side, so that the join has no more rows than the other side."""
-    ours, theirs = [equality.left for equality in equalities], [equality.right for equality in equalities]
+    ours = [equality.left for equality in equalities]
+    theirs = [equality.right for equality in equalities]
     return is_unique_on(builder, left, ours) or is_unique_on(builder, right, theirs)
 
 

@@ -37,8 +37,11 @@ class _Rank(IntEnum):
 
 def is_inner(table: Tree) -> bool:
     """Whether an item of a FROM clause is a join whose sides may come in any order."""
-    is_plain = table['type'] == 'JOIN' and table['ref_type'] in ('REGULAR', 'CROSS') and not table['using_columns']
-    return is_plain and table['join_type'] == 'INNER' and not (is_lateral(table) or is_lookup(table['right']))
+    if table['type'] != 'JOIN' or table['ref_type'] not in ('REGULAR', 'CROSS'):
+        return False
+    if table['using_columns'] or table['join_type'] != 'INNER':
+        return False
+    return not (is_lateral(table) or is_lookup(table['right']))
 
 
 def is_lateral(table: Tree) -> bool:
@@ -56,9 +59,10 @@ def join_chain(builder: Builder, table: Tree, read: Callable[[Tree], Side]) -> S
         return {**node, 'column_names': list(aliases[name_of(node)])} if name_of(node) in aliases else None
 
     conditions = replaced(conditions, original)
-    relation, scope = _join_all(
-        builder, list(map(read, tables)), [condition for condition in conditions if not has_marker(condition)]
-    )
+    sides = list(map(read, tables))
+    # A condition on the clock has a rule of its own, so it is applied after the joins.
+    without_clock = [condition for condition in conditions if not has_marker(condition)]
+    relation, scope = _join_all(builder, sides, without_clock)
     for condition in filter(has_marker, conditions):
         relation = filtered(builder, relation, resolved(condition, scope))
     # The outermost name of a column comes first, because a key keeps only the first copy of its columns.
@@ -80,8 +84,10 @@ def _flattened(table: Tree, aliases: dict[Name, Name]) -> tuple[list[Tree], list
     node = _filtered_join(table['right'])
     right = node['from_table'] if node else table['right']
     is_whole = is_inner(right) and any(operator in ('=', 'is') for _, operator, _ in comparisons(right['condition']))
-    others, theirs = ([table['right']], []) if is_whole else _flattened(table['right'], aliases)
-    return tables + others, conditions + theirs + conjuncts(table['condition'])
+    if is_whole:
+        return [*tables, table['right']], conditions + conjuncts(table['condition'])
+    right_tables, right_conditions = _flattened(table['right'], aliases)
+    return tables + right_tables, conditions + right_conditions + conjuncts(table['condition'])
 
 
 def _filtered_join(table: Tree) -> Tree | None:
@@ -90,49 +96,70 @@ def _filtered_join(table: Tree) -> Tree | None:
     if node.get('type') != 'SELECT_NODE' or not is_inner(node['from_table']) or table.get('sample'):
         return None
     clauses = [node[name] for name in ('modifiers', 'group_expressions', 'having', 'qualify', 'sample')]
-    is_plain = all(len(name_of(selected)) == 2 for selected in node['select_list']) and (MARKER,) not in references(
-        node
-    )
-    return node if is_plain and not any(clauses) and not node['cte_map']['map'] else None
+    if any(clauses) or node['cte_map']['map']:
+        return None
+    selects_only_columns = all(len(name_of(selected)) == 2 for selected in node['select_list'])  # table.column
+    if not selects_only_columns or (MARKER,) in references(node):
+        return None
+    return node
 
 
 def _join_all(builder: Builder, sides: Sequence[Side], conditions: Sequence[Tree]) -> Side:
     """Joins two sides at a time, each pair on all conditions whose columns it has."""
-    sides, is_timed = list(sides), any(relation.floors for relation, _ in sides)
+    sides = list(sides)
+    is_timed = any(relation.floors for relation, _ in sides)
     known: set[Name] = set()
     for _, scope in sides:
         known.update(scope)
     pending = [(condition, references(condition) & known) for condition in conditions]
     while len(sides) > 1:
-        owners: dict[Name, int] = {}  # found again, because each join renumbers the sides
-        for n, (_, scope) in enumerate(sides):
-            owners.update(dict.fromkeys(scope, n))
-        linking: dict[tuple[int, ...], list[Tree]] = defaultdict(list)
-        for condition, names in pending:
-            linking[tuple(sorted({owners[name] for name in names}))].append(condition)
-        pairs = sorted(pair for pair in linking if len(pair) == 2)
-        if not is_timed:
-            pairs.sort(key=lambda pair: _rank(builder, _join_of(sides[pair[0]], sides[pair[1]], linking[pair])))
-        first, second = pairs[0] if pairs else (0, 1)
-        scope = sides[first][1] + sides[second][1]
+        first, second = _next_pair(builder, sides, pending, is_timed)
+        left, left_scope = sides[first]
+        right, right_scope = sides.pop(second)
+        scope = left_scope + right_scope
         due = [condition for condition, names in pending if names <= set(scope)]
         pending = [(condition, names) for condition, names in pending if not names <= set(scope)]
-        sides[first] = join(builder, _join_of(sides[first], sides.pop(second), due)), scope
+        spec = _join_of((left, left_scope), (right, right_scope), due)
+        sides[first] = join(builder, spec), scope
     return sides[0]
 
 
+def _next_pair(
+    builder: Builder, sides: Sequence[Side], pending: Sequence[tuple[Tree, set[Name]]], is_timed: bool
+) -> tuple[int, ...]:
+    """The positions of the two sides to join next. `pending` has the unused conditions, each with its columns."""
+    owners: dict[Name, int] = {}  # found again, because each join renumbers the sides
+    for n, (_, scope) in enumerate(sides):
+        owners.update(dict.fromkeys(scope, n))
+    linking: dict[tuple[int, ...], list[Tree]] = defaultdict(list)
+    for condition, names in pending:
+        linked_sides = sorted({owners[name] for name in names})
+        linking[tuple(linked_sides)].append(condition)
+
+    def rank(pair: tuple[int, ...]) -> _Rank:
+        first, second = pair
+        return _rank(builder, _join_of(sides[first], sides[second], linking[pair]))
+
+    pairs = sorted(pair for pair in linking if len(pair) == 2)
+    if not pairs:  # only a cross product is left
+        return 0, 1
+    return pairs[0] if is_timed else min(pairs, key=rank)
+
+
 def _join_of(left: Side, right: Side, conditions: list[Tree]) -> Join:
-    both: Tree = {'class': 'CONJUNCTION', 'type': 'CONJUNCTION_AND', 'alias': '', 'children': conditions}
-    condition = both if len(conditions) > 1 else conditions[0] if conditions else None
-    return Join(left[0], right[0], 'INNER', resolved(condition, left[1] + right[1]))
+    left_rows, left_scope = left
+    right_rows, right_scope = right
+    condition: Tree | None = None
+    if len(conditions) > 1:
+        condition = {'class': 'CONJUNCTION', 'type': 'CONJUNCTION_AND', 'alias': '', 'children': conditions}
+    elif conditions:
+        condition = conditions[0]
+    return Join(left_rows, right_rows, 'INNER', resolved(condition, left_scope + right_scope))
 
 
 def _rank(builder: Builder, spec: Join) -> _Rank:
-    equalities = [
-        comparison
-        for comparison in cross_comparisons(spec.condition, spec.left.width)
-        if comparison.operator in ('=', 'is')
-    ]
+    compared = cross_comparisons(spec.condition, spec.left.width)
+    equalities = [comparison for comparison in compared if comparison.operator in ('=', 'is')]
     if not equalities:
         return _Rank.CONDITION
     if spec.left.keys and spec.right.keys and not is_on_key(builder, spec.left, spec.right, equalities):

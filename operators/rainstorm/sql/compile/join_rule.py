@@ -38,15 +38,16 @@ class Join:
 
     @property
     def labels(self) -> tuple[str, ...]:
+        if self.kind == 'MARK':
+            return (*self.left.labels, 'match')
         if self.kind in EXISTENCE:
-            return self.left.labels + ('match',) * (self.kind == 'MARK')
+            return self.left.labels
         return self.left.labels + self.right.labels
 
     def swapped(self, kind: str) -> Join:
         total = self.left.width + self.right.width
-        return Join(
-            self.right, self.left, kind, substituted(self.condition, lambda n: column((n + self.right.width) % total))
-        )
+        condition = substituted(self.condition, lambda n: column((n + self.right.width) % total))
+        return Join(self.right, self.left, kind, condition)
 
 
 @dataclass(frozen=True)
@@ -67,7 +68,8 @@ class _Expiry:
     floors: dict[int, Floor]
 
     def condition(self, when: str) -> str:
-        return f'({" OR ".join(f"{value} IS NULL OR {floor.exceeds(value, when)}" for value, floor in self.limits)})'
+        tests = [f'{value} IS NULL OR {floor.exceeds(value, when)}' for value, floor in self.limits]
+        return f'({" OR ".join(tests)})'
 
     @property
     def dead(self) -> str | None:
@@ -75,24 +77,28 @@ class _Expiry:
 
 
 class JoinRule:
+    """Generates the stores and statements of one join. `joins.py` chooses the method."""
+
     def __init__(self, builder: Builder, spec: Join) -> None:
-        self.builder, self.spec = builder, spec
+        self.builder = builder
+        self.spec = spec
         self.comparisons = cross_comparisons(spec.condition, spec.left.width)
         # For IN, a null on the right changes the mark of every left row.
-        self.equalities = [
-            comparison
-            for comparison in self.comparisons
-            if comparison.operator == 'is' or (comparison.operator == '=' and spec.kind != 'MARK')
-        ]
+        key_operators = ('is',) if spec.kind == 'MARK' else ('is', '=')
+        self.equalities = [comparison for comparison in self.comparisons if comparison.operator in key_operators]
         self.left_key = [builder.syntax.text(equality.left) for equality in self.equalities]
         self.right_key = [builder.syntax.text(equality.right) for equality in self.equalities]
         if builder.expression_types(spec.left, self.left_key) != builder.expression_types(spec.right, self.right_key):
             raise UnreadablePlan('a join of different types')
         self.on = builder.syntax.text(spec.condition) if spec.condition else 'true'
-        theirs = columns(spec.right.width, spec.left.width)
+        right_columns = columns(spec.right.width, spec.left.width)
         self.left_names = commas('left_h', spec.left.columns, 'w')
-        self.right_names = commas('right_h', theirs, 'right_w')
-        self.outputs = spec.left.columns + ([MARKER] * (spec.kind == 'MARK') if spec.kind in EXISTENCE else theirs)
+        self.right_names = commas('right_h', right_columns, 'right_w')
+        self.outputs = list(spec.left.columns)
+        if spec.kind == 'MARK':
+            self.outputs.append(MARKER)
+        elif spec.kind not in EXISTENCE:
+            self.outputs += right_columns
         self.is_left_unique = is_unique_on(builder, spec.left, [equality.left for equality in self.equalities])
         self.is_right_unique = is_unique_on(builder, spec.right, [equality.right for equality in self.equalities])
         # Whether a change of that side may meet many rows of the other, so that a needless one is costly.
@@ -102,7 +108,8 @@ class JoinRule:
 
     def _stores(self, left_dead: str | None = None, right_dead: str | None = None) -> tuple[Store, Store]:
         """Stores both sides. An update of a column that the join does not use cancels out before it meets any row."""
-        builder, spec = self.builder, self.spec
+        builder = self.builder
+        spec = self.spec
         left = _netted(builder, spec.left) if self._left_fans_out else spec.left
         right = _netted(builder, spec.right) if self._right_fans_out else spec.right
         return builder.store(left, self.left_key, dead=left_dead), builder.store(right, self.right_key, dead=right_dead)
@@ -115,29 +122,36 @@ class JoinRule:
         return net(rows, columns(len(self.outputs)), variants)
 
     def _describe(self, rule: str, state: str, is_orderless: bool = False, grows: str = '') -> None:
-        name = {'MARK': 'subquery', 'SINGLE': 'subquery'}.get(self.spec.kind, self.spec.kind.lower())
+        name = 'subquery' if self.spec.kind in ('MARK', 'SINGLE') else self.spec.kind.lower()
+        if self.spec.is_asof:
+            name = f'as-of {name}'
         key = [self.builder.label(self.spec.left, equality.left) for equality in self.equalities]
         self.builder.needs_order |= (self.spec.is_asof and not is_orderless) or self.spec.kind == 'SINGLE'
-        self.builder.describe(f'{"as-of " * self.spec.is_asof}{name} join', rule, key, state, grows)
+        self.builder.describe(f'{name} join', rule, key, state, grows)
 
     def _growth(self) -> str:
         """What a change must read although it may match none of it, as in `Operator.grows`."""
-        has_only_key = len(self.equalities) == len(_conditions_on_right(self.spec))
-        if not self.equalities and (self.is_left_unique or self.is_right_unique):
-            return '' if self.is_left_unique and self.is_right_unique else 'the other side, if the single row changes'
-        if not self.equalities:
-            return 'the rows of the other side'
-        if has_only_key or (self.is_left_unique and self.is_right_unique):
+        if self.is_left_unique and self.is_right_unique:
             return ''
-        return 'the rows that have its key'
+        if self.equalities:
+            has_only_key = len(self.equalities) == len(_conditions_on_right(self.spec))
+            return '' if has_only_key else 'the rows that have its key'
+        if self.is_left_unique or self.is_right_unique:
+            return 'the other side, if the single row changes'
+        return 'the rows of the other side'
 
     def key_columns(self) -> list[frozenset[int]]:
         """For each part of the key, the output columns that equal it. Those of a side without a match are null."""
-        spec, found = self.spec, []
+        spec = self.spec
+        found = []
         for equality in self.equalities:
-            ours, theirs = column_index(equality.left), column_index(equality.right)
-            equal = [ours] if ours is not None and spec.kind != 'FULL' else []
-            equal += [spec.left.width + theirs] if theirs is not None and spec.is_inner else []
+            left_column = column_index(equality.left)
+            right_column = column_index(equality.right)
+            equal = []
+            if left_column is not None and spec.kind != 'FULL':
+                equal.append(left_column)
+            if right_column is not None and spec.is_inner:
+                equal.append(spec.left.width + right_column)
             found.append(frozenset(equal))
         return found
 
@@ -146,8 +160,13 @@ class JoinRule:
         kind = self.spec.kind
         if self.spec.is_asof:
             right_rows = self._without_ties(right_rows)
-        word = f'JOIN BY (TYPE {kind})' if kind in ('MARK', 'SINGLE') else f'{"ASOF " * self.spec.is_asof}{kind} JOIN'
-        return f' {word} ({right_rows}) AS r({self.right_names}) ON {self.on}'
+        if kind in ('MARK', 'SINGLE'):
+            keywords = f'JOIN BY (TYPE {kind})'
+        elif self.spec.is_asof:
+            keywords = f'ASOF {kind} JOIN'
+        else:
+            keywords = f'{kind} JOIN'
+        return f' {keywords} ({right_rows}) AS r({self.right_names}) ON {self.on}'
 
     def _without_ties(self, rows: str) -> str:
         """Among equal times an as-of join picks any row, but a retraction must pick the same one again."""
@@ -163,12 +182,12 @@ class JoinRule:
 
     def _probe(self, large: str, small: str, is_left_large: bool) -> str:
         """An inner join that builds its hash table from the new rows."""
-        left, right = f'AS l({self.left_names})', f'AS r({self.right_names})'
+        left = f'AS l({self.left_names})'
+        right = f'AS r({self.right_names})'
         first, second = (left, right) if is_left_large else (right, left)
         on = f'left_h = right_h AND {self.on}' if self.equalities else self.on
-        return (
-            f'SELECT {commas(self.outputs, "w * right_w AS w")} FROM ({large}) {first} JOIN ({small}) {second} ON {on}'
-        )
+        selected = commas(self.outputs, 'w * right_w AS w')
+        return f'SELECT {selected} FROM ({large}) {first} JOIN ({small}) {second} ON {on}'
 
     def _relation(self, query: str, causes: list[str], append_only: bool, floors: Mapping[int, Floor]) -> Relation:
         return Relation((Term(query, frozenset(causes), is_costly=True),), self.spec.labels, append_only, floors=floors)
@@ -210,7 +229,8 @@ class JoinRule:
                       FROM all(S)
                       INNER JOIN all(Z) ON s.k = z.k
         """
-        left, right = self.spec.left, self.spec.right
+        left = self.spec.left
+        right = self.spec.right
         self._describe(ONCE, 'bounded')
         query = self._joined(self.builder.once(left, self.left_key), self.builder.once(right, self.right_key), '')
         return self.builder.static(query, self.spec.labels, left, right)
@@ -248,7 +268,8 @@ class JoinRule:
 
     def _pass_stamps(self, output: Term, right: Store) -> None:
         """Joins the stamped changes of a timed table in the same way, for the windows that follow (`stamps.py`)."""
-        left, stamps = self.spec.left, self.builder.stamps
+        left = self.spec.left
+        stamps = self.builder.stamps
         if left.floors and len(left.terms) == 1 and (stamped := stamps.of(left.terms[0])):
             changes = Relation((Term(stamped.query, frozenset({stamped.cause})),), left.labels, True)
             store = self._store_left(changes, dead='true')
@@ -270,20 +291,24 @@ class JoinRule:
         If only the right side has deletes, the sides swap roles. `_Expiry` says when a stored row is dead.
         """
         spec = self.spec
-        ours = self._expiry(spec.left, spec.right.floors, self.comparisons)
-        theirs = self._expiry(spec.right, spec.left.floors, [comparison.mirrored() for comparison in self.comparisons])
-        if ours.limits and theirs.limits:
+        mirrored = [comparison.mirrored() for comparison in self.comparisons]
+        left_expiry = self._expiry(spec.left, spec.right.floors, self.comparisons)
+        right_expiry = self._expiry(spec.right, spec.left.floors, mirrored)
+        if left_expiry.limits and right_expiry.limits:
             self._describe('joins new rows, and drops rows that the watermark has passed', 'bounded')
         else:
             self._describe('joins new rows with the stored other side', 'unbounded', grows=self._growth())
-        left, right = self._stores(ours.dead, theirs.dead)
+        left, right = self._stores(left_expiry.dead, right_expiry.dead)
         append_only = spec.left.append_only and spec.right.append_only
-        floors = {**ours.floors, **{spec.left.width + n: floor for n, floor in theirs.floors.items()}}
+        floors = dict(left_expiry.floors)
+        for position, floor in right_expiry.floors.items():
+            floors[spec.left.width + position] = floor
         return self._relation(self.inner_changes(left, right), [left.name, right.name], append_only, floors)
 
     def inner_changes(self, left: Store, right: Store) -> str:
         """A new row must not keep its pairs with deleted rows: they cancel out, but could fail an expression first."""
-        is_left_kept, is_right_kept = self.spec.left.append_only, self.spec.right.append_only
+        is_left_kept = self.spec.left.append_only
+        is_right_kept = self.spec.right.append_only
 
         # Each of many new rows would otherwise be paired with every version of a row that changes often.
         def with_new_left(right_rows: str) -> str:
@@ -322,25 +347,29 @@ class JoinRule:
         Here expired(now) is `e.ts IS NULL OR passed(e.ts, now)`, by the watermark of f.
         """
         spec = self.spec
-        ours = self._expiry(spec.left, spec.right.floors, self.comparisons)
+        left_expiry = self._expiry(spec.left, spec.right.floors, self.comparisons)
         has_null_marks = spec.kind == 'MARK' and len(self.equalities) != len(conjuncts(spec.condition))
-        if not ours.limits or not spec.left.floors or has_null_marks:
+        if not left_expiry.limits or not spec.left.floors or has_null_marks:
             return None
-        theirs = self._expiry(spec.right, ours.floors, [comparison.mirrored() for comparison in self.comparisons])
+        mirrored = [comparison.mirrored() for comparison in self.comparisons]
+        right_expiry = self._expiry(spec.right, left_expiry.floors, mirrored)
         may_drop = spec.is_asof and self.builder.allows_final_rows
         versions = versions_of(self.builder, spec.left.floors, spec.right, self.comparisons) if may_drop else None
         rule = 'emits each left row once, when the watermark has passed it'
-        rule += ', and drops old versions' * bool(versions)
-        is_bounded = theirs.limits or (versions and not self.equalities)
+        if versions:
+            rule += ', and drops old versions'
+        is_bounded = right_expiry.limits or (versions and not self.equalities)
         grows = '' if is_bounded or versions else self._growth()
         self._describe(rule, 'bounded' if is_bounded else 'unbounded', is_orderless=bool(versions), grows=grows)
-        left = self.builder.store(spec.left, self.left_key, dead=ours.dead)
+        left = self.builder.store(spec.left, self.left_key, dead=left_expiry.dead)
         if versions:
-            right = versions.stored(self.builder, self.right_key, theirs.dead)
+            right = versions.stored(self.builder, self.right_key, right_expiry.dead)
         else:
-            right = self.builder.store(spec.right, self.right_key, dead=theirs.dead).all
-        closing = f'{left.all} WHERE {ours.condition(NOW)} AND (step > {FLUSHED} OR NOT {ours.condition(BEFORE)})'
-        return self._relation(self._joined(closing, with_keys_of(right, closing)), [TIME, left.name], True, ours.floors)
+            right = self.builder.store(spec.right, self.right_key, dead=right_expiry.dead).all
+        is_pending = f'(step > {FLUSHED} OR NOT {left_expiry.condition(BEFORE)})'
+        closing = f'{left.all} WHERE {left_expiry.condition(NOW)} AND {is_pending}'
+        query = self._joined(closing, with_keys_of(right, closing))
+        return self._relation(query, [TIME, left.name], append_only=True, floors=left_expiry.floors)
 
     def redoing(self) -> Relation:
         """Each left row has results of its own: join the new ones, and redo all whose key changed on the right.
@@ -374,7 +403,8 @@ class JoinRule:
         return self._relation(expanded(query) if append_only else query, [left.name, right.name], append_only, {})
 
     def _expiry(self, side: Relation, other_floors: Mapping[int, Floor], comparisons: list[Comparison]) -> _Expiry:
-        syntax, expiry = self.builder.syntax, _Expiry([], {})
+        syntax = self.builder.syntax
+        expiry = _Expiry([], {})
         if not (self.spec.left.append_only and self.spec.right.append_only):
             return expiry
         for comparison in comparisons:
@@ -384,8 +414,11 @@ class JoinRule:
                 continue
             expiry.limits.append((syntax.text(comparison.left), floor))
             bound = column_floor(syntax, comparison.left, floor)
-            if bound is not None and bound[0] in side.floors:
-                expiry.floors.setdefault(bound[0], side.floors[bound[0]].lowered_to(bound[1]))
+            if bound is None:
+                continue
+            position, unexpired_floor = bound
+            if position in side.floors:
+                expiry.floors.setdefault(position, side.floors[position].lowered_to(unexpired_floor))
         return expiry
 
 
@@ -398,7 +431,8 @@ def _conditions_on_right(spec: Join) -> list[Tree]:
 
 
 def _netted(builder: Builder, side: Relation) -> Relation:
-    variants, terms = builder.variants(side), []
+    variants = builder.variants(side)
+    terms = []
     for term in side.terms:
         is_batch = not term.causes  # of an append-only table
         terms.append(term if is_batch else replace(term, query=consolidated(term.query, side.columns, variants)))

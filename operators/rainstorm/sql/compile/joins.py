@@ -16,34 +16,53 @@ _KINDS = ('INNER', 'LEFT', 'RIGHT', 'FULL', 'SEMI', 'ANTI', 'MARK', 'SINGLE')
 
 
 def join(builder: Builder, spec: Join) -> Relation:
-    left, right = spec.left, spec.right
+    left = spec.left
+    right = spec.right
     if spec.kind not in _KINDS:
         raise UnreadablePlan(f'a {spec.kind.lower()} join')
     if spec.is_asof and spec.kind in ('RIGHT', 'FULL'):
         return _asof_outer(builder, spec)
+    # The rules expect the side that changes less on the right: constant rows first, then a table that has ended.
     is_lookup_on_left = (left.is_constant, left.is_static) > (right.is_constant, right.is_static)
     if spec.kind == 'RIGHT' or (spec.is_inner and is_lookup_on_left):
         output = join(builder, spec.swapped('LEFT' if spec.kind == 'RIGHT' else 'INNER'))
         return output.pick([*range(right.width, output.width), *range(right.width)])
     rule = JoinRule(builder, spec)
-    if right.is_constant and spec.kind != 'FULL':
-        output = rule.with_constant()
-    elif left.is_static and right.is_static:
-        output = rule.once()
-    elif spec.kind == 'FULL':
-        output = _full(builder, spec)
-    elif right.is_static:
-        output = (counting_rule(rule) or rule).lookup()
-    elif spec.is_inner:
-        output = rule.inner()
-    elif closed := rule.when_closed():
-        output = closed
-    elif counting := counting_rule(rule):
-        output = counting.changes()
+    output = _by_cheapest_rule(rule)
+    if spec.kind == 'FULL':
+        stores_sides = left.is_static and right.is_static  # otherwise the two joins of `_full` do
     else:
-        output = rule.redoing()
-    if (left.is_static and right.is_static) if spec.kind == 'FULL' else not right.is_constant:
+        stores_sides = not right.is_constant
+    if stores_sides:
         output = builder.keyed([(left, rule.left_key), (right, rule.right_key)], output, rule.key_columns())
+    return _with_keys(rule, output)
+
+
+def _by_cheapest_rule(rule: JoinRule) -> Relation:
+    spec = rule.spec
+    if spec.right.is_constant and spec.kind != 'FULL':
+        return rule.with_constant()
+    if spec.left.is_static and spec.right.is_static:
+        return rule.once()
+    if spec.kind == 'FULL':
+        return _full(rule.builder, spec)
+    if spec.right.is_static:
+        return (counting_rule(rule) or rule).lookup()
+    if spec.is_inner:
+        return rule.inner()
+    if closed := rule.when_closed():
+        return closed
+    if counting := counting_rule(rule):
+        return counting.changes()
+    return rule.redoing()
+
+
+def _with_keys(rule: JoinRule, output: Relation) -> Relation:
+    """Adds which columns identify a row of the join, and which are never null."""
+    builder = rule.builder
+    spec = rule.spec
+    left = spec.left
+    right = spec.right
     not_null = frozenset() if spec.kind == 'FULL' else left.not_null
     if spec.kind == 'INNER':
         not_null |= {left.width + n for n in right.not_null}
@@ -66,7 +85,8 @@ def _full(builder: Builder, spec: Join) -> Relation:
                   FROM net(SELECT u.k, w FROM ... ANTI JOIN ... ON t.k = u.k UNION ALL ...)
     """
     spec = replace(spec, left=builder.shared(spec.left), right=builder.shared(spec.right))
-    matched, unmatched = join(builder, replace(spec, kind='LEFT')), join(builder, spec.swapped('ANTI'))
+    matched = join(builder, replace(spec, kind='LEFT'))
+    unmatched = join(builder, spec.swapped('ANTI'))
     return concatenate([matched, _with_null_left(builder, spec, unmatched)])
 
 

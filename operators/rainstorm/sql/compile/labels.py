@@ -8,27 +8,33 @@ from .notes import Label
 from .relation import Relation
 
 LABEL_LENGTH_MAX = 200
+# DuckDB's planner adds these calls, so the user would not recognize them.
+_HIDDEN_FUNCTIONS = ('normalized_interval', 'invoke')
 
 
 def label_of(syntax: Syntax, relation: Relation, expression: Tree) -> str:
     """A short name for an expression, such as `time_bucket(ts)` or `id % 10`. DuckDB's conversions are left out."""
     label = _label(syntax, relation, expression)
-    label = label if len(label) <= LABEL_LENGTH_MAX else f'{label[:LABEL_LENGTH_MAX]}...'
-    return label if expression['class'] == 'CAST' or column_index(expression) is not None else Label(label)
+    if len(label) > LABEL_LENGTH_MAX:
+        label = f'{label[:LABEL_LENGTH_MAX]}...'
+    is_computed = expression['class'] != 'CAST' and column_index(expression) is None
+    return Label(label) if is_computed else label
 
 
 def _label(syntax: Syntax, relation: Relation, expression: Tree) -> str:
-    name, given = function_name(expression), arguments(expression)
+    name = function_name(expression)
+    given = arguments(expression)
     if expression['class'] == 'CAST':
         return label_of(syntax, relation, expression['child'])
     if (index := column_index(expression)) is not None:
         return relation.labels[index] if index < relation.width else ''
     if name.isidentifier():
         operands = commas(label_of(syntax, relation, operand) for operand in given if columns_in(operand))
-        return operands if name in ('normalized_interval', 'invoke') else f'{name}({operands})'
-    if name and len(given) == 2:
+        return operands if name in _HIDDEN_FUNCTIONS else f'{name}({operands})'
+    if name and len(given) == 2:  # a binary operator
         return f' {name} '.join(_operand(syntax, relation, operand) for operand in given)
-    return f'expression({commas(relation.labels[n] for n in columns_in(expression) if n < relation.width)})'
+    used = [relation.labels[n] for n in columns_in(expression) if n < relation.width]
+    return f'expression({commas(used)})'
 
 
 def _operand(syntax: Syntax, relation: Relation, expression: Tree) -> str:
@@ -36,5 +42,7 @@ def _operand(syntax: Syntax, relation: Relation, expression: Tree) -> str:
         return _operand(syntax, relation, expression['child'])
     if not columns_in(expression):
         return syntax.text(expression) if expression['class'] == 'CONSTANT' else '...'
-    label, name = label_of(syntax, relation, expression), function_name(expression)
-    return f'({label})' if name and not name.isidentifier() else label
+    label = label_of(syntax, relation, expression)
+    name = function_name(expression)
+    is_operator = name and not name.isidentifier()
+    return f'({label})' if is_operator else label

@@ -32,7 +32,7 @@ class ChangingStream(Exception):
 
 
 def refuse_recomputing(query: Query, is_followed: bool, reason: str | None) -> None:
-    """(4)"""
+    """Raises if a query that would be recomputed whole has a lookup, which would lose its meaning (4)."""
     if is_followed and query.looked_up:
         raise lookup_error(f'lookup() cannot be used in a query that is recomputed whole: no rule covers {reason}')
 
@@ -41,7 +41,9 @@ class Lookups:
     """Applies the lookups of one plan. Over bounded input they are ordinary joins."""
 
     def __init__(self, builder: Builder, query: Query, tables: dict[str, Table]) -> None:
-        self._builder, self._query, self._tables = builder, query, tables
+        self._builder = builder
+        self._query = query
+        self._tables = tables
         self._is_used = bool(query.looked_up) and any(table.followed for table in tables.values())
         self._commits = Commits(builder, tables, query.read_directly)
         self._applied = 0
@@ -56,7 +58,7 @@ class Lookups:
         return _LookupRule(self._builder, spec).enrich(self._commits)
 
     def _require_append_only(self, stream: Relation) -> None:
-        """(1), (2)"""
+        """Raises if the stream can retract rows (1), or asks to compile again with only its inserts (2)."""
         if stream.append_only:
             return
         names = list(self._tables)
@@ -77,10 +79,10 @@ class Lookups:
         raise ChangingStream({**self._tables, **inserts})
 
     def completed(self, plan: Plan, optimized: Tree) -> Plan:
-        """`optimized` is the query that was read."""
+        """Adds the waits and warnings that lookups need. `optimized` is the query that was read."""
         if not self._is_used:
             return plan
-        if self._applied != count_lookups(optimized):  # (4)
+        if self._applied != count_lookups(optimized):  # one was read as an ordinary table (4)
             raise lookup_error('lookup() cannot be used at this place in the query. Join it in a view of its own.')
         bounded = [name for name in self._query.looked_up if not self._tables[name].followed]
         warnings = [
@@ -112,7 +114,8 @@ class _LookupRule(JoinRule):
 
         A row of L dies in its flush, so the floors of L hold for the output.
         """
-        builder, spec = self.builder, self.spec
+        builder = self.builder
+        spec = self.spec
         database = commits.database_of(spec.left)
         is_by_commit = commits.are_shared(spec.left, spec.right)
         when = 'at its commit' if is_by_commit else 'then'
@@ -120,7 +123,8 @@ class _LookupRule(JoinRule):
         rule = f'joins each new row once, with the table as it is {when}'
         builder.describe('lookup join', rule, key, 'bounded', '' if self.is_right_unique else self._growth())
         stream = spec.left if database is None else commits.appended(spec.left)
-        left, right = builder.store(stream, self.left_key, dead='true'), builder.store(spec.right, self.right_key)
+        left = builder.store(stream, self.left_key, dead='true')
+        right = builder.store(spec.right, self.right_key)
         # The commit of a row passes through the join in the place of its weight.
         weight = 'w' if database is None else f'c{spec.left.width} AS w'
         rows = f'SELECT {commas("h", spec.left.columns, weight)} FROM ({left.new})'
@@ -135,5 +139,6 @@ class _LookupRule(JoinRule):
         # Two rows may have met different versions of the table, so its keys alone identify none.
         kind = 'LEFT' if spec.kind == 'INNER' else spec.kind
         keys = joined_keys(builder, spec.left, spec.right, kind, False, self.comparisons)
-        output = output if database is None else commits.stored(output, database)
+        if database is not None:
+            output = commits.stored(output, database)
         return replace(output, keys=keys, not_null=spec.left.not_null, floors=spec.left.floors)

@@ -32,7 +32,8 @@ def projected_bounds(
     syntax: Syntax, relation: Relation, expressions: Sequence[Tree]
 ) -> tuple[dict[int, Floor], dict[int, str]]:
     """The floors and domains of a projection."""
-    floors, domains = {}, {}
+    floors = {}
+    domains = {}
     # Several lists are unnested side by side, and the shorter ones are padded with null.
     is_padded = sum(map(is_unnest, walk(list(expressions)))) > 1
     for position, expression in enumerate(expressions):
@@ -74,7 +75,9 @@ def _extreme(syntax: Syntax, expression: Tree, relation: Relation, is_least: boo
     if is_unnest(expression) and len(arguments(expression)) == 1:
         items = _extreme_items(syntax, arguments(expression)[0], is_least)
         floors = [_extreme(syntax, item, relation, is_least) for item in items]
-        return reduce(Floor.lowered_to, filter(None, floors)) if floors and all(floors) else None
+        if not floors or not all(floors):
+            return None
+        return reduce(Floor.lowered_to, filter(None, floors))
     offset_count = sum(column_index(node) in relation.domains for node in walk(expression))
     if offset_count == 1:
         expression = replaced(expression, lambda node: _at_extreme_offset(syntax, node, relation.domains, is_least))
@@ -89,7 +92,8 @@ def _extreme_items(syntax: Syntax, items: Tree, is_least: bool) -> list[Tree]:
         inner = _extreme_items(syntax, items['child'], is_least)
         casts = [f'SELECT CAST({syntax.text(item)} AS {kind})' for item in inner]
         return [syntax.parse(cast)['select_list'][0] for cast in casts]
-    name, given = function_name(items), arguments(items)
+    name = function_name(items)
+    given = arguments(items)
     if name == 'list_value':
         return given
     if name not in ('range', 'generate_series') or len(given) < 2 or columns_in(given[2:]):
@@ -104,15 +108,19 @@ def _extreme_items(syntax: Syntax, items: Tree, is_least: bool) -> list[Tree]:
 
 def _at_extreme_offset(syntax: Syntax, node: Tree, domains: Mapping[int, str], is_least: bool) -> Tree | None:
     """`time - offset` or `time + offset` with the constant offset that makes it least, or greatest."""
-    name, given = function_name(node), arguments(node)
+    name = function_name(node)
+    given = arguments(node)
     if name not in ('+', '-') or len(given) != 2 or not columns_in(given[0]):
         return None
     domain = _domain(syntax, given[1], domains)
     if domain is None:
         return None
     offsets = f'FROM ({domain}) AS t(x)'
-    is_uneven = "x IS NULL OR regexp_matches(x::VARCHAR, 'year|month')"
-    function = 'min' if (name == '+') == is_least else 'max'
+    is_uneven = "x IS NULL OR regexp_matches(x::VARCHAR, 'year|month')"  # months differ in length
+    if name == '+':
+        function = 'min' if is_least else 'max'
+    else:
+        function = 'max' if is_least else 'min'
     extreme = syntax.evaluate(f'SELECT {function}(x) {offsets} HAVING NOT bool_or({is_uneven})')
     if extreme is None:
         return None

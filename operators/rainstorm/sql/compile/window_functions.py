@@ -161,7 +161,8 @@ def without_losers(operator: Recomputation, winners: str) -> Recomputation:
 
 def _changing_top(builder: Builder, operator: Recomputation, rows: Relation, call: Tree, count: int) -> Recomputation:
     """The window operator of a call whose winners have at most the rank `count`."""
-    text, name = builder.syntax.text, call['function_name']
+    text = builder.syntax.text
+    name = call['function_name']
     orders = [(text(order['expression']), direction_of(order)) for order in call['orders']]
     if name in ('min', 'max'):
         # The rows with the extreme value are those with the first rank by that value.

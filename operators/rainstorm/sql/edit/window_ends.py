@@ -55,7 +55,8 @@ class WindowEnds:
 
     def common_end(self, stores: Sequence[Sequence[str]], start: int) -> int | None:
         """The first time from `start` on at which a window of each store ends. A store is given by its bounds."""
-        time, distinct = start, dict.fromkeys(map(tuple, stores))
+        time = start
+        distinct = dict.fromkeys(map(tuple, stores))
         for _ in range(_ROUNDS_MAX):
             latest = time
             for bounds in distinct:
@@ -75,18 +76,24 @@ class WindowEnds:
         """
         if len(new.bounds) != 1 or not new.peaks:
             return None
-        bounds, last_start = (old, new.bounds[0]), self.peak(new, newest)
-        if len({self._evaluate(f'typeof({_at(bound, newest)})') for bound in bounds}) > 1:
+        bounds = (old, new.bounds[0])
+        last_start = self.peak(new, newest)
+        types = {self._evaluate(f'typeof({_at(bound, newest)})') for bound in bounds}
+        if len(types) > 1:
             return None
         old_end, new_end = (self.passing(Closing([bound], []), last_start, newest) for bound in bounds)
         if old_end is None or new_end is None or old_end > new_end:
             return None
-        return old_end if self._two_starts(old, old_end) == self._two_starts(new.bounds[0], new_end) else None
+        has_same_starts = self._two_starts(old, old_end) == self._two_starts(new.bounds[0], new_end)
+        return old_end if has_same_starts else None
 
     def _two_starts(self, bound: str, time: int) -> list[str | None]:
-        """Those of the first two windows that are open at a time."""
+        """The starts of the first two windows that are open at a time."""
         later = self._next_end([bound], time + 1)
-        return self.values([bound], time) + ([] if later is None else self.values([bound], later))
+        starts = self.values([bound], time)
+        if later is not None:
+            starts += self.values([bound], later)
+        return starts
 
     def values(self, bounds: Sequence[str], time: int) -> list[str | None]:
         return [self._evaluate(_at(bound, time)) for bound in bounds]
@@ -103,15 +110,19 @@ class WindowEnds:
 
     def _first_time(self, condition: str, start: int) -> int | None:
         """The first time from `start` on for which a condition of `_CANDIDATE` holds that then stays true."""
-        low, step = start - 1, _SECOND
+        low = start - 1
+        step = _SECOND
         limit = start + _SEARCHED_MAX
         candidates = [start, *_multiples(step, start, start + step * _CANDIDATES_MAX)]
+        # Take ever longer steps until the condition holds.
         while (high := self._first_of(condition, candidates)) is None:
             if candidates[-1] == limit:
                 return None
-            low, step = candidates[-1], step * _CANDIDATES_MAX
+            low = candidates[-1]
+            step = step * _CANDIDATES_MAX
             end = min(low + step * _CANDIDATES_MAX, limit)
             candidates = [*_multiples(step, low, end), end]
+        # It is false at `low` and true at `high`. Close the gap with ever shorter steps.
         while True:
             low = max([low, *(time for time in candidates if time < high)])
             if high - low == 1:
@@ -120,7 +131,8 @@ class WindowEnds:
             # Most windows end on a whole second, which `high - 1` proves at once.
             candidates = [*_multiples(step, low, high), high - 1]
             earlier = self._first_of(condition, candidates)
-            high = high if earlier is None else earlier
+            if earlier is not None:
+                high = earlier
 
     def _first_of(self, condition: str, times: Sequence[int]) -> int | None:
         candidates = f'unnest({list(times)}::BIGINT[]) AS candidates({_CANDIDATE})'

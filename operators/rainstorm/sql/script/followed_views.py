@@ -24,49 +24,70 @@ def with_followed_views(query: Tree, views: Collection[str]) -> Tree:
             return None
         call = node['function']
         if function_name(call) == 'source' and (name := _view_in(call, views)):
-            kept = {member: node[member] for member in ('sample', 'column_name_alias', 'query_location')}
-            path = {'table_name': name, 'qualified_name': {'path': [name]}}
-            return {**kept, 'type': 'BASE_TABLE', 'alias': node['alias'] or default_alias(name), **path}
+            return _as_table(node, name)
         if function_name(call) == 'timed' and (name := _view_in(call, views)):
-            first, *others = call['arguments']
-            reference = {'class': 'COLUMN_REF', 'type': 'COLUMN_REF', 'alias': '', 'column_names': [name]}
-            renamed = {**call, 'arguments': [{**first, 'expression': reference}, *others]}
-            return {**node, 'function': renamed, 'alias': node['alias'] or default_alias(name)}
+            return _with_view_argument(node, name)
         return None
 
     rewritten: Tree = replaced(query, as_view) if views else query
     return rewritten
 
 
+def _as_table(node: Tree, name: str) -> Tree:
+    """`source('name', ...)` becomes `"name"`."""
+    kept = {member: node[member] for member in ('sample', 'column_name_alias', 'query_location')}
+    path = {'table_name': name, 'qualified_name': {'path': [name]}}
+    return {**kept, 'type': 'BASE_TABLE', 'alias': node['alias'] or default_alias(name), **path}
+
+
+def _with_view_argument(node: Tree, name: str) -> Tree:
+    """`timed('name', ...)` becomes `timed("name", ...)`."""
+    call = node['function']
+    first, *others = call['arguments']
+    reference = {'class': 'COLUMN_REF', 'type': 'COLUMN_REF', 'alias': '', 'column_names': [name]}
+    renamed = {**call, 'arguments': [{**first, 'expression': reference}, *others]}
+    return {**node, 'function': renamed, 'alias': node['alias'] or default_alias(name)}
+
+
 def _view_in(call: Tree, views: Collection[str]) -> str | None:
     """The view that the first argument names."""
-    for source in arguments(call)[:1]:
-        if function_name(source) == 'source':
-            return _view_in(source, views)
-        name = constant_of(source)
-        if isinstance(name, str) and name in views:
-            return name
+    given = arguments(call)
+    if not given:
+        return None
+    source = given[0]
+    if function_name(source) == 'source':
+        return _view_in(source, views)
+    name = constant_of(source)
+    if isinstance(name, str) and name in views:
+        return name
     return None
 
 
 def copied_view(query: Tree, views: Collection[str], ctes: Collection[Tree]) -> str | None:
     """The followed view of which the query returns all rows and columns as they are, perhaps through other views."""
-    if query['type'] != 'SELECT_NODE' or query['from_table']['type'] != 'BASE_TABLE' or query['cte_map']['map']:
+    if not _copies_table(query):
         return None
-    table = query['from_table']
-    clauses = (query.get(name) for name in ('where_clause', 'having', 'qualify', 'sample', 'group_expressions'))
-    is_only_sorted = all(modifier['type'] == 'ORDER_MODIFIER' for modifier in query['modifiers'])
-    if any(clauses) or not is_only_sorted or query['aggregate_handling'] != 'STANDARD_HANDLING':
-        return None
-    if table.get('sample') or table.get('column_name_alias') or not _is_plain_star(query['select_list']):
-        return None
-    name: str = table['table_name']
+    name: str = query['from_table']['table_name']
     if name in views:
         return name
     for cte in ctes:
         if cte['key'].lower() == name.lower():
             return copied_view(cte['value']['query_node'], views, [other for other in ctes if other is not cte])
     return None
+
+
+def _copies_table(query: Tree) -> bool:
+    """Whether it is `SELECT * FROM name`, with at most an ORDER BY."""
+    if query['type'] != 'SELECT_NODE' or query['from_table']['type'] != 'BASE_TABLE' or query['cte_map']['map']:
+        return False
+    table = query['from_table']
+    clauses = (query.get(name) for name in ('where_clause', 'having', 'qualify', 'sample', 'group_expressions'))
+    is_only_sorted = all(modifier['type'] == 'ORDER_MODIFIER' for modifier in query['modifiers'])
+    if any(clauses) or not is_only_sorted or query['aggregate_handling'] != 'STANDARD_HANDLING':
+        return False
+    if table.get('sample') or table.get('column_name_alias'):
+        return False
+    return _is_plain_star(query['select_list'])
 
 
 def _is_plain_star(items: list[Tree]) -> bool:

@@ -20,13 +20,17 @@ from functools import partial
 
 from ..duckdb.text import commas
 
-ROWS, TIME, KEY = '__rows', '__time', '__key'
-START, END = 'window_start', 'window_end'
+ROWS = '__rows'
+TIME = '__time'
+KEY = '__key'
+START = 'window_start'
+END = 'window_end'
 # With the gap in microseconds, a constant in PARTITION BY by which `compile/sessions.py` knows the bounds of a session.
 SESSION_TAG = '__session with a gap of '
 # The parameter of a lambda whose result never falls, by which `compile/event_time.py` knows it.
 RISING = '__rising'
-HOUR, DAY = 3_600_000_000, 86_400_000_000
+HOUR = 3_600_000_000
+DAY = 86_400_000_000
 
 _MONDAY = 4 * DAY
 # An origin is a local time, and some zones had odd offsets in 1970. So it is moved close to 2020.
@@ -35,6 +39,8 @@ _RECENTLY = 18_262 * DAY
 _MEAN_MONTH = 146_097 * DAY // 4800
 # The time as a TIMESTAMP or TIMESTAMPTZ, also for a date. `compile/nanoseconds.py` rounds its operand down.
 _IN_MICROSECONDS = f"time_bucket(to_microseconds(1), {TIME}, TIMESTAMP '2020-01-01')"
+# The query of `_backs`, as DuckDB prints it after optimizing.
+_OPTIMIZED_BACKS = r'to_microseconds\(\S+"\*"\(\S+ CAST\(\d+ AS BIGINT\)\)\) AS c0 FROM \S+"range"\('
 
 
 @dataclass(frozen=True)
@@ -55,7 +61,9 @@ class Length:
 def sliding_query(slide: Length, size: Length, offset: Length, has_zone: bool) -> str:
     """With `has_zone`, a slide of months, of days, or of more than an hour that divides a day is on the local clock."""
     step = slide.fixed
-    is_local = has_zone and (step % DAY == 0 or (step > HOUR and DAY % step == 0))
+    is_whole_days = step % DAY == 0
+    divides_day = step > HOUR and DAY % step == 0
+    is_local = has_zone and (is_whole_days or divides_day)
     if slide.months:
         time = _local_bucket(DAY, offset.fixed) if is_local else f'{_IN_MICROSECONDS}::TIMESTAMP'
         parts = _of_months(time, slide, size, offset)
@@ -68,7 +76,8 @@ def sliding_query(slide: Length, size: Length, offset: Length, has_zone: bool) -
             bounds = [_rising(bound, _first_instant(RISING)) for bound in bounds]
         elif slide.months:
             bounds = [_as_time(bound) for bound in bounds]
-        selected = commas(map('{} AS {}'.format, bounds, (START, END)))
+        start, end = bounds
+        selected = commas(f'{start} AS {START}', f'{end} AS {END}')
         rows = f'* EXCLUDE (__back) FROM {ROWS}, ({part.backs}) AS __hops' if part.backs else f'* FROM {ROWS}'
         queries.append(f'SELECT {selected}, {rows} WHERE {part.condition}')
     return _with_bounds_last(' UNION ALL '.join(queries))
@@ -92,8 +101,10 @@ def _bucket(step: int, origin: int, time: str = TIME) -> str:
 def _local_bucket(step: int, origin: int) -> str:
     """The latest bound that the local clock has reached. It stays while the clock repeats an hour."""
     shown = _bucket(step, origin, f'{RISING}::TIMESTAMP')
-    earlier, later = f'{shown} - {_interval(step)}', f'{shown} + {_interval(step)}'
-    has_gone_back, was_skipped = f'{_first_instant(later)} <= {RISING}', f'{RISING} < {_first_instant(shown)}'
+    earlier = f'{shown} - {_interval(step)}'
+    later = f'{shown} + {_interval(step)}'
+    has_gone_back = f'{_first_instant(later)} <= {RISING}'
+    was_skipped = f'{RISING} < {_first_instant(shown)}'
     after_change = f'WHEN {has_gone_back} THEN {later} WHEN {was_skipped} THEN {earlier} ELSE {shown}'
     # This only saves time.
     is_usual_day = f'({RISING} - {_interval(DAY)})::TIMESTAMP = {RISING}::TIMESTAMP - {_interval(DAY)}'
@@ -102,7 +113,8 @@ def _local_bucket(step: int, origin: int) -> str:
 
 def _first_instant(local: str) -> str:
     """When the clock first shows a local time. A cast would give the second of two such instants."""
-    with_earlier_offset = f'({_as_time(f"{local} - {_interval(DAY)}")} + {_interval(DAY)})'
+    day_before = _as_time(f'{local} - {_interval(DAY)}')
+    with_earlier_offset = f'({day_before} + {_interval(DAY)})'
     return f'CASE WHEN {with_earlier_offset}::TIMESTAMP = {local} THEN {with_earlier_offset} ELSE {_as_time(local)} END'
 
 
@@ -116,13 +128,18 @@ def _rising(operand: str, body: str) -> str:
 
 
 def _of_fixed_length(rounded: Callable[[int, int], str], slide: Length, size: Length, offset: Length) -> list[_Part]:
-    step, length = slide.fixed, size.fixed
-    origin, count = _MONDAY * slide.is_weekly + offset.fixed, length // step
-    bucket, parts = partial(rounded, step), []
+    step = slide.fixed
+    length = size.fixed
+    origin = offset.fixed
+    if slide.is_weekly:
+        origin += _MONDAY
+    count = length // step
+    bucket = partial(rounded, step)
+    parts = []
     if count:
         start = f'{bucket(origin)} - __back' if count > 1 else bucket(origin)
         parts.append(_Part(start, f'{start} + {_interval(length)}', _backs(count, step)))
-    if length % step:
+    if length % step:  # the first rows of each slide are in one more window
         last_end = bucket(origin + length)
         end = f'{last_end} + {_interval(step)}'
         parts.append(_Part(f'{end} - {_interval(length)}', end, condition=f'{last_end} < {bucket(origin)}'))
@@ -132,15 +149,19 @@ def _of_fixed_length(rounded: Callable[[int, int], str], slide: Length, size: Le
 def _of_months(time: str, slide: Length, size: Length, offset: Length) -> list[_Part]:
     """Adding a month is not known to keep the order of times. So a bound is found from the middle of its month."""
     year, month = divmod(offset.months % slide.months, 12)
-    origin, shift = f"TIMESTAMP '{1970 + year}-{month + 1:02}-01'", _interval(offset.fixed)
+    origin = f"TIMESTAMP '{1970 + year}-{month + 1:02}-01'"
+    shift = _interval(offset.fixed)
     count = size.months // slide.months
 
     def bucket(value: str) -> str:
         return f'time_bucket(to_months({slide.months}), {value}, {origin})'
 
     def bound(months_later: int) -> str:
-        middle = f'{bucket(f"{time} - {shift}")} + {_interval(15 * DAY + months_later * _MEAN_MONTH)}'
-        return f'{bucket(f"{middle} - __back" if count > 1 else middle)} + {shift}'
+        latest_start = bucket(f'{time} - {shift}')
+        middle = f'{latest_start} + {_interval(15 * DAY + months_later * _MEAN_MONTH)}'
+        if count > 1:
+            middle += ' - __back'
+        return f'{bucket(middle)} + {shift}'
 
     return [_Part(bound(0), bound(size.months), _backs(count, slide.months * _MEAN_MONTH))]
 
@@ -151,7 +172,7 @@ def _backs(count: int, step: int) -> str:
 
 def is_hop_table(query: str) -> bool:
     """Whether a query of the optimized plan has the form of `_backs`."""
-    return bool(re.search(r'to_microseconds\(\S+"\*"\(\S+ CAST\(\d+ AS BIGINT\)\)\) AS c0 FROM \S+"range"\(', query))
+    return bool(re.search(_OPTIMIZED_BACKS, query))
 
 
 def session_query(gap: int, keys: int) -> str:
@@ -159,13 +180,15 @@ def session_query(gap: int, keys: int) -> str:
     key = [f'{KEY}{n}' for n in range(keys)]
     rows = f'SELECT *, {_IN_MICROSECONDS} AS __at FROM {ROWS} WHERE {TIME} IS NOT NULL'
     edges, first, last = session_bounds('__at', [*key, f"'{SESSION_TAG}{gap}'"], key, gap)
-    marked, hidden = f'SELECT *, {edges} FROM ({rows})', '__at, __opens, __closes'
+    marked = f'SELECT *, {edges} FROM ({rows})'
+    hidden = '__at, __opens, __closes'
     return _with_bounds_last(f'SELECT {first} AS {START}, {last} AS {END}, * EXCLUDE ({hidden}) FROM ({marked})')
 
 
 def session_bounds(time: str, tagged_key: list[str], key: list[str], gap: int) -> tuple[str, str, str]:
     """Two select items that mark the first and last row of each session, and from those the two bounds."""
-    order, tagged = in_order(key, time), in_order(tagged_key, time)
+    order = in_order(key, time)
+    tagged = in_order(tagged_key, time)
     opens = f'coalesce(lag({time}) OVER ({order}) + {_interval(gap)} <= {time}, true) AS __opens'
     closes = f'coalesce({time} + {_interval(gap)} <= lead({time}) OVER ({order}), true) AS __closes'
     first = f'max(CASE WHEN __opens THEN {time} END) OVER ({tagged})'

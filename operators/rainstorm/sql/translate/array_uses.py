@@ -115,7 +115,13 @@ def _by_position(node: Tree) -> Iterator[Tree]:
 def _hides_names(node: Tree, is_copied: bool) -> bool:
     """Whether it may read the array without its name, or give it another."""
     kind = node.get('type')
-    if kind == 'PIVOT' or node.get('ref_type') == 'NATURAL' or (kind == 'BASE_TABLE' and node['column_name_alias']):
+    reads_unnamed_columns = kind == 'PIVOT' or node.get('ref_type') == 'NATURAL'
+    renames_table_columns = kind == 'BASE_TABLE' and node['column_name_alias']
+    if reads_unnamed_columns or renames_table_columns:
         return True
-    renames = node.get('aliases') or node.get('rename_list') or (kind == 'SUBQUERY' and node.get('column_name_alias'))
-    return is_copied and bool(renames or kind in ('SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE'))
+    if not is_copied:  # the other cases see only what a select list passes on
+        return False
+    if kind in ('SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE'):
+        return True
+    renames_subquery_columns = kind == 'SUBQUERY' and node.get('column_name_alias')
+    return bool(node.get('aliases') or node.get('rename_list') or renames_subquery_columns)

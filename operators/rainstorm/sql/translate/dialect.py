@@ -78,7 +78,8 @@ def _is_suspect(node: Tree, nullability: Nullability) -> bool:
     if node.get('type') == 'DESCENDING':
         return node['null_order'] == 'ORDER_DEFAULT' and nullability.may_sort_nulls(node)
     if node.get('class') == 'CAST':
-        return _cast_type(node) in (('DECIMAL', False), ('VARCHAR', True))
+        name, has_size = _cast_type(node)
+        return (name == 'DECIMAL' and not has_size) or (name == 'VARCHAR' and has_size)
     return function_name(node) in _SUSPECTS
 
 
@@ -86,6 +87,11 @@ def _cast_type(cast: Tree) -> tuple[str, bool]:
     """The name of the type, and whether it has a size."""
     written = cast.get('type_expr') or {}
     return str(written.get('type_name', '')).upper(), bool(written.get('children'))
+
+
+def _literal_text(node: Tree) -> str:
+    _, text = literal_of(node)
+    return text
 
 
 class _TracedQuery:
@@ -120,7 +126,8 @@ class _TracedQuery:
         return 'DESC, which puts nulls last here (add NULLS FIRST or NULLS LAST)'
 
     def _of_cast(self, cast: Tree) -> str | None:
-        if _cast_type(cast)[0] == 'VARCHAR':
+        name, _ = _cast_type(cast)
+        if name == 'VARCHAR':
             return 'a cast to varchar(n), which cuts nothing here (use left())'
         kind = self._type_of(cast['child'])
         shape = decimal_of(kind)
@@ -129,18 +136,20 @@ class _TracedQuery:
         return f'::numeric, which keeps {DEFAULT_SCALE} decimal places here (give it a precision and a scale)'
 
     def _of_call(self, call: Tree) -> str | None:
-        name, operands = function_name(call), arguments(call)
+        name = function_name(call)
+        operands = arguments(call)
         kinds = [self._type_of(operand) for operand in operands]
         are_exact = bool(kinds) and all(kind in INTEGERS or decimal_of(kind) for kind in kinds)
         if name == '/' and all(kind in INTEGERS for kind in kinds):
             return '/ of integers, which keeps the fraction here (write // to drop it)'
-        if (name == '/' or name in _AVERAGES) and are_exact and any(map(decimal_of, kinds)):
+        is_numeric = are_exact and any(map(decimal_of, kinds))
+        if is_numeric and (name == '/' or name in _AVERAGES):
             return f'{name} of numeric, which is a DOUBLE here and may round differently'
         if name == 'round' and kinds[:1] == ['DOUBLE']:
             return self._of_rounding(operands)
-        if name == 'date_part' and operands and literal_of(operands[0])[1].lower() in ('second', 'seconds'):
+        if name == 'date_part' and operands and _literal_text(operands[0]).lower() in ('second', 'seconds'):
             return 'the seconds of a time, which have no fraction here'
-        if name in _LIKES and '\\' in literal_of(operands[-1])[1]:
+        if name in _LIKES and '\\' in _literal_text(operands[-1]):
             return 'a backslash in LIKE, which escapes nothing here (add ESCAPE)'
         return None
 
