@@ -1,21 +1,27 @@
 /**
- * Writes one batch within a transaction, and finds the rows that the table rejects by bisection under savepoints.
- * Only consecutive results with the same operation share a statement, since a deletion may free a key or a unique value.
- * A long run of puts is first offered to the table's `load`, which leaves every doubtful row to `write`.
+ * Writes one batch within a transaction, and finds the rows that the table rejects.
+ *
+ * Rows are written in chunks, each under a savepoint. A rejected chunk is rolled back and its halves
+ * are tried, until the bad rows stand alone. If c is bad: abcd fails, ab is written, cd fails,
+ * c is rejected, and d is written.
+ *
+ * Only consecutive results with the same operation share a statement, since a deletion may free a
+ * key or a unique value. A long run of puts is first offered to the table's `load`, which is faster
+ * but leaves every doubtful row to `write`.
  */
 import type { MirroredColumns } from '../../job/index.ts';
 import type { Decimals } from '../../kernels/index.ts';
 import type { DeliveryBatch, Rejection } from '../destination.ts';
 import type { ResultBlock, ResultOperation } from '../result-block.ts';
-import { type Field, jsonOf, type Row, type RowReader, RowRejected } from '../types/row.ts';
+import { type Row, type RowReader, RowRejected } from '../types/row.ts';
 import { type Deletions, hasKey } from './deletions.ts';
+import { withExactValues, withJsonText } from './mirrored-values.ts';
 import { parentsFirst } from './parents-first.ts';
 import type { SelfReference, SqlTable } from './sql-table.ts';
 
-const EXACT = '$exact';
 /** Fewer puts do not pay for preparing a load. */
 export const LOADED_ROWS_MIN = 64;
-/** If one of its rows is rejected, all are written again. */
+/** If one row of a load is rejected, all are written again. */
 const LOADED_ROWS_MAX = 50_000;
 
 export interface RowRules {
@@ -60,10 +66,10 @@ export class BatchWriter {
   /** Writes the rows in order. */
   async write(): Promise<Rejection[]> {
     const { block } = this.#batch;
-    const { ofQuery, keys } = this.#rules;
+    const mayLoad = this.#table.load !== undefined && !this.#hasOneRow;
     let done = 0;
-    if (block !== undefined && this.#table.load !== undefined && !(ofQuery && keys.length === 0)) {
-      for (const [from, to] of longRunsOfPuts(block)) {
+    if (block !== undefined && mayLoad) {
+      for (const { from, to } of longRunsOfPuts(block)) {
         await this.#writeRange(done, from);
         done = from + (await this.#load(block, from, to));
       }
@@ -85,10 +91,10 @@ export class BatchWriter {
   ): Promise<Rejection[]> {
     const rows = this.#parse(0, this.#count) ?? [];
     const mayReorder = rows.every(({ operation }) => operation === 'put');
-    const groups = mayReorder ? parentsFirst(rows, references) : rows.map((row) => [row]);
+    const groups = mayReorder ? parentsFirst(rows, references) : ungrouped(rows);
     if (checksDeferred) this.#checkDeferred = await this.#table.watchDeferred();
     await this.#table.query('SAVEPOINT rows');
-    await this.#write(groups);
+    await this.#writeOrBisect(groups);
     return this.#sortedRejections();
   }
 
@@ -98,6 +104,12 @@ export class BatchWriter {
 
   get #decimals(): Decimals {
     return this.#rules.mirrored ? 'string' : 'number';
+  }
+
+  /** The table holds the result of a query such as `SELECT count(*) FROM orders`. */
+  get #hasOneRow(): boolean {
+    const { ofQuery, keys } = this.#rules;
+    return ofQuery === true && keys.length === 0;
   }
 
   get #count(): number {
@@ -115,7 +127,8 @@ export class BatchWriter {
         await Promise.resolve(); // lets the write reach the database first
         return chunkAt(next);
       };
-      [, rows] = await Promise.all([this.#write(rows.map((row) => [row])), parseNext()]);
+      const writing = this.#writeOrBisect(ungrouped(rows));
+      [, rows] = await Promise.all([writing, parseNext()]);
     }
   }
 
@@ -130,7 +143,8 @@ export class BatchWriter {
         throw error;
       }
     };
-    const first = table.exists && !this.#deletions.hasPending ? rowAt(from) : null;
+    if (!table.exists || this.#deletions.hasPending) return 0;
+    const first = rowAt(from);
     if (first === null) return 0;
     const { reader } = this.#rules;
     if (reader.mayFindMore(first)) return 0;
@@ -140,8 +154,8 @@ export class BatchWriter {
     let count = 0;
     await table.query('SAVEPOINT rows');
     try {
-      count =
-        (await table.load?.({ block, from, to, typings, rowAt, decimals: this.#decimals })) ?? 0;
+      const puts = { block, from, to, typings, rowAt, decimals: this.#decimals };
+      count = (await table.load?.(puts)) ?? 0;
     } catch (error) {
       if (!(error instanceof RowRejected)) throw error;
       await table.query('ROLLBACK TO rows');
@@ -152,19 +166,13 @@ export class BatchWriter {
 
   /** The valid rows among the records from `first` up to `end`; null if there are no such records. */
   #parse(first: number, end: number): IndexedRow[] | null {
-    const batch = this.#batch;
     if (first >= end) return null;
     const rows: IndexedRow[] = [];
     for (let index = first; index < end; index++) {
       try {
-        const operation = batch.block?.isMoveAt(index)
-          ? 'move'
-          : (batch.block?.operationAt(index) ?? 'put');
-        rows.push({
-          index,
-          operation,
-          row: operation === 'truncate' ? new Map() : this.#rowAt(index),
-        });
+        const operation = this.#operationAt(index);
+        const row = operation === 'truncate' ? new Map() : this.#rowAt(index);
+        rows.push({ index, operation, row });
       } catch (error) {
         if (!(error instanceof RowRejected)) throw error;
         this.#rejections.push({ index, reason: error.message });
@@ -173,18 +181,35 @@ export class BatchWriter {
     return rows;
   }
 
-  /** @throws RowRejected */
+  #operationAt(index: number): IndexedRow['operation'] {
+    const { block } = this.#batch;
+    if (block === undefined) return 'put';
+    return block.isMoveAt(index) ? 'move' : block.operationAt(index);
+  }
+
+  /** Parses and checks one record. @throws RowRejected */
   #rowAt(index: number): Row {
-    const { reader, keys } = this.#rules;
+    const { reader, mirrored, isMirror, ofQuery } = this.#rules;
     const { block } = this.#batch;
     const record = block?.at(index, this.#decimals) ?? this.#batch.records[index];
-    const fields = reader.read(record, block?.typesAt(index));
-    const read = this.#rules.mirrored ? withJsonText(fields) : fields;
-    const row = this.#rules.isMirror ? withExactValues(read, record) : read;
-    if (this.unseen.size > 0) for (const name of row.keys()) this.unseen.delete(name);
-    if (this.#rules.ofQuery && block?.operationAt(index) === 'delete') return row;
+    let row = reader.read(record, block?.typesAt(index));
+    if (mirrored) row = withJsonText(row);
+    if (isMirror) row = withExactValues(row, record);
+    if (this.unseen.size > 0) {
+      for (const name of row.keys()) this.unseen.delete(name);
+    }
+    // A query's deletion has only its key, which may be null or have no fields.
+    const isQueryDeletion = ofQuery && block?.operationAt(index) === 'delete';
+    if (!isQueryDeletion) this.#checkFields(row);
+    return row;
+  }
+
+  /** @throws RowRejected */
+  #checkFields(row: Row): void {
+    const { ofQuery, keys } = this.#rules;
     if (row.size === 0) throw new RowRejected('the record has no fields to write');
-    for (const key of this.#rules.ofQuery ? [] : keys) {
+    const requiredKeys = ofQuery ? [] : keys;
+    for (const key of requiredKeys) {
       const kind = row.get(key)?.kind ?? 'null';
       if (kind === 'null') throw new RowRejected(`the key field '${key}' is missing or null`);
     }
@@ -195,11 +220,10 @@ export class BatchWriter {
         `the table has no column '${name}'; add it, or select the fields to write with \`columns\``,
       );
     }
-    return row;
   }
 
   /** Writes the rows that the table accepts, and notes the others. Releases the savepoint `rows`. */
-  async #write(groups: readonly Group[]): Promise<void> {
+  async #writeOrBisect(groups: readonly Group[]): Promise<void> {
     const rows = groups.flat();
     const reason = await this.#attempt(rows);
     await this.#table.query('RELEASE rows');
@@ -208,11 +232,11 @@ export class BatchWriter {
       this.#rejections.push({ index: rows[0].index, reason });
       return;
     }
-    const parts = groups.length > 1 ? groups : rows.map((row) => [row]);
-    const middle = parts.length >> 1;
+    const parts = groups.length > 1 ? groups : ungrouped(rows);
+    const middle = Math.floor(parts.length / 2);
     for (const half of [parts.slice(0, middle), parts.slice(middle)]) {
       await this.#table.query('SAVEPOINT rows');
-      await this.#write(half);
+      await this.#writeOrBisect(half);
     }
   }
 
@@ -226,6 +250,7 @@ export class BatchWriter {
     } catch (error) {
       if (!(error instanceof RowRejected)) throw error;
       await this.#table.query('ROLLBACK TO rows');
+      // The rollback may have undone a change of the columns.
       await this.#table.describe();
       return error.message;
     }
@@ -233,49 +258,60 @@ export class BatchWriter {
 
   async #applyAll(rows: readonly IndexedRow[]): Promise<void> {
     const { isMirror, isBag, ofQuery, keys } = this.#rules;
-    const isKeyless = isBag || (isMirror && !ofQuery && keys.length === 0);
-    for (const run of runsOf(isKeyless ? insertsFirst(rows) : rows)) await this.#apply(run);
+    const isKeylessMirror = isMirror && !ofQuery && keys.length === 0;
+    const ordered = isBag || isKeylessMirror ? insertsFirst(rows) : rows;
+    for (const run of runsOf(ordered)) await this.#apply(run);
   }
 
   async #apply(run: readonly IndexedRow[]): Promise<void> {
     const table = this.#table;
     const [{ operation, index }] = run;
     const rows = run.map(({ row }) => row);
-    const { ofQuery, keys } = this.#rules;
     const deletions = this.#deletions;
     if (operation === 'put') {
-      await (ofQuery ? this.#replace(rows) : table.write(rows));
+      if (this.#rules.ofQuery) await this.#replace(rows);
+      else await table.write(rows);
       return deletions.keep(rows);
     }
     if (!table.exists) return;
     if (operation === 'truncate') return this.#truncate(index);
-    if (ofQuery && keys.length === 0) return deletions.truncate({ hasOneRow: true });
+    if (this.#hasOneRow) return deletions.truncate({ hasOneRow: true });
+    // A move has the old key, and the next result has the new one.
     if (operation === 'move') return deletions.move(rows[0], this.#rowAt(index + 1));
     return deletions.delete(rows);
   }
 
-  /** The truncation before a new copy of a table has the columns of that copy. Those of the submission hold for the first. */
+  /** Empties the table, and gives a mirror the column types of the copy that follows. */
   async #truncate(index: number): Promise<void> {
     const { block, from } = this.#batch;
     const { mirrored } = this.#rules;
     const text = block?.at(index).toString() ?? '';
     await this.#deletions.truncate();
-    if (mirrored === undefined || (text === '' && from > 0)) return;
-    await this.#table.retype?.(text === '' ? mirrored : { columns: JSON.parse(text) });
+    if (mirrored === undefined) return;
+    if (text !== '') {
+      // The truncation before a new copy lists the columns of that copy.
+      await this.#table.retype?.({ columns: JSON.parse(text) });
+    } else if (from === 0) {
+      // The first copy has the columns that were found at submission.
+      await this.#table.retype?.(mirrored);
+    }
   }
 
   /** An upsert finds no row by a null key, or without a key, so those are deleted first. */
   async #replace(rows: readonly Row[]): Promise<void> {
-    const [table, { keys }] = [this.#table, this.#rules];
+    const table = this.#table;
+    const { keys } = this.#rules;
     const { keyed = [], other = [] } = Object.groupBy(rows, (row) =>
       hasKey(row, keys) ? 'keyed' : 'other',
     );
     if (keyed.length > 0) await table.write(keyed);
-    for (const row of keys.length === 0 ? other.slice(-1) : other) {
-      if (table.exists)
-        await (keys.length === 0
-          ? this.#deletions.truncate({ hasOneRow: true })
-          : table.delete([row]));
+    const hasOneRow = this.#hasOneRow;
+    const unkeyed = hasOneRow ? other.slice(-1) : other;
+    for (const row of unkeyed) {
+      if (table.exists) {
+        if (hasOneRow) await this.#deletions.truncate({ hasOneRow });
+        else await table.delete([row]);
+      }
       await table.write([row]);
     }
   }
@@ -286,43 +322,10 @@ export function sizeOf(batch: DeliveryBatch): number {
   return batch.block?.count ?? batch.records.length;
 }
 
-/** The first member of a mirror's row may name the fields whose null is JSON's, and give the exact text of arrays and new SQL types. */
-function withExactValues(row: Row, record: Buffer): Row {
-  const start = `{"${EXACT}":`;
-  if (record.toString('latin1', 0, start.length) !== start) return row;
-  const exact: {
-    jsonNulls: string[];
-    arrays: Record<string, string>;
-    sqlTypes?: [string, string][];
-  } = JSON.parse(record.toString())[EXACT];
-  const marked = new Map(row);
-  marked.delete(EXACT);
-  for (const name of exact.jsonNulls) {
-    if (row.get(name)?.kind === 'null') marked.set(name, { kind: 'nested', text: 'null' });
-  }
-  for (const [name, arrayText] of Object.entries(exact.arrays)) {
-    const field = row.get(name);
-    if (field !== undefined) marked.set(name, { ...field, arrayText });
-  }
-  for (const [name, sqlType] of exact.sqlTypes ?? []) {
-    const field = marked.get(name);
-    if (field !== undefined) marked.set(name, { ...field, sqlType });
-  }
-  return marked;
-}
-
-/** A JSON column keeps its JSON text, so that the string "null" differs from null where it is stored as text. */
-function withJsonText(row: Row): Row {
-  let changed: Map<string, Field> | undefined;
-  for (const [name, field] of row) {
-    if (field.type?.kind !== 'json' || field.kind === 'null' || field.kind === 'nested') continue;
-    changed ??= new Map(row);
-    changed.set(name, { ...field, kind: 'nested', text: jsonOf(field) });
-  }
-  return changed ?? row;
-}
-
-/** Each run of deletions scans a table without a key. Up to a truncation, their order does not change its rows. */
+/**
+ * Moves the deletions to the end, because each run of them scans a table without a key. That leaves
+ * the same rows. Whatever precedes the last truncation is dropped.
+ */
 function insertsFirst(rows: readonly IndexedRow[]): IndexedRow[] {
   const start = rows.findLastIndex(({ operation }) => operation === 'truncate');
   const kept = rows.slice(Math.max(0, start));
@@ -331,18 +334,23 @@ function insertsFirst(rows: readonly IndexedRow[]): IndexedRow[] {
 }
 
 /** The ranges of consecutive puts with the same types that are worth a load, up to its limit. */
-function* longRunsOfPuts(block: ResultBlock): Generator<[number, number]> {
+function* longRunsOfPuts(block: ResultBlock): Generator<{ from: number; to: number }> {
   for (const run of block.typeRuns) {
     for (let from = run.from; from < run.to; ) {
       const end = Math.min(run.to, from + LOADED_ROWS_MAX);
       let to = block.hasOnlyPuts ? end : from;
       while (to < end && block.operationAt(to) === 'put') to++;
-      if (to - from >= LOADED_ROWS_MIN) yield [from, to];
+      if (to - from >= LOADED_ROWS_MIN) yield { from, to };
       from = Math.max(to, from + 1);
     }
   }
 }
 
+function ungrouped(rows: readonly IndexedRow[]): Group[] {
+  return rows.map((row) => [row]);
+}
+
+/** Splits the rows wherever the operation changes. Each move is a run of its own. */
 function runsOf(rows: readonly IndexedRow[]): IndexedRow[][] {
   const runs: IndexedRow[][] = [];
   for (const row of rows) {

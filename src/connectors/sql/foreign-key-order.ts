@@ -24,62 +24,82 @@ interface Survey {
   readonly hasMoves: boolean;
 }
 
+/** A foreign key to another table of the same transaction. */
+interface ParentKey extends ForeignKey {
+  readonly parent: TableBatch;
+}
+
 /** The steps that write `tables`. Call it inside their transaction. */
 export async function inForeignKeyOrder(tables: readonly TableBatch[]): Promise<TableBatch[]> {
-  const parents = new Map<TableBatch, (ForeignKey & { readonly of: TableBatch })[]>();
-  const byName = new Map(tables.map((one) => [one.writer.table.id, one]));
   const emptied = new Set<string>();
-  for (const one of tables) {
-    one.writer.deletions.emptied = emptied;
-    const keys = (await one.writer.table.parents()).flatMap((key) => {
-      const of = byName.get(key.id);
-      return of === undefined || of === one ? [] : [{ ...key, of }];
-    });
-    if (keys.length > 0) await one.writer.table.deferConstraints({ evenIfOwn: true });
-    parents.set(
-      one,
-      keys.filter(({ isImmediate }) => isImmediate),
-    );
-  }
-  const keys = [...parents.values()].flat();
-  if (keys.length === 0) return [...tables];
+  for (const { writer } of tables) writer.deletions.emptied = emptied;
+  const immediateKeys = await deferForeignKeys(tables);
+  if (immediateKeys.size === 0) return [...tables];
+
   const surveys = new Map<TableBatch, Survey>();
-  const [truncations, results]: TableBatch[][] = [[], []];
-  const visit = async (one: TableBatch): Promise<void> => {
-    if (surveys.has(one)) return;
-    const { writer, batch } = one;
+  const truncations: TableBatch[] = [];
+  const results: TableBatch[] = [];
+  // Depth first, so that a table's results follow those of all its parents.
+  const visit = async (table: TableBatch): Promise<void> => {
+    if (surveys.has(table)) return;
+    const { writer, batch } = table;
     const { truncation, hasMoves } = await survey(batch);
-    surveys.set(one, { truncation, hasMoves });
-    for (const { of, updatedColumns } of parents.get(one) ?? []) {
-      await visit(of);
-      of.writer.deletions.postpones = true;
-      if (!updatesKey(updatedColumns, writer.keys) || !surveys.get(of)?.hasMoves) continue;
-      const reason = `a key of ${of.writer.table.name} has changed, and ON UPDATE would change keys of this table out of order; ${USE_NO_ACTION}`;
-      throw changeRejected(writer.context, batch, [{ index: null, reason }]);
+    surveys.set(table, { truncation, hasMoves });
+    for (const { parent, updatedColumns } of immediateKeys.get(table) ?? []) {
+      await visit(parent);
+      parent.writer.deletions.postpones = true;
+      if (updatesKey(updatedColumns, writer.keys) && surveys.get(parent)?.hasMoves) {
+        const reason = `a key of ${parent.writer.table.name} has changed, and ON UPDATE would change keys of this table out of order; ${USE_NO_ACTION}`;
+        throw changeRejected(writer.context, batch, [{ index: null, reason }]);
+      }
     }
-    if (truncation >= 0) truncations.unshift(only(one, (number) => number === truncation));
-    results.push(only(one, (number) => number > truncation));
+    if (truncation >= 0) truncations.unshift(only(table, (number) => number === truncation));
+    results.push(only(table, (number) => number > truncation));
   };
-  for (const one of tables) await visit(one);
+  for (const table of tables) await visit(table);
   return [...truncations, ...results];
+}
+
+/** Defers the foreign keys between `tables`. Returns those that stay immediate, for each child that has any. */
+async function deferForeignKeys(
+  tables: readonly TableBatch[],
+): Promise<Map<TableBatch, ParentKey[]>> {
+  const byId = new Map(tables.map((table) => [table.writer.table.id, table]));
+  const immediateKeys = new Map<TableBatch, ParentKey[]>();
+  for (const child of tables) {
+    const { table } = child.writer;
+    const keys: ParentKey[] = [];
+    for (const key of await table.parents()) {
+      const parent = byId.get(key.id);
+      if (parent !== undefined && parent !== child) keys.push({ ...key, parent });
+    }
+    if (keys.length > 0) await table.deferConstraints({ evenIfOwn: true });
+    const immediate = keys.filter(({ isImmediate }) => isImmediate);
+    if (immediate.length > 0) immediateKeys.set(child, immediate);
+  }
+  return immediateKeys;
 }
 
 /** What may fail a job at run time. It is not refused, because most applications never change a key. */
 export function warningsOfCascades(job: Pick<JobPlan, 'id' | 'spec'>): string[] {
   const findingsOf = ({ sink }: JobSink): TableFindings => sink.connector?.checked ?? {};
-  const warnings = sinksOf(job).flatMap((child) =>
-    (findingsOf(child).cascades ?? []).flatMap(({ id, actsOnDelete, updatedColumns }) => {
-      const parent = commitGroupOf(child).find(
-        (one) => one.sink.apply && findingsOf(one).parentId === id,
+  const warnings = new Set<string>();
+  for (const child of sinksOf(job)) {
+    for (const { id, actsOnDelete, updatedColumns } of findingsOf(child).cascades ?? []) {
+      const mirrorsParent = commitGroupOf(child).some(
+        (member) => member.sink.apply && findingsOf(member).parentId === id,
       );
+      if (!mirrorsParent) continue;
       const keys = child.sink.keyBy.filter((name) => name !== NO_FIELD).map(String);
       const isUpdated = updatesKey(updatedColumns, keys);
-      if (parent === undefined || !(isUpdated || actsOnDelete)) return [];
+      if (!isUpdated && !actsOnDelete) continue;
       const change = isUpdated ? 'another key' : 'the key of a row that has just been deleted';
-      return `warning: ${child.sink.file} has a cascading foreign key, so the job fails if a row of ${id} gets ${change}; to allow that, ${USE_NO_ACTION}`;
-    }),
-  );
-  return [...new Set(warnings)];
+      warnings.add(
+        `warning: ${child.sink.file} has a cascading foreign key, so the job fails if a row of ${id} gets ${change}; to allow that, ${USE_NO_ACTION}`,
+      );
+    }
+  }
+  return [...warnings];
 }
 
 /** Without a key, all columns identify a row. */
@@ -88,11 +108,17 @@ function updatesKey(updatedColumns: readonly string[], keys: readonly string[]):
 }
 
 async function survey(batch: DeliveryBatch): Promise<Survey> {
-  let [truncation, hasMoves, number] = [-1, false, 0];
+  let truncation = -1;
+  let hasMoves = false;
+  let number = 0;
   for await (const block of blocksOf(batch)) {
     for (let index = 0; index < block.count; index++, number++) {
-      if (block.operationAt(index) === 'truncate') [truncation, hasMoves] = [number, false];
-      else hasMoves ||= block.isMoveAt(index);
+      if (block.operationAt(index) === 'truncate') {
+        truncation = number;
+        hasMoves = false;
+      } else {
+        hasMoves ||= block.isMoveAt(index);
+      }
     }
   }
   return { truncation, hasMoves };

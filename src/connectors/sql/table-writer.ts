@@ -1,4 +1,9 @@
-/** What one sink does inside a transaction. The numbers refer to the protocol in `table-destination.ts`. */
+/**
+ * What one sink does inside a transaction. It calls `claim` once, and then for each transaction
+ * `fence`, `prepare`, `write` and `committed`.
+ *
+ * The numbers in parentheses refer to the protocol in `table-destination.ts`.
+ */
 import { ALL_ROWS, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { DeliveryBatch, Rejection } from '../destination.ts';
@@ -97,14 +102,16 @@ export class TableWriter {
       const problem = `this job's row in ${PROGRESS_TABLE} is missing, so the database has been replaced or the row deleted`;
       throw failed(context, `${problem}; restore it, or start over with --restart`);
     }
-    if (Number(row.epoch) > epoch) throw fenced(context, { epoch, newest: Number(row.epoch) });
-    checkNotReplaced(context, Number(row.delivered));
-    await checkOwner(context, table, { mayInherit: Number(row.delivered) === 0 });
+    const newest = Number(row.epoch);
+    const delivered = Number(row.delivered);
+    if (newest > epoch) throw fenced(context, { epoch, newest });
+    checkNotReplaced(context, delivered);
+    await checkOwner(context, table, { mayInherit: delivered === 0 });
     if (memory.facts === null) await hasReplacedRows(context, table); // fails before the query runs
     await table.query('COMMIT');
     if (memory.facts === null) await memory.add({});
-    await table.checkStorage(Number(row.delivered));
-    return new TableWriter(sink, Number(row.delivered));
+    await table.checkStorage(delivered);
+    return new TableWriter(sink, delivered);
   }
 
   /**
@@ -149,8 +156,10 @@ export class TableWriter {
   /** Writes the rows that the table accepts. @throws TransactionRejected, or BeginAgain */
   async write(batch: DeliveryBatch): Promise<Rejection[]> {
     const isSmall = batch.parts === undefined && sizeOf(batch) < LOADED_ROWS_MIN;
-    if (isSmall && this.table.exists && batch.from !== this.#doubtfulFrom)
-      return this.#writeWithoutSavepoints(batch);
+    const needsSavepoints = !this.table.exists || batch.from === this.#doubtfulFrom;
+    if (isSmall && !needsSavepoints) return this.#writeWithoutSavepoints(batch);
+
+    // A new table gets no column for a selected field that no result has, which deserves a warning.
     let unseen = this.table.exists ? [] : this.context.spec.columns;
     const rejections = await this.#inParts(batch, async (writer) => {
       for (const name of unseen) writer.unseen.add(name);
@@ -162,8 +171,10 @@ export class TableWriter {
     await this.table.addLateKey?.();
     const declared = batch.from === 0 ? declaredRow(this.context.checked) : null;
     if (declared !== null) await this.#preparing(() => this.table.addColumns(declared)); // (10)
-    for (const name of this.table.exists ? unseen : [])
+    if (!this.table.exists) return [];
+    for (const name of unseen) {
       if (!declared?.has(name)) await this.#warnOfUnseen(name);
+    }
     return [];
   }
 
@@ -198,12 +209,16 @@ export class TableWriter {
     const { reshapedTo, mirrored } = context.spec;
     if (mirrored !== undefined) await table.widen?.(mirrored);
     const isReplaced = await hasReplacedRows(context, table);
-    if (reshapedTo === undefined) return isReplaced ? await this.deletions.truncate() : undefined;
+    if (reshapedTo === undefined) {
+      if (isReplaced) await this.deletions.truncate();
+      return;
+    }
     const [child] = await table.children(); // it is newer than the submission
     if (child !== undefined) throw failed(context, referencedProblem(child.id));
     await table.reshape(reshapedTo);
   }
 
+  /** A rejection during `work` fails the job, since no single row has caused it. */
   async #preparing(work: () => Promise<void>): Promise<void> {
     try {
       await work();
@@ -213,6 +228,7 @@ export class TableWriter {
     }
   }
 
+  /** Calls `write` for each part, and numbers the rejections from the start of the whole batch. */
   async #inParts(
     batch: DeliveryBatch,
     write: (writer: BatchWriter) => Promise<Rejection[]>,
@@ -255,11 +271,13 @@ export class TableWriter {
     if (to > 0) await markContinued(context, table);
   }
 
-  /** Rolls back. */
+  /** Rolls back, and returns the error for a progress row that `fence` could not advance. */
   async #whyNotAdvanced(): Promise<Error> {
-    const [table, context, epoch] = [this.table, this.context, this.#epoch];
+    const { table, context } = this;
+    const epoch = this.#epoch;
     const sql = `SELECT epoch FROM ${table.progress} WHERE writer = $1`;
-    const newest = Number((await table.query(sql, [context.id]))[0]?.epoch ?? 0);
+    const [row] = await table.query(sql, [context.id]);
+    const newest = Number(row?.epoch ?? 0);
     await table.query('ROLLBACK');
     if (newest > epoch) return fenced(context, { epoch, newest });
     return temporary(context, `the job's row in ${PROGRESS_TABLE} has changed`);

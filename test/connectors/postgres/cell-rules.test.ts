@@ -1,9 +1,9 @@
 /** A load may take only the values that the route of single rows would write alike. */
 import test, { type ExecutionContext } from 'ava';
 import type { TableColumn } from '../../../src/connectors/postgres/client/catalog.ts';
+import { changesFor } from '../../../src/connectors/postgres/sink/column-changes.ts';
 import { copyLine, rowInputs } from '../../../src/connectors/postgres/sink/column-input.ts';
 import { CopiedRows } from '../../../src/connectors/postgres/sink/copied-rows.ts';
-import { changesFor } from '../../../src/connectors/postgres/sink/own-table.ts';
 import { columnComment } from '../../../src/connectors/postgres/sink/sink-types.ts';
 import { type Row, RowReader } from '../../../src/connectors/types/row.ts';
 import { present } from '../../../src/core/index.ts';

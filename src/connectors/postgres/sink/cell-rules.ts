@@ -3,7 +3,7 @@
  * A column's rule names one form of value, such as an integer or a date. With `CELL.null`, it names none.
  *
  * For each value that a rule accepts, the general route must agree: `column-input.ts` would write the same text and
- * `own-table.ts` would change nothing, unless PostgreSQL refuses the value, as it does a number that is out of range.
+ * `column-changes.ts` would change nothing, unless PostgreSQL refuses the value, as it does a number that is out of range.
  * `test/connectors/postgres/cell-rules.test.ts` compares the two routes.
  */
 import { type DataType, formatType } from '../../../job/index.ts';

@@ -18,11 +18,12 @@ import { databaseIdentity, describeTable, holds, type TableDefinition } from '..
 import { Connection, serverError } from '../client/connection.ts';
 import type { ConnectionOptions } from '../client/connection-options.ts';
 import { lastingLock } from '../client/lasting-lock.ts';
+import { columnNameProblem } from './column-changes.ts';
 import { changedTypes, typesOfView } from './column-types.ts';
 import { copiedType } from './copied-types.ts';
 import { isUnlogged, mayKeepMarker } from './crash-marker.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
-import { columnNameProblem, isOwnTable, mayAlterOwn, userOfColumn } from './own-table.ts';
+import { isOwnTable, mayAlterOwn, userOfColumn } from './own-table.ts';
 import { ownKey } from './reshape-table.ts';
 import { inspectAtSubmission, isExact } from './table-inspection.ts';
 import { viewTypeProblems } from './view-types.ts';

@@ -11,7 +11,8 @@ import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import type { TableColumn, TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
-import { type Altering, UNTYPED_MARK } from './own-table.ts';
+import { UNTYPED_MARK } from './column-changes.ts';
+import type { Altering } from './own-table.ts';
 import {
   columnComment,
   createdType,
@@ -47,7 +48,8 @@ export function changedTypes(
     // Text holds the values that have nanoseconds.
     if (type.kind.endsWith('_ns') && column.sqlType === 'text') return false;
     const widens = isWider(type, own) || (isNumberType(type) && isNumberType(own));
-    return sqlType(type) !== column.sqlType && (isOfNewVersion === true || !widens);
+    if (widens && !isOfNewVersion) return false;
+    return sqlType(type) !== column.sqlType;
   };
   return Object.fromEntries(columns.filter(isChanged).map(({ name }) => [name, results[name]]));
 }
@@ -66,6 +68,7 @@ export function typesOfView(view: StoredView, database: string): [string, string
   ]);
 }
 
+/** The type that a sink gave the column; null if it shows signs of being the user's. */
 function ownType(column: TableColumn): DataType | null {
   if (column.hasDefault || column.isGenerated) return null;
   if (column.comment !== null && column.comment !== UNTYPED_MARK) return createdType(column);

@@ -1,6 +1,12 @@
 /**
- * Gives a run of puts as the text of COPY, a slice at a time, so that the server reads one while the next is made.
- * Puts that were logged in that text pass unchanged, unless their table might get something else from their JSON.
+ * Converts a run of puts to the text of COPY: `{"id":1,"name":null}` becomes `1<tab>\N`.
+ * It works a slice at a time, so that the server reads one while the next is made.
+ *
+ * A row takes the fastest of three routes that is safe for it:
+ * 1. A slice that was logged as COPY text passes unchanged, unless a cell is doubtful: the table
+ *    might get another value from its JSON.
+ * 2. The kernel `copyRows` converts JSON whose values follow the rules of `cell-rules.ts`.
+ * 3. Any other row is "unusual". It is parsed and converted by itself.
  */
 import { isUtf8 } from 'node:buffer';
 import {
@@ -20,12 +26,16 @@ import { copyLine, rowInputs } from './column-input.ts';
 
 const SLICE_BYTES = 128 * 1024;
 
+/** Whether a slice of logged COPY text may go to the server unchanged. */
+type SliceCheck = (text: Buffer) => boolean;
+
 export interface CopyTarget {
-  /** Those of the puts in their order, and then those that are set to null. */
+  /** The columns of the puts in their order, and then those that are set to null. */
   readonly columns: readonly TableColumn[];
   readonly keys: readonly string[];
   /** As for `rowInputs`. */
   readonly isOwn: boolean;
+  /** The sink alters the table to fit its rows. */
   readonly isAdapted: boolean;
   readonly checksFloats: boolean;
   readonly kernels: KernelPool | undefined;
@@ -36,13 +46,15 @@ export interface CopyTarget {
 export class CopiedRows {
   /** How many puts `slices` has converted. It ends before one that has other fields, alters the table or is rejected. */
   count = 0;
-  /** Those among them that the kernel has left out. */
+  /** The converted rows that took route 3. */
   readonly unusual: Row[] = [];
   readonly #puts: Puts;
   readonly #target: CopyTarget;
   readonly #rules: readonly CellRule[];
-  /** Whether a slice of the log may pass unchanged; null if none may. */
-  readonly #passes: ((text: Buffer) => boolean) | null;
+  /** How many columns at the end of each row are set to null. */
+  readonly #nullCount: number;
+  /** Null if no slice may pass unchanged. */
+  readonly #mayPass: SliceCheck | null;
 
   /** Null if even nulls would alter the table. */
   static of(puts: Puts, target: CopyTarget): CopiedRows | null {
@@ -65,34 +77,37 @@ export class CopiedRows {
       }),
     );
     this.#rules = cells.map(cellRule);
-    this.#passes = puts.block.encodingAt(puts.from) === 'copy' ? this.#checkOf(cells) : null;
+    this.#nullCount = columns.length - cells.length;
+    const isLoggedAsCopy = puts.block.encodingAt(puts.from) === 'copy';
+    this.#mayPass = isLoggedAsCopy ? this.#sliceCheck(cells) : null;
   }
 
   async *slices(): AsyncGenerator<Uint8Array> {
-    const { block, from, to } = this.#puts;
-    const { kernels, columns } = this.#target;
-    for (let first = from; first < to; first = from + this.count) {
-      const offset = block.starts[first];
-      let end = first + 1;
-      while (end < to && block.ends[end] - offset < SLICE_BYTES) end++;
-      const nulls = columns.length - this.#rules.length;
-      const logged = this.#passes && bytesOf(block.lines(first, end)).bytes;
-      if (logged && this.#passes?.(logged)) {
+    const { from, to } = this.#puts;
+    const { kernels } = this.#target;
+    while (from + this.count < to) {
+      const first = from + this.count;
+      const end = this.#sliceEnd(first);
+      const logged = this.#loggedText(first, end);
+      if (logged !== null) {
         this.count += end - first;
-        const rowEnd = `${'\t\\N'.repeat(nulls)}\n`;
-        yield nulls === 0 ? logged : Buffer.from(logged.toString().replaceAll('\n', rowEnd));
+        yield logged;
         continue;
       }
-      const args = { ...this.#json(first, end), rules: this.#rules, nulls };
+
+      const args = { ...this.#jsonLines(first, end), rules: this.#rules, nulls: this.#nullCount };
       const { text, unusual } = await (kernels?.run('copy', args) ?? copyRows(args));
       if (!isUtf8(text)) return;
+
+      // The kernel has left out the unusual rows. Each belongs at the byte `at` of its text.
       const pieces: Uint8Array[] = [];
       let done = 0;
       for (const { index, at } of unusual) {
         pieces.push(text.subarray(done, at));
         done = at;
-        const line = this.#lineAt(first + index);
+        const line = this.#unusualLine(first + index);
         if (line === null) {
+          // The load ends here, and the caller writes the remaining puts as parsed rows.
           this.count += index;
           yield Buffer.concat(pieces);
           return;
@@ -104,32 +119,60 @@ export class CopiedRows {
     }
   }
 
-  #checkOf(cells: readonly Cells[]): ((text: Buffer) => boolean) | null {
-    const declared = declaredColumns(this.#puts.block.typesAt(this.#puts.from));
+  /** A slice has at least one row, however long that is. */
+  #sliceEnd(first: number): number {
+    const { block, to } = this.#puts;
+    const offset = block.starts[first];
+    let end = first + 1;
+    while (end < to && block.ends[end] - offset < SLICE_BYTES) end++;
+    return end;
+  }
+
+  /** The slice as it was logged, with the null columns appended. Null if it must be converted. */
+  #loggedText(first: number, end: number): Buffer | null {
+    if (this.#mayPass === null) return null;
+    const { bytes } = bytesOf(this.#puts.block.lines(first, end));
+    if (!this.#mayPass(bytes)) return null;
+    if (this.#nullCount === 0) return bytes;
+    const nullCells = '\t\\N'.repeat(this.#nullCount);
+    return Buffer.from(bytes.toString().replaceAll('\n', `${nullCells}\n`));
+  }
+
+  /** Builds one regular expression that finds a doubtful cell anywhere in a slice. */
+  #sliceCheck(cells: readonly Cells[]): SliceCheck | null {
+    const { block, from } = this.#puts;
+    const declared = declaredColumns(block.typesAt(from));
+    // For each column, a lookahead that holds at the start of a safe cell.
     const lookaheads: string[] = [];
     for (const [i, [name, type]] of declared.entries()) {
-      const doubts =
-        cells[i]?.column.name === name && doubtfulCells(cells[i], this.#rules[i], type);
-      if (!doubts) return null;
+      if (cells[i]?.column.name !== name) return null;
+      const doubts = doubtfulCells(cells[i], this.#rules[i], type);
+      if (doubts === null) return null;
       lookaheads.push(doubts.length === 0 ? '' : `(?!${doubts.join('|')})`);
     }
+    // The cells after the last doubtful column need not be scanned.
     while (lookaheads.at(-1) === '') lookaheads.pop();
     if (lookaheads.length === 0) return () => true;
-    const doubtfulRow = new RegExp(`(?:^|\n)(?!$|${lookaheads.join('[^\t]*\t')})`);
+
+    const rowStart = '(?:^|\n)';
+    const toNextCell = '[^\t]*\t';
+    const safeRow = lookaheads.join(toNextCell);
+    const doubtfulRow = new RegExp(`${rowStart}(?!$|${safeRow})`);
     return (text) => !doubtfulRow.test(text.toString());
   }
 
-  #json(first: number, end: number): Omit<CopyRowsArgs, 'rules' | 'nulls'> {
+  /** The slice as JSON Lines, with the bounds of each line. */
+  #jsonLines(first: number, end: number): Omit<CopyRowsArgs, 'rules' | 'nulls'> {
     const { block, decimals = 'number' } = this.#puts;
-    const [starts, ends] = [block.starts.slice(first, end), block.ends.slice(first, end)];
+    const starts = block.starts.slice(first, end);
+    const ends = block.ends.slice(first, end);
     const { bytes } = block.text;
-    if (block.encodingAt(first) !== 'copy')
-      return {
-        text: bytes.subarray(starts[0], block.ends[end - 1] + 1),
-        starts,
-        ends,
-        offset: starts[0],
-      };
+    if (block.encodingAt(first) !== 'copy') {
+      const offset = starts[0];
+      const text = bytes.subarray(offset, block.ends[end - 1] + 1);
+      return { text, starts, ends, offset };
+    }
+
     const decode = rowDecoder(declaredColumns(block.typesAt(first)), decimals);
     const lines = Array.from(starts, (start, i) => decode(bytes.toString('utf8', start, ends[i])));
     const text = Buffer.from(`${lines.join('\n')}\n`);
@@ -140,15 +183,19 @@ export class CopiedRows {
     return { text, starts, ends, offset: 0 };
   }
 
-  #lineAt(index: number): string | null {
+  /** Converts one row without the kernel. Null if it cannot be part of this load. */
+  #unusualLine(index: number): string | null {
     const { columns, keys } = this.#target;
     const { typings, rowAt } = this.#puts;
     const row = rowAt(index);
-    if (row?.size !== typings.size || ![...row.keys()].every((name) => typings.has(name)))
-      return null;
+    if (row === null) return null;
+    const hasSameFields =
+      row.size === typings.size && [...row.keys()].every((name) => typings.has(name));
+    if (!hasSameFields) return null;
     const inputs = this.#inputs(row, columns);
-    if (inputs === null || columns.some(({ name }, i) => inputs[i] === null && keys.includes(name)))
-      return null;
+    if (inputs === null) return null;
+    const hasNullKey = columns.some(({ name }, i) => inputs[i] === null && keys.includes(name));
+    if (hasNullKey) return null;
     this.unusual.push(row);
     return copyLine(inputs);
   }

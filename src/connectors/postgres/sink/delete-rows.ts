@@ -10,7 +10,7 @@ export interface KeyedTable {
   readonly keys: readonly string[];
 }
 
-/** `values` has the key of each row. A key without a row is no error. */
+/** `given` has the key of each row. A key without a row is no error. */
 export async function deleteRows(
   connection: Connection,
   { table, keys }: KeyedTable,
@@ -18,13 +18,8 @@ export async function deleteRows(
 ): Promise<void> {
   await checkInheritedRows(connection, table, keys, given);
   const values = given.filter((key) => !key.includes(null));
-  for (const key of given.filter((each) => each.includes(null))) {
-    const known = key.filter((value) => value !== null);
-    let number = 0;
-    const tests = keys.map(
-      (name, i) => `${quoteName(name)} ${key[i] === null ? 'IS NULL' : `= $${++number}`}`,
-    );
-    await connection.query(`DELETE FROM ${rowsOf(table)} WHERE ${tests.join(' AND ')}`, known);
+  for (const key of given) {
+    if (key.includes(null)) await deleteByNullKey(connection, { table, keys }, key);
   }
   const matches = keys.map((key, i) => `t.${quoteName(key)} = given.c${i}`).join(' AND ');
   const rowsMax = Math.floor(PARAMETERS_MAX / keys.length);
@@ -37,6 +32,26 @@ export async function deleteRows(
       chunk.flat(),
     );
   }
+}
+
+/** A join matches no null, so such a key gets its own statement: `WHERE a = $1 AND b IS NULL`. */
+async function deleteByNullKey(
+  connection: Connection,
+  { table, keys }: KeyedTable,
+  key: Values[number],
+): Promise<void> {
+  const values: string[] = [];
+  const tests: string[] = [];
+  for (const [i, name] of keys.entries()) {
+    const value = key[i];
+    if (value === null) {
+      tests.push(`${quoteName(name)} IS NULL`);
+    } else {
+      values.push(value);
+      tests.push(`${quoteName(name)} = $${values.length}`);
+    }
+  }
+  await connection.query(`DELETE FROM ${rowsOf(table)} WHERE ${tests.join(' AND ')}`, values);
 }
 
 /**
@@ -82,16 +97,17 @@ export async function moveRow(
   [from, to]: Values,
 ): Promise<void> {
   await checkInheritedRows(connection, table, keys, [from]);
-  const [old, next] = [0, keys.length].map((first) =>
-    keys.map((key, i) => `${quoteName(key)} = $${first + i + 1}`),
-  );
-  const [isOld, values] = [old.join(' AND '), [...from, ...to]];
+  const equalities = (firstParameter: number): string[] =>
+    keys.map((key, i) => `${quoteName(key)} = $${firstParameter + i}`);
+  const isOld = equalities(1).join(' AND ');
+  const newKey = equalities(1 + keys.length);
+  const values = [...from, ...to];
   await connection.query(
-    `DELETE FROM ${rowsOf(table)} WHERE ${next.join(' AND ')} AND NOT (${isOld})
+    `DELETE FROM ${rowsOf(table)} WHERE ${newKey.join(' AND ')} AND NOT (${isOld})
        AND EXISTS (SELECT FROM ${rowsOf(table)} WHERE ${isOld})`,
     values,
   );
-  await connection.query(`UPDATE ${rowsOf(table)} SET ${next} WHERE ${isOld}`, values);
+  await connection.query(`UPDATE ${rowsOf(table)} SET ${newKey} WHERE ${isOld}`, values);
 }
 
 /** TRUNCATE would block readers, and show an empty table to those with an older snapshot. */
@@ -102,7 +118,8 @@ export async function deleteAll(
 ): Promise<void> {
   await checkInheritedRows(connection, table);
   const sql = `DELETE FROM ${rowsOf(table)}`;
-  await (hasOneRow ? connection.query(sql) : runUnlimited(connection, sql));
+  if (hasOneRow) await connection.query(sql);
+  else await runUnlimited(connection, sql);
 }
 
 /** For statements whose time depends on the size of a table. */

@@ -1,29 +1,21 @@
-/** Creates a sink's table from its first rows, and adapts it to later ones. */
-import type { DataType, MirroredColumns } from '../../../job/index.ts';
+/**
+ * Creates a sink's table from its first rows, and adapts it to later ones.
+ *
+ * Such a table is the sink's "own", and has `OWN_TABLE_MARK` as its comment. `column-changes.ts`
+ * decides which columns to add or widen, and this file runs the statements.
+ */
+import type { MirroredColumns } from '../../../job/index.ts';
 import { TableObstacle } from '../../sql/sql-table.ts';
 import { nameList, quoteName } from '../../sql/statements.ts';
 import { OWN_TABLE_MARK } from '../../sql/table-settings.ts';
-import { NULL, type Row, RowRejected } from '../../types/row.ts';
-import { nameProblem, quoteTable, type TableName } from '../client/address.ts';
+import { NULL, type Row } from '../../types/row.ts';
+import { quoteTable, type TableName } from '../client/address.ts';
 import { describeTable, holds, type TableColumn, type TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
-import { differsOnlyInSize, mirroredType, typeForSource } from './mirror-types.ts';
-import {
-  columnComment,
-  commonType,
-  createdType,
-  fits,
-  NUMERIC,
-  outgrows,
-  sqlType,
-  widerType,
-} from './sink-types.ts';
-import { isUnmarked, typeForValues, typeWithoutLimit } from './value-types.ts';
+import { type ColumnChange, changesFor, UNTYPED_MARK, type Widening } from './column-changes.ts';
+import { differsOnlyInSize, typeForSource } from './mirror-types.ts';
+import { columnComment, createdType, fits, NUMERIC, sqlType } from './sink-types.ts';
 import { BEGIN } from './write-transaction.ts';
-
-const SYSTEM_COLUMNS = ['tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid'];
-/** Marks a column that has only had nulls, so that its first value can still choose the type. */
-export const UNTYPED_MARK = 'RainStorm sets the type of this column from its first value';
 
 /** Runs the statements that alter one column, or add one if there is no `before`. */
 export type Alter = (sql: string, before?: TableColumn) => Promise<void>;
@@ -34,17 +26,6 @@ export type Lock = (column?: string) => Promise<void>;
 export interface Altering {
   readonly lock: Lock;
   readonly alter: Alter;
-}
-
-/** Which columns follow the types of the rows when those widen. */
-export interface Widening {
-  readonly isOfQuery?: boolean | undefined;
-  /** A put leaves the columns that it does not name as they are. */
-  readonly isMirror: boolean;
-  /** The table was created with the columns of a mirror's source. */
-  readonly hasSourceColumns?: boolean;
-  /** The table holds a followed view. These are the SQL types of its columns, which hold all of their values. */
-  readonly viewTypes?: ReadonlyMap<string, string> | undefined;
 }
 
 export interface TableKey {
@@ -95,10 +76,11 @@ export async function adaptTable(
   target: TableName & TableKey & Widening,
   known: TableDefinition | null,
   rows: readonly Row[],
-  { lock, alter }: Altering,
+  altering: Altering,
 ): Promise<TableDefinition | null> {
   if (known !== null && changesFor(known, rows, target).length === 0) return known;
   await lockDefinition(connection, target);
+  // Another job may have created or altered the table before the lock was granted.
   const current = await describeTable(connection, target);
   if (!isOwnTable(current)) return current;
   const table = quoteTable(target);
@@ -107,29 +89,59 @@ export async function adaptTable(
       `CREATE TABLE ${table} (); COMMENT ON TABLE ${table} IS '${OWN_TABLE_MARK}'`,
     );
   }
-  for (const { name, type, kind, sql = sqlType(type) } of changesFor(current, rows, target)) {
-    const column = quoteName(name);
-    const before = current?.columns.find((each) => each.name === name);
-    const mark = type.kind === 'null' ? UNTYPED_MARK : columnComment(type);
-    const comment = (text: string | null): string =>
-      `COMMENT ON COLUMN ${table}.${column} IS ${text === null ? 'NULL' : `'${text}'`}`;
-    const isOnlyComment = kind === 'retype' && sql === 'text';
-    if (current !== null && !isOnlyComment) await lock(before?.name);
-    if (before === undefined) {
-      await alter(`ALTER TABLE ${table} ADD COLUMN ${column} ${sql}; ${comment(mark)}`);
-    } else if (kind === 'retype') {
-      const isChanged = !isOnlyComment && (await canChangeType(connection, table, name));
-      const change = typeChange(table, name, sql, converted(before, sql));
-      await alter(isChanged ? `${change}; ${comment(mark)}` : comment(null), before);
-    } else if (!(await hasViewOn(connection, table, name))) {
-      const value = sql === 'jsonb' ? `to_jsonb(${column})` : converted(before, sql);
-      await alter(`${typeChange(table, name, sql, value)}; ${comment(mark)}`, before);
-    } else if (target.hasSourceColumns || wouldChange(before, rows)) {
-      throw await usedByView(connection, table, name, sql);
-    }
+  for (const change of changesFor(current, rows, target)) {
+    await applyChange(connection, change, { target, current, rows }, altering);
   }
   if (current === null) await connection.query(`ALTER TABLE ${table} ${addKey(target)}`);
   return describeTable(connection, target);
+}
+
+interface Adaptation {
+  readonly target: TableName & Widening;
+  /** Null if the table has just been created, and so needs no lock. */
+  readonly current: TableDefinition | null;
+  readonly rows: readonly Row[];
+}
+
+async function applyChange(
+  connection: Connection,
+  change: ColumnChange,
+  { target, current, rows }: Adaptation,
+  { lock, alter }: Altering,
+): Promise<void> {
+  const { name, type, kind } = change;
+  const table = quoteTable(target);
+  const column = quoteName(name);
+  const newType = change.sql ?? sqlType(type);
+  const before = current?.columns.find((each) => each.name === name);
+  const mark = type.kind === 'null' ? UNTYPED_MARK : columnComment(type);
+  const setMark = commentOnColumn(table, name, mark);
+  // An untyped column is text already, so it only loses its mark.
+  const isOnlyComment = kind === 'retype' && newType === 'text';
+  if (current !== null && !isOnlyComment) await lock(before?.name);
+
+  if (before === undefined) {
+    return alter(`ALTER TABLE ${table} ADD COLUMN ${column} ${newType}; ${setMark}`);
+  }
+  if (kind === 'retype') {
+    const staysText = isOnlyComment || !(await canChangeType(connection, table, name));
+    if (staysText) return alter(commentOnColumn(table, name, null), before);
+    const value = converted(before, newType);
+    return alter(`${typeChange(table, name, newType, value)}; ${setMark}`, before);
+  }
+  // PostgreSQL cannot change the type of a column that a view uses.
+  if (await hasViewOn(connection, table, name)) {
+    const mustWiden = target.hasSourceColumns || wouldChange(before, rows);
+    if (mustWiden) throw await usedByView(connection, table, name, newType);
+    return;
+  }
+  const value = newType === 'jsonb' ? `to_jsonb(${column})` : converted(before, newType);
+  await alter(`${typeChange(table, name, newType, value)}; ${setMark}`, before);
+}
+
+function commentOnColumn(table: string, name: string, mark: string | null): string {
+  const comment = mark === null ? 'NULL' : `'${mark}'`;
+  return `COMMENT ON COLUMN ${table}.${quoteName(name)} IS ${comment}`;
 }
 
 /**
@@ -142,27 +154,28 @@ export function addKey({ keys, hasNullableKey }: TableKey): string {
   return `ADD UNIQUE (${nameList(keys)}), REPLICA IDENTITY FULL`;
 }
 
-/** Whether the sink would write a value that does not fit the column, instead of rejecting it. */
-function isUnchecked(column: TableColumn, { isMirror, isOfQuery }: Widening): boolean {
-  return isMirror || (isOfQuery === true && isUnmarked(column));
-}
-
+/** Whether the column, if it kept its type, might round or reinterpret a value of these rows. */
 function wouldChange(column: TableColumn, rows: readonly Row[]): boolean {
   const created = createdType(column) ?? (column.sqlType === 'numeric' ? NUMERIC : null);
   return created === null || rows.some((row) => !fits(row.get(column.name) ?? NULL, created));
 }
 
+/** The settings keep the converted values from depending on the session's precision and time zone. */
 function typeChange(table: string, column: string, type: string, value: string): string {
   return `SET LOCAL extra_float_digits = 3; SET LOCAL TimeZone = 'UTC';
     ALTER TABLE ${table} ALTER COLUMN ${quoteName(column)} TYPE ${type} USING ${value};
     SET LOCAL TimeZone TO DEFAULT`;
 }
 
-/** A direct cast may need no rewrite, but would round a double to 15 digits. The text of money has a currency symbol. */
-function converted({ name, sqlType: now }: TableColumn, type: string): string {
+/** The expression that converts a column's values to `type`. */
+function converted({ name, sqlType: oldType }: TableColumn, type: string): string {
   const column = quoteName(name);
-  if (differsOnlyInSize(now, type)) return `${column}::${type}`;
-  return `${column}${now.startsWith('money') ? `::${now.replace('money', 'numeric')}` : ''}::text::${type}`;
+  // A direct cast may need no rewrite. Others go through text, or a double would be rounded to 15 digits.
+  if (differsOnlyInSize(oldType, type)) return `${column}::${type}`;
+  if (!oldType.startsWith('money')) return `${column}::text::${type}`;
+  // The text of money has a currency symbol.
+  const numericType = oldType.replace('money', 'numeric');
+  return `${column}::${numericType}::text::${type}`;
 }
 
 /** Gives the columns of a mirror the types of its source. It has rows only if another table refers to them. */
@@ -260,71 +273,6 @@ export async function allowNullKeys(
   );
 }
 
-interface Change {
-  /** `retype` is for a column that gets its first value, and `widen` for a value that its column cannot hold. */
-  readonly kind: 'add' | 'retype' | 'widen';
-  readonly name: string;
-  readonly type: DataType;
-  /** The new type of a mirrored column, which needs no comment. */
-  readonly sql?: string;
-}
-
-export function changesFor(
-  table: TableDefinition | null,
-  rows: readonly Row[],
-  widening: Widening,
-): Change[] {
-  const { isOfQuery, hasSourceColumns } = widening;
-  const columns = new Map(table?.columns.map((column) => [column.name, column]));
-  const names = new Set<string>();
-  for (const row of rows) for (const name of row.keys()) names.add(name);
-  return [...names].flatMap((name): Change[] => {
-    const column = columns.get(name);
-    const fields = () => rows.map((row) => row.get(name) ?? NULL);
-    const viewType = widening.viewTypes?.get(name);
-    if (viewType !== undefined)
-      return column ? [] : [{ kind: 'add', name, type: { kind: 'string' }, sql: viewType }];
-    if (column === undefined) {
-      checkColumnName(name);
-      return [{ kind: 'add', name, type: commonType(fields()) }];
-    }
-    if (column.comment === UNTYPED_MARK && column.typeName === 'text') {
-      const type = commonType(fields());
-      return type.kind === 'null' ? [] : [{ kind: 'retype', name, type }];
-    }
-    if (hasSourceColumns) {
-      const sql = mirroredType(column, fields());
-      return sql === null ? [] : [{ kind: 'widen', name, type: NUMERIC, sql }];
-    }
-    const isOfValues = isUnchecked(column, widening);
-    const wider = isOfValues
-      ? typeForValues(column, fields())
-      : isOfQuery
-        ? widerType(column, fields())
-        : null;
-    // Another scale would rewrite the table.
-    if (wider?.kind === 'decimal' && column.typeName === 'numeric')
-      return [{ kind: 'widen', name, type: NUMERIC }];
-    if (wider !== null) return [{ kind: 'widen', name, type: wider }];
-    const sql = isOfValues ? typeWithoutLimit(column, fields()) : null;
-    if (sql !== null) return [{ kind: 'widen', name, type: NUMERIC, sql }];
-    const created = createdType(column);
-    const isNarrow = created !== null && fields().some((field) => outgrows(field, created));
-    return isNarrow ? [{ kind: 'widen', name, type: NUMERIC }] : [];
-  });
-}
-
-/** Why no column can have this name; null if one can. */
-export function columnNameProblem(name: string): string | null {
-  const isReserved = name === '' || SYSTEM_COLUMNS.includes(name);
-  return isReserved ? `PostgreSQL allows no column named '${name}'` : nameProblem(name);
-}
-
-function checkColumnName(name: string): void {
-  const problem = columnNameProblem(name);
-  if (problem !== null) throw new RowRejected(`${problem}; rename the field`);
-}
-
 /** False if another client has filled the column, or a view or an index uses it. Lock the table first. */
 async function canChangeType(connection: Connection, table: string, name: string) {
   await connection.query('SET LOCAL statement_timeout = 0');
@@ -347,7 +295,7 @@ export async function hasViewOn(
   return (await userOfColumn(connection, table, name)) !== null;
 }
 
-/** One of them, such as `the view totals`; null if there is none. */
+/** An object that keeps the column from changing its type, such as `the view totals`; null if there is none. */
 export async function userOfColumn(
   connection: Connection,
   table: string,

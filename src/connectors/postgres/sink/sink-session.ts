@@ -7,7 +7,8 @@ import type { TableName } from '../client/address.ts';
 import { type Connection, serverError } from '../client/connection.ts';
 import { blamesRow } from '../client/sqlstate.ts';
 import type { CatalogCache } from './catalog-cache.ts';
-import type { TableKey, Widening } from './own-table.ts';
+import type { Widening } from './column-changes.ts';
+import type { TableKey } from './own-table.ts';
 import type { TableObjects } from './table-objects.ts';
 
 /** The tables of a group share it. */

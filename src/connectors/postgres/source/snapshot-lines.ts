@@ -40,15 +40,21 @@ export function takesCopy(spec: JobSpec, source: number, downstream: Downstream)
   const name = inputs.find(({ numbers }) => numbers.includes(source))?.source ?? '';
   const steps = details.filter((step) => step.inputs.includes(name));
   const sinks = outputs.filter(({ after }) => after === name);
-  if (steps.length + sinks.length !== 1) return false;
-  if (sinks.length === 1)
-    return downstream.needsSqlTypes && sinkFeeds(spec, stage)[sinks[0].name]?.encoding === 'copy';
-  const { queriedColumns, needsCommits, hasInsertReader } = downstream;
-  const needsMarks = Object.values(queriedColumns ?? {}).some((type) => NESTED.test(type));
-  return steps[0].kind === 'sql' && !(needsMarks || needsCommits || hasInsertReader);
+  const hasOneReader = steps.length + sinks.length === 1;
+  if (!hasOneReader) return false;
+  if (sinks.length === 1) {
+    const [sink] = sinks;
+    return downstream.needsSqlTypes && sinkFeeds(spec, stage)[sink.name]?.encoding === 'copy';
+  }
+  return steps[0].kind === 'sql' && !queryNeedsJson(downstream);
 }
 
-/** @param text whole rows */
+function queryNeedsJson({ queriedColumns, needsCommits, hasInsertReader }: Downstream): boolean {
+  const needsMarks = Object.values(queriedColumns ?? {}).some((type) => NESTED.test(type));
+  return needsMarks || needsCommits || hasInsertReader;
+}
+
+/** Converts whole rows of COPY text to JSON Lines: `1<tab>tea` becomes `{"id":1,"name":"tea"}`. */
 export function snapshotLines(
   { options, isMirrored }: Reading,
   columns: readonly EncodedColumn[],
@@ -57,6 +63,7 @@ export function snapshotLines(
   const utf8 = (part: string) => bytesOf(Buffer.from(part));
   const emptyLine = (notes = {}) =>
     `${options.envelope ? changeJson('snapshot', 'null', '{}', notes) : '{}'}\n`;
+  // The line of a row without columns is cut inside its `{}`, and each row's members go in between.
   const empty = emptyLine();
   const start = columns.length === 0 ? '' : empty.slice(0, empty.indexOf('}'));
   const end = utf8(empty.slice(start.length));
@@ -74,12 +81,14 @@ export function snapshotLines(
       },
     }),
   );
-  return jsonRows(text, layout, () => {
+  // Notes follow the row in its envelope, so they only change the end of the line.
+  const finishRow = () => {
     if (noted === null) return end;
     const line = emptyLine(lostInJson(columns, noted));
     noted = null;
     return utf8(line.slice(start.length));
-  });
+  };
+  return jsonRows(text, layout, finishRow);
 }
 
 /** What the source sends for rows that it has stored as COPY wrote them. */
@@ -91,7 +100,8 @@ export function copiedRecords(
 ): JoinedLines {
   const mayNeedNotes = source.isMirrored && columns.some(([, type]) => NESTED.test(type));
   const needsNotes = mayNeedNotes && NEEDS_NOTE.test(text.toString('latin1'));
-  if (source.takesCopy && lines >= LOADED_ROWS_MIN && text.length <= LINE_BYTES_MAX && !needsNotes)
+  const hasSuitableSize = lines >= LOADED_ROWS_MIN && text.length <= LINE_BYTES_MAX;
+  if (source.takesCopy && hasSuitableSize && !needsNotes)
     return { text, lines, copy: { columns, envelope: source.options.envelope === true } };
   const encoded = columnsByType(columns, source.queriedColumns ?? {});
   return { text: snapshotLines(source, encoded, text), lines };

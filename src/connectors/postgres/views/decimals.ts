@@ -45,16 +45,20 @@ export function fromInteger(sql: string): Value {
 }
 
 /** The precision and scale in a type modifier. The scale may be negative. */
-export function declaredDigits(modifier: number): readonly [number, number] {
+export function declaredDigits(modifier: number): { precision: number; scale: number } {
   const bits = modifier - MODIFIER_BIAS;
-  return [bits >> 16, ((bits & 0x7ff) ^ 1024) - 1024];
+  // The precision is in the upper 16 bits, and the scale is a signed number in the lowest 11.
+  const precision = bits >> 16;
+  const scale = ((bits & 0x7ff) ^ 1024) - 1024;
+  return { precision, scale };
 }
 
 /** A column of a table, as the source gives it to a query. */
 export function storedNumeric(column: Value, modifier: number): Value {
   if (modifier < 0) return { ...column, form: TEXT_FORM };
-  const [precision, scale] = declaredDigits(modifier);
-  if (precision > DIGITS_MAX || scale < 0 || scale > Math.min(precision, SCALE_MAX)) {
+  const { precision, scale } = declaredDigits(modifier);
+  const hasUsualScale = scale >= 0 && scale <= Math.min(precision, SCALE_MAX);
+  if (precision > DIGITS_MAX || !hasUsualScale) {
     // DuckDB writes a decimal without whole digits as .5
     const respelled = (sql: string): string =>
       inOneSpelling(`regexp_replace(${sql}::VARCHAR, '^(-?)\\.', '\\10.')`);
@@ -85,13 +89,16 @@ export function inForm(value: Value, form: NumericForm): Value {
 export function inOneSpelling(text: string): string {
   const fraction = "rtrim(split_part($1, '.', 2), '0')";
   const padded = `split_part($1, '.', 1) || '.' || ${fraction} || repeat('0', ${TEXT_PLACES} - strlen(${fraction}))`;
-  return fill(`CASE WHEN suffix($1, 'N') OR suffix($1, 'y') THEN $1 ELSE ${padded} END`, [text]);
+  const isNanOrInfinity = "suffix($1, 'N') OR suffix($1, 'y')";
+  return fill(`CASE WHEN ${isNanOrInfinity} THEN $1 ELSE ${padded} END`, [text]);
 }
 
 function decimalText(sql: string, scale: number): string {
   const text = `${sql}::DECIMAL(${DIGITS_MAX},${scale})::VARCHAR`;
   if (scale > TEXT_PLACES) return inOneSpelling(text);
-  return `(${text} || '${scale === 0 ? '.' : ''}${'0'.repeat(TEXT_PLACES - scale)}')`;
+  const point = scale === 0 ? '.' : '';
+  const zeros = '0'.repeat(TEXT_PLACES - scale);
+  return `(${text} || '${point}${zeros}')`;
 }
 
 export function asDecimal(value: Value): Value {
@@ -114,6 +121,7 @@ export function commonForm(values: readonly Value[]): NumericForm {
 export function sortKey(text: string): string {
   const whole = "ltrim(split_part($1, '.', 1), '-0')";
   const digits = `lpad(strlen(${whole})::VARCHAR, 6, '0') || ${whole} || rtrim(split_part($1, '.', 2), '0')`;
+  // Inverted digits reverse the order. The tilde follows every digit, so that -1.5 follows -1.55.
   const negative = `'1' || translate(${digits}, '0123456789', '9876543210') || '~'`;
   const special =
     "WHEN $1 = '-Infinity' THEN '0' WHEN $1 = 'Infinity' THEN '3' WHEN $1 = 'NaN' THEN '4'";
@@ -138,13 +146,15 @@ export function unscaled(value: Value, scale: number): string {
   return `replace(${inForm(value, fixedForm(scale)).sql}::VARCHAR, '.', '')::HUGEINT`;
 }
 
+/** The decimal `integer / 10 ** SCALE_MAX`. */
 function scaled(integer: string): string {
   const unit = `0.${'1'.padStart(SCALE_MAX, '0')}`;
   return `((${integer})::DECIMAL(${DIGITS_MAX},0) * ${unit})`;
 }
 
 export function multiply(left: Value, right: Value): Value {
-  const [ours, theirs] = [formOf(left), formOf(right)];
+  const ours = formOf(left);
+  const theirs = formOf(right);
   const scale = ours.scale + theirs.scale;
   const isCut = ours.isCut === true || theirs.isCut === true;
   if (scale <= SCALE_MAX) {
@@ -152,11 +162,24 @@ export function multiply(left: Value, right: Value): Value {
     const sql = `(${asDecimal(left).sql} * ${asDecimal(right).sql})`;
     return numeric(sql, { isText: false, scale, hasFixedScale, isCut });
   }
-  // The whole parts and the fractions are multiplied apart, so that no term overflows before the product does.
-  const [one, half] = [powerOfTen(SCALE_MAX), powerOfTen(SCALE_MAX / 2)];
-  const low = `$1 % ${half} * ($2 % ${one})`;
-  const fractions = `($1 % ${one} // ${half} * ($2 % ${one}) + ${low} // ${half})`;
-  const product = `$1 // ${one} * $2 + $1 % ${one} * ($2 // ${one}) + ${fractions} // ${half}`;
+  return longProduct(left, right, isCut);
+}
+
+/**
+ * A product with more than 20 places, computed from the unscaled integers $1 and $2. The whole parts
+ * and the fractions are multiplied apart, so that no term overflows before the product does.
+ */
+function longProduct(left: Value, right: Value, isCut: boolean): Value {
+  const unit = powerOfTen(SCALE_MAX);
+  // Two fractions would make 40 digits, so the left one is split into halves of 10.
+  const half = powerOfTen(SCALE_MAX / 2);
+  const leftFraction = `$1 % ${unit}`;
+  const rightFraction = `($2 % ${unit})`;
+  const low = `$1 % ${half} * ${rightFraction}`;
+  const high = `${leftFraction} // ${half} * ${rightFraction}`;
+  const fractions = `(${high} + ${low} // ${half})`;
+  const wholeTerms = `$1 // ${unit} * $2 + ${leftFraction} * ($2 // ${unit})`;
+  const product = `${wholeTerms} + ${fractions} // ${half}`;
   const losesDigits = `${low} % ${half} <> 0 OR ${fractions} % ${half} <> 0`;
   const template = isCut ? product : failIf(losesDigits, TOO_MANY_PLACES, product);
   const integer = fill(template, [unscaled(left, SCALE_MAX), unscaled(right, SCALE_MAX)]);
@@ -196,19 +219,23 @@ function quotientScale(
   return `greatest(16 - 4 * (${weight}), ${places.join(', ')}, 0)`;
 }
 
+/** Divides as integers, since DuckDB would divide decimals as floats, and rounds where PostgreSQL does. */
 export function divide(left: Value, right: Value): Value {
   const forms = [formOf(left), formOf(right)];
   const scale = Math.ceil(Math.max(forms[0].scale, forms[1].scale) / 4) * 4;
+  // $1 to $4 are `whole`, `digits`, `places` and `sign` below.
   const unit = `('1' || repeat('0', ${SCALE_MAX} - $3))::HUGEINT`;
-  const fraction = `CASE WHEN $3 > ${SCALE_MAX} THEN $2 // 10 ELSE ($2 // ${unit} + 5) // 10 * ${unit} END`;
-  const integer = bind([unscaled(left, scale), unscaled(right, scale)], (dividend, divisor) =>
-    fill(`($1 * ${powerOfTen(SCALE_MAX)} + ${fraction}) * $4`, [
-      `(abs(${dividend}) // abs(${divisor}))`,
-      fractionDigits(`(abs(${dividend}) % abs(${divisor}))`, `abs(${divisor})`),
-      quotientScale([dividend, divisor], forms, scale),
-      `(sign(${dividend}) * sign(${divisor}))`,
-    ]),
-  );
+  const roundedDigits = `($2 // ${unit} + 5) // 10 * ${unit}`;
+  const fraction = `CASE WHEN $3 > ${SCALE_MAX} THEN $2 // 10 ELSE ${roundedDigits} END`;
+  const quotient = `($1 * ${powerOfTen(SCALE_MAX)} + ${fraction}) * $4`;
+  const integer = bind([unscaled(left, scale), unscaled(right, scale)], (dividend, divisor) => {
+    const whole = `(abs(${dividend}) // abs(${divisor}))`;
+    const remainder = `(abs(${dividend}) % abs(${divisor}))`;
+    const digits = fractionDigits(remainder, `abs(${divisor})`);
+    const places = quotientScale([dividend, divisor], forms, scale);
+    const sign = `(sign(${dividend}) * sign(${divisor}))`;
+    return fill(quotient, [whole, digits, places, sign]);
+  });
   return numeric(scaled(integer), CUT_FORM);
 }
 

@@ -1,11 +1,13 @@
 /**
  * GROUP BY, aggregates and window functions. Each becomes a `Layer`, so that the expressions around a call read a column,
- * and DuckDB need not recognize a grouped expression.
+ * and DuckDB need not recognize a grouped expression. In outline:
+ *
+ *     SELECT sum(n) + 1 FROM t GROUP BY k HAVING k > 0
+ *     SELECT total + 1 FROM (SELECT k, sum(n) AS total FROM t GROUP BY k) WHERE k > 0
  */
 import { present } from '../../../core/index.ts';
 import { callSite, routineOf } from './calls.ts';
 import { nullOf } from './constants.ts';
-import type { Datum, Interval } from './datums.ts';
 import { expression } from './expressions.ts';
 import type { FromClause } from './from-clause.ts';
 import { type Item, TreeNode, walk } from './node-tree.ts';
@@ -18,6 +20,7 @@ import { type AggregateCall, resultOf } from './signatures/rule.ts';
 import { inZone } from './signatures/times.ts';
 import { orderBy, type SortKey, sortKeyOf, targetOf } from './sorting.ts';
 import { BIGINT, heldIn, isCheap, type Value } from './values.ts';
+import { frameSql, hasRowsFrame } from './window-frames.ts';
 
 /** What follows a layer: the rest of a SELECT from FROM on, and the scope of its expressions. */
 export interface Stage {
@@ -30,25 +33,11 @@ export interface Stage {
 const IGNORED = /^(?:location|varnosyn|varattnosyn|varnullingrels|\w+format|list_start|list_end)$/;
 /** By `GroupingSetKind`. */
 const GROUPING_SETS = ['', '', 'ROLLUP', 'CUBE', 'GROUPING SETS'];
-/** `FRAMEOPTION_*` in `parsenodes.h`. */
-const FRAME_UNITS = { RANGE: 0x2, ROWS: 0x4, GROUPS: 0x8 };
-const FRAME_STARTS = {
-  'UNBOUNDED PRECEDING': 0x20,
-  'CURRENT ROW': 0x200,
-  PRECEDING: 0x800,
-  FOLLOWING: 0x2000,
-};
-const FRAME_ENDS = {
-  'UNBOUNDED FOLLOWING': 0x100,
-  'CURRENT ROW': 0x400,
-  PRECEDING: 0x1000,
-  FOLLOWING: 0x4000,
-};
-const FRAME_EXCLUSIONS = {
-  'EXCLUDE CURRENT ROW': 0x8000,
-  'EXCLUDE GROUP': 0x10000,
-  'EXCLUDE TIES': 0x20000,
-};
+
+/** A column of this query, and not of an outer one. */
+function isOwnColumn(node: TreeNode): boolean {
+  return node.tag === 'VAR' && node.number('varlevelsup') === 0;
+}
 
 /** Equal for equal expressions, however their columns are named. */
 function shapeOf(item: Item, from: FromClause): string {
@@ -56,13 +45,13 @@ function shapeOf(item: Item, from: FromClause): string {
   if (!(item instanceof TreeNode)) return JSON.stringify(item);
   if (item.tag === 'QUERY')
     return JSON.stringify([...walk(item)].map((node) => shallowShape(node)));
-  const isOwnColumn = item.tag === 'VAR' && item.number('varlevelsup') === 0;
-  const definition = isOwnColumn ? from.definitionOf(item) : undefined;
+  const definition = isOwnColumn(item) ? from.definitionOf(item) : undefined;
   if (definition !== undefined) return shapeOf(definition, from);
   const fields = [...item.fields].filter(([name]) => !IGNORED.test(name));
   return `{${item.tag} ${fields.map(([, child]) => shapeOf(child, from)).join(' ')}}`;
 }
 
+/** The node's own fields, with 0 in place of each child. */
 function shallowShape(node: TreeNode): unknown[] {
   const fields = [...node.fields].filter(([name]) => !IGNORED.test(name));
   return [
@@ -106,12 +95,12 @@ export function grouped(query: TreeNode, rows: Stage, from: FromClause): Stage {
       const sql = layer.add(`grouping(${keyList(node.numbers('refs'))})::INTEGER`);
       return { sql, type: { name: 'int4' } };
     }
-    const key =
-      node.tag === 'CONST' && !query.has('groupingSets')
-        ? undefined
-        : byShape.get(shapeOf(node, from));
-    const isOwnColumn = node.tag === 'VAR' && node.number('varlevelsup') === 0;
-    if (key !== undefined || !isOwnColumn || from.definitionOf(node)) return key;
+    // A constant needs no column, unless a grouping set may turn it into null.
+    if (node.tag === 'CONST' && !query.has('groupingSets')) return undefined;
+    const key = byShape.get(shapeOf(node, from));
+    if (key !== undefined) return key;
+    const isUngroupedColumn = isOwnColumn(node) && !from.definitionOf(node);
+    if (!isUngroupedColumn) return undefined;
     // PostgreSQL has checked that it depends on a grouped primary key. As a further key, it would hide that one.
     const column = expression(node, rowScope);
     return heldIn(layer.add(`min(${column.sql})`), column);
@@ -130,15 +119,10 @@ export function grouped(query: TreeNode, rows: Stage, from: FromClause): Stage {
     query.has('havingQual') && expression(query.node('havingQual'), { ...scope, clause: 'HAVING' });
   // Without an aggregate, DuckDB would not make one group of all rows.
   if (keys.size === 0) layer.add('count(*)');
-  const groupBy =
-    keys.size === 0 && query.nodes('groupingSets').length === 0
-      ? ''
-      : ` GROUP BY ${sets || keyList([...keys.keys()])}`;
-  return {
-    scope,
-    from: () =>
-      `FROM ${layer.subquery(rows.from() + groupBy)}${having ? ` WHERE ${having.sql}` : ''}`,
-  };
+  const hasGroups = keys.size > 0 || query.nodes('groupingSets').length > 0;
+  const groupBy = hasGroups ? ` GROUP BY ${sets || keyList([...keys.keys()])}` : '';
+  const where = having ? ` WHERE ${having.sql}` : '';
+  return { scope, from: () => `FROM ${layer.subquery(rows.from() + groupBy)}${where}` };
 }
 
 interface Filter {
@@ -188,20 +172,17 @@ function countOfRows(node: TreeNode, scope: Scope, layer: Layer): Value {
   );
   const filter = filterOf(node, scope);
   const distinct = node.has('aggdistinct') ? 'DISTINCT ' : '';
-  const sql = layer.add(
-    `count(${distinct}${filter.guard(`struct_pack(${members.join(', ')})`)})${filter.clause}`,
-  );
+  const row = filter.guard(`struct_pack(${members.join(', ')})`);
+  const sql = layer.add(`count(${distinct}${row})${filter.clause}`);
   return { sql, type: BIGINT };
 }
 
 function aggregate(node: TreeNode, scope: Scope, layer: Layer): Value {
   const targets = node.nodes('args');
-  if (
-    routineOf(node, scope).signature === 'count(any)' &&
-    targets[0].node('expr').tag === 'ROWEXPR'
-  )
-    return countOfRows(node, scope, layer);
+  const isCount = routineOf(node, scope).signature === 'count(any)';
+  if (isCount && targets[0].node('expr').tag === 'ROWEXPR') return countOfRows(node, scope, layer);
   const values = targets.map((target) => expression(target.node('expr'), scope));
+  // A junk target is only a key of the aggregate's ORDER BY.
   const args = values.filter((_, place) => !targets[place].flag('resjunk'));
   const isDistinct = node.has('aggdistinct');
   if (isDistinct)
@@ -222,14 +203,15 @@ function aggregate(node: TreeNode, scope: Scope, layer: Layer): Value {
 
   function call(name: string, operands: readonly string[], order: readonly SortKey[] = []): string {
     // A key without a direction has been refused already.
-    if (isDistinct && order[0]?.direction && order[0].sql !== operands[0])
+    const sortsByOtherValue = order[0]?.direction && order[0].sql !== operands[0];
+    if (isDistinct && sortsByOtherValue)
       refuse(`DISTINCT in this aggregate of the type ${args[0].type.name}`);
     const keys = isDistinct ? order.slice(0, 1) : order;
     const guardedKeys = keys.map((key) => ({ ...key, sql: filter.guard(key.sql) }));
     const ordered = keys.length === 0 ? '' : ` ORDER BY ${orderBy(guardedKeys)}`;
-    return layer.add(
-      `${name}(${isDistinct ? 'DISTINCT ' : ''}${operands.map(filter.guard).join(', ')}${ordered})${filter.clause}`,
-    );
+    const distinct = isDistinct ? 'DISTINCT ' : '';
+    const guardedOperands = operands.map(filter.guard).join(', ');
+    return layer.add(`${name}(${distinct}${guardedOperands}${ordered})${filter.clause}`);
   }
 
   return applyAggregate(node, scope, {
@@ -251,8 +233,7 @@ export function layered(
     const earlier = { ...before.scope, clause, tested, subqueryColumns };
     const own = compute(node, earlier, layer);
     if (own !== undefined) return own;
-    const isOwnColumn = node.tag === 'VAR' && node.number('varlevelsup') === 0;
-    const value = isOwnColumn ? expression(node, earlier) : earlier.computed?.(node, earlier);
+    const value = isOwnColumn(node) ? expression(node, earlier) : earlier.computed?.(node, earlier);
     return value && layer.pass(value);
   }
 
@@ -281,7 +262,7 @@ export function windowed(query: TreeNode, before: Stage): Stage {
       readsInOrder(scope, window.has('orderClause'));
       return [];
     };
-    if (window.number('frameOptions') & FRAME_UNITS.ROWS) scope.translation.latitudes.add('order');
+    if (hasRowsFrame(window)) scope.translation.latitudes.add('order');
     return applyAggregate(node, scope, {
       args: node.nodes('args').map((child) => expression(child, scope)),
       isDistinct: false,
@@ -319,38 +300,4 @@ function windowSql(
     frameSql(window, sorted[0], scope),
   ];
   return parts.filter(Boolean).join(' ');
-}
-
-function checkRange(type: string, offset: Datum, { translation }: Scope): void {
-  if (/^(?:int[248]|date|timestamp)$/.test(type)) return;
-  if (type !== 'timestamptz') refuse(`a RANGE frame with an offset over the type ${type}`);
-  const { months, days } = offset as Interval;
-  if ((months !== 0 || days !== 0) && !/UTC$/.test(translation.timeZone()))
-    refuse(
-      'a RANGE frame of days or months over a timestamptz; write it in hours, or order by a date',
-    );
-}
-
-function frameSql(window: TreeNode, sorted: Value | undefined, scope: Scope): string {
-  const options = window.number('frameOptions');
-  const chosen = (names: Record<string, number>): string =>
-    Object.keys(names).find((name) => options & names[name]) ?? '';
-  const unit = chosen(FRAME_UNITS);
-
-  function bound(name: string, field: string): string {
-    if (!window.has(field)) return name;
-    const { sql, constant } = expression(window.node(field), scope);
-    if (constant === undefined || constant === null || sql.includes('-'))
-      refuse('a frame whose offset is negative or not a constant');
-    if (unit === 'RANGE') checkRange(sorted?.type.name ?? '', constant, scope);
-    return `${sql} ${name}`;
-  }
-
-  const isDefault = (options & 1) === 0;
-  if (isDefault) return '';
-  const [start, end] = [
-    bound(chosen(FRAME_STARTS), 'startOffset'),
-    bound(chosen(FRAME_ENDS), 'endOffset'),
-  ];
-  return `${unit} BETWEEN ${start} AND ${end} ${chosen(FRAME_EXCLUSIONS)}`;
 }

@@ -1,4 +1,7 @@
-/** Subqueries in expressions, and comparisons with ANY or ALL. */
+/**
+ * Translates subqueries in expressions, which PostgreSQL calls sublinks, and comparisons with ANY or
+ * ALL: `EXISTS (SELECT ...)`, `x IN (SELECT ...)`, `ARRAY(SELECT ...)` and `x = ANY (tags)`.
+ */
 import { applyOperator, callSite, isPlainSelect, listCall, signatureOf } from './calls.ts';
 import { nullOf } from './constants.ts';
 import { type TreeNode, walk } from './node-tree.ts';
@@ -7,16 +10,23 @@ import { refuse } from './refusal.ts';
 import type { Scope } from './scope.ts';
 import { BOOLEAN, bind, duckType, elementOf, heldIn, mapList, type Value } from './values.ts';
 
-/** `SubLinkType` */
-const [EXISTS, ALL, ANY, ROW_COMPARE, SCALAR, ARRAY] = [0, 1, 2, 3, 4, 6];
-/** A comparison that needs no more than DuckDB's own operator is `(left OPERATOR right)`. */
+// The values of PostgreSQL's `SubLinkType`.
+const EXISTS = 0;
+const ALL = 1;
+const ANY = 2;
+const ROW_COMPARE = 3;
+const SCALAR = 4;
+const ARRAY = 6;
+
+/** The signature of `=` or `<>` between values of one type, such as `=(int4,int4)`. */
 const SAME_TYPES = /^(=|<>)\((\w+),\2\)$/;
 
 type Translate = (node: TreeNode, scope: Scope) => Value;
 
 export function sublink(node: TreeNode, scope: Scope, expression: Translate): Value {
   const { translation } = scope;
-  const [kind, query] = [node.number('subLinkType'), node.node('subselect')];
+  const kind = node.number('subLinkType');
+  const query = node.node('subselect');
   if (kind === ROW_COMPARE) refuse('a comparison of a row with a subquery');
   if (kind === ARRAY) return arrayOf(query, scope);
   const isQuantified = kind === ANY || kind === ALL;
@@ -36,17 +46,28 @@ export function sublink(node: TreeNode, scope: Scope, expression: Translate): Va
   );
   const test = expression(node.node('testexpr'), { ...scope, subqueryColumns });
   if (test.comparison?.hasClock) refuse('the current time beside ANY, ALL or IN with a subquery');
+  return quantifiedOverRows(test, { sql: rows.sql, alias }, kind === ANY);
+}
+
+/** ANY or ALL of `test`, which reads the rows of a subquery by their alias. */
+function quantifiedOverRows(
+  test: Value,
+  rows: { readonly sql: string; readonly alias: string },
+  isAny: boolean,
+): Value {
+  const { alias } = rows;
   const from = `FROM (${rows.sql}) AS ${alias}`;
+  // DuckDB's own ANY and ALL need a plain comparison whose left side does not read the subquery.
   if (test.comparison && !test.comparison.left.includes(`${alias}.`)) {
     const { left, operator, right } = test.comparison;
-    const quantifier = kind === ANY ? 'ANY' : 'ALL';
+    const quantifier = isAny ? 'ANY' : 'ALL';
     return { sql: `(${left} ${operator} ${quantifier} (SELECT ${right} ${from}))`, type: BOOLEAN };
   }
   // One row decides, or else a null makes the result null.
-  const decisive = kind === ANY ? test.sql : `NOT ${test.sql}`;
+  const decisive = isAny ? test.sql : `NOT ${test.sql}`;
   const sql =
-    `CASE WHEN EXISTS (SELECT 1 ${from} WHERE ${decisive}) THEN ${kind === ANY} ` +
-    `WHEN NOT EXISTS (SELECT 1 ${from} WHERE ${test.sql} IS NULL) THEN ${kind === ALL} END`;
+    `CASE WHEN EXISTS (SELECT 1 ${from} WHERE ${decisive}) THEN ${isAny} ` +
+    `WHEN NOT EXISTS (SELECT 1 ${from} WHERE ${test.sql} IS NULL) THEN ${!isAny} END`;
   return { sql, type: BOOLEAN };
 }
 
@@ -92,7 +113,8 @@ function arrayOf(query: TreeNode, scope: Scope): Value {
   if (item.type.element) refuse('an array with several dimensions');
   translation.latitudes.add('order');
   const type = { name: `_${item.type.name}`, element: item.type };
-  const list = `(SELECT list(c1${order ? ` ORDER BY ${order}` : ''}) FROM (${sql}) AS ${translation.alias()})`;
+  const orderBy = order ? ` ORDER BY ${order}` : '';
+  const list = `(SELECT list(c1${orderBy}) FROM (${sql}) AS ${translation.alias()})`;
   return heldIn(`coalesce(${list}, []::${duckType(type, item.form)})`, { ...item, type });
 }
 
@@ -103,16 +125,16 @@ export function arrayComparison(
   [left, list]: readonly Value[],
 ): Value {
   if (left.isRefused || list.isRefused) return { ...nullOf(BOOLEAN), isRefused: true };
-  const [signature, site, isAny] = [
-    signatureOf(node, scope),
-    callSite(node, scope),
-    node.flag('useOr'),
-  ];
+  const signature = signatureOf(node, scope);
+  const site = callSite(node, scope);
+  const isAny = node.flag('useOr');
   const compare = (ours: Value, theirs: Value): string =>
     applyOperator(signature, [ours, theirs], site).sql;
   const { elements } = list;
   if (elements !== undefined && elements.length > 0) {
-    const isMembership = SAME_TYPES.exec(signature)?.[1] === (isAny ? '=' : '<>');
+    // `= ANY` is IN, and `<> ALL` is NOT IN.
+    const operator = SAME_TYPES.exec(signature)?.[1];
+    const isMembership = operator === (isAny ? '=' : '<>');
     if (!isMembership || left.type.name === 'jsonb') {
       const parts = elements.map((element) => compare(left, element));
       return { sql: `(${parts.join(isAny ? ' OR ' : ' AND ')})`, type: BOOLEAN };

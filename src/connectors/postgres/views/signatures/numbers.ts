@@ -78,7 +78,7 @@ function places(value: Value | undefined): number {
 
 /** The cast to `numeric(precision, scale)`. */
 function withDigits({ args: [value, modifier] }: Call): Value {
-  const [precision, scale] = declaredDigits(Number(modifier.constant));
+  const { precision, scale } = declaredDigits(Number(modifier.constant));
   if (Math.abs(scale) > SCALE_MAX) refuse(`more than ${SCALE_MAX} decimal places`);
   const result = rounded(value, scale);
   if (precision >= DIGITS_MAX || scale < 0 || scale > precision) {

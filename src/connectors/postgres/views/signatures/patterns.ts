@@ -1,4 +1,7 @@
-/** LIKE, ILIKE, SIMILAR TO and regular expressions. */
+/**
+ * Translates LIKE, ILIKE, SIMILAR TO and the functions of regular expressions. For example,
+ * `name ~ '^a'` becomes a call of `regexp_matches`, with a pattern from `regular-expressions.ts`.
+ */
 import { changeCase, requireExactEquality, withCommonLetters } from '../collations.ts';
 import { constantOf } from '../constants.ts';
 import { refuse } from '../refusal.ts';
@@ -8,6 +11,15 @@ import { type Pattern, rewritePattern } from './regular-expressions.ts';
 import { type Call, constantText, each, type Rules } from './rule.ts';
 
 const ROLE = 'a regular expression';
+/** A backslash, or a bracket inside brackets. */
+const UNSUPPORTED_IN_SIMILAR = /\\|\[[^\]]*\[|\[\^?\]/;
+/** A bracket expression, or a character that means something else in a regular expression. */
+const SIMILAR_TOKEN = /\[[^\]]*\]|[%_(.^$]/g;
+/** A class, an escape or a character that may occur zero times, such as `[a-z]*` or `x{0,2}`. */
+const OPTIONAL_ATOM = /(?:\[(?:\\.|[^\]])+\]+|\\.|[^\\])(?:[*?]|\{0[^}]*\})/gsu;
+const ONLY_GROUPS_AND_ANCHORS = /^(?:\(\?:|[()^$])*$/;
+/** A caret that does not negate a class. */
+const START_ANCHOR = /(?<!\[)\^/;
 
 /** A pattern sees the padding of `char(n)`. */
 function subject(value: Value): string {
@@ -22,25 +34,21 @@ function like({ args: [value, pattern], collation }: Call, ignoresCase: boolean)
   if (typeof pattern.constant === 'string' && !pattern.constant.includes('\\'))
     return fill('$1 LIKE $2', operands);
   const endsInEscape = "$1 IS NOT NULL AND (strlen($2) - strlen(rtrim($2, '\\'))) % 2 = 1";
-  return fill(
-    failIf(
-      endsInEscape,
-      'LIKE pattern must not end with escape character',
-      "$1 LIKE $2 ESCAPE '\\'",
-    ),
-    operands,
-  );
+  const message = 'LIKE pattern must not end with escape character';
+  return fill(failIf(endsInEscape, message, "$1 LIKE $2 ESCAPE '\\'"), operands);
 }
 
 /** `LIKE ... ESCAPE`: the same pattern with backslashes. */
 function likeEscape({ args, type }: Call): Value {
   const [pattern, mark] = args.map((value) => constantText(value, 'a pattern with ESCAPE'));
   if ([...mark].length > 1) refuse('an ESCAPE of several characters');
-  let [text, isEscaped] = ['', false];
+  let text = '';
+  let isEscaped = false;
   for (const character of pattern) {
     const isMark: boolean = character === mark && !isEscaped;
     if (isMark) text += '\\';
-    else text += character === '\\' && !isEscaped ? '\\\\' : character;
+    else if (character === '\\' && !isEscaped) text += '\\\\';
+    else text += character;
     isEscaped = isMark;
   }
   return constantOf(text, type);
@@ -49,9 +57,9 @@ function likeEscape({ args, type }: Call): Value {
 /** SIMILAR TO: the same pattern as a regular expression. */
 function similar({ args, type }: Call): Value {
   const pattern = constantText(args[0], 'the pattern of SIMILAR TO');
-  if (/\\|\[[^\]]*\[|\[\^?\]/.test(pattern)) refuse('escapes or nested brackets in SIMILAR TO');
+  if (UNSUPPORTED_IN_SIMILAR.test(pattern)) refuse('escapes or nested brackets in SIMILAR TO');
   const meanings: Record<string, string> = { '%': '.*', _: '.', '(': '(?:' };
-  const body = pattern.replace(/\[[^\]]*\]|[%_(.^$]/g, (token) =>
+  const body = pattern.replace(SIMILAR_TOKEN, (token) =>
     token[0] === '[' ? token : (meanings[token] ?? `\\${token}`),
   );
   return constantOf(`^(?:${body})$`, type);
@@ -83,11 +91,8 @@ function linearPattern({ args, collation }: Call, flags = ''): Pattern & { reado
 
 /** The systems continue differently after an empty match. */
 function requireProgress({ args }: Call): void {
-  const required = String(args[1].constant).replace(
-    /(?:\[(?:\\.|[^\]])+\]+|\\.|[^\\])(?:[*?]|\{0[^}]*\})/gsu,
-    '',
-  );
-  if (/^(?:\(\?:|[()^$])*$/.test(required))
+  const required = String(args[1].constant).replace(OPTIONAL_ATOM, '');
+  if (ONLY_GROUPS_AND_ANCHORS.test(required))
     refuse('a repeated search with a regular expression that matches empty text');
 }
 
@@ -96,12 +101,14 @@ function groupNumbers(groups: number): number[] {
   return groups === 0 ? [0] : Array.from({ length: groups }, (_, place) => place + 1);
 }
 
+/** What `result` builds from the groups of the first match, or null if nothing matches. */
 function extracted(call: Call, result: (groups: string[], whole: string) => string): string {
   const pattern = linearPattern(call, flagsOf(call.args[2], /^i?$/));
   const { source, groups } = pattern;
   return bind([pattern.text], (text) => {
     const group = (number: number): string => `regexp_extract(${text}, ${source}, ${number})`;
-    return `CASE WHEN regexp_matches(${text}, ${source}) THEN ${result(groupNumbers(groups).map(group), group(0))} END`;
+    const found = result(groupNumbers(groups).map(group), group(0));
+    return `CASE WHEN regexp_matches(${text}, ${source}) THEN ${found} END`;
   });
 }
 
@@ -125,22 +132,26 @@ function replace(call: Call): string {
   const flags = flagsOf(call.args[3], /^[gi]*$/);
   const { source, groups, text } = linearPattern(call, flags);
   if (flags.includes('g')) requireProgress(call);
-  const replacement = constantText(call.args[2], 'the replacement of regexp_replace()').replace(
-    /\\(.?)/gs,
-    (whole, mark) => {
-      if (mark === '&') return '\\0';
-      if (/[1-9]/.test(mark)) return Number(mark) <= groups ? whole : '';
-      return mark === '\\' ? whole : `\\${whole}`;
-    },
-  );
-  return `regexp_replace(${text}, ${source}, ${literal(replacement)}${flags.includes('g') ? ", 'g'" : ''})`;
+  const written = constantText(call.args[2], 'the replacement of regexp_replace()');
+  const replacement = literal(rewriteReplacement(written, groups));
+  const options = flags.includes('g') ? ", 'g'" : '';
+  return `regexp_replace(${text}, ${source}, ${replacement}${options})`;
+}
+
+/** In PostgreSQL, `\&` is the whole match, a missing group is empty, and an unknown escape is plain text. */
+function rewriteReplacement(replacement: string, groups: number): string {
+  return replacement.replace(/\\(.?)/gs, (sequence, escaped) => {
+    if (escaped === '&') return '\\0';
+    if (/[1-9]/.test(escaped)) return Number(escaped) <= groups ? sequence : '';
+    return escaped === '\\' ? sequence : `\\${sequence}`;
+  });
 }
 
 export function splitByPattern(call: Call): string {
   const { source, text } = linearPattern(call);
   requireProgress(call);
   // DuckDB would find the start of the text again after each separator.
-  if (/(?<!\[)\^/.test(source)) refuse('splitting by a regular expression with ^');
+  if (START_ANCHOR.test(source)) refuse('splitting by a regular expression with ^');
   return `string_split_regex(${text}, ${source})`;
 }
 
@@ -160,14 +171,17 @@ export const PATTERNS: Rules = {
   'regexp_split_to_array(text,text)': splitByPattern,
 };
 
+/** PostgreSQL stores LIKE as `~~` and ILIKE as `~~*`. A leading `!` negates each operator. */
+const OPERATORS = [
+  { operator: '~~', test: like, ignoresCase: false },
+  { operator: '~~*', test: like, ignoresCase: true },
+  { operator: '~', test: matches, ignoresCase: false },
+  { operator: '~*', test: matches, ignoresCase: true },
+];
+
 for (const operands of ['(text,text)', '(bpchar,text)']) {
-  for (const [operator, test] of [
-    ['~~', like],
-    ['~', matches],
-  ] as const) {
-    for (const star of ['', '*']) {
-      PATTERNS[operator + star + operands] = (call) => test(call, star === '*');
-      PATTERNS[`!${operator}${star}${operands}`] = (call) => `(NOT ${test(call, star === '*')})`;
-    }
+  for (const { operator, test, ignoresCase } of OPERATORS) {
+    PATTERNS[`${operator}${operands}`] = (call) => test(call, ignoresCase);
+    PATTERNS[`!${operator}${operands}`] = (call) => `(NOT ${test(call, ignoresCase)})`;
   }
 }

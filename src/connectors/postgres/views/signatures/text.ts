@@ -6,7 +6,9 @@ import { printed } from './printing.ts';
 import { type Call, constantText, each, filled, type Rule, type Rules } from './rule.ts';
 
 const ALL_GIVEN = '$1 IS NOT NULL AND $2 IS NOT NULL AND $3 IS NOT NULL';
+/** DuckDB counts a negative start from the end. `0 * $2` restores the null that `greatest` ignores. */
 const FROM = 'substr($1, greatest($2, 1) + 0 * $2)';
+/** Positions before the first character count towards the length. */
 const FROM_FOR = failIf(
   `$3 < 0 AND ${ALL_GIVEN}`,
   'negative substring length not allowed',
@@ -43,9 +45,11 @@ function format(call: Call): string {
   const parts = constantText(call.args[0], 'the pattern of format()').split(/(%.?)/s);
   const values = printedArguments(call).slice(1);
   const pieces = parts.map((part, place) => {
-    if (place % 2 === 0) return literal(part);
+    const isSpecifier = place % 2 === 1; // `split` puts each between two plain parts
+    if (!isSpecifier) return literal(part);
     if (part === '%%') return "'%'";
-    return (part === '%s' && values.shift()) || refuse(`${part} in this pattern of format()`);
+    const value = part === '%s' ? values.shift() : undefined;
+    return value || refuse(`${part} in this pattern of format()`);
   });
   return `concat(${pieces.join(', ')})`;
 }
@@ -64,7 +68,8 @@ function initcap({ args: [{ sql }], collation }: Call): string {
   if (!isAscii && collation?.provider !== 'c')
     refuse(`initcap() in the collation ${collation?.name}; add COLLATE "C"`);
   const word = isAscii ? 'A-Za-z0-9' : '\\pL0-9';
-  const runs = `regexp_extract_all(${isAscii ? sql : withCommonLetters(sql)}, '[${word}]+|[^${word}]+')`;
+  const text = isAscii ? sql : withCommonLetters(sql);
+  const runs = `regexp_extract_all(${text}, '[${word}]+|[^${word}]+')`;
   const first = changeCase('upper', 'left($1, 1)', collation);
   const rest = changeCase('lower', 'substr($1, 2)', collation);
   const capitalized = `CASE WHEN regexp_matches($1, '^[${word}]') THEN ${first} || ${rest} ELSE $1 END`;
@@ -84,6 +89,7 @@ export function joined(list: string, separator: string): string {
   ]);
 }
 
+/** PostgreSQL's `string_to_array`: an empty separator splits nowhere, and a null one everywhere. */
 export const SPLIT =
   "CASE WHEN $1 = '' THEN []::VARCHAR[] WHEN $1 IS NULL THEN NULL WHEN $2 = '' THEN [$1] ELSE string_split($1, coalesce($2, '')) END";
 
