@@ -62,6 +62,8 @@ export interface CellRule {
   readonly places: number;
   readonly mayBeNull: boolean;
   readonly mayBeEmpty: boolean;
+  /** The table tells `2.0` from `2`, so the form `integer` must not drop that fraction. */
+  readonly keepsWholeDoubles?: boolean;
   /** The member is a list of such values, which becomes an array. */
   readonly isArray?: boolean;
   /** Other strings pass too, for the server to parse: all, or `times` without nanoseconds or a year before 1. */
@@ -166,6 +168,7 @@ function appendCell(b: Buffer, at: number, end: number, rule: CellRule): number 
       const last = skipInteger(b, at);
       if (last < 0 || last - at > rule.limit) return -1;
       const isWholeDouble = b[last] === DOT && b[last + 1] === ZERO; // any further digit makes the row unusual
+      if (isWholeDouble && rule.keepsWholeDoubles) return -1;
       return append(b, at, last) + (isWholeDouble ? 2 : 0);
     }
     case CELL.decimal:

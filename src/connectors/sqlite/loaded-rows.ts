@@ -79,6 +79,7 @@ function ruleOf(column: LoadedColumn, typing: Typing | undefined, first?: Field)
     places: 0,
     mayBeNull: !column.isKey,
     mayBeEmpty: holdsText(column),
+    keepsWholeDoubles: true,
   };
 }
 
