@@ -155,3 +155,23 @@ test.serial('only a query with state warns that it starts empty @long', async (t
   t.notRegex(await place.done(t, ['sql', "FROM 'in'", '--to', UPSERTED]), /starts empty/);
   t.regex(await place.done(t, ['sql', TOTALS, '--to', UPSERTED]), /starts empty/);
 });
+
+test.serial('a join is refused if it would skip all rows of one table @long', async (t) => {
+  const place = new Place(t);
+  const query = (names: string): string =>
+    `SELECT name AS day, amount FROM 'in' LEFT JOIN ${names} USING (day)`;
+  place.write('names.csv', 'day,name\nmon,Monday\ntue,Tuesday\n');
+  place.write('in/1.csv', 'day,amount\nmon,1\n');
+  place.write('load.sql', query("'names.csv'"));
+  t.regex(await place.done(t, NIGHTLY), /a join matches only rows that are new in the same run/);
+  await place.done(t, NIGHTLY); // nothing is new
+
+  place.write('in/2.csv', 'day,amount\ntue,2\n');
+  const { code, stderr } = await place.run(NIGHTLY);
+  t.is(code, 2, stderr);
+  t.regex(stderr, /skips all of names.csv.*JOIN lookup\('names.csv'\)/);
+
+  place.write('load.sql', query("lookup('names.csv')"));
+  t.notRegex(await place.done(t, NIGHTLY), /a join matches only/);
+  t.deepEqual(days(place), ['Monday', 'Tuesday']);
+});

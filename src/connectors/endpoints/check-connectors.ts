@@ -80,7 +80,10 @@ function refuseFileSettings({ side, endpoint }: BoundSource, job: JobSpec): void
     throw invalid(endpoint, `its records cannot be read as ${format}; ${remedy}`);
   }
   if (readsNewFiles(job) && isReadWhole !== true) {
-    throw invalid(endpoint, '`again: new-files` applies only to files; use `follow` instead');
+    throw invalid(
+      endpoint,
+      '`again: new-files` applies only to files; join a table with lookup(), or use `follow` for a source that can be followed',
+    );
   }
 }
 

@@ -3,6 +3,7 @@ import { makePipedFiles, resolveInputLists } from '../../connectors/index.ts';
 import { fault, present } from '../../core/index.ts';
 import { isPipe, type JobSpec, nextCode, withPythonApi } from '../../job/index.ts';
 import { inheritHistory, warningsOfNewFiles } from '../accept/new-files.ts';
+import { checkPartialJoins } from '../accept/partial-joins.ts';
 import { checkUploads, copyUploads, requireInputs } from '../accept/uploaded-inputs.ts';
 import { type Command, type Context, isRestore, resetsHistory } from '../decide/command.ts';
 import type { AcceptedFacts, OpenedFacts, Role } from '../decide/facts.ts';
@@ -150,6 +151,7 @@ async function acceptFresh(
   const notes = [
     ...warnings,
     ...warningsOfNewFiles(job, run.written, resolved.spec),
+    ...(seen === null ? [] : await checkPartialJoins({ id, spec: resolved.spec }, fs)),
     ...listed.notes,
     ...resolved.notes,
   ];
