@@ -1,11 +1,15 @@
 """Gives a query the types of a registered schema, and tells the engine what the query expects of its sources.
 
-A column may have two possible types. The *declared* one is what the schema means, such as a timestamp. The *plain* one
-is that of what a Python step sees, such as Debezium's count of microseconds. The declared one applies unless:
+A column may have two possible types. The *logical* type is what the registered schema means, such as a timestamp.
+The *plain* type is that of the value that a Python step sees, such as Debezium's count of microseconds.
+The logical type applies unless:
 
-1. the values would have to change, and another step or table has them too;
-2. the user has given the column a type that is meant for the plain values;
-3. the query is valid only with the plain type, or reads a count and calls `epoch_ms()`, which also converts back.
+1. the engine would have to convert the values, and another step or table reads them too;
+2. the user has declared a type for the column that is meant for the plain values;
+3. the query is valid only with the plain type, or reads a count and calls `epoch_ms()`, which converts both ways.
+
+For example, such a column `created` is a timestamp in `SELECT year(created)`, and by (3) an integer in
+`SELECT created // 1000`.
 """
 
 from __future__ import annotations
@@ -32,99 +36,141 @@ if TYPE_CHECKING:
     from ..runtime.query.binding import Binding
     from ..runtime.query.schema import Schema
 
+    # What the engine reports about one source, or about all sources by name.
     Facts = Mapping[str, Any]
     # By the number of a table and the name of a column.
     PlainTypes = dict[tuple[int, str], str]
 
-# These find a type within another. The name of a field is followed by a colon.
+# These also find a type nested in a list or struct. A word before a colon is the name of a field, and is skipped.
 _TIME = re.compile(r'\b(date|time\w*|duration|interval)\b(?!:)')
-_SECONDS = re.compile(r'\bduration\b(?![:(])')
-_INSTANT = re.compile(r'\btimestamptz\b(?!:)')
+_DURATION_WITHOUT_UNIT = re.compile(r'\bduration\b(?![:(])')
+_TIMESTAMPTZ = re.compile(r'\btimestamptz\b(?!:)')
+
 _NUMBER = re.compile(r'u?int\d+|integer|float|double|decimal.*')
 
 
 def row_types(facts: Facts, member: str, form: str) -> dict[str, str]:
-    """The types of a topic are those of its values. In a change, `after` has the row."""
+    """The column types of a table of this `form`, from the types that `facts[member]` has for its source."""
     types = dict(facts.get(member, ()))
-    if not types or facts.get('connector') == 'postgres' or form == (MESSAGES if facts['envelope'] else ROWS):
+    if not types or facts.get('connector') == 'postgres':
         return types
-    row = parse_type(types.get('after', 'json') if form == CHANGES else 'json')
-    return {name: format_type(kind) for name, kind in row[1].items()} if row[0] == 'struct' else {}
+    # The types of a topic describe the whole value of a message.
+    form_of_values = MESSAGES if facts['envelope'] else ROWS
+    if form == form_of_values:
+        return types
+    if form != CHANGES:
+        return {}
+    row = parse_type(types.get('after', 'json'))  # a change has its row in `after`
+    if row[0] != 'struct':
+        return {}
+    return {name: format_type(kind) for name, kind in row[1].items()}
 
 
 def apply_registered_types(graph: Graph, node: Query, schemas: Sequence[Schema], sources: Facts) -> None:
-    """Gives each table the columns of its registered schema, if it has one. Those in `schemas` are the plain ones."""
+    """Gives each table the columns of its registered schema, if it has one. `schemas` come with plain types."""
     plain: PlainTypes = {}
-    sampled = [schema.is_inferred for schema in schemas]
+    was_sampled = [schema.is_inferred for schema in schemas]
     for side, (table, schema) in enumerate(zip(node.tables, schemas)):
         origin = table.origin
         if not isinstance(origin, Source) or table.has_lines:
             continue
         facts = sources.get(graph.names[origin], {})
-        if declared := row_types(facts, 'registered', schema.form):
-            may_change = len(_tables_of(graph, origin, sources) or ()) == 1 and not origin.form.typed
-            others = _take_declared(schema, declared, declared_types(node, table, schema), may_change)
-            plain.update(((side, name), kind) for name, kind in others.items())
-            schema.schema_id = facts['schemaId']
-    chosen = _chosen(node, schemas, plain) if plain else {}
-    for side, name in sorted(_counts(schemas, plain).keys() - chosen.keys()):  # an earlier release gave the count
-        schemas[side].choices = {name: Choice('int64', {}, 'in types'), **(schemas[side].choices or {})}
-    for (side, name), kind in chosen.items():
+        logical = row_types(facts, 'registered', schema.form)
+        if not logical:
+            continue
+        readers = _tables_of(graph, origin, sources)
+        is_only_reader = readers is not None and len(readers) == 1
+        may_convert = is_only_reader and not origin.form.typed
+        alternatives = _apply_logical_types(schema, logical, declared_types(node, table, schema), may_convert)
+        for name, kind in alternatives.items():
+            plain[side, name] = kind
+        schema.schema_id = facts['schemaId']
+    if not plain:
+        return
+
+    expected = _expected_plain_types(node, schemas, plain)
+    # An earlier release read these times as counts, so the integer is offered as another choice.
+    converted_counts = _time_counts(schemas, plain).keys() - expected.keys()
+    for side, name in sorted(converted_counts):
         schema = schemas[side]
-        schema.columns = {**(schema.columns or {}), name: kind}
-        schema.guessed = [one for one in schema.guessed if one != name] + [name] * sampled[side]
+        as_count = Choice(kind='int64', doubts={}, shows='in types')
+        schema.choices = {name: as_count, **(schema.choices or {})}
+    for (side, name), kind in expected.items():
+        schema = schemas[side]
+        _set_type(schema, name, kind)
+        # A plain type may widen only if it comes from a sample.
+        schema.guessed = [column for column in schema.guessed if column != name]
+        if was_sampled[side]:
+            schema.guessed.append(name)
 
 
-def _counts(schemas: Sequence[Schema], plain: PlainTypes) -> PlainTypes:
-    """The integers that the schema declares to be times."""
-    return {
-        (side, name): kind
-        for (side, name), kind in plain.items()
-        if kind == 'int64' and _TIME.match((schemas[side].columns or {})[name])
-    }
+def _set_type(schema: Schema, name: str, kind: str) -> None:
+    """Replaces the dictionary of columns, because copies of the schema share it."""
+    schema.columns = {**(schema.columns or {}), name: kind}
 
 
-def _chosen(node: Query, schemas: Sequence[Schema], plain: PlainTypes) -> PlainTypes:
+def _apply_logical_types(
+    schema: Schema, logical: Mapping[str, str], user_types: Mapping[str, str], may_convert: bool
+) -> dict[str, str]:
+    """Gives `schema` the logical types, as far as (1) and (2) allow. Returns the plain types that were replaced."""
+    plain = schema.columns or {}
+    # An Avro schema gives the plain types too. For Protobuf, they are inferred from a sample.
+    is_avro = schema.columns is not None and not schema.is_inferred
+    columns = {}
+    for name, logical_type in logical.items():
+        plain_type = plain.get(name, logical_type) if is_avro else _DURATION_WITHOUT_UNIT.sub('string', logical_type)
+        user_wants_plain = name in user_types and _is_meant_for_plain(user_types[name], plain_type)
+        kind = logical_type if may_convert and not user_wants_plain else plain_type
+        sample_has_nanoseconds = not is_avro and 'timestamptz_ns' in plain.get(name, '')
+        if sample_has_nanoseconds:
+            kind = _TIMESTAMPTZ.sub('timestamptz_ns', kind)
+        columns[name] = kind
+
+    schema.columns = columns
+    # Other versions of the schema may have wider types. A plain Avro type must not widen, because the engine would
+    # then decode the values.
+    schema.guessed = [name for name, kind in columns.items() if kind == logical[name] or not is_avro]
+    # The registered schema settles what the sample left open.
+    schema.is_inferred = False
+    schema.doubts = {}
+    schema.empty = []
+    schema.choices = None
+    return {name: plain[name] for name, kind in columns.items() if name in plain and plain[name] != kind}
+
+
+def _is_meant_for_plain(user_type: str, plain_type: str) -> bool:
+    """A user's type applies to the plain values (2), unless it is a time, or a number while they are not numbers."""
+    is_decoded_number = _NUMBER.fullmatch(user_type) and not _NUMBER.fullmatch(plain_type)
+    return not (_TIME.search(user_type) or is_decoded_number)
+
+
+def _time_counts(schemas: Sequence[Schema], plain: PlainTypes) -> PlainTypes:
+    """The columns whose plain type is an integer, and whose logical type is a time."""
+    counts = {}
+    for (side, name), kind in plain.items():
+        logical = schemas[side].columns or {}
+        if kind == 'int64' and _TIME.match(logical[name]):
+            counts[side, name] = kind
+    return counts
+
+
+def _expected_plain_types(node: Query, schemas: Sequence[Schema], plain: PlainTypes) -> PlainTypes:
     """The plain types that the query is written for (3)."""
-    counts = _counts(schemas, plain)
+    counts = _time_counts(schemas, plain)
     if counts and re.search(r'\bepoch_ms\b', node.text, re.IGNORECASE):
-        needed = {**counts, **_needed(node, schemas, plain, counts)}
+        needed = {**counts, **_fewest_needed(node, schemas, plain, given=counts)}
         if _is_valid(node, schemas, needed):
             return needed
-    return _needed(node, schemas, plain, {})
+    return _fewest_needed(node, schemas, plain, given={})
 
 
-def _take_declared(
-    schema: Schema, declared: Mapping[str, str], own: Mapping[str, str], may_change: bool
-) -> dict[str, str]:
-    """Returns the plain types that differ. Only Avro declares them; those of Protobuf are from a sample."""
-    plain, is_avro = schema.columns or {}, schema.columns is not None and not schema.is_inferred
-    columns = dict(declared)
-    for name, kind in declared.items():
-        text = plain.get(name, kind) if is_avro else _SECONDS.sub('string', kind)
-        if not may_change or (name in own and _means_plain(own[name], text)):  # (1), (2)
-            columns[name] = text
-        if 'timestamptz_ns' in plain.get(name, '') and not is_avro:
-            columns[name] = _INSTANT.sub('timestamptz_ns', columns[name])
-    others = {name: plain[name] for name, kind in columns.items() if plain.get(name, kind) != kind}
-    # Other versions of the schema may have wider types. The engine would decode a plain value that has another type.
-    schema.guessed = [name for name, kind in columns.items() if kind == declared[name] or not is_avro]
-    schema.columns, schema.is_inferred, schema.doubts, schema.empty = columns, False, {}, []
-    schema.choices = None
-    return others
-
-
-def _means_plain(own: str, plain: str) -> bool:
-    is_decoded_number = _NUMBER.fullmatch(own) and not _NUMBER.fullmatch(plain)
-    return not (_TIME.search(own) or is_decoded_number)
-
-
-def _needed(node: Query, schemas: Sequence[Schema], plain: PlainTypes, given: PlainTypes) -> PlainTypes:
-    """As few of the plain types as make the query valid beside `given` (3), and none if they do not help."""
+def _fewest_needed(node: Query, schemas: Sequence[Schema], plain: PlainTypes, given: PlainTypes) -> PlainTypes:
+    """As few of the plain types as make the query valid together with `given`, and none if they do not help."""
     if _is_valid(node, schemas, given):
         return {}
+    # Start with every column that the query mentions, then try to do without each.
     text = node.text.lower()
-    needed = {column: kind for column, kind in plain.items() if column[1].lower() in text}
+    needed = {(side, name): kind for (side, name), kind in plain.items() if name.lower() in text}
     if not _is_valid(node, schemas, {**needed, **given}):
         return {}
     for column in list(needed):
@@ -135,9 +181,10 @@ def _needed(node: Query, schemas: Sequence[Schema], plain: PlainTypes, given: Pl
 
 
 def _is_valid(node: Query, schemas: Sequence[Schema], plain: PlainTypes) -> bool:
-    trial = [replace(one) for one in schemas]
+    """Whether the query compiles if these columns have their plain types."""
+    trial = [replace(schema) for schema in schemas]
     for (side, name), kind in plain.items():
-        trial[side].columns = {**(trial[side].columns or {}), name: kind}
+        _set_type(trial[side], name, kind)
     try:
         compile_known(node, trial)
     except SqlError:
@@ -146,10 +193,11 @@ def _is_valid(node: Query, schemas: Sequence[Schema], plain: PlainTypes) -> bool
 
 
 def _tables_of(graph: Graph, source: Node, sources: Facts) -> list[TableInput] | None:
-    """The tables that have the records of a source. None if anything else has them too."""
+    """The tables that read a source. None if anything else reads it too, or if their forms differ."""
     if sources.get(graph.names[source], {}).get('isShared'):
         return None
-    tables, nodes = [], [source]
+    tables = []
+    nodes = [source]  # grows in the loop, because a clock passes the records on
     for node in nodes:
         for consumer, side in graph.consumers[node]:
             if isinstance(consumer, Query) and side < len(consumer.tables):
@@ -158,7 +206,8 @@ def _tables_of(graph: Graph, source: Node, sources: Facts) -> list[TableInput] |
                 nodes.append(consumer)
             else:
                 return None
-    return tables if len({one.form for one in tables}) == 1 else None
+    forms = {table.form for table in tables}
+    return tables if len(forms) == 1 else None
 
 
 def source_tables(graph: Graph, node: Query, binding: Binding, sources: Facts) -> dict[str, Any]:
@@ -170,13 +219,17 @@ def source_tables(graph: Graph, node: Query, binding: Binding, sources: Facts) -
         is_sqlite = facts.get('connector') == 'sqlite'
         if schema.columns is None or not (is_sqlite or schema.schema_id is not None):
             continue
-        columns = {**schema.columns, **(declared_types(node, table, schema) if is_sqlite else {})}
-        used = binding.plan.used[table.name] if binding.plan else columns
-        known = found.get(name, {}).get('columns', {})
+        types = dict(schema.columns)
+        if is_sqlite:
+            types.update(declared_types(node, table, schema))
+        used = binding.plan.used[table.name] if binding.plan else types
+        used_here = {column: types[column] for column in used if column in types}
+        used_by_other_tables = found.get(name, {}).get('columns', {})
         found[name] = {
-            'columns': {**known, **{column: columns[column] for column in used if column in columns}},
+            'columns': {**used_by_other_tables, **used_here},
             'isChanges': schema.form == CHANGES,
             'isShared': _tables_of(graph, table.origin, sources) is None,
-            **({} if is_sqlite else {'schemaId': schema.schema_id}),
         }
+        if not is_sqlite:
+            found[name]['schemaId'] = schema.schema_id
     return {'sourceTables': found} if found else {}

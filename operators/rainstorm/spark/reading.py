@@ -1,7 +1,10 @@
 """Turns the lines that Spark has read back into bytes, so that the package's own readers parse them.
 
-A *segment* is the part of one file that one task reads. A later segment of a file is read behind the file's head, whose
-records are skipped, so that the encoding, header and dialect are detected as for the whole file.
+A *segment* is the part of a file that one task reads. The *head* of a file is its first lines, enough to detect the
+encoding, header and dialect. So that every task detects the same, each later segment is parsed with the head before it:
+
+    first task    segment 1
+    second task   head + segment 2     (the records of the head are discarded)
 """
 
 from __future__ import annotations
@@ -25,34 +28,54 @@ if TYPE_CHECKING:
     from .parquet_files import ParquetFile
 
 HEAD_BYTES = SAMPLE_PIECES * PIECE_BYTES
-JOINED_LINES = 256
+HEAD_LINES_MIN = 2  # a header and a record
+LINES_PER_JOIN = 256
 
 
 class File:
     """`name` is shown to users. `head` is compressed, and is set only for a text file that is read in segments."""
 
     def __init__(self, name: str, uri: str, size: int) -> None:
-        self.name, self.uri, self.size = name, uri, size
+        self.name = name
+        self.uri = uri
+        self.size = size
         self.head: bytes | None = None
         self.is_split = False
         self.parquet: ParquetFile | None = None
 
 
 def head_of(start: bytes, form: Format) -> bytes | None:
-    """The head of a file that starts with these bytes; None unless each of its lines is one record."""
-    head = start[: start.find(b'\n', HEAD_BYTES) + 1]
-    lines = head.split(b'\n')
-    is_wide = b'\0' in head or '\n'.encode(form.encoding or 'utf-8')[-1:] != b'\n'
-    if len(lines) <= form.skip + 2 or is_wide:  # compressed data has zero bytes too
+    """The compressed head of a file that begins with `start`, or None if the file cannot be split at line feeds."""
+    last_line_feed = start.find(b'\n', HEAD_BYTES)
+    head = start[: last_line_feed + 1]  # empty if there is no such line feed
+    if not _has_plain_line_feeds(head, form):
         return None
-    if form.dialect is not None and form.dialect.is_rewritten:
+    if head.count(b'\n') < form.skip + HEAD_LINES_MIN:
         return None
-    if form.kind == 'csv' and any(line.count(b'"') % 2 for line in lines):
-        return None
-    text = b'\n'.join(lines[form.skip :]).decode('utf-8-sig', 'replace')
-    if form.kind == 'jsonl' and is_spread(text, False, form.has_values) is not False:
+    if _may_span_lines(head, form):
         return None
     return zlib.compress(head)
+
+
+def _has_plain_line_feeds(head: bytes, form: Format) -> bool:
+    """Whether lines end at the byte 0x0A, where Spark splits them."""
+    if b'\0' in head:  # UTF-16, UTF-32 or compressed data
+        return False
+    return '\n'.encode(form.encoding or 'utf-8').endswith(b'\n')
+
+
+def _may_span_lines(head: bytes, form: Format) -> bool:
+    """Whether a record may have several lines, judging by the head."""
+    if form.dialect is not None and form.dialect.is_rewritten:
+        return True  # with comments or another quote character, counting quotes proves nothing
+    lines = head.split(b'\n')
+    if form.kind == 'csv':
+        return any(line.count(b'"') % 2 == 1 for line in lines)  # a quoted field is still open at the line's end
+    if form.kind == 'jsonl':
+        text = b'\n'.join(lines[form.skip :]).decode('utf-8-sig', 'replace')
+        spans_lines = is_spread(text, is_all=False, has_values=form.has_values)
+        return spans_lines is None or spans_lines  # None: the head is too short to tell
+    return False
 
 
 def with_fields(pieces: Iterator[Piece], file: File, form: Format) -> Iterator[Piece]:
@@ -64,14 +87,17 @@ def segment_pieces(source: Source, file: File, start: int, lines: Iterator[Any])
     """The records of the segment of `file` at byte `start`. A Parquet file has rows in place of lines."""
     if file.parquet:
         return file.parquet.pieces(source, lines)
-    return with_fields(_own_pieces(source, file, start, lines), file, source.form)
+    return with_fields(_text_pieces(source, file, start, lines), file, source.form)
 
 
-def _own_pieces(source: Source, file: File, start: int, lines: Iterator[bytes]) -> Iterator[Piece]:
+def _text_pieces(source: Source, file: File, start: int, lines: Iterator[bytes]) -> Iterator[Piece]:
     head = zlib.decompress(file.head) if start and file.head else b''
     raw = _Rejoined(head, lines, file.size)
     try:
-        yield from (piece for piece in pieces_of(raw, file.name, source.form) if raw.position > len(head))
+        for piece in pieces_of(raw, file.name, source.form):
+            is_past_head = raw.position > len(head)
+            if is_past_head:
+                yield piece
     except Unreadable as error:
         if not file.is_split:
             raise
@@ -82,10 +108,15 @@ def _own_pieces(source: Source, file: File, start: int, lines: Iterator[bytes]) 
 
 
 class _Rejoined(io.RawIOBase):
-    """No read returns bytes of both `head` and `lines`."""
+    """A binary stream of `head` and then `lines`, with the line feeds that Spark has removed.
 
-    def __init__(self, head: bytes, lines: Iterator[bytes], size: int) -> None:
-        self._data, self._lines, self._size = memoryview(head), lines, size
+    No read returns bytes of both, so `position` shows which of the two a parsed piece came from.
+    """
+
+    def __init__(self, head: bytes, lines: Iterator[bytes], file_size: int) -> None:
+        self._unread = memoryview(head)
+        self._lines = lines
+        self._file_size = file_size
         self.position = 0
 
     def readable(self) -> bool:
@@ -98,20 +129,27 @@ class _Rejoined(io.RawIOBase):
         return self.position
 
     def readinto(self, buffer: Any) -> int:
-        if not self._data:
-            data = bytearray()
-            while len(data) < len(buffer) and (batch := list(islice(self._lines, JOINED_LINES))):
-                data += b'\n'.join(batch) + b'\n'
-            self._data = memoryview(data)
-            if self.position + len(data) == self._size + 1 and self._is_at_end():  # the file has no final line feed
-                self._data = self._data[:-1]
-        size = min(len(buffer), len(self._data))
-        buffer[:size], self._data = self._data[:size], self._data[size:]
+        if not self._unread:
+            self._unread = memoryview(self._join_lines(len(buffer)))
+        size = min(len(buffer), len(self._unread))
+        buffer[:size] = self._unread[:size]
+        self._unread = self._unread[size:]
         self.position += size
         return size
 
-    def _is_at_end(self) -> bool:
-        following = next(self._lines, None)
-        if following is not None:
-            self._data = memoryview(bytes(self._data) + following + b'\n')
-        return following is None
+    def _join_lines(self, wanted_bytes: int) -> bytearray:
+        """The next whole lines: at least `wanted_bytes`, unless the segment ends first."""
+        data = bytearray()
+        while len(data) < wanted_bytes:
+            batch = list(islice(self._lines, LINES_PER_JOIN))
+            if not batch:
+                break
+            data += b'\n'.join(batch) + b'\n'
+        # Spark does not say whether the last line had a line feed. It had none if the stream ends one byte too late.
+        is_one_byte_over = self.position + len(data) == self._file_size + 1
+        if is_one_byte_over:
+            next_line = next(self._lines, None)
+            if next_line is None:
+                return data[:-1]
+            data += next_line + b'\n'  # the sizes matched by chance
+        return data

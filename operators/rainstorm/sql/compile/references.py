@@ -73,7 +73,7 @@ class Query:
         check_tree(self.script.node)
         self._views = TimedViews(syntax, self.error)
         self.node: Tree = self._rewritten(self.script.node, frozenset())
-        self._views.check_readers(self.node, [(input_name(n), name) for n, name in enumerate(self.references)])
+        self._views.check_readers(self.node, list(self.references))
         self._check_late_rows()
 
     @cached_property
