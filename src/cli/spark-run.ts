@@ -1,4 +1,9 @@
-/** `--spark`: starts a Python file or a query as a Spark driver. `operators/rainstorm/spark` does the rest. */
+/**
+ * `--spark`: starts a Python file or a query as a Spark driver. `operators/rainstorm/spark` does the rest.
+ *
+ * For example, `rainstorm run job.py in.csv --spark local --to out` runs `python3 -B job.py --to=out -- in.csv`
+ * with `RAINSTORM_SPARK=local`. A query is run by a bundled script, which finds it in `RAINSTORM_SPARK_QUERY`.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -27,7 +32,7 @@ import type { FlagName } from './options.ts';
 import { queryOptions } from './query-job.ts';
 
 /** The options that the driver takes; it has the same ones under `spark-submit`. */
-const PASSED: readonly FlagName[] = [
+const DRIVER_OPTIONS: readonly FlagName[] = [
   'to',
   'format',
   'columns',
@@ -39,52 +44,104 @@ const PASSED: readonly FlagName[] = [
   'files',
   'sparkConf',
 ];
-/** Those that are part of a query. */
-const OF_QUERIES: readonly FlagName[] = ['types', 'key', 'changes', 'timeZone', 'env'];
+/** The options that reach the driver with the query, in its environment. */
+const QUERY_OPTIONS: readonly FlagName[] = ['types', 'key', 'changes', 'timeZone', 'env'];
+/** An argument of `rainstorm sql` that is meant as a file, even if there is no such file. */
+const SQL_FILE_NAME = /^\S+\.sql$/;
+/** As in a shell, a process that a signal ends has this exit code plus the signal's number. */
+const SIGNAL_EXIT_BASE = 128;
+
+interface SparkJob {
+  /** As on the command line: the name of a file, or the text of a query. */
+  readonly argument: string;
+  /** The absolute path, if `isFile`. */
+  readonly path: string;
+  readonly isFile: boolean;
+  readonly isSql: boolean;
+  readonly inputs: readonly string[];
+}
+
+interface Driver {
+  readonly python: string;
+  readonly script: string;
+  /** The variables with which the script finds the bundled packages and its project. */
+  readonly env: NodeJS.ProcessEnv;
+}
 
 export async function runOnSpark(line: CommandLine, io: Io): Promise<ExitCode> {
   const { spark: master = '' } = line.flags;
-  const [command, job, ...inputs] = line.words;
-  const path = resolve(io.cwd, job);
-  const isSql = !line.positional && (command === 'sql' || isQuery(job));
-  const isFile = command !== 'sql' || (isQuery(job) && existsSync(path)) || /^\S+\.sql$/.test(job);
-  const options = driverOptions(line, isSql ? OF_QUERIES : []);
+  const job = classifyJob(line, io.cwd);
+  const options = driverOptions(line, job.isSql ? QUERY_OPTIONS : []);
   if (master === '') throw usage('--spark needs a master URL, such as spark://HOST:7077');
-  if (isFile && !existsSync(path)) throw usage(`there is no file ${job}`);
-  if (!isSql && (line.positional || !job.endsWith('.py') || !(await startsStream(path)))) {
-    throw usage(
-      `--spark needs a Python file that uses the rainstorm package, or a query, not ${job}`,
-    );
-  }
-  const query = isSql && queryEnvironment(line, isFile ? relative(io.cwd, path) : null);
+  await checkJob(job, line);
+  const file = job.isFile ? relative(io.cwd, job.path) : null;
+  const queryEnv = job.isSql ? queryEnvironment(line, file) : {};
+
   const folder = await mkdtemp(join(tmpdir(), 'rainstorm-spark-'));
   try {
-    const bundled = bundledOperators(folder);
-    const script = isSql
-      ? present(bundled.path(QUERY_SCRIPT), 'the script of queries is bundled')
-      : path;
-    const python = await findPython(isFile ? job : 'the query', io.env, pythonOf(script));
-    const packages = bundled.packages();
-    const own = {
-      PYTHONPATH: [packages, io.env.PYTHONPATH ?? []].flat().join(delimiter),
-      ...sqlEnvironment(folder, io.env),
-    };
-    const startup = { script, root: isFile ? projectRoot(path) : null, unpassed: [], packages };
-    const child = spawn(python.path, ['-B', script, ...options, '--', ...inputs], {
-      cwd: io.cwd,
-      env: { ...io.env, ...query, ...(await withStartup(own, startup)), RAINSTORM_SPARK: master },
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    child.stdout.pipe(io.stdout, { end: false });
-    child.stderr.pipe(io.stderr, { end: false });
-    io.closed.addEventListener('abort', () => child.stdout.destroy());
-    const off = io.onInterrupt((signal) => child.kill(signal));
-    await once(child, 'close').finally(off);
-    const code = child.exitCode ?? 128 + constants.signals[child.signalCode ?? 'SIGKILL'];
-    return isSql ? queryExitCode(code) : code;
+    const driver = await prepareDriver(job, folder, io);
+    const args = ['-B', driver.script, ...options, '--', ...job.inputs];
+    const env = { ...io.env, ...queryEnv, ...driver.env, RAINSTORM_SPARK: master };
+    const code = await runProcess(driver.python, args, env, io);
+    return job.isSql ? queryExitCode(code) : code;
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
+}
+
+function classifyJob(line: CommandLine, cwd: string): SparkJob {
+  const [command, argument, ...inputs] = line.words;
+  const path = resolve(cwd, argument);
+  const isSql = !line.positional && (command === 'sql' || isQuery(argument));
+  const namesQueryFile = (isQuery(argument) && existsSync(path)) || SQL_FILE_NAME.test(argument);
+  // Only `rainstorm sql` also takes the text of a query.
+  const isFile = command !== 'sql' || namesQueryFile;
+  return { argument, path, isFile, isSql, inputs };
+}
+
+/** @throws USAGE unless the job is a query, or a Python file that uses the package */
+async function checkJob(job: SparkJob, line: CommandLine): Promise<void> {
+  if (job.isFile && !existsSync(job.path)) throw usage(`there is no file ${job.argument}`);
+  if (job.isSql) return;
+  const isPython = !line.positional && job.argument.endsWith('.py');
+  if (isPython && (await startsStream(job.path))) return;
+  throw usage(
+    `--spark needs a Python file that uses the rainstorm package, or a query, not ${job.argument}`,
+  );
+}
+
+/** Finds the script and its interpreter. Bundled files are extracted into `folder`. */
+async function prepareDriver(job: SparkJob, folder: string, io: Io): Promise<Driver> {
+  const bundled = bundledOperators(folder);
+  const script = job.isSql
+    ? present(bundled.path(QUERY_SCRIPT), 'the script of queries is bundled')
+    : job.path;
+  const shownName = job.isFile ? job.argument : 'the query';
+  const python = await findPython(shownName, io.env, pythonOf(script));
+  const packages = bundled.packages();
+  const importPaths = [packages];
+  if (io.env.PYTHONPATH !== undefined) importPaths.push(io.env.PYTHONPATH);
+  const variables = { PYTHONPATH: importPaths.join(delimiter), ...sqlEnvironment(folder, io.env) };
+  const root = job.isFile ? projectRoot(job.path) : null;
+  const env = await withStartup(variables, { script, root, unpassed: [], packages });
+  return { python: python.path, script, env };
+}
+
+/** Runs a program to its end, forwarding its output and the user's interrupts. Returns its exit code. */
+async function runProcess(
+  program: string,
+  args: readonly string[],
+  env: NodeJS.ProcessEnv,
+  io: Io,
+): Promise<number> {
+  const child = spawn(program, args, { cwd: io.cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
+  child.stdout.pipe(io.stdout, { end: false });
+  child.stderr.pipe(io.stderr, { end: false });
+  io.closed.addEventListener('abort', () => child.stdout.destroy());
+  const stopForwarding = io.onInterrupt((signal) => child.kill(signal));
+  await once(child, 'close').finally(stopForwarding);
+  if (child.exitCode !== null) return child.exitCode;
+  return SIGNAL_EXIT_BASE + constants.signals[child.signalCode ?? 'SIGKILL'];
 }
 
 /** `file` is relative, so that the executors find their copy. Without it, the query is on the command line. */
@@ -98,13 +155,18 @@ function queryEnvironment(
   return { ...env, ...queryVariables({ env }), RAINSTORM_SPARK_QUERY: JSON.stringify(query) };
 }
 
+/** The given options as arguments of the driver. @throws USAGE for one that only the engine has */
 function driverOptions({ flags, given }: CommandLine, skipped: readonly FlagName[]): string[] {
-  return [...new Set(given)].flatMap((name) => {
-    if (name === 'spark' || skipped.includes(name)) return [];
+  const args: string[] = [];
+  for (const name of new Set(given)) {
+    if (name === 'spark' || skipped.includes(name)) continue;
     const option = `--${kebabCase(name)}`;
-    if (!PASSED.includes(name)) throw usage(`${option} does not apply to --spark; leave it out`);
-    return [flags[name]].flat().map((value) => (value === true ? option : `${option}=${value}`));
-  });
+    if (!DRIVER_OPTIONS.includes(name))
+      throw usage(`${option} does not apply to --spark; leave it out`);
+    const values = [flags[name]].flat(); // a repeatable option has a list
+    for (const value of values) args.push(value === true ? option : `${option}=${value}`);
+  }
+  return args;
 }
 
 function usage(problem: string): Error {

@@ -1,16 +1,20 @@
 /**
- * The control log of a cluster with several voters.
+ * The control log of a cluster with several voters. It connects Raft (`raft/`) to the clock, the disk
+ * and the network, and applies the committed commands to the cluster's state.
  *
- * 1. A command takes effect only as the agreement hands it out: decided by a quorum and durable here,
- *    in the same order at every voter.
- * 2. This process counts as the leader after the first command of its term, `term-begin`, has taken
- *    effect here: from then on its state holds all that earlier leaders decided, and commands of
- *    their terms are refused by `apply`.
- * 3. Whoever does not lead sends proposals on and reads with the leader's word for how new the state
- *    must be. A proposal is never appended twice.
- * 4. Time comes in as ticks; a late one counts once. Only a leader that has slept for longer than an
- *    election takes is told of all that time: it leads on when a quorum has answered it since.
- * 5. The first failure of the disk ends this voter, as it ends a log with one voter.
+ *   const log = await VoterLog.open(options);
+ *   const outcome = await log.propose(command);   // on any voter; resolves once it is applied here
+ *
+ * 1. A command is applied only when a quorum has committed it and it is durable on this voter. Every
+ *    voter applies the commands in the same order.
+ * 2. An elected voter acts as the leader only after applying `term-begin`, the first command of its
+ *    term. Its state then has all that earlier leaders committed, and `apply` refuses their commands.
+ * 3. A follower forwards proposals to the leader. Before a read, it asks the leader for the commit
+ *    index and waits until it has applied that much. A proposal is never appended twice.
+ * 4. Raft measures time in ticks, and a late tick counts as one. The exception is a leader that was
+ *    paused for longer than an election timeout. It gets the ticks of a whole timeout at once, so it
+ *    remains the leader only if a quorum still answers it.
+ * 5. The first disk failure stops this voter for good, as it stops a log with one voter.
  */
 import { assert, between, fault, reasonOf, systemRandom, type Timer } from '../core/index.ts';
 import type { Connection, Receiver } from '../transport/index.ts';
@@ -39,9 +43,12 @@ import { VoterRole } from './voter-role.ts';
 import { type NodeNews, successorOf, VoterRoster } from './voter-roster.ts';
 import { openVoterStore } from './voter-store.ts';
 
-/** Numbers of what this voter asks by itself: a change of the members, and the start of its term. */
-const KEEPER = 0;
-const BEGIN = 1;
+/** The ids of the requests that this voter makes itself, for which no caller waits. */
+const MEMBERSHIP_REQUEST_ID = 0;
+const TERM_BEGIN_REQUEST_ID = 1;
+/** Callers' ids start at a random block, so that they repeat neither those above nor an earlier process's. */
+const ID_BLOCKS = 2 ** 30;
+const IDS_PER_BLOCK = 2 ** 20;
 
 /** A `ControlLog` that several processes agree on. */
 export class VoterLog implements ControlLog {
@@ -55,20 +62,21 @@ export class VoterLog implements ControlLog {
   readonly #listeners = new Set<(applied: Applied) => void>();
   readonly #restoreListeners = new Set<(state: ControlState) => void>();
   #state: ControlState = emptyState;
-  /** The term whose `term-begin` was proposed here, and the one whose has taken effect. */
-  #begunTerm = 0;
+  /** The last term for which this voter has proposed `term-begin`. */
+  #proposedTerm = 0;
+  /** The last term for which it has applied its own `term-begin`, and so may lead (2). */
   #ledTerm = 0;
-  /** The agreement was too busy to take it: the next tick tries again. */
+  /** Raft was too busy to accept `term-begin`. The next tick proposes it again. */
   #beginRefused = false;
-  /** The entry whose members have ways to them. */
-  #linkedAt = 0;
+  /** The log index of the membership for which `#links` was last updated. */
+  #linkedMembersIndex = 0;
   #ticks = 0;
   #tickedAt: number;
   #timer: Timer | null = null;
 
   /**
-   * Opens the log in `dir` and takes part. Resolves when what was durable is restored; a group of one
-   * leads soon after.
+   * Opens the log in `dir` and joins the Raft group. Resolves when the stored state is restored.
+   * A sole voter becomes the leader soon afterwards.
    * @throws Fault CONTROL_LOG_INVALID when a record cannot be read; the disk's own faults
    */
   static async open(options: VoterOptions): Promise<VoterLog> {
@@ -89,15 +97,14 @@ export class VoterLog implements ControlLog {
       clock,
       random,
       log,
-      handler: (connection) => ({ message: (message) => this.#expect(connection, message) }),
+      handler: (connection) => ({ message: (message) => this.#receive(connection, message) }),
       lost: (id) => this.#runner.take({ kind: 'unreachable', id }),
     });
     this.#waiting = new PendingRequests({
       clock,
       callMs: options.callMs ?? CALL_MS,
-      // Numbers of an earlier process must not be met again, nor those that stand for nobody.
-      firstId: between(random, 1, 2 ** 30) * 2 ** 20,
-      ask: (id, wish) => this.#ask(id, wish),
+      firstId: between(random, 1, ID_BLOCKS) * IDS_PER_BLOCK,
+      ask: (id, request) => this.#ask(id, request),
       applied: () => this.#runner.applied,
     });
     this.#runner = new Runner({
@@ -126,19 +133,19 @@ export class VoterLog implements ControlLog {
     return this.role.kind === 'leader' ? this.role.term : this.#state.term;
   }
 
-  /** The newest term heard of, for `hello`. */
+  /** The highest term that this voter has seen, for the `hello` message. */
   get newestTerm(): number {
     return this.#runner.state.term;
   }
 
-  /** Who votes and who learns, as far as is known here. */
+  /** The voters and learners, according to this voter's log. */
   get members(): Members {
     return this.#runner.state.log.members;
   }
 
   /**
-   * As `ControlLog.propose`; a follower sends the command on.
-   * @throws Fault CONTROL_UNAVAILABLE when it was not decided in time, or may have been lost
+   * As `ControlLog.propose`; a follower forwards the command to the leader.
+   * @throws Fault CONTROL_UNAVAILABLE when it was not committed in time, or may have been lost
    */
   async propose(command: Command): Promise<Outcome> {
     this.#role.refuseIfEnded();
@@ -169,36 +176,36 @@ export class VoterLog implements ControlLog {
     return () => this.#restoreListeners.delete(listener);
   }
 
-  /** One use of a connection that another node has made to this one. */
+  /** Handles the Raft messages of an incoming connection, and leaves the rest to other receivers. */
   receiver(connection: Connection): Receiver {
     return {
       receive: (message) => {
         if (!isRaft(message)) return false;
-        this.#expect(connection, message);
+        this.#receive(connection, message);
         return true;
       },
       closed: () => this.#links.left(connection),
     };
   }
 
-  /** The leader acts on it. */
+  /** Records a node's status, from which the leader decides who should vote. */
   noteNode(node: NodeNews): void {
     this.#roster.note(node);
     if (node.alive) this.#links.found(node.id, node.address);
   }
 
-  /** Voter `id` was met at `address`, which the log may not know yet. */
+  /** Records the current address of a voter, which may be newer than the one in the log. */
   foundVoter(id: string, address: string): void {
     this.#links.found(id, address);
   }
 
-  /** The node is no more and will not be back under this id. */
+  /** Forgets a node that has left and will not return under this id. */
   forgetNode(id: string): void {
     this.#roster.forget(id);
   }
 
   /**
-   * Changes the members by one step; resolves when that is decided.
+   * Makes one membership change, and resolves when it is committed.
    * @throws Fault CONTROL_UNAVAILABLE when this voter does not lead, or the change is refused
    */
   async change(change: Change): Promise<void> {
@@ -206,13 +213,13 @@ export class VoterLog implements ControlLog {
     await this.#waiting.call({ kind: 'change', change });
   }
 
-  /** Hands over to another voter, if there is one; resolves when this one does not lead any more. */
+  /** Transfers leadership to another voter, if any. Waits up to an election timeout for this one to step down. */
   async handOver(to?: string): Promise<void> {
     const { state } = this.#runner;
     const next = successorOf(state, to);
     if (next === null) return;
     this.#runner.take({ kind: 'transfer', to: next });
-    await this.#notLeading(state.limits.electionTicks * this.#tickMs);
+    await this.#awaitStepDown(state.limits.electionTicks * this.#tickMs);
   }
 
   async close(): Promise<void> {
@@ -230,7 +237,7 @@ export class VoterLog implements ControlLog {
     return this.#options.tickMs ?? TICK_MS;
   }
 
-  #notLeading(ms: number): Promise<void> {
+  #awaitStepDown(ms: number): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const stop = this.onRole((role) => {
       if (role.kind !== 'leader') resolve();
@@ -245,47 +252,48 @@ export class VoterLog implements ControlLog {
     return Promise.race([work, promise]).finally(() => timer.cancel());
   }
 
-  #ask(id: number, wish: PendingRequest): void {
-    switch (wish.kind) {
+  #ask(id: number, request: PendingRequest): void {
+    switch (request.kind) {
       case 'decide':
-        return this.#runner.take({ kind: 'propose', id, data: wish.data });
+        return this.#runner.take({ kind: 'propose', id, data: request.data });
       case 'read':
         return this.#runner.take({ kind: 'read', id });
       case 'change':
-        return this.#runner.take({ kind: 'change', id, change: wish.change });
+        return this.#runner.take({ kind: 'change', id, change: request.change });
     }
   }
 
-  /** 4. */
+  /** Advances Raft by one tick, and a leader that was paused by a whole election timeout (4). */
   #tick(): void {
     const { clock } = this.#options;
     const { role, limits } = this.#runner.state;
-    const election = 2 * limits.electionTicks;
-    const slept = clock.now() - this.#tickedAt > election * this.#tickMs;
+    const longestTimeoutTicks = 2 * limits.electionTicks;
+    const wasPaused = clock.now() - this.#tickedAt > longestTimeoutTicks * this.#tickMs;
     this.#tickedAt = clock.now();
     this.#timer = clock.timer(this.#tickMs, () => this.#tick());
-    if (slept && role.kind === 'leader') {
-      for (let n = 0; n < election; n++) this.#runner.take({ kind: 'tick' });
+    if (wasPaused && role.kind === 'leader') {
+      for (let n = 0; n < longestTimeoutTicks; n++) this.#runner.take({ kind: 'tick' });
     }
     this.#ticks += 1;
-    if (this.#beginRefused) this.#begunTerm = 0;
+    if (this.#beginRefused) this.#proposedTerm = 0; // `#stepped` then proposes it again
     this.#beginRefused = false;
     this.#runner.take({ kind: 'tick' });
     if (this.#runner.state.leader !== null) this.#waiting.askAgain();
-    if (this.#ticks % KEEPER_TICKS === 0) this.#keepVoters();
+    if (this.#ticks % KEEPER_TICKS === 0) this.#adjustMembership();
   }
 
-  #keepVoters(): void {
+  /** On the leader, proposes the next membership change that the roster calls for. */
+  #adjustMembership(): void {
     if (this.role.kind !== 'leader') return;
     const change = this.#roster.wantedChange(this.#runner.state);
     if (change === null) return;
     this.#options.log.info('changing the Raft membership', { kind: change.kind, voter: change.id });
-    // A change that is refused now is wished for again at the next look.
-    this.#runner.take({ kind: 'change', id: KEEPER, change });
+    // If Raft refuses the change, the next periodic check proposes it again.
+    this.#runner.take({ kind: 'change', id: MEMBERSHIP_REQUEST_ID, change });
   }
 
-  /** Takes a message from another voter. @throws Fault WIRE_INVALID for what no voter says */
-  #expect(connection: Connection, message: Message): void {
+  /** Passes another voter's message to Raft. @throws Fault WIRE_INVALID for any other message */
+  #receive(connection: Connection, message: Message): void {
     if (!isRaft(message) || connection.remote.role !== 'node') {
       throw fault('WIRE_INVALID', { problem: `${message.kind} is an unexpected message` });
     }
@@ -294,6 +302,7 @@ export class VoterLog implements ControlLog {
     this.#runner.take({ kind: 'message', message });
   }
 
+  /** The callbacks through which Raft acts. */
   #owner(): Owner {
     return {
       apply: (entry) => this.#apply(entry),
@@ -306,19 +315,19 @@ export class VoterLog implements ControlLog {
     };
   }
 
-  /** 1. */
+  /** Applies an entry that a quorum has committed and that is durable here (1). */
   #apply({ index, term, type, data }: Entry): void {
     const done: Done = { index, term, outcome: null };
     if (type !== 'command') {
       this.#waiting.applied(done);
-      // The next change may follow: nodes of a new cluster come together.
-      if (type === 'members') this.#keepVoters();
+      // Propose the next change at once, because the nodes of a new cluster all join at the same time.
+      if (type === 'members') this.#adjustMembership();
       return;
     }
     const command = readCommand(data, this.#options.dir);
     const { state, outcome } = apply(this.#state, command);
     this.#state = state;
-    if (command.kind === 'term-begin' && command.term === this.#begunTerm) {
+    if (command.kind === 'term-begin' && command.term === this.#proposedTerm) {
       this.#ledTerm = command.term;
     }
     const applied: Applied = { index: state.index, command, outcome, state };
@@ -330,12 +339,12 @@ export class VoterLog implements ControlLog {
     this.#state = data.length === 0 ? emptyState : restore(data);
     this.#options.log.info('control state restored', { index, entries: this.#state.index });
     for (const listener of [...this.#restoreListeners]) listener(this.#state);
-    // The first restore comes while this object is being made, and nobody waits.
+    // The first restore happens in the constructor, when no request is pending yet.
     this.#waiting.restored();
   }
 
   #answer(answer: Answer): void {
-    if (answer.id === BEGIN) this.#beginRefused = answer.kind === 'refused';
+    if (answer.id === TERM_BEGIN_REQUEST_ID) this.#beginRefused = answer.kind === 'refused';
     else this.#waiting.answered(answer);
   }
 
@@ -345,30 +354,31 @@ export class VoterLog implements ControlLog {
     else this.#links.answer(message.to, message);
   }
 
-  /** 2. */
+  /** Updates the links and the role after a Raft step. An elected voter leads once `term-begin` is applied (2). */
   #stepped(): void {
     const { state } = this.#runner;
     const { term, leader, log } = state;
-    if (this.#linkedAt !== log.membersIndex) {
-      this.#linkedAt = log.membersIndex;
+    if (this.#linkedMembersIndex !== log.membersIndex) {
+      this.#linkedMembersIndex = log.membersIndex;
       this.#links.keepOnly(new Set(log.members.map(({ id }) => id)));
     }
     if (state.role.kind === 'leader') {
-      if (this.#begunTerm < term) this.#beginTerm(term);
-      if (this.#ledTerm === term) return this.#turn({ kind: 'leader', term });
+      if (this.#proposedTerm < term) this.#beginTerm(term);
+      if (this.#ledTerm === term) return this.#setRole({ kind: 'leader', term });
     }
-    const address = leader === null ? null : (memberOf(this.members, leader)?.address ?? null);
-    this.#turn({ kind: 'follower', term, leader: leader === this.id ? null : address });
+    const isLedByOther = leader !== null && leader !== this.id;
+    const member = isLedByOther ? memberOf(this.members, leader) : null;
+    this.#setRole({ kind: 'follower', term, leader: member?.address ?? null });
   }
 
   #beginTerm(term: number): void {
-    this.#begunTerm = term;
+    this.#proposedTerm = term;
     const command: Command = { kind: 'term-begin', term, at: this.#options.clock.wall() };
-    this.#runner.take({ kind: 'propose', id: BEGIN, data: encodeCbor(command) });
+    this.#runner.take({ kind: 'propose', id: TERM_BEGIN_REQUEST_ID, data: encodeCbor(command) });
   }
 
-  /** Takes on `role` if it is another one. */
-  #turn(role: Role): void {
+  /** Adopts `role` and notifies the listeners, unless it is unchanged. */
+  #setRole(role: Role): void {
     if (!this.#role.isChange(role)) return;
     if (role.kind !== this.role.kind) {
       const { log } = this.#options;
@@ -377,7 +387,7 @@ export class VoterLog implements ControlLog {
     this.#role.become(role);
   }
 
-  /** 5. */
+  /** Stops this voter for good at the first disk failure (5). */
   #fail(error: unknown): void {
     if (this.#role.hasEnded) return;
     this.#options.log.error('the control log failed', { reason: reasonOf(error) });

@@ -1,9 +1,13 @@
 /**
- * Decides what `lookup()` shows to the rows in a *gap*: those that were committed after the job stopped reading a
- * migrated table, and before its new copy.
+ * Decides which values `lookup()` returns around the migration of a looked-up table.
  *
- * PostgreSQL reports neither the position of a migration nor the values that it wrote, so the table as of such a commit
- * is unknown. If the gap has rows, the job fails until the query declares `migration` for the table:
+ * Suppose that each row of `orders`, the *stream*, looks up `prices`, and an ALTER TABLE rewrites `prices`. The job's
+ * copy of that table is now *stale*, so the job stops reading changes and copies it again. The *gap* lies in between:
+ *
+ *   last change read ---- order 1 ---- ALTER TABLE ---- order 2 ---- new copy
+ *
+ * PostgreSQL reports neither the position of a migration nor the values that it wrote, so the prices as of these two
+ * orders are unknown. If the gap has such rows, the job fails until the query declares `migration` for the table:
  *
  *   old  The table's changes are read up to the copy, which takes effect there.
  *   new  The copy takes effect at the start of the gap.
@@ -23,11 +27,16 @@ const CHOICES =
   "With 'old', those rows see the table without the migration, which is exact if it changed no values or came after them. " +
   "With 'new', they see the new copy, which is exact if they came after the migration and the table's last change";
 
+/** Two messages of pgoutput: the letter that starts each, and the size of the integer that follows it. */
+const BEGIN_COMMIT_LSN = { letter: 'B', bytes: 8 };
+const INSERT_TABLE_OID = { letter: 'I', bytes: 4 };
+
 export class MigrationGap {
   readonly #tables: readonly SourceTable[];
   readonly #from: ChangePosition;
-  /** The stale tables in `lookup()`, and the tables of this source whose rows they enrich. */
+  /** The stale tables that a query looks up. */
   readonly #lookedUp: readonly SourceTable[];
+  /** The tables of this source whose rows look them up. */
   readonly #streams: readonly SourceTable[];
 
   /** @param from where the gap starts */
@@ -43,7 +52,10 @@ export class MigrationGap {
     return this.#streams.length > 0;
   }
 
-  /** Where to continue: at `copy`, or at the changes before it. @throws CONNECTOR_FAILED */
+  /**
+   * Where the source continues: at the new `copy`, or at the start of the gap with the copy deferred.
+   * @throws CONNECTOR_FAILED if the gap has rows and `migration` is missing or contradictory
+   */
   async next(
     connection: Connection,
     copy: SnapshotPosition,
@@ -51,37 +63,54 @@ export class MigrationGap {
     const copied = present(copy.copied, 'the streams are not copied again');
     const count = await this.#countRows(connection, copied);
     if (count === 0) return copy;
-    const [first] = this.#lookedUp;
-    const rows = `${count} ${count === 1 ? 'row' : 'rows'} of ${namesOf(this.#streams)} from around the migration`;
-    const choices = new Set(this.#lookedUp.flatMap(({ downstream }) => downstream.migrations));
-    const [choice] = choices;
-    if (choice === undefined || choices.size > 1) {
-      const problem = `${first.staleness(this.#from)}, so lookup() cannot tell which values were valid for ${rows}`;
-      const alike = choices.size > 1 ? ', the same for each' : '';
-      const remedy = `Read ${namesOf(this.#lookedUp)} with lookup(source(..., migration := 'old')) or 'new'${alike}, and resume the job`;
-      throw failed(first.context, `${problem}. ${remedy}. ${CHOICES}`);
-    }
+    const noun = count === 1 ? 'row' : 'rows';
+    const rows = `${count} ${noun} of ${namesOf(this.#streams)} from around the migration`;
+    const choice = this.#declaredChoice(rows);
     const message = `as declared, lookup() shows the ${choice} values to ${rows}`;
     for (const table of this.#lookedUp) await table.warn({ topic: `gap ${copied.lsn}`, message });
-    return choice === 'new' ? copy : { ...this.#from, copied: { ...copied, deferred: copy } };
+    if (choice === 'new') return copy;
+    return { ...this.#from, copied: { ...copied, deferred: copy } };
   }
 
-  /** Leaves the slot where it is. In pgoutput, `B` precedes the position of a commit, and `I` the OID of an insert's table. */
+  /** The `migration` that all lookups of the stale tables declare. `rows` describes the gap for the error. */
+  #declaredChoice(rows: string): 'old' | 'new' {
+    const choices = new Set(this.#lookedUp.flatMap(({ downstream }) => downstream.migrations));
+    const [choice] = choices;
+    const isContradictory = choices.size > 1;
+    if (choice !== undefined && !isContradictory) return choice;
+
+    const [table] = this.#lookedUp;
+    const problem = `${table.staleness(this.#from)}, so lookup() cannot tell which values were valid for ${rows}`;
+    const alike = isContradictory ? ', the same for each' : '';
+    const remedy = `Read ${namesOf(this.#lookedUp)} with lookup(source(..., migration := 'old')) or 'new'${alike}, and resume the job`;
+    throw failed(table.context, `${problem}. ${remedy}. ${CHOICES}`);
+  }
+
+  /** Counts the inserts into the streams that were committed in the gap, without advancing the slot. */
   async #countRows(connection: Connection, copied: CopiedTables): Promise<number> {
     const [{ context }] = this.#tables;
-    const number = (bytes: number): string =>
-      `('x' || lpad(encode(substr(data, 2, ${bytes}), 'hex'), 16, '0'))::bit(64)::bigint`;
+    const streamOids = this.#streams.map(({ oid }) => oid).join(',');
+    const gapStart = parseLsn(this.#from.lsn);
+    const gapEnd = parseLsn(copied.lsn);
+    // Transactions arrive in commit order, so the running maximum is the commit position of each insert.
     const sql = `SELECT count(*) FROM (
-        SELECT CASE WHEN substr(data, 1, 1) = 'I' THEN ${number(4)} END AS inserted,
-          max(CASE WHEN substr(data, 1, 1) = 'B' THEN ${number(8)} END) OVER (ORDER BY ordinality) AS committed
+        SELECT ${firstField(INSERT_TABLE_OID)} AS inserted,
+          max(${firstField(BEGIN_COMMIT_LSN)}) OVER (ORDER BY ordinality) AS committed
         FROM pg_logical_slot_peek_binary_changes('${slotName(context)}', '${copied.lsn}', NULL,
           'proto_version', '1', 'publication_names', ${publicationLiteral(context)}) WITH ORDINALITY) AS messages
-      WHERE inserted IN (${this.#streams.map(({ oid }) => oid)})
-        AND committed >= ${parseLsn(this.#from.lsn)} AND committed < ${parseLsn(copied.lsn)}`;
+      WHERE inserted IN (${streamOids})
+        AND committed >= ${gapStart} AND committed < ${gapEnd}`;
     await connection.query(ACCEPT_ANY_BYTES);
     const [{ count }] = await whenSlotIsFree(context, () => connection.query(sql));
     return Number(count);
   }
+}
+
+/** SQL for the first integer of the pgoutput message in `data`. It is null for a message with another letter. */
+function firstField({ letter, bytes }: { letter: string; bytes: number }): string {
+  // Older servers cannot cast bytes to an integer, so they go through 16 hex digits and a bit string.
+  const hex = `lpad(encode(substr(data, 2, ${bytes}), 'hex'), 16, '0')`;
+  return `CASE WHEN substr(data, 1, 1) = '${letter}' THEN ('x' || ${hex})::bit(64)::bigint END`;
 }
 
 /** The deferred copy, once all changes before it have been read; otherwise null. */
@@ -89,10 +118,14 @@ export function dueCopy(
   tables: readonly SourceTable[],
   at: ChangePosition,
 ): SnapshotPosition | null {
-  if (at.copied?.deferred === undefined || parseLsn(at.lsn) < parseLsn(at.copied.lsn)) return null;
+  if (at.copied?.deferred === undefined) return null;
+  const isInGap = parseLsn(at.lsn) < parseLsn(at.copied.lsn);
+  if (isInGap) return null;
   const { deferred, oids } = at.copied;
   const marks = tables.map(({ oid }) => {
-    const newest = marksOfTable(oids.includes(oid) ? deferred : at, oid);
+    // The marks record a table's state in the catalog. For a copied table, those of the copy are newer.
+    const wasCopied = oids.includes(oid);
+    const newest = marksOfTable(wasCopied ? deferred : at, oid);
     return [oid, present(newest, 'each table has been checked')] as const;
   });
   return { ...deferred, lsn: at.lsn, ...catalogMarks(marks) };
