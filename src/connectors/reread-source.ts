@@ -47,7 +47,7 @@ export function presentEndOfLogs(source: Source): Goal {
 
 export class RereadSource implements Source {
   readonly name: string;
-  readonly isReplayable = false; // (2)
+  readonly isReplayable = false; // the end of the transaction depends on timing (2)
   readonly splits: Source['splits'];
   readonly #source: Source;
   readonly #options: SourceOptions;
@@ -145,7 +145,7 @@ export class RereadSource implements Source {
     return this.#source.close();
   }
 
-  /** (1) */
+  /** Takes the next records as part of one transaction, which ends when the source has caught up (1). */
   async #catchUp(goal: Goal, first: number, most: number): Promise<SourceStep> {
     this.#owesWaiting = true; // unless more arrives meanwhile
     const step = await this.#source.take(first, most);

@@ -185,7 +185,7 @@ function admit(state: ControlState, command: Of<'node-admit'>): Step {
   return accept({ ...state, cluster, nodes }, { replaced: replaced.map((old) => old.node) });
 }
 
-/** 7. */
+/** Whether a new node replaces `old`: they share an address, a store, or the id before `#` (7). */
 function isSamePlace(
   old: NodeRecord,
   { node, address, store }: Pick<NodeRecord, 'node' | 'address' | 'store'>,
@@ -296,7 +296,7 @@ function superseded({ tasks }: JobRecord): JobRecord['tasks'] {
   );
 }
 
-/** 10. */
+/** Reopens an ended or suspended job for its next retry. New epochs fence the earlier attempts (10). */
 function reopen(state: ControlState, command: Of<'job-reopen'>): Step {
   const { job: id, retry, letters, stages } = command;
   const job = state.jobs.get(id);

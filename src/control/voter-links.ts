@@ -134,7 +134,7 @@ export class VoterLinks {
     for (const kept of way.kept) connection.send(kept);
   }
 
-  /** 3. */
+  /** Reconnects after a delay that grows with each failure (3). */
   #retry(member: Member, failures: number, reason: unknown): void {
     const { clock, random, log } = this.#options;
     const { id, address } = member;

@@ -263,7 +263,7 @@ export class VoterLog implements ControlLog {
     }
   }
 
-  /** Advances Raft by one tick, and a leader that was paused by a whole election timeout (4). */
+  /** Advances Raft by one tick. After a long pause, a leader also gets the ticks of an election timeout (4). */
   #tick(): void {
     const { clock } = this.#options;
     const { role, limits } = this.#runner.state;

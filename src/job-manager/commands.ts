@@ -59,7 +59,8 @@ export class Commands {
     const spec = restart ? tagged : await withStoredStageName(this.#options, tagged);
     const command: Command = { ...request, verb: 'run', id, spec, freshnessMs };
     const { jobs } = await confirmLeadership(this.#options);
-    let submitted: Submitted = { kind: 'new', job: id }; // (2)
+    // A repeated request returns the job that already has its id (2).
+    let submitted: Submitted = { kind: 'new', job: id };
     if (!jobs.has(id) && retry !== undefined) return this.#retry({ ...request, id }, retry);
     if (!jobs.has(id)) {
       await this.#catchUp(spec);
@@ -77,7 +78,7 @@ export class Commands {
     await versions.settle();
     if (request.keepsCode) return this.#changeFreshness(request);
     const done: Submitted = jobs.has(request.id)
-      ? { kind: 'new', job: request.id } // (2)
+      ? { kind: 'new', job: request.id } // a repeated request returns its job (2)
       : await this.carryOut({ ...request, verb: 'update' });
     if (done.kind === 'planned')
       return { job: done.job, revision: 0, notes: [], dryRun: done.dryRun };
@@ -165,7 +166,8 @@ export class Commands {
   ): Promise<Submitted> {
     const { known, leader, random } = this.#options;
     const begun = leader.jobs().findLast(({ replaces }) => replaces === job);
-    if (begun !== undefined) return { kind: 'new', job: begun.job }; // (2)
+    // A repeated request returns the version that has already begun (2).
+    if (begun !== undefined) return { kind: 'new', job: begun.job };
     if (!isResting(known.find(job).state)) await leader.suspend(job);
     const rebuilt = await this.carryOut({ ...command, verb: 'rebuild', job, id: randomId(random) });
     assert(rebuilt.kind === 'new', 'a rebuild starts a job');

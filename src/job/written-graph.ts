@@ -57,7 +57,7 @@ export function storedGraph(
   return { stages: short, sink };
 }
 
-/** 1. */
+/** Puts each stage after its inputs, and otherwise keeps the written order (1). */
 function sorted(stages: readonly StageSpec[]): StageSpec[] {
   const done = new Set<StageSpec>();
   const visit = (stage: StageSpec): void => {
@@ -69,7 +69,7 @@ function sorted(stages: readonly StageSpec[]): StageSpec[] {
   return [...done];
 }
 
-/** 4. */
+/** Replaces the names of sources in `from` with `source`, and lists their numbers in `sources` (4). */
 function withSourceNumbers(
   stage: StageSpec,
   sources: readonly Pick<SourceSpec, 'name'>[],

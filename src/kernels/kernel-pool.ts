@@ -192,7 +192,7 @@ export class KernelPool {
     this.#state = { kind: 'starting', made, ready: this.#awaitThreads(made) };
   }
 
-  /** 6. */
+  /** Loads the library only when the first threads start, so that a short job never loads it (6). */
   async #make(): Promise<Piscina> {
     const { Piscina } = await import('piscina');
     const piscina = new Piscina({

@@ -144,10 +144,11 @@ function deadOf(job: JobTurn, stage: PlannedStage): number {
 function countsOf(job: JobTurn, { index }: PlannedStage): Counts[] | null {
   const tasks = tasksOf(job.plan, index);
   if (!job.plan.spec.exactlyOnce && tasks.some((task) => job.taskRecord(task)?.epoch !== 1)) {
-    return null; // 2.
+    return null; // at-least-once counts cover only the last attempt (2)
   }
   const reported = tasks.map((task) => countsOfTask(job, task));
-  return reported.some((counts) => counts.in === undefined) ? null : reported; // 3.
+  // The counts prove nothing until every task has reported them (3).
+  return reported.some((counts) => counts.in === undefined) ? null : reported;
 }
 
 function countsOfTask(job: JobTurn, task: TaskRef): Counts {

@@ -63,7 +63,7 @@ export function keepRunning(turn: JobTurn): void {
   recordFinished(turn);
 }
 
-/** 7. */
+/** Replaces the paused attempts of a running job, because they never resume by themselves (7). */
 function replacePaused(turn: JobTurn): void {
   for (const attempt of turn.run.attempts.values()) {
     if (attempt.phase !== 'drained') continue;

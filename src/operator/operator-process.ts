@@ -195,7 +195,7 @@ export class OperatorProcess {
     });
     const input = this.#input;
     if (input === null) return;
-    input.on('error', () => {}); // 3
+    input.on('error', () => {}); // the process is about to exit, and its exit says why (3)
     if (this.#hasSocket) keepReadingAfterFailedWrites(input);
     input.on('drain', () => {
       this.#full = false;
@@ -222,13 +222,13 @@ export class OperatorProcess {
       if (chunk.includes(QUIET)) this.#options.owner.readsOn?.();
     });
     for (const pipe of [output, this.#child.stdout, this.#child.stderr, status])
-      pipe?.on('error', () => {}); // 3
+      pipe?.on('error', () => {}); // as for stdin, the exit reports the cause (3)
     this.#child.on('exit', () => this.#reap());
     this.#child.on('close', (code, signal) => this.#finish(code, signal));
   }
 
   #reap(): void {
-    signalGroup(this.pid, 'SIGKILL'); // 1
+    signalGroup(this.pid, 'SIGKILL'); // kill the rest of the group, so that the pipes close (1)
     this.#timer?.cancel();
     this.#timer = this.#options.clock.timer(PIPES_MS, () => this.#look(1));
   }

@@ -64,7 +64,8 @@ export function decimalsOf(
   const commas = placesOf('sure');
   const hasNoList = (column: number): boolean =>
     textsOf(rows, column).some((text) => NO_LIST.test(text));
-  const mayBeLists = isQuery && delimiter[0] !== ';' && !commas.some(hasNoList); // (5)
+  // Except between semicolons, `2,4` may be a list, so the query decides (5).
+  const mayBeLists = isQuery && delimiter[0] !== ';' && !commas.some(hasNoList);
   const sure = mayBeLists ? [] : commas;
   // 1.234 is a thousand beside decimal commas, and has three decimals beside decimal points
   const isGerman = sure.length > 0 || (delimiter[0] === ';' && !kinds.includes('point'));

@@ -104,7 +104,10 @@ function escapesIn(source: SourceSpec, text: string, isAll: boolean): boolean | 
   return escapesQuotes({ ...source, delimiter: isOpen ? 'auto' : delimiter }, text, isAll);
 }
 
-/** 2, 3. */
+/**
+ * Finds a file's header as if it were the only file (2). Text above text, without any known name,
+ * is a record for a job file and a header for a Python file (3).
+ */
 function ownColumns(source: SourceSpec, said: CsvOptions, { rows, header }: Cut): Columns {
   const known = Array.isArray(source.header) ? source.header : [];
   const { skip, stream } = said;

@@ -46,7 +46,7 @@ export function isHeader(first: Row, below: readonly Row[]): boolean {
   return count('record') === 0 || count('header') > count('record');
 }
 
-/** Rule 1. */
+/** Whether a word stands above nothing but numbers or dates, which makes the row a header (1). */
 export function hasNameAboveNumbers(first: Row, below: readonly Row[]): boolean {
   const rows = below.slice(0, ROWS_COMPARED);
   return first.some((value, place) => {
@@ -66,7 +66,10 @@ export function dataValueIn(first: Row, below: readonly Row[]): string | undefin
 
 type Vote = 'record' | 'header' | 'neither';
 
-/** Rules 2 and 3. */
+/**
+ * A value that resembles its column counts for a record, and one that differs from the numbers
+ * below it for a header (2, 3).
+ */
 function vote(value: string, column: readonly string[]): Vote {
   const kind = kindOf(value);
   if (kind === 'missing') return 'neither';

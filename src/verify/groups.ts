@@ -81,7 +81,7 @@ export class Groups {
     if (isScattered) this.#refute();
   }
 
-  /** 2. */
+  /** Where the inputs show no groups, checks that no result key comes from two tasks (2). */
   #takeResults(task: number, outputs: WalRecord['outputs']): void {
     const sinkKeys = this.#format === null ? null : SINK_KEYS[this.#format];
     if (this.#format !== null && sinkKeys === null) {

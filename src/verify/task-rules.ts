@@ -131,7 +131,10 @@ export class TaskRules {
     this.counts = null;
   }
 
-  /** V6. @param repeats ends from before that the batch repeats (V7) */
+  /**
+   * Checks that a task's final batch follows the end of every producer, and that none follows it (V6).
+   * @param repeats ends from before that the batch repeats (V7)
+   */
   #order(batch: Batch, repeats: readonly number[]): void {
     const { findings } = this.#options;
     findings.expect('outputs', this.#last === null, () => {

@@ -100,7 +100,8 @@ class Trace {
       const known = inputs.flatMap((each) => each ?? []).filter(({ to }) => to.stage === stage);
       const own = known.length === 0 && inputs.includes(null) ? null : known;
       const went = await this.#through(stage, own);
-      sent.push(this.#isStream(stage) ? [] : went); // 4.
+      // A Python stream does not link its results to its inputs, so the trace ends there (4).
+      sent.push(this.#isStream(stage) ? [] : went);
     }
     return this.#steps;
   }

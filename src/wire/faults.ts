@@ -15,7 +15,7 @@ import { firstReleaseMessage } from './first-release-messages.ts';
 /** The code for an error that is no fault: a bug of the peer, with its message. */
 const UNEXPECTED = 'UNEXPECTED';
 
-/** 2. */
+/** The faults of a peer that did not understand a message. They also carry its release (2). */
 const MISUNDERSTANDINGS: readonly string[] = [
   'PROTOCOL_VERSION',
   'WIRE_INVALID',

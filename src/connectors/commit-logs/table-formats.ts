@@ -120,7 +120,8 @@ export class TableLogs {
         else if (state === 'unsafe' || mustBeWhole) throw fault('SOURCE_TABLE_FORMAT', about);
         else skipped.add(table + path);
       }
-      const needed = search.known || isPattern ? [] : (snapshot.files?.() ?? []); // (4)
+      // Missing files count only when a job starts, and never for a pattern (4).
+      const needed = search.known || isPattern ? [] : (snapshot.files?.() ?? []);
       const missing = await goneFiles(search, table, needed);
       if (missing.length > 0 && format !== SPARK && !areOldest(missing, paths, snapshot))
         throw fault('SOURCE_TABLE_INCOMPLETE', { ...about, file: missing[0] });

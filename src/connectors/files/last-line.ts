@@ -123,7 +123,7 @@ export class LastLine {
   }
 }
 
-/** (E2) */
+/** Warns that a line which was read without its line end has grown, and that its rest is skipped (E2). */
 export function grownLineWarning(path: string): JobWarning {
   const cause = `the last line of ${path} was read as a record without its line end, and has grown since`;
   const remedy = 'write whole lines, or keep the file open until it is complete';

@@ -98,7 +98,8 @@ export class SchemaSearch {
       .map(({ name }) => name);
     if (changed.length === 0) return this.schema;
     const neverSkipped = [...this.#neverSkipped, ...changed];
-    return new SchemaSearch(this.#options, this.#sample, neverSkipped).#run(); // (3)
+    // Skipped values count once their column's type has changed, so read it again (3).
+    return new SchemaSearch(this.#options, this.#sample, neverSkipped).#run();
   }
 
   async #run(): Promise<OutputSchema | null> {
@@ -113,7 +114,7 @@ export class SchemaSearch {
     for (const [name, { kind }] of row) if (kind !== 'null') this.#withValues.add(name);
   }
 
-  /** (2) */
+  /** Whether the schema need not see this column of a row group, whose values cannot change its type (2). */
   #skips(column: OutputColumn, leaves: readonly LeafChunk[], reported: readonly string[]): boolean {
     const { name, type } = column;
     const isDeclared = reported.every((types) => {

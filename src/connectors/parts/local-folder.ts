@@ -71,7 +71,7 @@ export class LocalFolder implements PartStore {
       await mkdir(inside);
       this.#draftFolder = await rename(inside, beside).then(
         () => beside,
-        () => inside, // (1)
+        () => inside, // the drafts stay inside if they cannot be beside the folder (1)
       );
     });
   }

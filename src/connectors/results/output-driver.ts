@@ -309,7 +309,7 @@ export class OutputDriver {
     }
   }
 
-  /** (2) */
+  /** Where the next batch ends: between two transactions, unless the limits allow a split (2). */
   #cut(limits: BatchLimits): number | null {
     const reader = this.#reader;
     if (this.#staged !== null) return reader.firstTransactionEnd;

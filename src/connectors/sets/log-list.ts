@@ -94,7 +94,8 @@ export async function storedLogs(
   const lines = await readJsonLines<LogLine>(fs, inputsFileName(plan.id, index));
   const logs = new Map<string, LogLine>();
   for (const [i, line] of lines.entries()) {
-    const isKnown = i < listed || line.records === undefined; // L2
+    // Progress in a line that no position covers is ignored, since it may not be logged (L2).
+    const isKnown = i < listed || line.records === undefined;
     logs.set(line.name, { name: line.name, ...logs.get(line.name), ...(isKnown && line) });
   }
   const all = [...logs.values()];

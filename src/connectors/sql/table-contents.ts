@@ -44,7 +44,7 @@ export function tableContents<C extends Context>(reading: Reading<C>) {
   };
 }
 
-/** 2. */
+/** Adds the progress row that shows a later restore that the table has moved on from the savepoint (2). */
 export async function markContinued(context: Context, table: SqlTable): Promise<void> {
   const { restoredFrom, jobName, spec } = context;
   if (restoredFrom === undefined || !isUpsert(spec)) return;
@@ -60,7 +60,8 @@ async function fingerprintOf(
   table: ReadableTable,
 ): Promise<SinkFingerprint> {
   const results = (spec.resultColumns ?? table.columns).map((name) => name.toLowerCase());
-  const columns = table.columns.filter((name) => results.includes(name.toLowerCase())); // (1)
+  // The digest leaves out the user's own columns, which may change (1).
+  const columns = table.columns.filter((name) => results.includes(name.toLowerCase()));
   return {
     kind: 'table',
     isEmpty: await isEmpty(table),

@@ -90,14 +90,16 @@ class TableDestination implements Destination {
     );
     if (rejections.length === 0) return rejections;
     const { context, rejectsNothing } = this.#writer;
-    if (rejectsNothing) throw changeRejected(context, batch, rejections); // (7)
+    // A mirror or a changing query cannot leave out a row, so the job fails (7).
+    if (rejectsNothing) throw changeRejected(context, batch, rejections);
     const [{ index, reason }] = rejections;
     const isReplacing = batch.from === 0 && context.spec.replacesRows === ALL_ROWS;
     if (isReplacing && index !== null && rejections.length === (await countOf(batch))) {
       const problem = `it has rejected every result (${reason}), so its rows were not replaced`;
       const remedy =
         'make the table accept them and run the job again, or correct them and add --restart';
-      throw failed(context, `${problem}; ${remedy}`); // (8)
+      // Existing rows are not replaced if the table rejects every result (8).
+      throw failed(context, `${problem}; ${remedy}`);
     }
     if (batch.parts !== undefined && index === null) throw largeRejected(context, reason);
     return rejections;
@@ -106,8 +108,9 @@ class TableDestination implements Destination {
   async confirm(delivered: number): Promise<void> {
     const { spec, checked } = this.#writer.context;
     const addsColumns = !ownsRows(spec) && declaredRow(checked) !== null;
+    // Even without results, a first transaction must delete old rows and add columns (8, 10).
     if (delivered === 0 && (spec.replacesRows !== undefined || addsColumns))
-      await this.append({ from: 0, to: 0, records: [] }); // (8, 10)
+      await this.append({ from: 0, to: 0, records: [] });
     if (this.#table.isVolatile) await this.#table.checkStorage(delivered);
   }
 
@@ -131,8 +134,9 @@ class TableDestination implements Destination {
       await (ending === 'commit' ? table.commit() : table.rehearseCommit([table.id]));
     } catch (error) {
       if (!(error instanceof RowRejected)) throw error;
+      // Only the commit checks deferred constraints, so search for the rows that broke them (5).
       // A search of each part would blame the rows that need a later part.
-      const found = isLarge ? [] : await this.#search(batch, 'deferred'); // (5)
+      const found = isLarge ? [] : await this.#search(batch, 'deferred');
       return found.length > 0 ? found : [{ index: null, reason: error.message }];
     }
     if (ending === 'commit') await this.#writer.committed();

@@ -39,7 +39,7 @@ export async function takeOver(context: Context, table: SqlTable): Promise<void>
   );
 }
 
-/** 3. */
+/** Lets a restored job act under the saved job's id, and fences that job and earlier restores (3). */
 async function continueAs(owner: string, context: Context, table: SqlTable): Promise<void> {
   await table.query(
     `INSERT INTO ${table.progress} AS known (writer, job, epoch, delivered) VALUES ($1, $2, 0, 0)
@@ -67,7 +67,10 @@ export async function inherit(context: Context, table: SqlTable): Promise<void> 
   ]);
 }
 
-/** 2. @throws CONNECTOR_FAILED, after rolling back */
+/**
+ * Locks and checks the owner's row, so that no earlier owner commits after a takeover (2).
+ * @throws CONNECTOR_FAILED, after rolling back
+ */
 export async function checkOwner(
   context: Context,
   table: SqlTable,
@@ -141,5 +144,6 @@ function jobId({ id }: Context): string {
 }
 
 function ownId(context: Context): string {
-  return context.spec.ownedBy ?? jobId(context); // (3)
+  // A restored job acts under the id of the saved job (3).
+  return context.spec.ownedBy ?? jobId(context);
 }

@@ -149,7 +149,8 @@ export class TableWriter {
     const { apply, mirrored } = context.spec;
     if (!table.exists && mirrored !== undefined)
       await table.create(mirrored, { isLarge: parts !== undefined });
-    if (apply) await table.deferConstraints(); // (7)
+    // A mirror's constraints are deferred, as those of its source may be (7).
+    if (apply) await table.deferConstraints();
     if (from === 0 && table.exists) await this.#preparing(() => this.#prepareRows());
   }
 
@@ -170,7 +171,8 @@ export class TableWriter {
     if (rejections.length > 0) return rejections;
     await this.table.addLateKey?.();
     const declared = batch.from === 0 ? declaredRow(this.context.checked) : null;
-    if (declared !== null) await this.#preparing(() => this.table.addColumns(declared)); // (10)
+    // The first transaction ends by adding the columns that no result has brought (10).
+    if (declared !== null) await this.#preparing(() => this.table.addColumns(declared));
     if (!this.table.exists) return [];
     for (const name of unseen) {
       if (!declared?.has(name)) await this.#warnOfUnseen(name);

@@ -109,7 +109,7 @@ function receive(t: Turn, message: RaftMessage): void {
   current(t, message);
 }
 
-/** 2. */
+/** Whether the message may be part of a pre-vote, whose higher term must not be adopted (2). */
 function onlyAsked(message: RaftMessage): boolean {
   if (message.kind === 'vote-request') return true; // decides by itself: it may have a leader
   return message.kind === 'vote' && message.pre && message.granted;

@@ -30,16 +30,18 @@ export function decideEdit(facts: Facts, permissions: Permissions, earlier: Earl
   const { verb, keepState } = permissions;
   const { view, plan } = earlier;
   if (verb === 'run' && !isResting(view.state)) return decideAttach(facts, permissions, earlier);
+  // Other scripts discard the version that is being built (2).
   if (verb !== 'retry' && earlier.building !== null && !facts.isSuperseded)
-    return { kind: 'supersede', job: view.job }; // (2)
+    return { kind: 'supersede', job: view.job };
   const { scripts } = facts;
   if (scripts === undefined) return { kind: 'inspect', topic: 'scripts' };
 
   const isEdit = verb === 'update' || scripts.edited.length > 0 || scripts.mayHaveLostTable;
   const mayReplace = isEdit && verb !== 'retry' && !view.isPending;
   if (mayReplace && (scripts.mayHaveLostTable || scripts.isHalfSwitched)) {
+    // Only a new version can take back a lost table or complete a partial switch (3, 4).
     if (canStartVersion(facts, permissions))
-      return decideRebuild(facts, permissions, { kind: 'asked' }); // (3, 4)
+      return decideRebuild(facts, permissions, { kind: 'asked' });
     if (scripts.isHalfSwitched) {
       const change = 'its last version has switched only some of its tables';
       const remedies = { orFromNow: '', orMove: RUN_AGAIN, needs: restartNeeds(earlier) };
@@ -98,7 +100,7 @@ export function decideInPlace(
   if (mayStartOver && wouldFailAgain) return { kind: 'start-over' };
   const orStartOver = (misfit: Fault): NotInPlace =>
     mayStartOver && hasNothingToLose(misfit, earlier, scripts)
-      ? { kind: 'start-over' } // (5)
+      ? { kind: 'start-over' } // a job that has produced nothing is not refused (5)
       : { kind: 'misfit', misfit };
 
   if (edit === undefined) return { kind: 'inspect', topic: 'edit' };

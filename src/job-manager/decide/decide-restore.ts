@@ -45,7 +45,7 @@ export function decideRestore(facts: Facts, permissions: Permissions, start: Sta
   return { ...start, spec, notes: [...start.notes, ...found.notes, ...ofQueries, ...warnings] };
 }
 
-/** 1. */
+/** Refuses each table that another job has taken over since the savepoint (1). */
 function takenTables(spec: JobSpec): Fault[] {
   const obstacles: Fault[] = [];
   for (const sink of sinkSpecs(spec)) {
@@ -65,7 +65,8 @@ function judgeSavedRows(
   const ofSinks = judgeSinks(facts, { plan, differences, keepState });
   if (ofSinks.kind !== 'keep' || !saved.queries || !plan.spec.queries) return ofSinks;
   const job = { plan, written: [], canBeSaved: false };
-  const ofSteps = judgeOldRows(facts, job, { specs: [saved, plan.spec], edited, keepState }); // (3)
+  // Edited steps count as they do for any other command (3).
+  const ofSteps = judgeOldRows(facts, job, { specs: [saved, plan.spec], edited, keepState });
   if (ofSteps.kind !== 'keep') return ofSteps;
   return { kind: 'keep', warnings: [...ofSinks.warnings, ...ofSteps.warnings] };
 }
@@ -74,7 +75,10 @@ interface Sinks extends Pick<RestoreFacts, 'differences'>, Pick<Permissions, 'ke
   readonly plan: JobPlan;
 }
 
-/** 2. */
+/**
+ * Rebuilds the job if its sinks differ from the savepoint. If it cannot, each difference is a
+ * refusal or a warning (2).
+ */
 function judgeSinks(
   facts: Facts,
   { plan, differences, keepState }: Sinks,

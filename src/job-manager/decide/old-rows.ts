@@ -60,7 +60,8 @@ export function judgeOldRows(facts: Facts, job: Job, edit: Edit): OldRows | Ques
   const change = `${changed}, and ${holder} holds rows that the old steps made`;
   const warning = `warning: ${changed}, but ${holder} keeps the rows that the old steps made`;
   if (keepState) return { kind: 'keep', warnings: [warning] };
-  const mustRebuild = caller !== undefined || specs.some(passesChanges); // (3, 4)
+  // Old rows cannot stay if steps must retract them, or a query's functions may have changed (3, 4).
+  const mustRebuild = caller !== undefined || specs.some(passesChanges);
   if (mustRebuild && obstacles.length > 0)
     return refuse(refusedRebuild({ kind: 'steps', change }, job, obstacles));
   if (obstacles.length > 0)

@@ -37,7 +37,8 @@ export function judgePreviousRun(
 ): Verdict {
   const verdict: Verdict = { obstacles: [], warnings: [], backups: [] };
   if (role.kind === 'version') return verdict;
-  if (previous === null) return { ...verdict, warnings: warningsWithoutHistory(spec) }; // (4)
+  // Without a previous run, the origin of existing rows is unknown, so only warn (4).
+  if (previous === null) return { ...verdict, warnings: warningsWithoutHistory(spec) };
   const { state } = previous.view;
   const hasEnded = state === 'finished' || state === 'stopped';
   const gone = role.rebuilt?.sources.length ? null : previous.gone; // a rebuild has found it all
@@ -47,7 +48,8 @@ export function judgePreviousRun(
     const isAddedTo = delivered.includes(file) && !isUpsert(sink) && !ownsRows(sink);
     if (previous.reloaded !== null && isAddedTo && role.rebuilt === null) {
       if (findingsOf(sink).hasRows) {
-        verdict.obstacles.push(refusedReload(spec, previous.reloaded, file)); // (3)
+        // `again: new-files` never adds a file to a table twice (3).
+        verdict.obstacles.push(refusedReload(spec, previous.reloaded, file));
         continue;
       }
       if (!namesTable(file)) {
@@ -63,7 +65,8 @@ export function judgePreviousRun(
       : hasEnded && destinations[index].earlier.kind === 'append';
     if (!stays && !connector && gone !== null) {
       const warning = `warning: ${gone}, so this run replaces results in ${before.sink.file} that it may not recompute`;
-      verdict.backups.push({ output: before, warning }); // (1)
+      // Results whose input is gone are copied before they are replaced (1).
+      verdict.backups.push({ output: before, warning });
     }
     if (stays && isUpsert(sink) && gone !== null) {
       verdict.warnings.push(
@@ -72,8 +75,9 @@ export function judgePreviousRun(
     }
     if (!stays || isUpsert(sink) || reread === null || (connector && !isAppendedTo(sink))) continue;
     const isUnasked = !hasEnded && state !== 'cancelled' && before.sink.again === again;
+    // Results at a URL cannot be taken back, so `--restart` alone must not repeat them (2).
     if (isUnasked && !overwrite)
-      verdict.obstacles.push(fault('RESTART_SENDS_AGAIN', { name: spec.name, url: file })); // (2)
+      verdict.obstacles.push(fault('RESTART_SENDS_AGAIN', { name: spec.name, url: file }));
     const remedy = connector ? '' : '; --overwrite replaces them instead';
     verdict.warnings.push(
       `warning: this run reads ${reread} again, so results that the previous run wrote to ${file} are added a second time${remedy}`,

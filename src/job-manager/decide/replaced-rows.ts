@@ -46,7 +46,8 @@ export function replacingSinks(
     const { sink } = output;
     const { rows, owners } = rebuilt?.sinks.find(({ file }) => file === sink.file) ?? {};
     const isOverwritten = overwrite && (verb === 'update' || !isUpsert(sink));
-    const isAsked = isVersion ? replaceRows || isOverwritten : replaceRows && rebuilt === null; // (2, 3)
+    // A new version also accepts `--overwrite`; a rebuild does not empty the table again (2, 3).
+    const isAsked = isVersion ? replaceRows || isOverwritten : replaceRows && rebuilt === null;
     const isAdding = addsToTable(output) || isReloadable(spec);
     const replacesAll = isAdding && (isAsked || (isVersion && owners !== undefined));
     const replacesRows = replacesAll ? ALL_ROWS : rows;

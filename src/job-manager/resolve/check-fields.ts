@@ -55,7 +55,8 @@ export async function checkFields(
   for (const [source, needed] of columns.entries()) {
     const stage = (streamReader(job.spec, source) ?? stages[0]).name;
     for (const field of needed) {
-      const reason = await whyNot(job, source, field); // 5.
+      // Every source must have the columns that the Python file needs from it (5).
+      const reason = await whyNot(job, source, field);
       if (reason !== null) throw fault('FIELD_UNKNOWN', { stage, field, reason });
     }
   }
@@ -84,7 +85,7 @@ function fieldsOf({ keyBy, args }: StageSpec, bundled: string | null): readonly 
   return [...keyBy, ...columns.map((text) => (/^\d+$/.test(text) ? Number(text) : text))];
 }
 
-/** 2. */
+/** Warns of fields that none of the first records has. Later records may still have them (2). */
 async function absentFields(
   job: Job,
   { stage, sources }: Reader,

@@ -128,10 +128,11 @@ export async function lastScripts(fs: FileSystem, job: string): Promise<Version 
 async function readVersions(fs: FileSystem, job: string): Promise<Version[]> {
   const loaded = await readLoaded(fs, job);
   const versions = await readVersionsIn(fs, scriptsFileName(job));
-  return versions.map((version) => ({ ...loaded, ...version })); // (V5)
+  // A loaded module belongs to each version that does not name it (V5).
+  return versions.map((version) => ({ ...loaded, ...version }));
 }
 
-/** V5. */
+/** Records modules that no `import` line shows. Each counts as it was first loaded (V5). */
 export async function recordLoaded(fs: FileSystem, job: string, modules: Version): Promise<void> {
   await fs.create(loadedFileName(job), job);
   await fs.append(loadedFileName(job), Buffer.from(`${JSON.stringify(modules)}\n`));

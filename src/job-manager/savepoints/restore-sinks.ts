@@ -92,7 +92,7 @@ export function formChange({ sink: before }: JobSink, { sink: now }: JobSink): s
   return `the ${setting} of ${now.file} was ${was}, and is now ${is}; keep it, so that earlier and later results fit together`;
 }
 
-/** 3. */
+/** Refuses an external sink to which the newest job has sent results since the savepoint (3). */
 async function refuseRepeats(
   { fs, header, saved, newest, refused }: SinkRestoreOptions,
   { sink }: JobSink,

@@ -59,7 +59,8 @@ export async function changeOf(job: SavedJob, pair: SinkPair): Promise<string | 
   const written = savedSinkOf(job, before);
   const fingerprint = written.kind === 'url' ? written.fingerprint : undefined;
   const found = await compare(job, pair, fingerprint);
-  if (found?.matchesFingerprint) return null; // (1)
+  // A matching fingerprint decides, wherever the rows are now (1).
+  if (found?.matchesFingerprint) return null;
   const wasEmpty = fingerprint?.isEmpty === true || !mayHaveWritten(job, before);
   if (found?.isEmpty || output.sink.connector === undefined) return wasEmpty ? null : LACKS_ROWS;
   const isShared = !ownsRows(output.sink);
@@ -106,7 +107,7 @@ function isSameSink({ before, output }: SinkPair, found: ContentsFound | null): 
   return was === is || (hasSameName && found?.knowsWriter !== false);
 }
 
-/** 2. */
+/** Why the saved sink may have taken later results, or null. This decides where no fingerprint does (2). */
 async function laterResults(
   job: SavedJob,
   { sink }: JobSink,
@@ -123,7 +124,7 @@ async function laterResults(
   return found?.hasMoved === false || isAccountedFor(job) ? null : MAY_HAVE_CHANGED;
 }
 
-/** 3. */
+/** Without a saved fingerprint: whether another table equals the saved one, which must be unchanged (3). */
 async function isCopy(job: SavedJob, { before, output }: SinkPair): Promise<boolean> {
   const host = connectorHost(job, output.id);
   const original = await fingerprintIfReadable(before, host);

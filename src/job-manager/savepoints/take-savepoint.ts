@@ -136,17 +136,19 @@ class Taking {
   }
 
   async #save(wasResting: boolean, checkHeld: () => void): Promise<void> {
-    this.#hasResumed = wasResting && (await this.#options.letters.complete(this.#plan.id)); // 5
+    // A retry that began earlier is part of the cut (5).
+    this.#hasResumed = wasResting && (await this.#options.letters.complete(this.#plan.id));
     for (let isSaved = false; !isSaved; ) {
       const cut = await this.#consistentCut(wasResting, checkHeld);
       const isWritten = (await unlessMoved(this.#write(cut, wasResting))) !== null;
       const isCurrent = async (): Promise<boolean> => isDeepStrictEqual(cut, await this.#cut());
-      isSaved = isWritten && (await isCurrent()); // 2
+      // The file counts only if the cut is still the same after writing it (2).
+      isSaved = isWritten && (await isCurrent());
       if (isSaved && this.#isFinal) isSaved = await this.#stopIf(isCurrent);
     }
   }
 
-  /** 4. */
+  /** Pauses the job, and cancels it only if the cut is still the saved one (4). */
   async #stopIf(isCurrent: () => Promise<boolean>): Promise<boolean> {
     const { leader } = this.#options;
     const { id } = this.#plan;
@@ -168,7 +170,7 @@ class Taking {
     return unlessMoved(readCut(fs, this.#plan, this.#record, retries));
   }
 
-  /** 1. */
+  /** Waits, with the sources held, until the logs show a consistent cut (1). */
   async #consistentCut(wasResting: boolean, checkHeld: () => void): Promise<Cut> {
     const { leader, clock } = this.#options;
     let [before, since] = [await this.#cut(), clock.now()];
@@ -205,7 +207,7 @@ class Taking {
     }
   }
 
-  /** 6. */
+  /** Restarts the tasks once, so that the savepoint need not wait for what a source has read ahead (6). */
   async #dropQueues(cut: Cut | null): Promise<void> {
     if (this.#hasRestarted || this.#record.state !== 'running') return;
     if (cut === null || !isPastSource(this.#plan, cut)) return;

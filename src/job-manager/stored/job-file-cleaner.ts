@@ -83,7 +83,7 @@ export class JobFileCleaner {
     await removeFiles(fs, await fs.list(`jobs/${job}/`));
   }
 
-  /** 2. */
+  /** Removes the old files of jobs that are not in the control log, which a crash has left (2). */
   async #leftovers(): Promise<void> {
     for (const { job, name } of await this.#disk.sizes()) {
       if (name === null) await this.#disk.clean(job);

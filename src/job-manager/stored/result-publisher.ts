@@ -112,7 +112,7 @@ export class ResultPublisher {
     }
   }
 
-  /** 1. */
+  /** Publishes a job's files after their previous writers have ended, so each has one writer at a time (1). */
   #begin(plan: JobPlan, names: readonly string[]): void {
     const before = Promise.all(names.map((name) => this.#turns.get(name)));
     const published = before.then(() => this.#publish(plan));

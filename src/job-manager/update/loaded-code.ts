@@ -83,7 +83,10 @@ export function loadedCodeCheck(
   });
 }
 
-/** 4. @throws SCRIPT_EDITED if another process has loaded another text */
+/**
+ * Records newly reported modules, which count as the job's code from now on (4).
+ * @throws SCRIPT_EDITED if another process has loaded another text
+ */
 async function addModules(fs: FileSystem, { id, spec }: JobPlan, byPath: Version): Promise<void> {
   const folder = await realpath(spec.baseDir);
   const nameOf = (path: string): string =>

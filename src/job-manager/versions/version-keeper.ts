@@ -185,18 +185,20 @@ export class VersionKeeper {
     const old = known.find(version.replaces ?? '');
     const canResume = isLive(old.state) || old.state === 'failed';
     if (!canResume || known.record(old.job).draining) {
-      await this.discard(old.job, discarded('its job has ended')); // (3)
+      // A version is cancelled when the job that it would replace has ended (3).
+      await this.discard(old.job, discarded('its job has ended'));
       return this.#release(version);
     }
     const isLast = known.pending(old.job).at(-1)?.job === version.job;
     const progress = isLast ? await switchProgress(fs, known.planOf(version.job)) : 'none';
     if (progress === 'all' || (progress === 'some' && isResting(version.state))) {
       failpoint('version.switched');
-      await leader.cancelFor(old.job, replacedBy(version.job), () => this.#release(old)); // (2)
+      // The version has switched all the results that it will, so it replaces the job (2).
+      await leader.cancelFor(old.job, replacedBy(version.job), () => this.#release(old));
     } else if (version.state === 'failed') await this.#release(version);
   }
 
-  /** 4. */
+  /** Drops the replication slot of a replaced job or an abandoned version, but keeps its record (4). */
   async #release({ job, name }: JobView): Promise<void> {
     if (this.#released.has(job)) return;
     failpoint('version.before-release');

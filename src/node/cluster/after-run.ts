@@ -44,7 +44,8 @@ async function runWhenComplete(options: AfterRunOptions, job: string): Promise<v
   const due = dueStages(view).map(({ stage }) => stage);
   for (const { stage, epoch, continuation } of continuations.of(job)) {
     const task = tasks.find((each) => each.stage === stage && each.index === 0);
-    const isCurrent = due.includes(stage) && (epoch === null || epoch === task?.epoch); // A2
+    // The process of a replaced attempt never runs, so no two nodes run the code (A2).
+    const isCurrent = due.includes(stage) && (epoch === null || epoch === task?.epoch);
     if (isCurrent) await runLogged(options, { job, stage, index: 0 }, continuation);
     else await continuations.drop(job, stage);
   }

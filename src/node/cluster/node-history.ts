@@ -87,7 +87,7 @@ export class NodeHistory {
       });
   }
 
-  /** 2. */
+  /** Loads the history, and trims it to the last week and at most `EVENTS_MAX` lines (2). */
   async #read(): Promise<void> {
     const { path, clock, log } = this.#options;
     try {

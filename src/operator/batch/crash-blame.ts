@@ -39,7 +39,8 @@ export class CrashBlame {
 
   /** Null if an input of `batch` may be blamed; otherwise what the process was handling, and why not. */
   objection(batch: Pick<InputBatch, 'tags' | 'count'>): string | null {
-    if (this.#hasMirror) return 'a record, and a mirror leaves out no change'; // (3)
+    // A mirror that left out a change would differ from its source from then on (3).
+    if (this.#hasMirror) return 'a record, and a mirror leaves out no change';
     const input = this.#untraced(batch);
     return (
       input &&

@@ -92,7 +92,8 @@ export async function resolveOperator(options: ResolveOptions): Promise<Operator
     : { protocol: 'lines' };
   const environmentOf = options.isOwn === true ? ownEnvironment : operatorEnvironment;
   const isBatch = isPython && !isText && own.bundled === undefined && (await startsStream(path));
-  const home = isBatch || isText ? (options.baseDirs[0] ?? dirname(path)) : ''; // 5
+  // Streams and text programs run in the user's folder, so that relative paths work (5).
+  const home = isBatch || isText ? (options.baseDirs[0] ?? dirname(path)) : '';
   const common = {
     ...protocol,
     name: basename(path),

@@ -193,7 +193,10 @@ export class TextOperator implements Operator {
     return solved;
   }
 
-  /** T3. @param isSuspect a run that had this input has failed before */
+  /**
+   * Runs a batch. If that fails, splits it until the inputs that fail alone are found (T3).
+   * @param isSuspect a run that had this input has failed before
+   */
   async #solve(batch: InputBatch, place: number, isSuspect = false): Promise<Solved> {
     if (this.#options.command.stage === 'aggregate') {
       const text = Buffer.from(batch.text);

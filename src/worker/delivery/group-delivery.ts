@@ -102,7 +102,8 @@ export class GroupDelivery {
     const sinks = this.#sinks;
     for (const [i, sink] of sinks.entries()) await sink.recover(destination.delivered[i]);
     const lost = sinks.filter(({ log }) => log.state.pending !== null);
-    for (const { log } of lost) await log.write({ pending: null }); // (G3)
+    // Forget pending batches that did not arrive: a crash may have logged only some of them (G3).
+    for (const { log } of lost) await log.write({ pending: null });
     if (lost.length === 0 && !this.#rehearsal.isInterrupted) this.#outage.end();
     for (let ends = await this.#nextEnds(); ends !== null; ends = await this.#nextEnds()) {
       const batches = ends.map((offset, i) =>
@@ -121,7 +122,8 @@ export class GroupDelivery {
     const given = batches.map((batch, i) => batch && sinks[i].withoutSkipped(batch));
     const ends = batches.map((batch, i) => batch?.to ?? sinks[i].log.state.delivered);
     await this.#rehearsal.awaitTurn(ends, () => destination.rehearse(given));
-    await forEach(({ log }, { to }) => log.write({ pending: to, awaitsInput: false })); // (D2)
+    // Each batch is logged as pending before it is appended (D2).
+    await forEach(({ log }, { to }) => log.write({ pending: to, awaitsInput: false }));
     const appended = appending(this.#members[0].signal, () => destination.append(given));
     await appended.catch(async (error: unknown) => {
       await this.#rehearsal.appendFailed(error);
@@ -143,7 +145,8 @@ export class GroupDelivery {
     const ends = sinks.map(({ driver, log }) => driver.advance(log.state.delivered));
     const results = sinks.map(() => 0);
     for (let marks = 0; ; marks++) {
-      const isWhole = marks > 0 && ends.every(({ inTransaction }) => !inTransaction); // (G2)
+      // A commit may end only where no sink is inside a transaction (G2).
+      const isWhole = marks > 0 && ends.every(({ inTransaction }) => !inTransaction);
       if (isWhole && this.#isFull(ends, results)) return ends;
       const lead = await (isWhole
         ? sinks[0].driver.nextMark(ends[0].offset, 'peek')
@@ -167,7 +170,8 @@ export class GroupDelivery {
     const { driver } = this.#sinks[index];
     const found = await driver.nextMark(after, 'read');
     if (found !== null) return found;
-    if (!this.#log.state.awaitsInput) await this.#log.write({ awaitsInput: true }); // (G4)
+    // Log that the group waits for input, so that no sink holds its input back (G4).
+    if (!this.#log.state.awaitsInput) await this.#log.write({ awaitsInput: true });
     this.#awaitsLead = index === 0;
     try {
       return await driver.nextMark(after, 'wait');

@@ -53,11 +53,12 @@ export class Rehearsal {
     const [{ deliveryLog: log, host, signal }] = this.#members;
     if (log.state.rehearsed === undefined && this.#others.some(({ sink }) => sink.connector)) {
       this.isInterrupted = true;
-      await rehearse(); // (1)
+      await rehearse(); // runs the first transaction and rolls it back (1)
       this.isInterrupted = false;
     }
     this.#outage.end();
-    await log.write({ rehearsed: ends, awaitsInput: true }); // (2, 4)
+    // Later attempts must commit the same batches, and input must keep flowing meanwhile (2, 4).
+    await log.write({ rehearsed: ends, awaitsInput: true });
     failpoint('version.rehearsed');
     while (!(await this.#areOthersReady())) {
       await sleep(host.clock, LOOK_MS, signal);
@@ -77,7 +78,7 @@ export class Rehearsal {
     return output.spec.replaces !== undefined && deliveryLog.state.delivered === 0;
   }
 
-  /** 3. */
+  /** Whether every other table has logged its rehearsal, and every file has results in its log (3). */
   async #areOthersReady(): Promise<boolean> {
     const [{ fs }] = this.#members;
     for (const other of this.#others) {

@@ -113,7 +113,8 @@ export class RestGate {
     const { clock, source } = this.#options;
     const [now, { intake }] = [clock.now(), source];
     this.rest.received(intake?.receivedBytes ?? source.bytesRead, now);
-    if (this.#isHurried || intake?.isAwaited) return 0; // (3)
+    // Anything that waits for the records ends the rest (3).
+    if (this.#isHurried || intake?.isAwaited) return 0;
     const bytes = this.#heldBytes + (intake?.waitingBytes ?? 0);
     const wall = clock.wall();
     const ageMs = wall - Math.min(intake?.oldestCommitAt ?? wall, this.#heldSince);

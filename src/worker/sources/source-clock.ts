@@ -138,7 +138,7 @@ export class SourceClock {
     return TICK_MS - (this.#wall % TICK_MS);
   }
 
-  /** (C4) */
+  /** The first notice of each attempt. It tells a query that the end of this input may be only a stop (C4). */
   get start(): ClockNotice {
     return { startedAt: this.#wall };
   }

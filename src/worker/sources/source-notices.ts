@@ -129,7 +129,8 @@ export class SourceNotices {
 
   /** The markers to send after the source answered `waiting`: for changes of splits, or as a tick. */
   whileWaiting(line: number): RoutedBlock[] {
-    const isResuming = Math.abs(this.#askedAt - this.#resumedAt) < PAUSE_MS; // (N5)
+    // After a pause, the source gets time to catch up before a tick makes its input late (N5).
+    const isResuming = Math.abs(this.#askedAt - this.#resumedAt) < PAUSE_MS;
     if (isResuming || this.#source.isReachable === false) return [];
     if (this.#source.splits === undefined) {
       this.#sole.open(this.#soleSplit);

@@ -220,8 +220,10 @@ export class SourceTask implements Task {
     if (this.#owesReport && !this.#isReading) this.#reportIfCaughtUp(live);
     if (this.#isTurning || this.#turns(live)) return;
     if (log.isStopping) return; // nothing is read beyond a stop that is being logged (F3)
-    if (this.#asked === 'nothing' && isSatisfied(ports)) this.#asked = 'drain'; // (F10)
-    const mustRead = live.marks.isInTransaction || gate?.owesRead === true; // (F9), (F13)
+    // Once no consumer needs more records, the source ends as it does for a stop (F10).
+    if (this.#asked === 'nothing' && isSatisfied(ports)) this.#asked = 'drain';
+    // A stop, pause or hold first reads the rest of a transaction (F9) and what has waited (F13).
+    const mustRead = live.marks.isInTransaction || gate?.owesRead === true;
     const asked = mustRead ? 'nothing' : this.#asked;
     const owesLine = asked === 'drain' && this.#owesLastLine(live);
     const canEnd = live.source.canEnd !== false && !this.#owesReport && !owesLine;
@@ -239,9 +241,10 @@ export class SourceTask implements Task {
     live.sendFailure();
     if (this.#isReading || this.#reads.mustWait) return;
     if (live.queuedBytes > this.#queueBytesMax) return; // the channels are full (F4)
-    if (gate?.allowsRead() === false) return; // (F13)
+    if (gate?.allowsRead() === false) return; // a trickle waits while its queries rest (F13)
     const isQueryBehind = live.transactions.isFull && gate?.isHolding !== true;
-    if (isQueryBehind && !live.marks.isInTransaction) return; // (F12)
+    // Small transactions wait in the source while a query is behind (F12).
+    if (isQueryBehind && !live.marks.isInTransaction) return;
     if (live.marks.notices.some(({ isBlocked }) => isBlocked)) return;
     const room = this.#pace?.room(sentTo(ports), now) ?? Number.MAX_SAFE_INTEGER;
     if (room === 0) return; // enough work is queued downstream (F7)
@@ -265,7 +268,7 @@ export class SourceTask implements Task {
     return this.#isStopPrepared && !this.#life.isHeld && source.owesLastLine === true;
   }
 
-  /** (F11) */
+  /** Reports that the source has caught up, for a query that holds its results until then (F11). */
   #reportIfCaughtUp({ source, ports }: SourceSide): void {
     const { plan, attempt } = this.#context;
     if (plan.spec.sources[attempt.index].isReread && source.isPastFirstEnd === false) return;

@@ -34,7 +34,7 @@ export class CatchUp {
     this.#phase = isHeldBehindStage(plan.spec) ? 'behind' : 'done';
   }
 
-  /** (3) */
+  /** Whether the stage takes no input, because its query has yet to flush and answer the marker (3). */
   get holdsInput(): boolean {
     return this.#phase === 'flushing';
   }

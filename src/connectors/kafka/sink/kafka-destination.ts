@@ -94,8 +94,10 @@ export class KafkaDestination implements Destination {
       const progress = await openProgressTopic(cluster, name, topic.replicas);
       const reader = new ProgressReader(cluster, progress, context.id);
       await reader.read();
-      if (reader.epoch > epoch) throw fenced(context, { epoch, newest: reader.epoch }); // (1)
-      const producer = await Producer.start(cluster, transactionalId(context)); // (2)
+      // Give up before starting a producer, which would fence the successor (1).
+      if (reader.epoch > epoch) throw fenced(context, { epoch, newest: reader.epoch });
+      // Starting the producer fences the previous one and ends its transaction (2).
+      const producer = await Producer.start(cluster, transactionalId(context));
       const destination = new KafkaDestination(context, {
         cluster,
         producer,
@@ -103,8 +105,10 @@ export class KafkaDestination implements Destination {
         progress,
         schemas,
       });
-      const { delivered, partial } = await recover(destination.#opened, reader, acknowledged); // (3)
-      await destination.#claim(epoch, reader); // (4)
+      // End the transactions that dropped markers have left open (3).
+      const { delivered, partial } = await recover(destination.#opened, reader, acknowledged);
+      // Everything that an earlier producer committed comes before this claim (4).
+      await destination.#claim(epoch, reader);
       destination.delivered = delivered;
       destination.#partial = partial;
       return destination;

@@ -45,7 +45,8 @@ export async function currentTopics(context: SourceContext, cluster: Cluster): P
   const topic = await cluster.topic(name);
   if (isSameId(checked.topicId, topic.id)) return [topic];
   const problem = `the topic ${name} was deleted and created again after the job was submitted`;
-  throw failed(context, `${problem}; start over with --restart`); // (1)
+  // A named topic must be the one that existed at submission (1).
+  throw failed(context, `${problem}; start over with --restart`);
 }
 
 export function isSameId(a: string | null, b: string | null): boolean {
@@ -70,7 +71,7 @@ export async function findTopics(
     const own = byName.get(topic.name)?.find((each) => belongsTo(each, topic));
     const { ends = null, epochs, topicId = null } = submitted.get(topic.name) ?? {};
     const isWanted = context.spec.follow || (ends !== null && isSameId(topicId, topic.id));
-    if (!isWanted) continue; // (2)
+    if (!isWanted) continue; // a bounded pattern reads only the topics of its submission (2)
     if (own !== undefined) unmatched.delete(own);
     const from = own ?? { offsets: ends?.map(() => 0) ?? [] };
     checkPartitions(context, topic, from.offsets.length);
@@ -89,7 +90,7 @@ function belongsTo({ id, isGone }: TopicOffsets, topic: Topic): boolean {
   return id === null || topic.id === null ? !isGone : id === topic.id;
 }
 
-/** (3) */
+/** A deleted topic may have had unread messages, so it counts as a gap (3). */
 function reportDeleted(context: SourceContext, name: string): void {
   const gap = `the topic ${name} was deleted or may no longer be read, and may have had unread messages`;
   const remedy =

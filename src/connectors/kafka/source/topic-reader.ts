@@ -171,7 +171,7 @@ export class TopicReader {
     loop.catch((error: unknown) => {
       if (this.#stopped.signal.aborted) return;
       this.#failure = { error: translate(this.#options.cluster.context, error) };
-      this.close(); // (3)
+      this.close(); // the first failure stops every partition (3)
       this.#options.changed();
     });
   }
@@ -231,7 +231,7 @@ export class TopicReader {
     return topics;
   }
 
-  /** (5) */
+  /** Adds new partitions before fetched messages can advance the watermark past theirs (5). */
   async #addNewPartitions(): Promise<void> {
     const { context, cluster } = this.#options;
     if (!context.spec.follow || context.spec.splits === undefined) return;
@@ -312,7 +312,7 @@ export class TopicReader {
     return served.size > 0;
   }
 
-  /** (4) */
+  /** Fails a bounded read that stays at an open transaction, so that its wait is shown and limited (4). */
   #checkBlocked(queue: PartitionQueue): void {
     const { cluster } = this.#options;
     if (!Number.isFinite(queue.end) || !queue.isDrained || queue.hasEnded) {

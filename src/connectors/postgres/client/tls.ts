@@ -50,7 +50,8 @@ async function verification(
   const isSystem = sslrootcert === 'system';
   const ca = isSystem ? undefined : await readPem(context, sslrootcert, 'root.crt');
   if (sslmode === 'require' && ca === undefined && !isSystem) return { rejectUnauthorized: false };
-  const checksName = sslmode === 'verify-full' || ca === undefined; // (1)
+  // Anyone can get a certificate from a public authority, so the name must then match (1).
+  const checksName = sslmode === 'verify-full' || ca === undefined;
   const lists = await readPem(context, sslcrl, isSystem ? null : 'root.crl');
   return {
     ca,

@@ -77,13 +77,15 @@ export class Alterations implements EarlyAlterations {
     for (const [sql, before] of this.#early) {
       const table = await describeTable(connection, this.#name);
       const now = table?.columns.find(({ name }) => name === before?.name);
-      if (now?.sqlType !== before?.sqlType) continue; // (2)
+      // If the column has changed, the statement runs later, where it is needed (2).
+      if (now?.sqlType !== before?.sqlType) continue;
       await this.#lock(before?.name);
       await connection.query('SAVEPOINT altered');
       await runUnlimited(connection, sql).catch(async (error: unknown) => {
         const server = serverError(error);
         if (server === null || classOf(server) !== 'other') throw error;
-        await connection.query('ROLLBACK TO altered'); // (2)
+        // The committed rows may not fit, so the statement runs later, where it is needed (2).
+        await connection.query('ROLLBACK TO altered');
       });
       await connection.query('RELEASE altered');
     }

@@ -41,7 +41,8 @@ export class CatalogCache {
 
   /** Drops the facts of those tables that have changed (1). Call it between transactions. */
   async refresh(connection: Connection, tables: readonly string[]): Promise<void> {
-    if (this.#phase === 'begun') this.#entries.clear(); // (2)
+    // A transaction that rolled back may have cached its own DDL (2).
+    if (this.#phase === 'begun') this.#entries.clear();
     const found = await connection.query(STAMPS, [tables]);
     const stamps = new Map(found.map(({ name, stamp }) => [name, stamp]));
     for (const table of tables) {
@@ -54,7 +55,8 @@ export class CatalogCache {
   }
 
   begun(): void {
-    if (this.#phase !== 'stamped') this.#entries.clear(); // (3)
+    // Without fresh stamps, the transaction must read the catalog itself (3).
+    if (this.#phase !== 'stamped') this.#entries.clear();
     this.#phase = 'begun';
   }
 

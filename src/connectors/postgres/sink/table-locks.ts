@@ -72,7 +72,7 @@ export class TableLocks implements ExclusiveLocks {
     for (const [oid, table] of missing) this.#needed.set(oid, table);
     if (await this.#try([...missing.keys()], null)) return;
     await connection.query('ROLLBACK');
-    throw new BeginAgain(); // (2)
+    throw new BeginAgain(); // the next transaction takes all the needed locks first (2)
   }
 
   async takeNeeded(): Promise<void> {
@@ -96,7 +96,8 @@ export class TableLocks implements ExclusiveLocks {
       await lockDefinition(connection, table);
       await connection.query(`LOCK TABLE ${quoteTable(table)} IN SHARE UPDATE EXCLUSIVE MODE`);
     }
-    let pids = await remainingHolders(connection, this.#obstacle); // (4)
+    // A waiting lock blocks new readers, so ask again only when the last holders have ended (4).
+    let pids = await remainingHolders(connection, this.#obstacle);
     for (let orders = 0; orders < ORDERS_MAX && pids === null; orders++) {
       if (await this.#try([...this.#needed.keys()], this.#firstWaitMs)) return null;
       pids = await remainingHolders(connection, this.#obstacle);
@@ -112,9 +113,11 @@ export class TableLocks implements ExclusiveLocks {
     this.#obstacle = obstacle;
     if (obstacle === null) return true;
     const first = [...this.#needed].filter(([oid]) => oid === obstacle.oid);
-    this.#needed = new Map([...first, ...this.#needed]); // (3)
+    // The table that could not be locked comes first next time (3).
+    this.#needed = new Map([...first, ...this.#needed]);
+    // Each timeout doubles the wait for the first lock, to outlast slow readers (5).
     if (obstacle.holders !== null)
-      this.#firstWaitMs = Math.min(2 * this.#firstWaitMs, FIRST_WAIT_MS_MAX); // (5)
+      this.#firstWaitMs = Math.min(2 * this.#firstWaitMs, FIRST_WAIT_MS_MAX);
     return false;
   }
 }

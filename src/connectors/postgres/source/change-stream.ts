@@ -56,7 +56,7 @@ const TICK_MS = 1000;
 const TICKS_PER_CHECK = 2;
 /** A quiet server sends nothing unless it is asked to, and its connection would count as lost. */
 const TICKS_PER_REPLY = 5;
-/** (6) */
+/** A transaction that is still arriving waits for the next step, if it is no larger than this (6). */
 const UNFINISHED_FRAMES_MAX = 64;
 
 interface Checked {
@@ -180,9 +180,11 @@ export class ChangeStream {
       this.#commitTimes.decoded(frame);
       this.#decodedBytes += frame.length;
       this.#next += 1;
-      hasCommitted = continues && (!this.#decoder.isInTransaction || this.#decoder.isCopyDue); // (3)
+      // A step that began inside a transaction ends with its commit (3).
+      hasCommitted = continues && (!this.#decoder.isInTransaction || this.#decoder.isCopyDue);
     }
-    const stop = this.#gate?.stopAt(this.#decoder.position); // (5)
+    // `verify --source` may stop the stream at a commit (5).
+    const stop = this.#gate?.stopAt(this.#decoder.position);
     const hasStopped = stop !== undefined && stop !== this.#taken.stop;
     const isDue = limit === 0 || hasCommitted || hasStopped || (this.#mayAdvance && this.#hasMoved);
     if (step.count === 0 && !isDue) {
@@ -230,7 +232,7 @@ export class ChangeStream {
     this.#timer.cancel();
   }
 
-  /** (5) */
+  /** Whether `verify --source` has stopped the stream at a commit (5). */
   get #isGated(): boolean {
     return this.#gate?.isOpen === false;
   }
@@ -262,7 +264,7 @@ export class ChangeStream {
     );
   }
 
-  /** (4) */
+  /** Accepts frames for decoding, after checking the tables if a migration may precede the changes (4). */
   async #accept(frames: Buffer[]): Promise<void> {
     if (frames.length === 0) return;
     const { control, watch } = this.#sessions;
@@ -271,7 +273,8 @@ export class ChangeStream {
     const hasChanges = frames.some(isWalData);
     this.#commitTimes.arrived(frames[frames.length - 1]);
     const unfinished = unfinishedFrames(frames, UNFINISHED_FRAMES_MAX);
-    this.#inbox.putBack(frames.splice(frames.length - unfinished)); // (6)
+    // A small transaction that is still arriving waits for the next step (6).
+    this.#inbox.putBack(frames.splice(frames.length - unfinished));
     this.#unchecked = frames;
     if (hasChanges && this.#tables.some(({ isLoadedWhole }) => isLoadedWhole)) {
       const version = await control.run((connection) => watch.version(connection));
@@ -327,7 +330,7 @@ export class ChangeStream {
     if (this.#hasMoved) this.#events.arrived();
   }
 
-  /** (2) */
+  /** Starts the periodic check of the slot and the tables (2). */
   #check(): void {
     this.#isChecking = true;
     const at = { lsn: this.#taken.lsn, ...this.#marks };
