@@ -16,7 +16,8 @@ const NAMES = {
   'connectors/http': 'proxy sources webhook',
   'connectors/kafka': 'kafka time-recipes',
   'connectors/parquet': 'jobs logged-groups query-values stored-groups',
-  'connectors/postgres': `copy-text json-nulls postgres-advice postgres-commits postgres-jobs postgres-locks postgres-lookups postgres-migrations
+  'connectors/postgres': `converted-columns copy-text json-nulls postgres-advice postgres-commits
+    postgres-jobs postgres-locks postgres-lookups postgres-migrations
     postgres-mirror postgres-rebuild postgres-restores postgres-result-tables
     postgres-switch postgres-time postgres-versions postgres-views`,
   'connectors/s3': 's3-jobs',
