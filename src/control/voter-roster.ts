@@ -41,7 +41,7 @@ export class VoterRoster {
     if (voters === null || role.kind !== 'leader') return null;
     const caughtUp = (id: string): boolean => {
       const progress = role.progress.get(id);
-      // this look may come right after each count of the voters: then nobody was heard of since
+      // This check may directly follow a count of the voters, before any of them has responded again.
       const answers = progress !== undefined && progress.silent <= 1;
       return answers && progress.match + limits.promoteLag >= log.last;
     };

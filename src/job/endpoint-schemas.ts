@@ -16,7 +16,7 @@ import {
 import type { STORED, WRITTEN } from './spec-defaults.ts';
 
 export const JOB_SOURCES_MAX = 64;
-/** Lines in front of the first record of a file. */
+/** Lines before the first record of a file. */
 export const SKIP_MAX = 1000;
 
 export const SOURCE_FORMATS = ['lines', 'csv', 'tsv', 'json'] as const;

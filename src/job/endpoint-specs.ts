@@ -21,7 +21,7 @@ export type FieldRef = number | string;
 /** In the sink's `keyBy`: a field that no result has, so all share one key and the last of all is kept. */
 export const NO_FIELD = '(none)';
 
-/** Of lines that keep their bytes, only `utf-16` is found out: whether they are that. */
+/** For lines that keep their bytes, the engine detects only whether they are `utf-16`. */
 export type FoundSetting = (typeof FOUND_SETTINGS)[number];
 export const FOUND_SETTINGS = [
   'encoding',
@@ -79,7 +79,7 @@ export interface SourceSpec {
   /** A local path, `hydfs:NAME` or a URL, see `parseLocation`. */
   readonly file: string;
   readonly connector?: ConnectorSpec | undefined;
-  /** Whether `file` stands for several files, a folder or a pattern; `auto` until somebody looked. */
+  /** Whether `file` stands for several files, a folder or a pattern; `auto` until the path has been checked. */
   readonly pattern: 'auto' | boolean;
   /** Tuples a second from this file; 0 = as fast as the job takes them. */
   readonly rate: number;
@@ -126,7 +126,7 @@ export interface SourceSpec {
   readonly partitions?: readonly PartitionColumn[] | undefined;
   /** Only in the settings for one file, which are not stored: the fields that its records get. */
   readonly fields?: readonly PartitionField[] | undefined;
-  /** Whether a quote inside the quotes of a table has a backslash in front; found out from the file, or absent: each row shows it. */
+  /** Whether a backslash escapes a quote in a quoted CSV field, as detected from the file. If absent, each row decides. */
   readonly escapes?: boolean | undefined;
   /** The file of a followed log when the job was accepted: its first attempt may come after a rotation. */
   readonly began?:

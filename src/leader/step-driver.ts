@@ -5,7 +5,7 @@
  *    (a node in this very process answers at once) does not interrupt the ones before it.
  * 2. Decisions are seen only as the control log applies them, never when they are proposed.
  * 3. When the control log fails or has another leader, this one has ended: nothing is ordered any
- *    more and whoever waits is told why.
+ *    more, and waiting callers get the reason.
  * 4. A node that is known but not connected is given `absentMs`, then it counts as dead; or it is not
  *    for this leader to say (null), and only the control log makes nodes dead.
  */

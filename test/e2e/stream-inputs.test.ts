@@ -93,7 +93,7 @@ test.serial('a spreadsheet or a program is no text, with and without the engine'
   }
 });
 
-test.serial('a column that the table lacks is told before anything runs', async (t) => {
+test.serial('a column that the table lacks is reported before anything runs', async (t) => {
   const place = new Place(t);
   const steps =
     "rows = rainstorm.csv()\n\n@rows.aggregate(key='contry')\ndef n(row, n=0): return n + 1\n";
