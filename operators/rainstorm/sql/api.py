@@ -19,6 +19,7 @@ from .compile.copied_columns import copied_columns, loaded_columns
 from .compile.doubts import late_order_warnings
 from .compile.filenames import FILENAME
 from .compile.limits import deep_recursion
+from .compile.mixed_uses import MixedUses
 from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
 from .compile.references import Reference
@@ -48,7 +49,7 @@ from .read.input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, RELAY
 from .read.json_lines import parse_line
 from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
-from .read.members import PATH_SEPARATOR, column_of_path, with_members
+from .read.members import PATH_SEPARATOR, column_of_path, paths_to, with_members
 from .read.mixed_values import Narrowing, narrowings, type_at, with_type_at
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
 from .read.results import Lines
@@ -59,13 +60,18 @@ from .read.whole_values import are_maps, as_column
 from .read.wider_types import common_type, is_number, with_text_for_null
 from .run.absorbing import Horizon, Split
 from .run.event_times import undeclared_times
-from .run.guesses import FirstValues, Guesses, NarrowTypes
+from .run.guesses import FirstValues, Guesses, MixedPaths, NarrowTypes
+from .run.mixed_columns import preferring_text
 from .run.view import View
 from .run.view_input import Absorbed
 from .script.loads import Load
 
 __all__ = [
+    'MixedPaths',
+    'MixedUses',
     'Narrowing',
+    'paths_to',
+    'preferring_text',
     'narrowings',
     'type_at',
     'unknown_name',

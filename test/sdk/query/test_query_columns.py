@@ -135,12 +135,24 @@ class NewFields(unittest.TestCase):
             'SELECT count(*) FROM (SELECT DISTINCT * FROM t)',
             'SELECT count(*) FROM (FROM t EXCEPT FROM t WHERE id > 1)',
             'SELECT id FROM t WHERE wind[1] = wind[2]',
+            'SELECT cardinality(histogram(wind[1])) FROM t',
+            'SELECT id FROM t ORDER BY wind LIMIT 1',
+            'SELECT arg_max(id, wind) FROM t',
+            'SELECT count(*) FROM t a JOIN t b USING (wind)',
+            'SELECT id FROM t WHERE wind[1] IN (wind[2], wind[3])',
+            'SELECT w::VARCHAR FROM t, unnest(wind) u(w)',
+            'SELECT list_transform(wind, lambda w: hash(w)) FROM t',
+            'WITH c(n, w) AS (SELECT id, wind FROM t) SELECT count(DISTINCT w) FROM c',
         ):
             self.assertEqual(self.warned(query, row), ['hail', 'wind.gust'], query)
         for query in (
             'SELECT count(*) FROM (FROM t UNION ALL FROM t) WHERE wind IS NOT NULL AND len(wind) > 0',
             'SELECT DISTINCT id, wind[1].speed::VARCHAR FROM t AS id',
             'SELECT id AS t, count(wind), count(*) OVER () FROM t GROUP BY 1 HAVING t > 0',
+            'SELECT sum(w.speed) FROM t, unnest(wind) u(w) ORDER BY ALL',
+            'SELECT list_transform(wind, lambda w: w.speed + 1) FROM t',
+            'SELECT list_filter(wind, lambda w: w.speed > 1)[1].speed FROM t',
+            'WITH c(n, w) AS (SELECT id, wind FROM t) SELECT n + 1 FROM c WHERE EXISTS (FROM t)',
         ):
             self.assertEqual(self.warned(query, row), [], query)
 

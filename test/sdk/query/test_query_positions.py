@@ -20,7 +20,6 @@ from rainstorm.sql.api import JSON_LINES, Csv
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.read.conversion import converted
 from rainstorm.sql.read.plain_values import is_plain_text
-from rainstorm.sql.run import misfits
 from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
 
 NUMBERS = ['+4915112345', '007', '1e5', '0x1F', '1_000', ' 5', '5\t', '5.0', '.5', '-0', 'inf', 'nan', 'NaN', 'NA']
@@ -151,15 +150,6 @@ class MovedRows(unittest.TestCase):
         for value in ('1_000', '5\t', '5\n'):
             with self.subTest(value), self.assertRaisesRegex(NarrowTypesError, 'VARCHAR'):
                 RebuildingCsv('SELECT v FROM t', rows('2.5'), (), ',').send(rows(value))
-
-    @long
-    def test_an_object_after_text_stays_text_with_a_warning(self) -> None:
-        with mock.patch.object(misfits, 'warn') as warn:
-            task = Task('SELECT v FROM t', rows('ann')).send(rows('[1]'))
-            warn.assert_not_called()
-            task.send(rows([1]))
-        self.assertIn('in the column v is read as text', warn.call_args.args[1])
-        self.assertEqual(task.results, [("{'v': '[1]'}", 2)])
 
     @long
     def test_small_batches_are_checked_too(self) -> None:

@@ -75,7 +75,7 @@ def rebuilt(
         try:
             for batch in (sample, *batches):
                 task.send(batch)
-            return task
+            return task if task.is_followed else task.end()
         except NarrowTypesError as error:
             request: Any = error.request
             if not request['columns'] or request['columns'] in [one['columns'] for one in requests]:

@@ -32,6 +32,7 @@ class Task:
     """Stands for the engine, with a followed source that cannot be read again. `rows` are the current results."""
 
     can_rebuild = False
+    is_followed = True
     facts: ClassVar[dict[str, Any]] = {}  # about the source
     wider: tuple[Any, ...] = ()  # the requests of the jobs that this one rebuilds
     layout: dict[str, Any] | None = None  # as the engine has detected it, if the source is the CSV file `in`
@@ -54,8 +55,9 @@ class Task:
         self._script = self.script(types)
         process = LocalProcess(self._script)
         [self._part] = process.ask({'kind': 'plan', **PLAN})[0][0]['parts']
-        facts = {'follow': True, 'partitions': [], 'envelope': False, **({'csv': self.layout} if self.layout else {})}
-        facts.update(self.facts)
+        facts = {'follow': self.is_followed, 'partitions': [], 'envelope': False, **self.facts}
+        if self.layout:
+            facts['csv'] = self.layout
         sampled = {} if self._sample is None else {'sample': [0, len(self._sample)], 'isAll': True}
         members = {'stored': 'binding', 'digests': 'digest'}
         earlier = {name: {step: one[own] for step, one in self.stored.items()} for name, own in members.items()}
@@ -76,7 +78,8 @@ class Task:
         records = self.layout or {'format': 'lines'}
         source = {'source': name, 'name': 'in', 'records': records, 'bounded': False, 'splits': False}
         part = {'name': self._part['name'], 'plan': PLAN, 'outputs': self._part['outputs']}
-        members = {'followed': [name], 'queries': self.stored, 'dataFormat': 4, 'canRebuild': self.can_rebuild}
+        followed = [name] if self.is_followed else []
+        members = {'followed': followed, 'queries': self.stored, 'dataFormat': 4, 'canRebuild': self.can_rebuild}
         process.ask({'kind': 'open', 'state': True, 'part': part, 'inputs': [source], **members})
         for changes in self.log:
             process.ask({'kind': 'restore'}, changes)
@@ -92,7 +95,16 @@ class Task:
 
     def send(self, rows: list[dict[str, Any]]) -> Task:
         head = {'kind': 'batch', 'records': len(rows), 'position': self.position}
-        for answer, data in self._process.ask(head, self.text_of(rows)):
+        self._ask(head, self.text_of(rows))
+        self.position += len(rows)
+        return self
+
+    def end(self) -> Task:
+        self._ask({'kind': 'end'}, b'')
+        return self
+
+    def _ask(self, head: dict[str, Any], body: bytes) -> None:
+        for answer, data in self._process.ask(head, body):
             split = len(data) - answer.get('state', 0)
             for result in (json.loads(line, parse_int=float) for line in data[:split].splitlines()):
                 change = result if 'op' in result else {'before': None, 'after': result}
@@ -100,8 +112,6 @@ class Task:
                 self.rows.update([repr(change['after'])] if change['after'] else [])
             self.log += [data[split:]] if data[split:] else []
             self.failed += len(answer.get('failed', ()))
-        self.position += len(rows)
-        return self
 
     @property
     def results(self) -> list[tuple[str, int]]:

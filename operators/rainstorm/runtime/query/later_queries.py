@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...graph.query import Query
-from ...sql.api import SqlError
+from ...sql.api import MixedUses, SqlError
 from .binding import Binding
 from .planning import compile_known
 from .schema import Schema
@@ -43,6 +43,10 @@ class LaterQueries:
             return [Schema(table.form, followed=False) for table in reader.tables]
 
         return LaterQueries(context.graph, node, schemas_of)
+
+    def mixed_uses(self) -> MixedUses:
+        """How the query and its readers use values that are text or JSON."""
+        return MixedUses([query.text for query in (self._node, *self.readers)])
 
     def check(self, plan: Plan) -> None:
         """Raises SqlError if one of them is invalid after this plan."""

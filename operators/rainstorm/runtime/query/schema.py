@@ -54,7 +54,6 @@ SAMPLE_BYTES = 256 * 1024
 # In `Schema.copied`: a number that is passed on as text, so that it keeps all its digits.
 DIGITS = 'digits'
 NUMBER_TYPES = re.compile(r'(list<)*(u?int\d+|float|double|decimal\(([12]?\d|3[0-8]),\d+\))>*')
-_FIELD_WITH_JSON_TEXT = re.compile(rb'"([^"]*)" ?: ?"[{\[]')
 _LISTS_KEYS = re.compile(r'\bjson_(keys|exists|structure|each|tree)\b', re.IGNORECASE)
 
 
@@ -173,7 +172,7 @@ class Schema:
         self.columns = {**inferred, **declared}
         self.empty = _empty_paths(self.doubts)
         self.is_inferred = True
-        self.plain = [] if declared else _plain_columns(inferred, data)
+        self.plain = [] if declared else list(inferred)
         self.sampled_lines = '' if declared else data.decode(errors='replace')
         # Declared types count too: SQLite does not enforce its types, and a later message may have another schema.
         self.guessed = list(self.columns)
@@ -247,12 +246,6 @@ class Schema:
             self.has_old_rows = self.has_old_rows or not (self.key and key)
             self.form = CHANGES
             self.key = key
-
-
-def _plain_columns(inferred: Mapping[str, str], sample: bytes) -> list[str]:
-    """All but text that holds JSON. Telling that from an object would slow down every batch."""
-    with_json = {name.decode(errors='replace') for name in _FIELD_WITH_JSON_TEXT.findall(sample)}
-    return [name for name, kind in inferred.items() if not (kind == 'string' and name in with_json)]
 
 
 def _doubts_of(column: str, doubts: Mapping[str, str]) -> dict[str, str]:

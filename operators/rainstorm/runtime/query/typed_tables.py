@@ -15,6 +15,7 @@ from ...sql.api import (
     Guesses,
     NarrowTypes,
     SqlError,
+    preferring_text,
     rounds_given,
     with_nulls,
 )
@@ -169,9 +170,11 @@ class TypedTables(StatefulOperator):
                         return read(guesses)
                 except FirstValues as found:
                     with self.context.unhurried:
+                        found.columns = preferring_text(found.columns, self._types(side), guesses)
                         self._widening().give_types(side, found)
                 except NarrowTypes as found:
                     with self.context.unhurried:
+                        found.columns = preferring_text(found.columns, self._types(side), guesses)
                         self._widening().widen(side, found)
 
     def _guesses(self, side: int, given: DataType) -> Guesses:
@@ -198,7 +201,9 @@ class TypedTables(StatefulOperator):
             accepts=partial(self._accepted.accepts, side),
             rejects_unusable=is_followed and schema.is_inferred,
             plain=guessed.intersection(schema.plain).difference(python_values) if schema.is_inferred else (),
-            typed_later={*schema.empty, *schema.wider},
+            can_rebuild=self.context.can_rebuild,
+            uses=self._accepted.uses.of,
+            mixed=self._accepted.mixed_paths[side],
         )
 
     def _widening(self) -> EmptyColumns:

@@ -5,6 +5,7 @@
 3. Only a followed query rejects rows for it. A bounded one fails, because its user can correct it and run it again.
 4. DuckDB rounds JSON to compare it with 30. So numbers beside an object stay JSON only if the query accepts text too.
 5. The queries that read its results must accept the type as well, unless they are invalid anyway.
+6. Scalars beside objects are text instead of JSON if the query computes with them as text (`compile/mixed_uses.py`).
 """
 
 from __future__ import annotations
@@ -15,11 +16,14 @@ from dataclasses import replace
 from ...formats.data_types import format_type, parse_type
 from ...graph.query import OPTIONS
 from ...sql.api import (
+    MixedPaths,
+    MixedUses,
     Narrowing,
     SqlError,
     default_alias,
     is_number,
     narrowings,
+    paths_to,
     sql_type,
     type_at,
     unknown_name,
@@ -53,6 +57,8 @@ class AcceptedTypes:
 
     def __init__(self, context: Context, node: Query, binding: Binding) -> None:
         self.binding = binding
+        self.uses = LaterQueries.running(context, node).mixed_uses()
+        self.mixed_paths = [MixedPaths() for _ in node.tables]
         self._context = context
         self._node = node
         self._answers: dict[tuple[int, str, str], bool] = {}
@@ -93,10 +99,10 @@ class SampleNarrowing:
         if later.readers and self._candidates():  # (5)
             self._later = later
             with suppress(SqlError):  # the query that is at fault reports it, with its own position
-                return self._compile_narrowed()
+                return self._compile_narrowed(later.mixed_uses())
             self._later = None
             self._apply([])
-        return self._compile_narrowed()
+        return self._compile_narrowed(later.mixed_uses())
 
     def _compile_plan(self) -> Plan | None:
         plan = self._compile_alone()
@@ -104,7 +110,7 @@ class SampleNarrowing:
             self._later.check(plan)
         return plan
 
-    def _compile_narrowed(self) -> Plan | None:
+    def _compile_narrowed(self, uses: MixedUses) -> Plan | None:
         chosen: list[Candidate] = []
         try:
             plan = self._compile_plan()
@@ -112,6 +118,11 @@ class SampleNarrowing:
             chosen, plan = self._search(error)
         if plan is not None and (numbers := self._numbers_in_json(plan, chosen)) is not None:
             chosen += numbers
+            plan = self._compile_with(chosen)
+        if plan is not None and (texts := self._texts_in_json(plan, uses)):
+            for candidate in texts:
+                if self._is_valid([*chosen, candidate]):
+                    chosen.append(candidate)
             plan = self._compile_with(chosen)
         for side, schema in enumerate(self._schemas):
             # Without a plan, the choice waits for the columns of another table.
@@ -181,6 +192,22 @@ class SampleNarrowing:
                 found.append((side, narrowing))
         return found if suspects else None
 
+    def _texts_in_json(self, plan: Plan, uses: MixedUses) -> list[Candidate]:
+        """The candidates that make text of what the plan reads as JSON, although the query uses it as text (6)."""
+        planned = {spec.name: spec.columns for spec in plan.inputs}
+        found = []
+        for side, table in enumerate(self._node.tables):
+            used_as_text = set()
+            for name, kind in planned.get(table.name, {}).items():
+                column_type = parse_type(kind)
+                for path in paths_to(column_type, 'json', (name,)):
+                    if name in self._schemas[side].plain and uses.of(column_type, path).only_as_text:
+                        used_as_text.add(path)
+            for narrowing in self._narrowings(side) if used_as_text else ():
+                if narrowing.kind == 'string' and narrowing.path in used_as_text:
+                    found.append((side, narrowing))
+        return found
+
     def _is_valid(self, chosen: list[Candidate]) -> bool:
         try:
             self._compile_with(chosen)
@@ -205,7 +232,7 @@ class SampleNarrowing:
         return True
 
     def _warning(self, side: int, narrowing: Narrowing) -> str:
-        name = '.'.join(filter(None, (narrowing.column, *narrowing.place)))
+        name = '.'.join(narrowing.path)
         kind = sql_type(format_type(with_text_for_null(parse_type(narrowing.kind))))
         return (
             f'{name} of {default_alias(self._node.tables[side].name)} is read as {kind}, because the query cannot use '

@@ -20,7 +20,7 @@ from ..script.script import read_script
 from .conversion import Path
 from .empty_columns import NULL
 from .inference import NESTING_MAX
-from .members import PATH_SEPARATOR, paths_to
+from .members import PATH_SEPARATOR, paths_to, with_members
 
 
 def named_objects(sample: bytes, columns: Mapping[str, str], empty: Sequence[str], sql: str) -> dict[Path, DataType]:
@@ -43,6 +43,19 @@ def named_objects(sample: bytes, columns: Mapping[str, str], empty: Sequence[str
         if values is not None and all(value == {} for value in values):
             found[path] = names.type_of(path[-1].lower(), may_be_list=not (values or is_listed))
     return found
+
+
+def with_open_objects(column_type: DataType, paths: Sequence[Path], texts: Sequence[str]) -> DataType:
+    """The type of some JSON texts, with a struct without members at those of `paths` where they have only `{}`.
+
+    Such a struct is read as JSON, but gains the fields of later batches, as it would if they were in this one.
+    """
+    rows = _rows('\n'.join(texts).encode()) if paths else []
+    for path in paths:
+        values, _ = _values_at(rows, column_type, path[1:])
+        if values and all(value == {} for value in values):
+            column_type = with_members(column_type, {path: ('struct', {})}, path[:1])
+    return column_type
 
 
 def respelled_members(known: DataType, found: DataType) -> DataType:

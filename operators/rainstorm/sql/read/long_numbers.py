@@ -48,18 +48,14 @@ def shows_rounding(data_type: DataType) -> bool:
     return to_duck(data_type) in ('VARCHAR', *INTEGERS) or data_type[0].startswith(('date', 'timestamp'))
 
 
-def may_be_rounded_text(text: str, any_json: bool = False) -> str:
-    """A condition for text that DuckDB may have made from a double or -0, or from an array or object with one.
-
-    With `any_json`, every array and object meets it.
-    """
+def may_be_rounded_text(text: str) -> str:
+    """A condition for text that DuckDB may have made from a double or -0, or from an array or object with one."""
     is_double = rf"regexp_full_match({text}, '{_PRINTED_DOUBLE}')"
     has_double = rf"regexp_matches({text}, '[\[:,](0|{_PRINTED_DOUBLE})[\]}},]')"
-    is_suspect = f'json_valid({text})' if any_json else has_double
     return (
         f"CASE WHEN {text} = '0' THEN true "
         f"WHEN {text} < ':' THEN (contains({text}, '.') OR contains({text}, 'e')) AND {is_double} "
-        f"WHEN prefix({text}, '[') OR prefix({text}, '{{') THEN {is_suspect} END"
+        f"WHEN prefix({text}, '[') OR prefix({text}, '{{') THEN {has_double} END"
     )
 
 

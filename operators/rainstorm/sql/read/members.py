@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import chain
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..duckdb.text import literal
 from ..duckdb.types import DataType
@@ -13,6 +13,17 @@ from .conversion import Path
 
 # Joins a path to a key of `Table.doubts`. A dot could be part of a name.
 PATH_SEPARATOR = '\0'
+
+
+class Uses(NamedTuple):
+    """Whether a query computes with a column or member as text, and whether it parses it as JSON."""
+
+    as_text: bool
+    as_json: bool
+
+    @property
+    def only_as_text(self) -> bool:
+        return self.as_text and not self.as_json
 
 
 def column_of_path(key: str) -> str:
@@ -56,6 +67,24 @@ def paths_to(data_type: DataType, kind: str, path: Path = ()) -> Iterator[Path]:
         yield from paths_to(data_type[-1], kind, path)
     elif data_type[0] == kind:
         yield path
+
+
+def type_at_path(data_type: DataType, path: Path) -> DataType | None:
+    """The type of the member at a path below a value, or of its items. None if there is no such member."""
+    if data_type[0] in ('list', 'map'):
+        return type_at_path(data_type[-1], path)
+    if not path:
+        return data_type
+    has_member = data_type[0] == 'struct' and path[0] in data_type[1]
+    return type_at_path(data_type[1][path[0]], path[1:]) if has_member else None
+
+
+def collections_around(data_type: DataType, path: Path) -> list[str]:
+    """The lists and maps that have the name of the member at a path: `['list']` for `tags` in `{"tags": ["a"]}`."""
+    if data_type[0] in ('list', 'map'):
+        inner = collections_around(data_type[-1], path)
+        return inner if path else [data_type[0], *inner]
+    return collections_around(data_type[1][path[0]], path[1:]) if path else []
 
 
 def any_member(value: str, data_type: DataType, path: Path, condition: Callable[[str], str], depth: int = 0) -> str:

@@ -18,7 +18,7 @@ from ..duckdb.database import Database
 from ..duckdb.text import commas, literal
 from ..duckdb.types import DataType, to_duck
 from ..plan import Spelling
-from .conversion import MISSING, converted
+from .conversion import MISSING, Path, converted
 from .empty_columns import with_nulls
 from .inference import infer_columns
 from .input_formats import JSON_LINES
@@ -48,6 +48,10 @@ class Narrowing(NamedTuple):
     place: Place
     kind: str
     misfit: str
+
+    @property
+    def path(self) -> Path:
+        return self.column, *filter(None, self.place)
 
 
 def type_at(data_type: DataType, place: Place) -> DataType | None:
@@ -103,6 +107,8 @@ class _SampledColumn:
         if data_type[0] in _SHAPES:
             for name, member, inner in _members(data_type, values):
                 yield from self.narrowings((*place, name), member, inner)
+        if data_type == _JSON and not all(isinstance(value, (dict, list)) for value in values):
+            yield Narrowing(self._name, place, 'string', misfit='')
         if data_type in (_TEXT, _JSON) and values:
             yield from self._as_scalars(place, values)
         if data_type == _JSON:

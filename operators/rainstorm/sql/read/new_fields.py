@@ -10,7 +10,7 @@ from ..duckdb.database import Database
 from ..duckdb.text import commas, json_pointer, literal
 from ..duckdb.types import DataType
 from ..plan import Input, Table
-from .conversion import Path, is_struct, naming, pointers, tree_of
+from .conversion import Path, naming, pointers, tree_of
 from .input_formats import Changes, CopyText, Csv, Format, JsonLines
 
 # Bounds the warnings about objects whose keys are data.
@@ -85,7 +85,7 @@ def _unknown(value: str, data_type: DataType, prefix: Path, depth: int = 0) -> s
         each = _unknown(name, data_type[-1], prefix, depth + 1)
         return f"flatten(list_transform(json_extract({value}, '{items}'), lambda {name}: {each}))"
     tree = dict(tree_of(data_type))
-    structs = [path for path, kind in tree.items() if is_struct(kind)]
+    structs = [path for path, kind in tree.items() if kind[0] == 'struct']
     own = []
     for n, path in enumerate(structs, 1):
         keys = f'list_filter({name}[{n}], lambda key: NOT list_contains([{commas(map(literal, tree[path][1]))}], key))'

@@ -276,8 +276,7 @@ class TypedRows:
         """The strict query's WHEN clause for a value in the column `name`, or nothing if all values are usual."""
         is_json = isinstance(self._format, JsonLines)
         if to_duck(data_type) == 'VARCHAR':
-            has_only_text = name in self._plain and self._has_bare_values and self.types[name] == data_type
-            return f"WHEN {may_be_rounded_text(raw, any_json=has_only_text)} THEN ''" if is_json else ''
+            return f"WHEN {may_be_rounded_text(raw)} THEN ''" if is_json else ''
         is_money = name in self._spec.meanings and self._spec.meanings[name].kind == 'money'
         cast = None if is_money else checked_cast(raw, value, data_type, name in self._spec.inferred)
         is_exact = cast[1] if cast else 'true'

@@ -19,6 +19,7 @@ from ..read.typed_rows import DELETES, INSERTS, SNAPSHOT_ROWS, TRUNCATIONS, Type
 from ..read.watched_values import strict_conditions, watches
 from .guesses import NO_GUESSES, Guesses
 from .misfits import Misfits
+from .mixed_columns import MixedColumns
 
 SNAPSHOT_NUMBERS = f'SELECT rowid FROM staged WHERE op IN {SNAPSHOT_ROWS}'
 
@@ -57,6 +58,7 @@ class Batch:
         self._staged_blocks = blocks
         self._watches = watches(spec, guesses.as_written)
         self._plain = guesses.plain
+        self._mixed = MixedColumns(spec, input_format, guesses)
         self._odd_columns: dict[str, str] = {}
         count = None if is_unusual else self._stage_strictly()
         self.count = self._stage_leniently(repairs) if count is None else count
@@ -68,8 +70,9 @@ class Batch:
         misfits.check_empty(self._problems.values())
         misfits.check_values(self._problems.values())
         misfits.check_odd_values(self._odd_columns)
+        self._mixed.check_documents(database, self._staged_blocks)
         if count is None:
-            misfits.check_nested_values()
+            self._mixed.check_staged(database, self._staged_blocks)
         self.respelled = misfits.check_watches(self._watches) if count is None else []
         self._reject_problems()
         self._table = 'staged'
@@ -124,8 +127,10 @@ class Batch:
     def _stage(self, blocks: Blocks, is_strict: bool = False, has_odd_members: bool = False) -> int:
         database = self._database
         threads = threads_for(blocks, self._format)
-        watched = self._watches
-        unusual = strict_conditions(self._spec, watched) if is_strict else [watch.condition for watch in watched]
+        if is_strict:
+            unusual = [*strict_conditions(self._spec, self._watches), *self._mixed.conditions().values()]
+        else:
+            unusual = [watch.condition for watch in self._watches]
         typed = TypedRows(self._spec, self._format, is_strict, self._plain, has_odd_members)
         rows = typed.read(database, blocks, unusual)
         self._odd_columns = typed.odd_columns

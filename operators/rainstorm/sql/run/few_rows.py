@@ -20,6 +20,7 @@ from .batch import split_changes
 from .guesses import Guesses
 from .intake import Intake
 from .misfits import Misfits
+from .mixed_columns import MixedColumns
 from .state import State
 
 # Python checks the shape of each line. For more input, that takes longer than planning.
@@ -68,7 +69,10 @@ class FewRows:
         misfits = Misfits(database, spec, blocks, input_format, guesses)
         misfits.check_fields()
         misfits.check_spellings()
-        rows = typed.query(raw, strict_conditions(spec, watches(spec, guesses.as_written)))
+        mixed = MixedColumns(spec, input_format, guesses)
+        mixed.check_documents(database, blocks)
+        unusual = strict_conditions(spec, watches(spec, guesses.as_written))
+        rows = typed.query(raw, [*unusual, *mixed.conditions().values()])
         values = {**progress.parameters(), f'batch{self._index}': self._staged(rows, input_format, guesses)}
         try:
             for check in spec.checks:

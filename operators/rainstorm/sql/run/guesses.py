@@ -6,7 +6,17 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 
 from ..duckdb.types import DataType
+from ..read.conversion import Path
 from ..read.given_types import NOT_GIVEN
+from ..read.members import Uses
+
+
+class MixedPaths:
+    """What `mixed_columns.py` has learned under one plan. It only saves work, so a recovery may forget it."""
+
+    def __init__(self) -> None:
+        self.settled: set[Path] = set()  # these have scalars and objects, and keep their types
+        self.documents: set[Path] = set()  # these have strings that hold JSON
 
 
 @dataclass(frozen=True)
@@ -27,7 +37,8 @@ class Guesses:
         accepts: Whether the query is valid if a column has another type.
         rejects_unusable: Whether a value that needs a type which the query does not accept is rejected.
         plain: Those of `columns` whose types were inferred from the spelling of their values (`read/plain_values.py`).
-        typed_later: The columns whose types come from values after the sample.
+        can_rebuild: Whether the job can read its input again with other types, and replace its results.
+        uses: How the query uses the values at a path, given the type of their column (`compile/mixed_uses.py`).
     """
 
     columns: Collection[str] = ()
@@ -43,7 +54,9 @@ class Guesses:
     accepts: Callable[[str, str], bool] = field(default=lambda column, kind: True)
     rejects_unusable: bool = False
     plain: Collection[str] = ()
-    typed_later: Collection[str] = ()
+    can_rebuild: bool = False
+    uses: Callable[[DataType, Path], Uses] = field(default=lambda column_type, path: Uses(False, False))
+    mixed: MixedPaths = field(default_factory=MixedPaths)
 
 
 NO_GUESSES = Guesses()

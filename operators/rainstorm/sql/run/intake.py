@@ -18,6 +18,7 @@ from ..read.typed_rows import TypedRows
 from ..read.watched_values import strict_conditions, watches
 from .guesses import Guesses
 from .misfits import Misfits
+from .mixed_columns import MixedColumns
 from .state import State
 
 # If only parsing may use several threads, the batch must be staged. For a smaller one, that costs more than they save.
@@ -66,6 +67,8 @@ class Intake:
         ((store, query),) = self._spec.inserts
         unusual = strict_conditions(self._spec, watches(self._spec, guesses.as_written))
         unusual += first_value_conditions(self._spec, guesses.empty).values()
+        mixed = MixedColumns(self._spec, input_format, guesses)
+        unusual += mixed.conditions().values()
         try:
             rows = TypedRows(self._spec, input_format, is_strict=True, plain=guesses.plain)
             typed = rows.read(database, blocks, unusual)
@@ -79,4 +82,5 @@ class Intake:
         misfits = Misfits(database, self._spec, blocks, input_format, guesses)
         misfits.check_fields()
         misfits.check_spellings()
+        mixed.check_documents(database, blocks)
         return store, count

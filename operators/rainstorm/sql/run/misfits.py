@@ -13,7 +13,6 @@ from dataclasses import replace
 from itertools import compress
 from typing import Any
 
-from ..._warnings import warn
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
@@ -32,13 +31,13 @@ from ..read.empty_columns import (
     null_paths,
     with_nulls,
 )
-from ..read.empty_objects import respelled_members
+from ..read.empty_objects import respelled_members, with_open_objects
 from ..read.given_types import NOT_GIVEN, given_member, given_replacement
 from ..read.inference import infer_columns
 from ..read.input_formats import CSV_OBJECTS, JSON_LINES, Blocks, Csv, Format, JsonLines, has_bare_values
 from ..read.long_numbers import written_json
 from ..read.maps import MANY_KEYS
-from ..read.members import PATH_SEPARATOR, column_of_path
+from ..read.members import PATH_SEPARATOR, column_of_path, paths_to
 from ..read.mixed_values import UsableTypes, may_fit
 from ..read.new_fields import new_fields, warn_of_new_fields
 from ..read.postgres_values import request_for
@@ -110,29 +109,6 @@ class Misfits:
                 problem = problem or misfit_of_guess(name, values[0], kind)
         if columns:
             raise NarrowTypes(columns, problem)
-
-    def check_nested_values(self) -> None:
-        """Sampled text does not widen to JSON, whose quotes would change what LIKE and = make of all other rows.
-
-        Later text does where the query can start over, as it would have if both values had been in one batch.
-        """
-        counts = {}
-        for n, (name, kind) in enumerate(self._spec.columns.items()):
-            if kind == 'string' and name in self._guesses.plain:
-                counts[name] = f"count(*) FILTER ((prefix(c{n}, '{{') OR prefix(c{n}, '[')) AND json_valid(c{n}))"
-        if not (counts and has_bare_values(self._format)):
-            return
-        (found,) = self._database.rows(f'SELECT {commas(counts.values())} FROM staged')
-        for name in filter(self._has_nested_value, compress(counts, found)):
-            guesses = self._guesses
-            is_new = name in guesses.typed_later and 'json' not in guesses.tried.get(name, ())
-            if is_new and guesses.is_open and guesses.accepts(name, 'json'):
-                raise NarrowTypes({name: 'json'}, f'the column {name} has an object or array beside text')
-            warn(
-                f'{self._spec.name} {name} nested',
-                f'{self._spec.name}: an object or array in the column {name} is read as text, like the values before '
-                'it; declare the column as VARCHAR to confirm that, or as JSON',
-            )
 
     def _is_event_time(self, name: str) -> bool:
         time = self._spec.computed_time.column if self._spec.computed_time else self._spec.time
@@ -393,7 +369,11 @@ class Misfits:
         types, doubts = infer_columns(lines.encode(), layout, self._spec.spelling, given, struct_keys)
         doubts = {name + path[1:]: example for path, example in doubts.items()}
         empty = [path for path, example in doubts.items() if not example]
-        return with_nulls(parse_type(types.get('v', 'json')), name, empty), doubts
+        found = with_nulls(parse_type(types.get('v', 'json')), name, empty)
+        if self._guesses.is_open and self._guesses.plain and not is_text:
+            paths = [path for path in paths_to(found, 'json', (name,)) if not self._guesses.uses(found, path).as_text]
+            found = with_open_objects(found, paths, texts)
+        return found, doubts
 
 
 def _by_column(rows: Iterable[Sequence[str]], names: Sequence[str]) -> dict[str, list[str]]:

@@ -1,0 +1,157 @@
+"""Notices when a column or member gets both scalars and objects, and gives it the type that a sample would have.
+
+That type is text if the query computes with the values as text, and otherwise JSON (`compile/mixed_uses.py`). The job
+keeps the present type, with a warning, if the query also parses the values as JSON, or if it cannot replace the text
+that it has already sent.
+
+A string such as "[1]" looks like an array once it has been read as text. The conditions here therefore only find
+suspects, for which the batch is read again.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from itertools import compress
+
+from ..._warnings import warn
+from ...formats.data_types import format_type, parse_type
+from ..duckdb.database import Database
+from ..duckdb.text import commas
+from ..plan import Input
+from ..read.conversion import Path, converted, is_nested, naming
+from ..read.empty_columns import with_nulls
+from ..read.input_formats import Blocks, Format, has_bare_values
+from ..read.members import any_member, collections_around, paths_to, type_at_path, with_members
+from .guesses import Guesses, NarrowTypes
+
+# No writer escapes a character in such a key, so it can be found in the bytes of a batch.
+_SIMPLE_KEY = re.compile(r'[\w @.-]+', re.ASCII)
+
+
+class MixedColumns:
+    def __init__(self, spec: Input, input_format: Format, guesses: Guesses) -> None:
+        self._spec = spec
+        self._format = input_format
+        self._guesses = guesses
+
+    def conditions(self) -> dict[Path, str]:
+        """For each path to watch, a condition that a typed row may have a value of the other kind there."""
+        guesses = self._guesses
+        conditions: dict[Path, str] = {}
+        if not has_bare_values(self._format):
+            return conditions
+        for position, (name, kind) in enumerate(self._spec.columns.items()):
+            if name not in guesses.plain:
+                continue
+            column_type = parse_type(kind)
+            for path in paths_to(column_type, 'string', (name,)):
+                if path not in guesses.mixed.documents:
+                    conditions[path] = any_member(f'c{position}', column_type, path[1:], _spells_nested_value)
+            for path in paths_to(column_type, 'json', (name,)):
+                if guesses.uses(column_type, path).as_text:
+                    conditions[path] = any_member(f'c{position}', column_type, path[1:], _is_scalar)
+        return {path: condition for path, condition in conditions.items() if path not in guesses.mixed.settled}
+
+    def check_staged(self, database: Database, blocks: Blocks) -> None:
+        """Raises NarrowTypes. The batch must be in the table `staged`."""
+        conditions = self.conditions()
+        if conditions:
+            counts = commas(f'count(*) FILTER ({condition})' for condition in conditions.values())
+            (found,) = database.rows(f'SELECT {counts} FROM staged')
+            self._check(database, blocks, list(compress(conditions, found)))
+
+    def check_documents(self, database: Database, blocks: Blocks) -> None:
+        """Raises NarrowTypes. Every string with JSON in it would meet a condition, so this searches the bytes."""
+        suspects = []
+        for path in sorted(self._guesses.mixed.documents - self._guesses.mixed.settled):
+            nested_value = re.compile(rf'"{re.escape(path[-1])}"\s*:\s*[{{\[]'.encode())
+            if any(map(nested_value.search, blocks)):
+                suspects.append(path)
+        self._check(database, blocks, suspects)
+
+    def _check(self, database: Database, blocks: Blocks, suspects: list[Path]) -> None:
+        guesses = self._guesses
+        changed: dict[str, str] = {}
+        problem = ''
+        for path in self._confirmed(database, blocks, suspects):
+            name = path[0]
+            known = parse_type(changed.get(name, self._spec.columns[name]))
+            is_text = type_at_path(known, path[1:]) == ('string',)
+            other_type = ('json',) if is_text else ('string',)
+            other = format_type(with_members(with_nulls(known, name, guesses.empty), {path: other_type}, (name,)))
+            uses = guesses.uses(known, path)
+            should_change = uses.only_as_text
+            if is_text:
+                is_new = other not in guesses.tried.get(name, ())
+                should_change = guesses.can_rebuild and is_new and not (uses.as_text or uses.as_json)
+            if should_change and guesses.accepts(name, other):
+                changed[name] = other
+                problem = problem or f'the column {".".join(path)} has objects or arrays beside other values'
+            else:
+                guesses.mixed.settled.add(path)
+                self._warn(path, is_text)
+        if changed:
+            raise NarrowTypes(changed, problem)
+
+    def _confirmed(self, database: Database, blocks: Blocks, suspects: list[Path]) -> Iterator[Path]:
+        """The suspects that really have a value of the other kind. The rest have strings that hold JSON."""
+        for path in suspects:
+            column_type = parse_type(self._spec.columns[path[0]])
+            if type_at_path(column_type, path[1:]) == ('json',) or self._has_nested_value(database, blocks, path):
+                yield path
+            elif _SIMPLE_KEY.fullmatch(path[-1]) and not collections_around(column_type, path[1:]):
+                self._guesses.mixed.documents.add(path)
+
+    def _has_nested_value(self, database: Database, blocks: Blocks, path: Path) -> bool:
+        name = path[0]
+        with_json = with_members(parse_type(self._spec.columns[name]), {path: ('json',)}, (name,))
+        raw = self._format.read(database, blocks, {name: with_json})
+        is_found = naming(converted('value', with_json), 'typed', any_member('typed', with_json, path[1:], _is_nested))
+        values = f'SELECT {raw.values[0]} AS value FROM {raw.table}'
+        return bool(database.rows(f'SELECT 1::BIGINT FROM ({values}) WHERE {is_found} LIMIT 1'))
+
+    def _warn(self, path: Path, is_text: bool) -> None:
+        name = '.'.join(path)
+        message = (
+            f'an object or array in the column {name} is read as text, like the other values; '
+            'declare the column as VARCHAR to confirm that, or as JSON'
+        )
+        if not is_text:
+            message = (
+                f'the column {name} is JSON, so its strings keep their quotes where the query uses them as text; '
+                f"remove the quotes with {name}->>'$', or declare the column as JSON to confirm that"
+            )
+        warn(f'{self._spec.name} {name} nested', f'{self._spec.name}: {message}')
+
+
+def preferring_text(wider: Mapping[str, str], present: Mapping[str, str], guesses: Guesses) -> dict[str, str]:
+    """The `wider` types, in which a scalar becomes text instead of JSON if the query computes with it as text.
+
+    The next attempt at the batch would find that too, but state can often be converted to text, and never from JSON.
+    """
+    columns = dict(wider)
+    for name, kind in wider.items():
+        if 'json' not in kind or name not in present or name not in guesses.plain:
+            continue
+        column_type = parse_type(kind)
+        for path in paths_to(column_type, 'json', (name,)):
+            before = type_at_path(parse_type(present[name]), path[1:])
+            if before is None or is_nested(before) or not guesses.uses(column_type, path).only_as_text:
+                continue
+            as_text = format_type(with_members(parse_type(columns[name]), {path: ('string',)}, (name,)))
+            if guesses.accepts(name, as_text):
+                columns[name] = as_text
+    return columns
+
+
+def _is_nested(value: str) -> str:
+    return f"(prefix({value}, '{{') OR prefix({value}, '['))"
+
+
+def _is_scalar(value: str) -> str:
+    return f'NOT {_is_nested(value)}'
+
+
+def _spells_nested_value(text: str) -> str:
+    return f'CASE WHEN {_is_nested(text)} THEN json_valid({text}) END'

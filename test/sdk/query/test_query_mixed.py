@@ -1,0 +1,153 @@
+"""The query, and not the position of a row, decides whether scalars beside objects are text or JSON."""
+
+import ast
+import random
+import unittest
+from unittest import mock
+
+from test_query_positions import JOBS
+from test_query_sample import Rebuilding, rebuilt
+from test_query_widening import Task
+
+from halves import long, scaled
+from rainstorm.formats.data_types import parse_type
+from rainstorm.sql.api import MixedUses
+from rainstorm.sql.run import batch, mixed_columns
+from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
+
+# How a value is wrapped in the column, by the expression that reads it.
+WRAPPERS = {
+    'v': lambda value: value,
+    'v.x': lambda value: {'x': value},
+    'v[1]': lambda value: [value],
+    'v[1].x': lambda value: [{'x': value}],
+}
+OBJECT = {'k': 1}
+
+
+class Bounded(Rebuilding):
+    is_followed = False
+
+
+def table_of(*values, wrapper='v'):
+    return [{'g': number, 'v': WRAPPERS[wrapper](value)} for number, value in enumerate(values)]
+
+
+def column(task):
+    """The values of `r` in the order of `g`."""
+    assert task.failed == 0
+    return [ast.literal_eval(row)['r'] for row, _ in task.results]
+
+
+class MixedValues(unittest.TestCase):
+    def setUp(self):
+        patch = mock.patch.object(mixed_columns, 'warn')
+        self.warn = patch.start()
+        self.addCleanup(patch.stop)
+
+    def test_a_copy_keeps_the_object_and_like_finds_the_string_in_any_order(self):
+        for seed in range(scaled(1, 8)):
+            dice = random.Random(seed)
+            wrapper = list(WRAPPERS)[(seed + 1) % len(WRAPPERS)]
+            values = ['ann', dice.choice([OBJECT, [2]]), dice.choice([7, True, '[1]', '{"k":1}', '2026-03-01'])]
+            moved = dice.sample(table_of(*values, wrapper=wrapper), len(values))
+            for expression, expected in ((wrapper, values), (f"{wrapper}::VARCHAR LIKE 'a%'", [True, False, False])):
+                for batches in ([moved], [[row] for row in moved]):
+                    with self.subTest(expression, batches=batches):
+                        task = rebuilt(f'SELECT g, {expression} AS r FROM t', *batches, job=Bounded)
+                        self.assertEqual(column(task), expected)
+
+    @long
+    def test_a_job_that_cannot_rebuild_compares_text_wherever_the_object_is(self):
+        for wrapper in ('v', 'v.x'):
+            table = table_of(None, 'ann', OBJECT, wrapper=wrapper)
+            for sampled in (1, 2, 3):
+                task = Task(f"SELECT g, {wrapper} LIKE 'a%' AS r FROM t", table[:sampled]).send(table)
+                self.assertEqual(column(task), [None, True, False], (wrapper, sampled))
+
+    @long
+    def test_changes_and_later_queries_follow_the_rule(self):
+        table = table_of('ann', OBJECT, wrapper='v.x')
+        for name, job in JOBS.items():
+            compared = rebuilt("SELECT g, v.x = 'ann' AS r FROM t", table, job=job)
+            self.assertEqual(column(compared), [True, False], name)
+            copied = rebuilt('SELECT g, v.x AS r FROM t', table[:1], table[1:], job=job)
+            self.assertEqual(column(copied), ['ann', OBJECT], name)
+
+    @long
+    def test_text_that_was_sent_stays_text_with_a_warning(self):
+        for wrapper in WRAPPERS:
+            self.warn.reset_mock()
+            table = table_of(*['[1]'] * (BATCHES_BEFORE_PLANNING + 2), [1], wrapper=wrapper)
+            task = Task(f'SELECT g, {wrapper} AS r FROM t', table[:1])
+            for row in table:
+                self.warn.assert_not_called()
+                task.send([row])
+            self.assertIn('is read as text', self.warn.call_args.args[1])
+            self.assertEqual(column(task), ['[1]'] * len(table))
+
+    @long
+    def test_strings_that_hold_json_are_read_once_and_can_still_be_parsed_after_an_object(self):
+        first, second, third = table_of('{"k":2}', '{"k":3}', OBJECT, wrapper='v.x')
+        task = rebuilt("SELECT g, v.x->>'k' AS r FROM t", [first])
+        with mock.patch.object(batch.Batch, '_stage_leniently', side_effect=AssertionError):
+            task.send([second])
+        self.assertEqual(column(task.send([third])), ['2', '3', '1'])
+
+    @long
+    def test_a_query_that_needs_json_is_warned_of_its_quotes(self):
+        task = rebuilt("SELECT g, coalesce(v->>'k', upper(v)) AS r FROM t", table_of('ann', OBJECT))
+        self.assertEqual(column(task), ['"ANN"', '1'])
+        self.assertIn('keep their quotes', self.warn.call_args.args[1])
+
+    @long
+    def test_an_empty_object_after_the_sample_gets_the_fields_of_later_batches(self):
+        for wrapper in ('v', 'v.x', 'v[1]'):
+            first, *later = table_of(None, {}, OBJECT, wrapper=wrapper)
+            for batches in ([later], [[row] for row in later]):
+                task = rebuilt(f'SELECT g, {wrapper} AS r FROM t', [first], *batches, job=Bounded)
+                self.assertEqual(column(task), [None, {'k': None}, OBJECT], batches)
+
+
+class Uses(unittest.TestCase):
+    def check(self, expected, *queries, kind='json'):
+        for query in queries:
+            self.assertEqual(MixedUses([query]).of(parse_type(kind), ('v',)), expected, query)
+
+    def test_copying_grouping_and_sorting_accept_either_type(self):
+        self.check(
+            (False, False),
+            "SELECT *, upper(w) FROM t WHERE v IS NOT NULL AND w = 'x' ORDER BY ALL",
+            'SELECT v, count(DISTINCT v), max(v), to_json(v), sum(n) OVER (PARTITION BY v) FROM t GROUP BY v',
+            'SELECT try_cast(v AS INT), v = 5, v > -1.5, CASE WHEN n > 1 THEN v END FROM t',
+            "SELECT v, window_end::VARCHAR FROM hop(timed(t, ts), ts, '1m', '2m')",
+            "SELECT v, window_end::VARCHAR FROM session(timed(t, ts), ts, '1m', key := v)",
+            "COPY (SELECT v FROM t) TO 'a.jsonl'; COPY (SELECT upper(w) FROM t) TO 'b.jsonl'",
+        )
+        self.check((False, False), 'SELECT len(v), v[1], unnest(v) FROM t', kind='list<json>')
+
+    def test_any_other_function_needs_text_under_any_name(self):
+        self.check(
+            (True, False),
+            "FROM t WHERE v IN ('a', 'b')",
+            'SELECT len(v) FROM t',
+            'SELECT v.upper() FROM t',
+            'SELECT v::TEXT FROM t',
+            "SELECT coalesce(v, 'none') FROM t",
+            'FROM t JOIN u USING (v)',
+            'FROM u WHERE name IN (SELECT v FROM t)',
+            'SELECT v FROM t UNION ALL SELECT name FROM u',
+            'CREATE VIEW w AS SELECT * RENAME (v AS x) FROM t; SELECT md5(max(x)) FROM w',
+        )
+        self.check((True, False), "FROM t, unnest(v) u(tag) WHERE tag LIKE 'a%'", kind='list<json>')
+        self.check((True, False), "FROM t WHERE v['key'] = 'a'", kind='map<string,json>')
+
+    def test_a_union_with_another_column_of_the_name_needs_the_present_type(self):
+        self.check((True, True), 'FROM t UNION ALL FROM u', 'SELECT v, n FROM t UNION BY NAME SELECT n, v FROM u')
+
+    def test_parsing_and_expected_quotes_need_json(self):
+        self.check((False, True), "SELECT upper(v->>'k'), v->'k', json_type(v) FROM t", """FROM t WHERE v = '"a"'""")
+
+
+if __name__ == '__main__':
+    unittest.main()
