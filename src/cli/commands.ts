@@ -38,7 +38,7 @@ import { PAGE_FLAGS, withPage } from './serve-page.ts';
 
 const direct: Readonly<Record<string, Command>> = {
   run: {
-    usage: 'run JOB.yaml',
+    usage: 'run FILE [DATA...]',
     summary: 'run a job file, Python file or SQL file; run it again to resume',
     help: `A local job runs in this process and reads local files. Ctrl-C suspends it, and the same command
 resumes it. With --cluster, or with the --data directory of a cluster node, the job runs on the
@@ -116,7 +116,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
       },
       to: {
         form: '--to FILE',
-        says: 'write the results of a Python file to FILE instead of stdout',
+        says: 'write the results of a query or a Python file to this file or URL instead of stdout',
       },
     },
     words: [1, Number.POSITIVE_INFINITY],

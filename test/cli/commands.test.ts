@@ -84,7 +84,7 @@ test('each command has a page of help', async (t) => {
     return stdout;
   };
   const overview = await page('--help');
-  for (const usage of ['run JOB.yaml', 'tasks [JOB]', 'fs tail NAME', 'op check SCRIPT']) {
+  for (const usage of ['run FILE [DATA...]', 'tasks [JOB]', 'fs tail NAME', 'op check SCRIPT']) {
     t.true(overview.includes(usage), usage);
   }
   const files = await page('fs', '--help');

@@ -182,7 +182,7 @@ function sinkLines(sink: ExplainedSink): string[] {
 }
 
 export const planCommand: Command = {
-  usage: 'plan JOB.yaml',
+  usage: 'plan FILE [DATA...]',
   summary: 'show the stages and sinks of a job without running it',
   help: `Prints each stage with its inputs, its steps, its tasks, how records are routed to them, and why it is
 a stage of its own. It then says what \`rainstorm run\` would do to each source, view and sink, or
@@ -220,7 +220,10 @@ operator's rule, key and state, and says where the cost of a change grows with t
     'json',
   ],
   optionTexts: {
-    to: { form: '--to FILE', says: 'the output file of a Python file, instead of stdout' },
+    to: {
+      form: '--to FILE',
+      says: 'the output file or URL of a query or a Python file, instead of stdout',
+    },
   },
   words: [1, Number.POSITIVE_INFINITY],
   run: plan,

@@ -34,8 +34,9 @@ const NOT_FOR_SERVICES: readonly FlagName[] = [
 
 const HELP = `The unit runs the command with the same arguments, in the current directory and as the current
 user, and restarts it after a failure. It sets ${VARIABLES.join(', ')} to their current
-values; add other variables with \`systemctl edit\`. Save it in /etc/systemd/system, or with --user in
-~/.config/systemd/user, and start it with \`systemctl enable --now\`.`;
+values; add other variables with \`systemctl edit\`. Save it in /etc/systemd/system, and start it with
+\`systemctl enable --now\`. With --user, save it in ~/.config/systemd/user, pass --user to systemctl
+too, and run \`loginctl enable-linger\` so that it keeps running after you log out.`;
 
 async function printUnit(line: CommandLine, io: Io, description: string): Promise<ExitCode> {
   const { user } = line.flags;
@@ -122,7 +123,7 @@ export function serviceCommands(run: Command): Readonly<Record<string, Command>>
     },
     'service run': {
       ...run,
-      usage: 'service run JOB.yaml',
+      usage: 'service run FILE',
       summary: 'print a systemd unit for a local job',
       help: HELP,
       flags: ['user', ...run.flags.filter((name) => !NOT_FOR_SERVICES.includes(name))],

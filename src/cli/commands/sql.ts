@@ -26,7 +26,10 @@ its sources and updates its results. A query in a file NAME.sql is a job for \`r
         form: '--follow[=TABLES]',
         says: 'keep reading all or some sources, and update the results',
       },
-      tasks: { form: '--tasks N', says: 'use N threads, or N tasks on a cluster (default 1)' },
+      tasks: {
+        form: '--tasks N',
+        says: 'use N threads (default: up to 4), or N tasks on a cluster (default 1)',
+      },
       name: { form: '--name NAME', says: 'job name (default: sql- and a hash of the command)' },
     },
   };
