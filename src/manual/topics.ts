@@ -9,6 +9,7 @@ const MANUAL = 'manual.json';
 /** Topics in reading order. If a command has the same name, `help` prints the topic and `--help` the command. */
 export const groups = {
   Start: {
+    install: 'requirements, the wheel, the executable and containers',
     tutorial: 'from a file to a live dashboard in SQL, in ten minutes',
     concepts: 'the terms of this manual; guarantees; a table for Flink users',
     cookbook: 'short recipes',

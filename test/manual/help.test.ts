@@ -88,6 +88,12 @@ test("a question in a newcomer's words leads to the guide that answers it", asyn
     'encryption at rest': 'operations',
     pg_upgrade: 'postgres-changes',
     uninstall: 'upgrading',
+    'permission denied': 'postgres',
+    docker: 'install',
+    'python version': 'install',
+    units: 'commands',
+    KMS: 's3',
+    RDS: 'postgres-changes',
     'stuck step': 'debugging',
   };
   for (const [query, guide] of Object.entries(guides)) {

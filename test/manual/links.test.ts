@@ -9,7 +9,6 @@ import { pages } from './pages.ts';
 
 /** The wheel has only the manual. These files hold examples, measurements and formats, but no rules for users. */
 const FURTHER_READING = [
-  '../../README.md',
   '../../bench/README.md',
   '../../operators/examples/',
   '../../native-proto/job.schema.json',

@@ -3,6 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { present } from '../../src/core/index.ts';
+import { readPage } from '../../src/manual/index.ts';
 import { Broker, Client, freePorts, whyNoKafka } from '../connectors/kafka/servers.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
 
@@ -10,6 +12,8 @@ const DATABASE = '$ export DB=postgres://app@localhost/shop\n';
 const BROKER = '$ export KAFKA=kafka://localhost:9092\n';
 /** The page asks its reader to create the topics with Kafka's own tool. */
 const CREATED_TOPIC = /^kafka-topics\.sh .* --create --topic (\S+)/gm;
+/** The statements with which an administrator prepares the job's user, up to the end of their code block. */
+const GRANTS = /^ALTER ROLE app [^`]+/m;
 
 /** Why the examples of a page cannot run here, or null. */
 export function missingServer(markdown: string): string | null {
@@ -40,7 +44,13 @@ async function startDatabase(t: ExecutionContext): Promise<string> {
   const server = new PostgresServer();
   t.teardown(() => server.remove());
   await server.start();
-  return server.directUrl('').replace(/\/$/, '');
+  // A superuser would hide a privilege that the manual forgets, so the user gets only what the guide grants.
+  const grants = readPage('postgres-changes').match(GRANTS)?.[0];
+  await server.sql(`CREATE ROLE app LOGIN PASSWORD '${PASSWORD}'`);
+  await server.sql(
+    present(grants, 'the guide has grants').replace('DATABASE shop', 'DATABASE postgres'),
+  );
+  return server.directUrl('', 'app').replace(/\/$/, '');
 }
 
 async function startBroker(t: ExecutionContext, topics: readonly string[]): Promise<string> {
