@@ -1,5 +1,5 @@
 /** The user documentation: the README and the pages of the manual. */
-import { topics } from '../../src/manual/index.ts';
+import { type HelpName, topics } from '../../src/manual/index.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { readSource } from '../helpers/tidy/source.ts';
 
@@ -14,6 +14,16 @@ export const LAKE_RECIPE = /^## Appending to Delta and Iceberg\n[\s\S]*?(?=^## )
 export const TIME_RECIPES = /^## Time in SQL\n[\s\S]*/m;
 
 export const pages = topics.map((topic) => readSource(projectRoot, `src/manual/${topic}.md`));
+
+/** The options of a Python sink are parameters of `to()`, which the generated API reference covers. */
+export const CONNECTOR_PAGES: Record<string, HelpName[]> = {
+  folder: ['archives'],
+  kafka: ['kafka', 'kafka-schemas'],
+  http: ['http'],
+  postgres: ['postgres-reference'],
+  s3: ['s3'],
+  sqlite: ['sqlite'],
+};
 
 export function codeSpans(markdown: string): string[] {
   const prose = markdown.replace(/^```[\s\S]*?^```/gm, '');

@@ -4,9 +4,9 @@ import test from 'ava';
 import { z } from 'zod';
 import { connectors } from '../../src/connectors/registry.ts';
 import { present } from '../../src/core/index.ts';
-import { type HelpName, parseBlocks, readPage } from '../../src/manual/index.ts';
+import { parseBlocks, readPage } from '../../src/manual/index.ts';
 import { projectRoot, startProcess } from '../helpers/processes.ts';
-import { codeSpans } from './pages.ts';
+import { CONNECTOR_PAGES, codeSpans } from './pages.ts';
 
 /** Prints what the SQL reader accepts, by the heading under which the reference must list it. */
 const ACCEPTED_SQL = `import json
@@ -29,16 +29,6 @@ print(json.dumps({
     'options': {heading: sorted(names) for heading, names in options.items()},
     'functions': [*TABLE_FUNCTIONS, *window_calls._PARAMETERS, 'source', 'csv', 'lines', 'timed', 'late', 'lookup'],
 }))`;
-
-/** The options of a Python sink are parameters of `to()`, which the generated API reference covers. */
-const CONNECTOR_PAGES: Record<string, HelpName[]> = {
-  folder: ['archives'],
-  kafka: ['kafka', 'kafka-schemas'],
-  http: ['http'],
-  postgres: ['postgres-reference'],
-  s3: ['s3'],
-  sqlite: ['sqlite'],
-};
 
 /** The code spans in the first column of the first table after a heading of the SQL reference. */
 function listedUnder(heading: string): string[] {
