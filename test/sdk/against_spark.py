@@ -40,6 +40,7 @@ SETTINGS = {
     'spark.master.rest.enabled': 'false',
     'spark.log.level': 'ERROR',
     'spark.sql.files.maxPartitionBytes': '512k',  # so that small files are read in segments
+    'spark.sql.files.ignoreCorruptFiles': 'true',  # a job must override this
     'spark.executor.extraJavaOptions': '-XX:TieredStopAtLevel=1',
     'spark.driver.extraJavaOptions': '-XX:TieredStopAtLevel=1',
 }
@@ -141,7 +142,7 @@ class Comparison:
         shutil.rmtree(path) if path.is_dir() else path.unlink()
         return Counter(rows)
 
-    def fails(self, query, message):
+    def fails(self, query, message, *words):
         if self.only and 'SQL errors' not in self.only:
             return
         Path('failing.sql').write_text(query)
@@ -149,8 +150,25 @@ class Comparison:
         earlier.parent.mkdir(exist_ok=True)
         earlier.write_text('of an earlier run')
         with unittest.TestCase().assertRaises(SystemExit), redirect_stderr(io.StringIO()) as said:
-            self.in_session('failing.sql', ['--to', 'failed.parquet', '--overwrite'])
+            self.in_session('failing.sql', ['--to', 'failed.parquet', '--overwrite', *words])
         assert message in said.getvalue() and earlier.read_text() == 'of an earlier run', said.getvalue()
+
+    def with_letters_first(self, script, words):
+        """If the driver died while it writes the dead letters, no output would look complete."""
+        from rainstorm.spark.storage import Storage
+
+        write = Storage.write
+        earlier = set(Path().glob('*/_SUCCESS'))
+        completed = []
+
+        def write_and_look(storage, blocks, folder, *options):
+            write(storage, blocks, folder, *options)
+            if folder.endswith('_dead-letters'):
+                completed.append(set(Path().glob('*/_SUCCESS')) - earlier)
+
+        with mock.patch.object(Storage, 'write', write_and_look):
+            self.in_session(script, words)
+        assert completed == [set()], completed
 
     def in_session(self, script, words):
         variables = {}
@@ -242,7 +260,8 @@ def check_queries(comparison):
     rows = [f'{n},shop {n % 13},2026-01-{n % 28 + 1:02},{n * 7919 % 10007}\n' for n in range(25000)]
     Path('orders.csv').write_text(f'id,shop,day,price\n{"".join(rows)}1,x,never,1\n2,y,2026-02-01,0.5\n')
     outputs = 'totals.parquet', 'top.csv', 'labels'
-    check_query(comparison, 'SQL script', REPORT, outputs=outputs, failed=1, cause=b'never')
+    run = comparison.with_letters_first
+    check_query(comparison, 'SQL script', REPORT, outputs=outputs, run=run, failed=1, cause=b'never')
     check_query(comparison, 'SQL with an executor killed', BIDS, run=comparison.with_kill)
 
 
@@ -271,12 +290,27 @@ def check_more_queries(comparison):
         comparison.fails(f"SELECT {value} AS v FROM 'orders.csv' WHERE id = 7", 'cannot write failed.parquet')
     check_query(comparison, 'SQL over names that differ in case', "FROM 'cases'")
     comparison.fails("FROM 'damaged'", 'checksum')
+    comparison.fails("FROM 'orders.csv'", "no column 'prize'", '--format=csv', '--columns=id,prize')
+    comparison.fails("FROM 'orders.csv'", 'gets all columns', '--format=json', '--columns=id')
+    comparison.fails("FROM 'orders.csv'", 'has parameters', '--to=out/?format=csv')
+    check_unsigned(comparison)
     Path('_orders.csv').write_text('id\n1\n')
     comparison.fails("FROM '*orders.csv'", 'Spark skips')
     Path('submitted.py').write_text(f'import rainstorm\nrainstorm.sql({BIDS!r}).run()\n')
     comparison.check('SQL through spark-submit', 'submitted.py', run=comparison.by_submit)
     query = "COPY (SELECT count(*) AS n FROM 'kinds' HAVING n = 0) TO 'none.csv'"
     check_query(comparison, 'SQL without results', query, outputs=('none.csv',))
+
+
+def check_unsigned(comparison):
+    """Spark writes another type than the engine, so only the values are compared. The second run replaces the first."""
+    if comparison.only and 'SQL into Parquet' not in comparison.only:
+        return
+    Path('unsigned.sql').write_text("SELECT huge FROM 'kinds/2.parquet'")
+    for _ in range(2):
+        comparison.in_session('unsigned.sql', ['--to', 'unsigned.parquet', '--overwrite'])
+    values = [json.loads(row)['huge'] for row in comparison.take_rows(Path('unsigned.parquet')).elements()]
+    assert values == [2**64 - 1, 0, None], values
 
 
 def check_formats(comparison):

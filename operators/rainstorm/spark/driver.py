@@ -14,13 +14,15 @@ from .._encoding import Unreadable
 from .._files import pieces_of
 from .._report import Report, counters, say
 from ..formats.csv_rows import all_columns, csv_line
+from ..graph.query import Query
 from ..graph.short_input import is_short
 from ..hosts.standalone import INTERRUPTED, PIPE_CLOSED, dropped_late, take_stdout
 from ..state.slots import SLOTS
 from . import RefusedError, SparkError
+from .csv_files import CsvReader
 from .dataflow import Dataflow
-from .planning import EXTENSIONS, check_sink, check_source, check_steps, plan_for_spark
-from .reading import with_fields
+from .planning import EXTENSIONS, check_selected_columns, check_sink, check_source, check_steps, plan_for_spark
+from .reading import File, with_fields
 from .shipping import LOADING, MASTER, Loaded, Shipment, job_name
 from .tasks import Job
 from .writing import column_names, csv_blocks, spark_schema, wide_members
@@ -31,6 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import Any, BinaryIO
 
+    from .._files import Format
     from ..graph.graph import Graph
     from ..graph.nodes import Sink
     from .dataflow import Rdd
@@ -119,6 +122,8 @@ def _prepare_sinks(graph: Graph, options: Namespace) -> None:
     elif options.to or options.format or options.columns:
         raise RefusedError('every sink has its own path; leave out --to, --format and --columns')
     for sink in graph.sinks:
+        if sink.path == '-':
+            sink.path = None
         check_sink(sink)
     folders = sorted(os.path.normpath(sink.path) + '/' for sink in graph.sinks if sink.path)
     for outer, inner in zip(folders, folders[1:]):
@@ -180,6 +185,8 @@ def _run(
     folders = [sink.path for sink in graph.sinks if sink.path is not None]
     replaced = [path for path in folders if storage.check_output(path, files, options.overwrite)]
     flow = Dataflow(graph, job, spark.sparkContext, storage, StorageLevel.DISK_ONLY)
+    for sink in graph.sinks:
+        check_selected_columns(sink, job.result_types.get(graph.names[sink], {}))
     tables = [sink for sink in graph.sinks if sink.options['format'] == 'parquet']
     for sink in tables:  # so that a type is refused before the work is done
         spark_schema(job.result_types.get(graph.names[sink], {}), sink.path or '')
@@ -191,20 +198,27 @@ def _run(
         rows = {sink: storage.parsed(flow.results(sink), schemas[sink], sink.path or '') for sink in tables}
         for path in replaced:  # all at once, so that a failure cannot leave old results beside new ones
             storage.remove(path)
+        has_failures = any(key[0] == 'failed' for key in flow.summary.counts)
+        letters_folder = folders[0] if folders and has_failures else None
+        if letters_folder:  # before any result, so that no folder has _SUCCESS without them
+            storage.write(flow.dead_letters(), f'{letters_folder}/{DEAD_LETTERS}')
         for sink, (header, blocks) in results.items():
+            mode = 'append' if sink.path == letters_folder else 'error'
             if sink.path is None:
                 _print(header, blocks, out)
             elif sink in tables:
-                rows[sink].write.parquet(sink.path)
+                rows[sink].write.parquet(sink.path, mode)
             else:
-                storage.write(blocks, sink.path)
-        _conclude(graph, flow, storage, folders, options.strict)
+                storage.write(blocks, sink.path, mode)
+        _conclude(graph, flow, folders, options.strict)
     finally:
         flow.release()
 
 
 def list_inputs(graph: Graph, job: Job, storage: Storage, paths: Mapping[str, Sequence[str]]) -> None:
     """Gives the job the format and the files of each source."""
+    queries = [node for node in graph.nodes if isinstance(node, Query)]
+    queried = {table.origin for query in queries for table in query.tables}
     for source in graph.sources:
         form = source.form
         files = [file for path in paths[graph.names[source]] for file in storage.files(path, form)]
@@ -216,12 +230,24 @@ def list_inputs(graph: Graph, job: Job, storage: Storage, paths: Mapping[str, Se
 
             form = detected_format(source, files, storage)
         storage.cut(files, form)
-        first = next((file for file in files if file.size), None)
-        if form.dialect is not None and first is not None and not first.parquet:
-            with storage.opened(first) as stream:  # the dialect notes the names, which files without a header take
-                next(with_fields(pieces_of(stream, first.name, form), first, form), None)
+        _read_first_csv_file(files, form, storage, is_queried=source in queried)
         job.inputs.append((form, files))
     job.configure(graph)
+
+
+def _read_first_csv_file(files: Sequence[File], form: Format, storage: Storage, is_queried: bool) -> None:
+    """Later files depend on the first one. Reading it notes its column names in the dialect, for those without any."""
+    filled = [file for file in files if file.size]
+    if form.dialect is None or not filled or filled[0].parquet:
+        return
+    first, *later = filled
+    reader = CsvReader(form.dialect, first.name, form.skip, first=None)
+    with storage.opened(first) as stream:
+        next(with_fields(pieces_of(stream, first.name, form, reader), first, form), None)
+    if is_queried:
+        first_file = reader.as_first_file()
+        for file in later:
+            file.first_file = first_file
 
 
 def _parquet_schema(blocks: Rdd, sink: Sink, columns: Mapping[str, str]) -> str:
@@ -250,8 +276,8 @@ def _print(header: bytes, blocks: Rdd, out: BinaryIO) -> None:
     out.flush()
 
 
-def _conclude(graph: Graph, flow: Dataflow, storage: Storage, folders: Sequence[str], is_strict: bool) -> None:
-    """Write the dead letters and the summary. As under plain Python, failures without any result are an error."""
+def _conclude(graph: Graph, flow: Dataflow, folders: Sequence[str], is_strict: bool) -> None:
+    """Print the summary. As under plain Python, failures without any result are an error."""
 
     def counted(kind: str) -> dict[Any, int]:
         return {key[1:]: number for key, number in flow.summary.counts.items() if key[0] == kind and number}
@@ -259,7 +285,6 @@ def _conclude(graph: Graph, flow: Dataflow, storage: Storage, folders: Sequence[
     report, results, late = Report(), counted('results'), counted('late')
     report.causes.update(counted('failed'))
     if report.causes and folders:
-        storage.write(flow.dead_letters(), f'{folders[0]}/{DEAD_LETTERS}')
         say(f'the failed records are in {folders[0]}/{DEAD_LETTERS}')
     elif report.causes:
         _print(b'', flow.dead_letters(), sys.stderr.buffer)

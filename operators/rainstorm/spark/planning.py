@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 
 from .._memory import memory_of
 from ..graph.planner import Part, connect, place_steps
@@ -10,6 +11,7 @@ from ..graph.query import Query
 from ..graph.routes import is_direct
 from ..graph.time import ARRIVAL, Timed
 from . import RefusedError
+from .shipping import is_sql_job
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -22,6 +24,7 @@ if TYPE_CHECKING:
 CONNECTORS = ('http', 'https', 'hydfs', 'kafka', 'postgres', 'postgresql', 'python', 'sqlite')
 OTHER_FORMATS = ('.bz2', '.gz', '.tsv', '.xlsx', '.xz', '.zip', '.zst')
 EXTENSIONS = {'.csv': 'csv', '.parq': 'parquet', '.parquet': 'parquet', '.pq': 'parquet'}
+URL_PARAMETER = re.compile(r'\?\w+=')
 STATE_ADVICE = 'keep the state in aggregate() or process(), or wrap a cache in rainstorm.unwatched()'
 
 # How tasks share a query. Except in the last case, those that read the files also absorb their rows.
@@ -90,9 +93,13 @@ def check_sink(sink: Sink) -> None:
         raise RefusedError(f'the sink {sink.label} has keep=, types= or spreadsheet=, which Spark lacks; remove it')
     if 'partitionBy' in options:
         raise RefusedError(f'the sink {sink.label} has partition_by=, which --spark lacks; remove it')
+    if is_sql_job() and URL_PARAMETER.search(path):
+        raise RefusedError(f'the sink {sink.label} has parameters after its path, which --spark lacks; remove them')
     options.setdefault('format', EXTENSIONS.get(extension, 'csv' if 'columns' in options else 'json'))
     if options['format'] not in ('csv', 'json', 'jsonl', 'parquet') or extension in OTHER_FORMATS:
         raise RefusedError(f'Spark cannot write {path or "stdout"} in this format; write JSON Lines, CSV or Parquet')
+    if is_sql_job() and 'columns' in options and options['format'] in ('json', 'jsonl'):
+        raise RefusedError('JSON Lines output gets all columns; select them in the query, or write CSV')
     if options['format'] != 'parquet':
         return
     if not path or 'columns' in options:
@@ -100,6 +107,15 @@ def check_sink(sink: Sink) -> None:
     if sink.inputs[0].kind not in ('sql', 'output'):
         remedy = "write the results of one, such as rainstorm.sql('FROM rows', rows=STREAM)"
         raise RefusedError(f'Spark cannot write {path} in this format without the types of a query; {remedy}')
+
+
+def check_selected_columns(sink: Sink, result_columns: Mapping[str, str]) -> None:
+    """Refuses a column that the query's results lack, because it would be empty. `geo.city` is a member of `geo`."""
+    if not is_sql_job() or not result_columns:
+        return
+    for name in sink.options.get('columns', ()):
+        if name not in result_columns and name.partition('.')[0] not in result_columns:
+            raise RefusedError(f'the results have no column {name!r}; choose from {", ".join(result_columns)}')
 
 
 def _is_connector(path: str) -> bool:

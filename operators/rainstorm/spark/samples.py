@@ -6,10 +6,10 @@ import io
 from copy import deepcopy
 
 from .._files import Format, pieces_of
-from .._table import TableReader
 from .._text_kind import beginning_in, holds_values, kind_of_text
 from ..hosts.tables import PartitionFile
 from ..runtime.query.schema import SAMPLE_BYTES
+from .csv_files import CsvReader
 from .parquet_files import type_facts
 
 TYPE_CHECKING = False
@@ -92,7 +92,7 @@ def _beginning(stream: io.RawIOBase, file: File, form: Format) -> tuple[bytes, F
     if form.dialect is not None:
         dialect = deepcopy(form.dialect)
         dialect.needed = {}  # the tasks check these, once they have added the partitions
-        reader = _RecordingReader(dialect, file.name, form.skip + 1)
+        reader = _RecordingReader(dialect, file.name, form.skip, file.first_file)
     text = ''
     for piece in pieces_of(stream, file.name, form, reader):
         text = reader.text if reader else text + '\n'.join([*piece.origins, ''])
@@ -105,7 +105,7 @@ def _beginning(stream: io.RawIOBase, file: File, form: Format) -> tuple[bytes, F
     return data, {'csv': {**layout, 'repeated': reader.header}}
 
 
-class _RecordingReader(TableReader):
+class _RecordingReader(CsvReader):
     text = ''  # that it has read after the header
 
     def take(self, text: str, final: bool) -> Any:

@@ -47,9 +47,14 @@ def note_opened(event: str, arguments: tuple[Any, ...]) -> None:
         opened.add(os.path.abspath(arguments[0]))
 
 
+def is_sql_job() -> bool:
+    """Whether the job is SQL, and not a Python file. Some input is refused only for SQL, for compatibility."""
+    return QUERY in os.environ
+
+
 def _job_file(script: str) -> str | None:
     """The file that the user has written. None for a query on the command line."""
-    if QUERY not in os.environ:
+    if not is_sql_job():
         return script
     kind, path, *_ = json.loads(os.environ[QUERY])
     return os.path.abspath(path) if kind == '--file' else None

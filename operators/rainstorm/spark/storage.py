@@ -25,7 +25,7 @@ from . import RefusedError, SparkError
 from .parquet_files import ParquetFile, range_indexes, unite_columns
 from .parquet_schema import physical_type, quoted, stored_columns, with_map_entries
 from .reading import HEAD_BYTES, File, head_of
-from .shipping import QUERY
+from .shipping import is_sql_job
 from .tasks import normal_uri
 
 TYPE_CHECKING = False
@@ -49,6 +49,8 @@ SETTINGS = {
     'parquet.page.verify-checksum.enabled': 'true',
     'spark.sql.parquet.outputTimestampType': 'TIMESTAMP_MICROS',
     'spark.sql.parquet.datetimeRebaseModeInWrite': 'CORRECTED',  # the Gregorian calendar, also before 1582
+    f'{SETTING}ignoreCorruptFiles': 'false',
+    f'{SETTING}ignoreMissingFiles': 'false',
     f'{SETTING}minPartitionNum': 1,
     f'{SETTING}maxRecordsPerFile': 0,  # a further CSV file would lack its header
     # With these, no column name has a special meaning.
@@ -178,10 +180,12 @@ class Storage:
 
     def remove(self, folder: str) -> None:
         system, path = self._locate(folder)
+        _, marker = self._locate(f'{folder}/_SUCCESS')
+        system.delete(marker, False)  # first, so that a folder that is half removed does not look complete
         system.delete(path, True)
 
-    def write(self, blocks: Rdd, folder: str) -> None:
-        self._texts(blocks).write.text(folder)
+    def write(self, blocks: Rdd, folder: str, mode: str = 'error') -> None:
+        self._texts(blocks).write.mode(mode).text(folder)
 
     def parsed(self, blocks: Rdd, schema: str, folder: str) -> Any:
         """A DataFrame to write as Parquet. A dry run finds any value that Spark lacks, such as an infinite date."""
@@ -302,7 +306,7 @@ def _is_readable(path: str) -> bool:
     if not basename(path).startswith('_'):
         return True
     problem = f'Spark skips {path} because of its name; rename it, or leave it out with a pattern'
-    if QUERY in os.environ:
+    if is_sql_job():
         raise RefusedError(problem)
     warn('skipped by Spark', problem)
     return False

@@ -20,13 +20,14 @@ if TYPE_CHECKING:
 
     Member = tuple[str, ...]  # a column, and the fields of the structs in it
 
-# Those that Spark stores as the engine does.
+# The scalar types whose values Spark stores exactly.
 _SPARK_TYPES = {
     **{name: name for name in ('boolean', 'float', 'double', 'date', 'string', 'binary')},
     'int8': 'byte',
     'int16': 'short',
     'int32': 'integer',
     'int64': 'long',
+    'uint64': 'decimal(20,0)',  # Spark has no unsigned type, and reads the engine's column as this one too
     'integer': 'long',
     'timestamptz': 'timestamp',
     'timestamp': 'timestamp_ntz',
@@ -76,8 +77,7 @@ def spark_schema(columns: Mapping[str, str], path: str, wide: Collection[Member]
             return 'decimal(38,0)'
         if kind[0] not in _SPARK_TYPES:
             problem = f'Spark cannot write the type {format_type(kind)} to {path}'
-            other = 'DECIMAL(20)' if kind[0] == 'uint64' else 'VARCHAR'
-            raise RefusedError(f'{problem}; cast the column {member[0]} in the query, for example to {other}')
+            raise RefusedError(f'{problem}; cast the column {member[0]} in the query, for example to VARCHAR')
         return _SPARK_TYPES[kind[0]]
 
     return ','.join(f'{quoted(name)} {spelled(parse_type(kind), name)}' for name, kind in columns.items())

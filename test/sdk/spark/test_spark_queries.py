@@ -45,9 +45,9 @@ def step(query, output='out'):
     return f'rainstorm.sql({query!r}, name={output!r}).to({output!r})'
 
 
-def on_spark(code, files, segment_lines=20):
+def on_spark(code, files, segment_lines=20, seed=1):
     with redirect_stderr(io.StringIO()) as said:
-        ran = run_job(IMPORTS + code, files, random.Random(1), segment_lines)
+        ran = run_job(IMPORTS + code, files, random.Random(seed), segment_lines)
     ran.said = said.getvalue()
     return ran
 
@@ -137,11 +137,20 @@ class AgainstTheEngine(unittest.TestCase):
             'header.csv': b'name,price\n',
             'days/day=2026-01-01/n=1/x.csv': b'item,price\ntea,1\n',
             'days/day=2026-01-02/n=2/x.csv': b'Price,item,note\n2,rum,new\n',
+            'commas/1.csv': b'item;price\ntea;2,5\n',
+            'commas/2.csv': b'item;price\nrum;1.200\ngin;1,500\n',
+            'commas/3.csv': b'item;price\nale;0.25\n',
+            'delimiters/1.csv': b'item;n\ntea;1\n',
+            'delimiters/2.csv': b'tea,rum,gin;2\n',
+            'delimiters/3.csv': b'item,n\nale,3\n',
+            'repeats/1.csv': b'item,n\ntea,1\n',
+            'repeats/2.csv': b'item,n\nrum,\nitem,n\ngin,\n',
             'times/1.csv': b'ts,n\n2026-01-01 10:00:00,1\n2026-01-01 12:00:00,x\n2026-01-01 11:00:00,2\n',
             'times/2.csv': b'ts,n\n2026-01-01 10:30:00,3\n2026-01-01 09:00:00,4\n',
         }
         queries = [
             *(f"FROM '{name}'" for name in ('german', 'app.log', 'values.json', 'header.csv')),
+            *(f"FROM '{folder}'" for folder in ('commas', 'delimiters', 'repeats')),
             "SELECT *, year(day) + n FROM 'days'",
             "FROM source('b', key := 'k')",
             "CREATE VIEW t AS FROM timed('b', 'ts', late := '2s'); FROM late(t)",
@@ -182,8 +191,8 @@ class Sharing(unittest.TestCase):
     def test_late_fields_and_first_values_do_not_depend_on_the_segments(self):
         later = [{'v': 'a', 'z': 1, 'y': 1}, {'v': {'b': 1}, 'x': 1}, {'v': 7}]
         files = {'in': jsonl([{'v': None, 'pad': PADDING * 20}] * 2 + later)}
-        for segment_lines in (1, 5):
-            rows = on_spark(step("SELECT * EXCLUDE (pad) FROM 'in'"), files, segment_lines).sinks['out']
+        for seed, segment_lines in enumerate((1, 1, 1, 5)):  # the seed orders the segments
+            rows = on_spark(step("SELECT * EXCLUDE (pad) FROM 'in'"), files, segment_lines, seed).sinks['out']
             self.assertEqual(list(rows[0]), ['v', 'z', 'y', 'x'])
             self.assertCountEqual([row['v'] for row in rows], [None, None, 'a', {'b': 1}, 7])
 
@@ -206,13 +215,26 @@ class Sharing(unittest.TestCase):
             with self.subTest(query), self.assertRaisesRegex(SparkError, message):
                 on_spark(step(query), files)
 
+    @long
+    @mock.patch.dict(os.environ, RAINSTORM_SPARK_QUERY='[]')
+    def test_an_unclear_header_or_encoding_is_an_error(self):
+        long_file = b'name,n\n' + f'{PADDING},1\n'.encode() * 40
+        with self.assertRaisesRegex(SparkError, r'in/2.csv \(Ann, none\) is a record or a header'):
+            on_spark(step("FROM 'in'"), {'in/1.csv': long_file, 'in/2.csv': b'Ann,none\nBob,many\n'}, 40)
+        files = {'in': long_file + 'Köln,2\n'.encode('cp1252')}
+        with self.assertRaisesRegex(SparkError, 'cannot detect the encoding of in'):
+            on_spark(step("FROM 'in'"), files, 40)
+        ran = on_spark(step("SELECT name FROM csv('in', encoding := 'cp1252') WHERE n = 2"), files, 40)
+        self.assertEqual(ran.sinks['out'], [{'name': 'Köln'}])
+
     def test_parquet_gets_only_the_types_that_spark_stores_exactly(self):
         columns = {'a`b': 'list<struct<n:integer,sum:integer>>'}
         wide = wide_members(columns, [jsonl([{'a`b': [{'n': 1 << 63, 'sum': -1 << 63}]}])])
         self.assertEqual(spark_schema(columns, 'out', wide), '`a``b` array<struct<`n`:decimal(38,0),`sum`:long>>')
         with self.assertRaisesRegex(RefusedError, 'Hadoop would replace'):
             spark_schema({'${user.name}': 'string'}, 'out')
-        for kind in ('timestamp_ns', 'uint64'):
+        self.assertEqual(spark_schema({'n': 'uint64'}, 'out'), '`n` decimal(20,0)')
+        for kind in ('timestamp_ns', 'uuid'):
             with self.assertRaisesRegex(RefusedError, f'{kind} to out; cast the column at'):
                 spark_schema({'at': f'list<{kind}>'}, 'out')
 
