@@ -109,7 +109,8 @@ function joined(
   const outputs = group.flatMap((from) => {
     const consumers = [...stages.keys()].filter((to) => inputStages(stages, to).includes(from));
     if (consumers.length === 0) return recordsOut(stages[from].counts);
-    return consumers.filter((to) => !group.includes(to)).map((to) => sentTo(stages[from], to));
+    const outside = consumers.filter((to) => !group.includes(to));
+    return [...outside.map((to) => sentTo(stages[from], to)), stages[from].counts.sentPacked ?? 0];
   });
   const name = stages[group[0]].part?.of;
   const main = parts.find((part) => part.name === name) ?? parts[0];

@@ -6,7 +6,8 @@
  *    with the same range and records, unless `delivered` shows that it has arrived. After a timeout, it may be
  *    the first half of that batch.
  * 2. An append is all or nothing. If it rejects records, it must have written nothing: delivery logs
- *    all of them as dead letters and appends the same range again without them.
+ *    all of them as dead letters and appends the same range again without them. A batch with row groups is first
+ *    appended again as JSON, and only the rejections of that count.
  * 3. A destination is not used again after a call has thrown, except to close it.
  */
 import type { JobWarning } from '../job/index.ts';

@@ -84,10 +84,10 @@ export { openSink, type SinkOptions } from './open-sink.ts';
 export { openSource, reopenSource } from './open-source.ts';
 export { decodedBlock } from './parquet/decoded-block.ts';
 export { unitsDiffer } from './parquet/folder-types.ts';
+export { jsonRuns } from './parquet/logged-results.ts';
 export type { DraftChunks } from './parquet/parquet-encoder.ts';
 export { isParquetInput } from './parquet/parquet-text.ts';
 export { ParquetRows, parquetFile } from './parquet/read-parquet.ts';
-export { jsonRuns } from './parquet/row-groups.ts';
 export { fixedFolder, isPattern, matcherOf } from './paths/file-pattern.ts';
 export { partitionValues } from './paths/partitions.ts';
 export type { CountedRow, PinnedCommit, PinnedTable } from './pinned-rows.ts';
@@ -109,7 +109,6 @@ export {
   storeEarlier,
 } from './results/earlier-results.ts';
 export {
-  asJsonLog,
   encodeResults,
   loggedResults,
   outputLog,

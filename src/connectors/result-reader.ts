@@ -9,10 +9,19 @@
  * 1. The blocks depend on the offsets at which they are cut, not on the pieces in which the log was added.
  * 2. `cut` never returns an offset inside a transaction. A transaction that exceeds the limits is a batch of its own.
  * 3. A reader that starts at the position that `drop` returned gives the same results as the one that continues.
+ * 4. A put with row groups counts as all its rows, and limits take its size as JSON, because it may have to be decoded.
  */
 import { assert } from '../core/index.ts';
 import type { LogFormat } from '../job/index.ts';
-import { bytesOf, CONTROL, controlAt, isResult, markOf } from '../kernels/index.ts';
+import {
+  bytesOf,
+  CONTROL,
+  controlAt,
+  encodingIn,
+  isResult,
+  markOf,
+  parquetPutAt,
+} from '../kernels/index.ts';
 import { newlineFrom } from '../tuples/index.ts';
 import type { BatchLimits } from './destination.ts';
 import { ResultBlock } from './result-block.ts';
@@ -20,6 +29,8 @@ import { ResultBlock } from './result-block.ts';
 const LINE_FEED = 10;
 /** One append may have tens of megabytes, and its readers make several copies of a block. */
 const BLOCK_BYTES = 512 * 1024;
+/** Enough for the numbers with which a put of row groups begins. */
+const PUT_HEAD_BYTES = 64;
 const UNLIMITED = { bytes: Number.POSITIVE_INFINITY, records: Number.POSITIVE_INFINITY };
 
 type Limits = Pick<BatchLimits, 'bytes' | 'records'>;
@@ -47,6 +58,13 @@ interface State {
   readonly sinks?: readonly number[];
 }
 
+/** What the put of row groups that ends at `offset` counts for, beyond one result of its own length (4). */
+interface Packed {
+  readonly offset: number;
+  readonly results: number;
+  readonly bytes: number;
+}
+
 export class ResultReader {
   readonly #format: LogFormat;
   /** The log between `#from` and `#readTo`. The last line may be incomplete. */
@@ -55,10 +73,13 @@ export class ResultReader {
   #ends: number[] = [];
   /** The state at `#from`, and then after each line that is no result. */
   #states: State[];
-  /** The start of an incomplete line that may be a control line. */
+  /** The start of an incomplete line that may be a control line, or that has row groups. */
   #partial: Buffer[] = [];
   /** The offset after each line that moves a row. The put that follows belongs to it. */
   #moves: number[] = [];
+  #packed: Packed[] = [];
+  /** Whether the puts that come next have row groups, and are counted. */
+  #isPacking: boolean;
   #from: number;
   #readTo: number;
   readonly #countsResults: boolean;
@@ -73,6 +94,7 @@ export class ResultReader {
     this.#format = format;
     this.#countsResults = countsResults;
     this.#states = [{ offset, types, transaction }];
+    this.#isPacking = countsResults && encodingIn(types) === 'parquet';
     this.#from = this.#readTo = offset;
   }
 
@@ -84,6 +106,11 @@ export class ResultReader {
   get openBytes(): number {
     const { transaction } = this.#stateAt(this.#readTo);
     return transaction === null ? 0 : this.#readTo - Math.max(this.#from, transaction.start);
+  }
+
+  /** The same as `openBytes`, with row groups at their size as JSON (4). */
+  get openSize(): number {
+    return this.#sizeUpTo(this.#readTo) - this.#sizeUpTo(this.#readTo - this.openBytes);
   }
 
   /** The end of the transaction in which the reader starts; null if that has not been read. */
@@ -105,19 +132,19 @@ export class ResultReader {
     const [ends, offset] = [this.#ends, this.#readTo];
     const mark = markOf(this.#format);
     const startsLine = offset === (ends.at(-1) ?? this.#from);
-    let isMarked = startsLine ? piece[0] === mark : this.#partial.length > 0;
-    const findsEachLine = this.#countsResults || isMarked || (mark >= 0 && piece.includes(mark));
+    let isNoted = startsLine ? piece[0] === mark || this.#isPacking : this.#partial.length > 0;
+    const findsEachLine = this.#countsResults || isNoted || (mark >= 0 && piece.includes(mark));
     let start = findsEachLine ? 0 : Math.max(0, piece.lastIndexOf(LINE_FEED));
     const { view } = bytesOf(piece);
     for (;;) {
       const at = newlineFrom(piece, view, start, piece.length);
       if (at < 0) break;
       ends.push(offset + at + 1);
-      if (isMarked) this.#control(piece.subarray(start, at), mark, offset + at + 1);
+      if (isNoted) this.#note(piece.subarray(start, at), mark, offset + at + 1);
       start = at + 1;
-      isMarked = start < piece.length && piece[start] === mark;
+      isNoted = start < piece.length && (piece[start] === mark || this.#isPacking);
     }
-    if (isMarked) this.#partial.push(piece.subarray(start));
+    if (isNoted) this.#partial.push(piece.subarray(start));
     this.#pieces.push(piece);
     this.#readTo += piece.length;
   }
@@ -125,7 +152,7 @@ export class ResultReader {
   /** Whether reading more could not make the next batch larger. */
   isFull(limits: Limits): boolean {
     const to = this.#ends.at(-1) ?? this.#from;
-    const isEnough = this.#resultsUpTo(to) >= limits.records || to - this.#from >= limits.bytes;
+    const isEnough = this.#resultsUpTo(to) >= limits.records || this.#sizeUpTo(to) >= limits.bytes;
     return isEnough && this.cut(limits) !== null;
   }
 
@@ -142,8 +169,9 @@ export class ResultReader {
   cutAnywhere({ bytes, records }: Limits = UNLIMITED): number | null {
     const ends = this.#ends;
     const lines = countWhile(ends.length, (line) => {
-      const results = this.#resultsUpTo(ends[line]);
-      return results <= 1 || (results <= records && ends[line] - this.#from <= bytes);
+      const end = ends[line];
+      if (this.#resultLinesUpTo(end) <= 1) return true;
+      return this.#resultsUpTo(end) <= records && this.#sizeUpTo(end) <= bytes;
     });
     if (lines === 0) return null;
     const to = ends[lines - 1];
@@ -159,6 +187,10 @@ export class ResultReader {
   countBefore(to: number): number {
     this.#linesBefore(to);
     return this.#resultsUpTo(to);
+  }
+
+  hasRowGroupsBefore(to: number): boolean {
+    return this.#packed.some(({ offset }) => offset <= to);
   }
 
   /** The results before `to`. */
@@ -193,6 +225,7 @@ export class ResultReader {
   drop(to: number): LogPosition {
     const { types, transaction } = this.#stateAt(to);
     this.#moves = this.#moves.filter((move) => move > to);
+    this.#packed = this.#packed.filter(({ offset }) => offset > to);
     this.#ends = this.#ends.slice(this.#linesBefore(to));
     this.#states = [
       { offset: to, types, transaction },
@@ -206,10 +239,21 @@ export class ResultReader {
     return this.positionAt(to);
   }
 
-  /** Notes a line that starts with the mark, and that ends with `tail` before `offset`. */
-  #control(tail: Buffer, mark: number, offset: number): void {
-    const line = this.#partial.length === 0 ? tail : Buffer.concat([...this.#partial, tail]);
+  /** Notes a line that starts with the mark or has row groups, and that ends with `tail` before `offset`. */
+  #note(tail: Buffer, mark: number, offset: number): void {
+    const pieces = [...this.#partial, tail];
     this.#partial = [];
+    const head = this.#isPacking ? Buffer.concat(pieces, PUT_HEAD_BYTES) : null;
+    if (head === null || head[0] === mark) {
+      this.#control(pieces.length === 1 ? tail : Buffer.concat(pieces), mark, offset);
+      return;
+    }
+    const { rows, jsonBytes } = parquetPutAt(head, 0);
+    const length = offset - (this.#ends.at(-2) ?? this.#from);
+    this.#packed.push({ offset, results: rows - 1, bytes: Math.max(0, jsonBytes - length) });
+  }
+
+  #control(line: Buffer, mark: number, offset: number): void {
     const code = controlAt(line, 0, mark);
     if (code === CONTROL.move) this.#moves.push(offset);
     if (isResult(code)) return;
@@ -222,6 +266,7 @@ export class ResultReader {
     if (code === CONTROL.types) types = line.toString('utf8', 2);
     else if (code === CONTROL.begin) transaction ??= { start: offset - line.length - 1, end: null };
     else if (transaction !== null) [transaction.end, transaction] = [offset, null];
+    this.#isPacking = this.#countsResults && encodingIn(types) === 'parquet';
     this.#states.push({ offset, types, transaction });
   }
 
@@ -232,6 +277,20 @@ export class ResultReader {
   }
 
   #resultsUpTo(offset: number): number {
+    return this.#resultLinesUpTo(offset) + this.#packedUpTo(offset, 'results');
+  }
+
+  #sizeUpTo(offset: number): number {
+    return offset - this.#from + this.#packedUpTo(offset, 'bytes');
+  }
+
+  #packedUpTo(offset: number, measure: 'results' | 'bytes'): number {
+    let sum = 0;
+    for (const put of this.#packed) if (put.offset <= offset) sum += put[measure];
+    return sum;
+  }
+
+  #resultLinesUpTo(offset: number): number {
     return this.#linesUpTo(offset) - Math.max(0, this.#statesUpTo(offset) - 1);
   }
 

@@ -29,6 +29,8 @@ export interface SinkFeed {
   readonly copiesJson?: true;
   /** Its only sink also takes results in this form. */
   readonly encoding?: ResultEncoding;
+  /** With an encoding: the columns by which that sink divides the results among folders. */
+  readonly partitionBy?: readonly string[];
   /** The kinds of its sinks, such as `kafka` or `file`. */
   readonly connectors: readonly string[];
   /** Its lines cross a pass-through stage, which may cut and interleave them anywhere. */
@@ -53,8 +55,9 @@ export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed
       const connectors = [...new Set(sinks?.map(({ sink }) => sink.connector?.kind ?? 'file'))];
       const bag = sinks?.every(({ sink }) => sink.isBag) ? { isBag: true as const } : {};
       const mayEncode = typed && (spec.pythonApi ?? 0) >= ENCODINGS_API && sinks?.length === 1;
-      const encoding = mayEncode ? encodingOf(sinks[0], forwarded) : undefined;
-      const encoded = encoding && { encoding };
+      const encoding = mayEncode ? encodingOf(sinks[0]) : undefined;
+      const partitionBy = sinks?.[0].sink.partitionBy;
+      const encoded = encoding && { encoding, ...(partitionBy && { partitionBy }) };
       return [
         name,
         { controls, typed, ...infinite, ...copies, ...bag, ...encoded, connectors, forwarded, key },
@@ -107,11 +110,10 @@ export function notesOnLostTypes(spec: JobSpec): string[] {
     );
 }
 
-function encodingOf({ sink }: JobSink, isForwarded: boolean): ResultEncoding | undefined {
-  // A pass-through stage numbers each result, a folder may reject one, and an upsert sink may replace one.
-  const takesRowGroups = !isForwarded && sink.connector === undefined && !isUpsert(sink);
+function encodingOf({ sink }: JobSink): ResultEncoding | undefined {
+  // An upsert sink replaces single rows, so it cannot keep a row group whole.
+  if (sink.format === 'parquet') return isUpsert(sink) ? undefined : 'parquet';
   const keepsColumns = sink.columns.length === 0 && sink.types === undefined;
-  if (sink.format === 'parquet' && takesRowGroups && keepsColumns) return 'parquet';
   // The log of any other upsert sink has keys, which are taken from the JSON.
   const needsKeys = isUpsert(sink) && !sink.apply && !sink.ofQuery;
   return sink.connector?.kind === 'postgres' && keepsColumns && !needsKeys ? 'copy' : undefined;

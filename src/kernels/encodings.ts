@@ -4,7 +4,8 @@
  *
  *   declaration = [ "copy" / "parquet" ] types
  *   copy        : a put is one row in the text format of PostgreSQL's COPY
- *   parquet     : a put is `rows SP base64`, a whole Parquet file, and counts as that many results
+ *   parquet     : a put is `rows "," size SP base64`, a whole Parquet file. It counts as that many results, which
+ *                 would take about `size` bytes as JSON.
  */
 import type { ResultEncoding } from '../job/index.ts';
 import { skipLines } from '../tuples/index.ts';
@@ -12,7 +13,7 @@ import { skipLines } from '../tuples/index.ts';
 const ENCODINGS: readonly ResultEncoding[] = ['copy', 'parquet'];
 const NAME_BYTES_MAX = 8;
 const APPEND_BYTES = 1024 * 1024;
-const [LF, SPACE] = Buffer.from('\n ');
+const [TAB, LF, SPACE] = Buffer.from('\t\n ');
 const [TYPES, NO_TYPES] = ['\xffT', '\xffT\n'];
 /** A multiple of four. A longer string would be external memory, which only a full collection frees. */
 const DECODED_CHARS_MAX = 64 * 1024;
@@ -28,8 +29,29 @@ export function encodingIn(declaration: string | Buffer): ResultEncoding | undef
 
 /** How many results the put that starts at `at` holds. */
 export function resultsIn(bytes: Buffer, at: number, encoding: ResultEncoding | undefined): number {
-  if (encoding !== 'parquet') return 1;
-  return Number(bytes.toString('latin1', at, bytes.indexOf(SPACE, at)));
+  return encoding === 'parquet' ? parquetPutAt(bytes, at).rows : 1;
+}
+
+/** The numbers with which a put in the encoding `parquet` begins. */
+export function parquetPutAt(bytes: Buffer, at: number): { rows: number; jsonBytes: number } {
+  const head = bytes.toString('latin1', at, bytes.indexOf(SPACE, at));
+  const [rows, jsonBytes = 0] = head.split(',').map(Number);
+  return { rows, jsonBytes };
+}
+
+/**
+ * How many more results than lines there are among the lines for a pass-through stage, each of which follows its own
+ * declaration and a tab.
+ */
+export function countPacked(answers: Uint8Array): number {
+  const text = Buffer.from(answers.buffer, answers.byteOffset, answers.length);
+  const declaration = Buffer.from(`${TYPES}parquet`, 'latin1');
+  let packed = 0;
+  for (let at = text.indexOf(declaration); at >= 0; at = text.indexOf(declaration, at + 1)) {
+    const startsLine = at === 0 || text[at - 1] === LF;
+    if (startsLine) packed += parquetPutAt(text, text.indexOf(TAB, at) + 1).rows - 1;
+  }
+  return packed;
 }
 
 /**

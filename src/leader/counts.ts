@@ -27,15 +27,15 @@ export function sumCounts(all: Iterable<Counts>): Counts {
 
 /** The records that were consumed, without control messages, markers and blank rows. */
 export function recordsIn(counts: Counts): number {
-  return (counts.in ?? 0) - (counts.marks ?? 0);
+  return (counts.in ?? 0) - (counts.marks ?? 0) + (counts.packed ?? 0);
 }
 
 /** The records without a result. The boundaries of transactions in a pass-through stage are no records. */
 export function recordsFiltered(counts: Counts): number {
-  return (counts.filtered ?? 0) - (counts.boundaries ?? 0);
+  return (counts.filtered ?? 0) - (counts.boundaries ?? 0) - (counts.unfiltered ?? 0);
 }
 
 /** The records that were emitted, without control messages. */
 export function recordsOut(counts: Counts): number {
-  return (counts.out ?? 0) - (counts.sentMarks ?? 0);
+  return (counts.out ?? 0) - (counts.sentMarks ?? 0) + (counts.sentPacked ?? 0);
 }

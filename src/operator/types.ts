@@ -70,7 +70,9 @@ export interface DeadInput {
  * `revenue.late` those that came too late for the windows of `revenue`, and `counted.no postcode` is a count of the user's.
  * `paid.silent` is there when the function of that step returns nothing, `talk` when a script of the line protocol ended with
  * words that are no tuple. `marks` are inputs that were no records: blank rows, markers and watermarks;
- * `sentMarks` are the watermarks among the outputs. Each `warnings` entry carries its warning.
+ * `sentMarks` are the watermarks among the outputs. `packed` and `sentPacked` are the rows that have no sequence number
+ * of their own, because they came or left in a row group, and `unfiltered` are the inputs that only seem filtered for
+ * that reason. Each `warnings` entry carries its warning.
  */
 export type NamedCount = readonly [name: string, by: number, warning?: JobWarning];
 

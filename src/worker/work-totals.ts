@@ -87,14 +87,19 @@ export class WorkTotals {
   }
 }
 
+/** The named counts by which records differ from sequence numbers (`NamedCount`). */
+type Correction = 'marks' | 'sentMarks' | 'packed' | 'sentPacked' | 'unfiltered';
+
 /** Control messages and markers take sequence numbers, but are not records. Rejected records are dead letters too. */
 export function recordCount(
-  counts: TaskCounts & { marks?: number; sentMarks?: number },
+  counts: TaskCounts & Partial<Record<Correction, number>>,
   name: (typeof counted)[number],
 ): number {
   if (name === 'dead') return counts.dead + (counts.rejected ?? 0);
-  const marks = name === 'in' ? counts.marks : name === 'out' ? counts.sentMarks : 0;
-  return counts[name] - (marks ?? 0);
+  if (name === 'in') return counts.in - (counts.marks ?? 0) + (counts.packed ?? 0);
+  if (name === 'out') return counts.out - (counts.sentMarks ?? 0) + (counts.sentPacked ?? 0);
+  if (name === 'filtered') return counts.filtered - (counts.unfiltered ?? 0);
+  return counts[name];
 }
 
 function zeros(): Totals {

@@ -50,6 +50,7 @@ class PartOutput:
             sink.is_typed, sink.keeps_infinity = feed['typed'], feed.get('infinite', False)
             sink.is_bag = feed.get('isBag', False)
             sink.encoding = feed.get('encoding', '')
+            sink.partition_by = feed.get('partitionBy', ())
             sink.connectors = feed.get('connectors', sink.connectors)
         return sink
 

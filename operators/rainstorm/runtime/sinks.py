@@ -57,6 +57,7 @@ class LineSink(Operator):
         self.is_forwarded = False
         self.is_bag = False
         self.encoding = ''
+        self.partition_by: Sequence[str] = ()
         self.default_types = ''  # of results that declare none
         self.fields: Sequence[str] = ()  # of all results, if a query declares them
         self.is_unmarked = True  # it may have written something since its last commit mark

@@ -52,7 +52,7 @@ from .read.marked_values import read_marks
 from .read.members import PATH_SEPARATOR, column_of_path, paths_to, with_members
 from .read.mixed_values import Narrowing, narrowings, type_at, with_type_at
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
-from .read.results import Lines
+from .read.results import Lines, ResultForm
 from .read.row_groups import RowGroups
 from .read.spellings import ambiguous_columns
 from .read.watched_values import watchable_columns
@@ -143,6 +143,7 @@ __all__ = [
     'Probes',
     'PythonFunction',
     'Reference',
+    'ResultForm',
     'RowGroups',
     'ShownOperator',
     'ShownStore',

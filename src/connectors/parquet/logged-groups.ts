@@ -79,6 +79,16 @@ export function jsonReader(columns: readonly LoggedColumn[]): () => Buffer {
   };
 }
 
+/** Whether the statistics of a column prove that all its rows have the same value. */
+export function isConstant({ type, leaves }: LoggedColumn): boolean {
+  // The bounds of doubles do not tell 0.0 from -0.0.
+  if (/^(?:list|struct|double)/.test(type)) return false;
+  const [{ count, bounds, about }] = leaves;
+  if (count === 0) return true;
+  const hasNulls = count < about.num_values;
+  return !hasNulls && bounds.length > 0 && Buffer.compare(bounds[0], bounds[1]) === 0;
+}
+
 function spelledFields(root: SchemaTree): FileField[] {
   const leavesOf = (node: SchemaTree): SchemaTree[] =>
     node.children.length === 0 ? [node] : node.children.flatMap(leavesOf);

@@ -4,8 +4,8 @@
  */
 import { present } from '../../core/index.ts';
 import type { SinkSpec } from '../../job/index.ts';
+import type { Blocks, Kernels } from './logged-results.ts';
 import { type OutputColumn, OutputSchema, type SchemaSettings } from './output-schema.ts';
-import type { Blocks, Kernels } from './row-groups.ts';
 import { SchemaSearch, type SearchOptions } from './schema-search.ts';
 import { ParquetFile, writeParquet } from './write-parquet.ts';
 

@@ -3,35 +3,29 @@
  * that the caller asks for, become fields. The cuts depend on the rows alone, not on the blocks in which they come.
  * The row groups that a query has logged stay as they are, and their columns count as converted.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type DataType, DECIMAL_DIGITS_MAX } from '../../job/index.ts';
 import {
   ByteSink,
   bytesOf,
   type ColumnShape,
   encodeRowGroup,
-  type KernelPool,
   type LeafChunk,
-  loggedFile,
   type RowGroup,
 } from '../../kernels/index.ts';
-import type { ResultBlock, TypeRun } from '../result-block.ts';
+import type { TypeRun } from '../result-block.ts';
 import type { Field, Row, RowReader } from '../types/row.ts';
-import { jsonReader, type LoggedGroup, type LoggedLeaf, loggedGroups } from './logged-groups.ts';
+import { jsonReader, type LoggedGroup, type LoggedLeaf } from './logged-groups.ts';
+import { BATCH_ROWS, type Blocks, groupsIn, type Kernels, type Results } from './logged-results.ts';
 import { type OutputColumn, storedType } from './output-schema.ts';
 import { DEPTH_MAX, STRUCT_FIELDS_MAX } from './type-inference.ts';
 
 /** A row group may be encoded without yielding to the event loop; these keep that to a fraction of a second. */
 const GROUP_VALUES = 512 * 1024;
 const GROUP_CHARS = 16 * 1024 * 1024;
-/** Rows that become fields without yielding. So few are garbage before the next collection. */
-export const BATCH_ROWS = 256;
 /** The lines of a group of long text are longer than its values, by a share that is only known afterwards. */
 const BYTES_MARGIN = 1.25;
 const LF = 10;
-
-export type Results = Pick<ResultBlock, 'count' | 'at' | 'lines' | 'typeRuns'>;
-export type Blocks = AsyncIterable<Results> | Iterable<Results>;
-export type Kernels = Pick<KernelPool, 'run'>;
 
 /** For each column, its leaves; null if the kernel has not converted it. */
 export type Converted = readonly (readonly (LeafChunk | LoggedLeaf)[] | null)[];
@@ -74,18 +68,6 @@ export async function* rowGroups(blocks: Blocks, options: GroupOptions): AsyncGe
   yield* cutter.cut({ isLast: true });
 }
 
-async function* groupsIn(
-  block: Results,
-  run: TypeRun,
-  kernels?: Kernels,
-): AsyncGenerator<LoggedGroup> {
-  for (let index = run.from; index < run.to; index++) {
-    const args = { put: block.at(index) };
-    const { bytes } = await (kernels?.run('splice', args) ?? loggedFile(args));
-    yield* loggedGroups(bytes, run.types);
-  }
-}
-
 class GroupCutter {
   readonly #options: GroupOptions;
   readonly #names: readonly string[];
@@ -117,7 +99,10 @@ class GroupCutter {
   /** Takes a logged group. All rows before it must have been cut. */
   async splice({ rows, columns: logged }: LoggedGroup, types: string): Promise<Group> {
     const { columns, reader, skips, take } = this.#options;
-    const wanted = new Map(logged.map((column) => [column.name, column]));
+    const selected = logged.filter(
+      ({ name }) => reader.selects(name) || reader.selectsInside(name),
+    );
+    const wanted = new Map(selected.map((column) => [column.name, column]));
     const converted = columns.map(({ name, type }, i) => {
       const column = wanted.get(name);
       if (column?.type !== type) return null;
@@ -213,45 +198,6 @@ class GroupCutter {
       if (n % BATCH_ROWS === BATCH_ROWS - 1) await nextTurn();
     }
   }
-}
-
-/** The rows of all results, in batches between which other work can run. The sink kernel has checked their JSON. */
-export async function* rowBatches(blocks: Blocks, reader: RowReader): AsyncGenerator<Row[]> {
-  for await (const { rows, types, next } of jsonRuns(blocks)) {
-    for (let first = 0; first < rows; first += BATCH_ROWS) {
-      const length = Math.min(BATCH_ROWS, rows - first);
-      yield Array.from({ length }, () => reader.read(next(), types));
-      await nextTurn();
-    }
-  }
-}
-
-interface JsonRun {
-  readonly rows: number;
-  readonly types: string;
-  /** The JSON of its next row, which is valid until the next call. */
-  next(): Buffer;
-}
-
-/** All results as JSON, in whichever form they were logged. */
-export async function* jsonRuns(blocks: Blocks): AsyncGenerator<JsonRun> {
-  for await (const block of blocks) {
-    for (const run of block.typeRuns) {
-      const { from, to, types } = run;
-      if (run.encoding === undefined) {
-        let index = from;
-        yield { rows: to - from, types, next: () => block.at(index++) };
-        continue;
-      }
-      for await (const { rows, columns } of groupsIn(block, run)) {
-        yield { rows, types, next: jsonReader(columns) };
-      }
-    }
-  }
-}
-
-function nextTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
 }
 
 /** Null unless the kernel converts this type, and inference would keep it. */

@@ -9,16 +9,9 @@
 import { formatType, type SinkSpec } from '../../job/index.ts';
 import type { LeafChunk } from '../../kernels/index.ts';
 import { type Row, RowReader } from '../types/row.ts';
+import { BATCH_ROWS, type Blocks, type Kernels, rowBatches } from './logged-results.ts';
 import type { OutputColumn, OutputSchema } from './output-schema.ts';
-import {
-  BATCH_ROWS,
-  type Blocks,
-  type Converted,
-  type Group,
-  type Kernels,
-  rowBatches,
-  rowGroups,
-} from './row-groups.ts';
+import { type Converted, type Group, rowGroups } from './row-groups.ts';
 
 export interface SearchOptions {
   readonly sink: SinkSpec;

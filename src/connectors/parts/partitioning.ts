@@ -3,11 +3,14 @@
  * folder: pyarrow refuses a table whose files have the column too, unless it has guessed the same type from the names.
  *
  *   {"id":1,"day":"mon"}   ->   day=mon/   {"id":1}
+ *
+ * A query logs the row groups of each partition in puts of their own, and such a put is assigned as a whole.
  */
 import type { SinkSpec } from '../../job/index.ts';
 import { FieldCursor, skipSpace } from '../../kernels/index.ts';
 import type { Rejection } from '../destination.ts';
-import type { Results } from '../parquet/row-groups.ts';
+import { isConstant, jsonReader } from '../parquet/logged-groups.ts';
+import { groupsIn, type Results } from '../parquet/logged-results.ts';
 import { partitionFolder } from '../paths/partitions.ts';
 import type { TypeRun } from '../result-block.ts';
 import { RowReader } from '../types/row.ts';
@@ -15,6 +18,8 @@ import { RowReader } from '../types/row.ts';
 const [TAB, LF, COMMA, OPEN_OBJECT, CLOSE_OBJECT] = Buffer.from('\t\n,{}');
 /** Results that are divided without yielding to the event loop. */
 const RESULTS_AT_ONCE = 8192;
+/** No user sees this, because delivery then decodes the row groups and tries again. */
+const SEVERAL_PARTITIONS = { problem: 'its row groups may belong to several partitions' };
 
 export interface Partitioned {
   /** All results in their order, without the partition columns. */
@@ -52,11 +57,18 @@ export async function partition(
   const partitions = new Map<string, number[]>();
   const rejections: Rejection[] = [];
   const starts = new Int32Array(given.count + 1);
+  const putsWithGroups = new Set<number>();
   let run = 0;
   for (let index = 0; index < given.count; index++) {
     if (index % RESULTS_AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve));
     while (given.typeRuns[run].to <= index) run += 1;
-    const found = splitter.split(given.at(index), given.typeRuns[run].types);
+    const { types, encoding } = given.typeRuns[run];
+    let record: Buffer | null = given.at(index);
+    if (encoding === 'parquet') {
+      putsWithGroups.add(index);
+      record = await sharedValues(given, { from: index, to: index + 1, types }, sink.partitionBy);
+    }
+    const found = record === null ? SEVERAL_PARTITIONS : splitter.split(record, types);
     starts[index + 1] = splitter.length;
     if (typeof found !== 'string') {
       rejections.push({ index, reason: found.problem });
@@ -72,10 +84,30 @@ export async function partition(
   const results: Results = {
     count: given.count,
     typeRuns: given.typeRuns,
-    at: (index) => text.subarray(starts[index], starts[index + 1] - 1),
+    omitted: sink.partitionBy,
+    at: (index) =>
+      putsWithGroups.has(index)
+        ? given.at(index)
+        : text.subarray(starts[index], starts[index + 1] - 1),
     lines: (from = 0, to = given.count) => text.subarray(starts[from], starts[to]),
   };
   return { results, partitions, rejections, missing };
+}
+
+/** The named columns of a put with row groups, as a JSON object. Null unless all its rows agree in them. */
+async function sharedValues(
+  results: Results,
+  put: TypeRun,
+  names: readonly string[] = [],
+): Promise<Buffer | null> {
+  let shared: Buffer | null = null;
+  for await (const group of groupsIn(results, put)) {
+    const columns = group.columns.filter(({ name }) => names.includes(name));
+    const firstRow = jsonReader(columns)();
+    shared ??= firstRow;
+    if (!columns.every(isConstant) || !firstRow.equals(shared)) return null;
+  }
+  return shared;
 }
 
 /** The results with these rising indexes. */
@@ -84,14 +116,16 @@ export function selection(all: Results, indexes: readonly number[]): Results {
   let run = 0;
   for (const [place, index] of indexes.entries()) {
     while (all.typeRuns[run].to <= index) run += 1;
-    const { types } = all.typeRuns[run];
+    const { types, encoding } = all.typeRuns[run];
     const last = typeRuns.at(-1);
-    if (last?.types === types) typeRuns[typeRuns.length - 1] = { ...last, to: place + 1 };
-    else typeRuns.push({ from: place, to: place + 1, types });
+    const continuesRun = last?.types === types && last.encoding === encoding;
+    if (continuesRun) typeRuns[typeRuns.length - 1] = { ...last, to: place + 1 };
+    else typeRuns.push({ ...all.typeRuns[run], from: place, to: place + 1 });
   }
   return {
     count: indexes.length,
     typeRuns,
+    omitted: all.omitted,
     at: (place) => all.at(indexes[place]),
     lines: (from = 0, to = indexes.length) =>
       Buffer.concat(indexes.slice(from, to).map((index) => all.lines(index, index + 1))),

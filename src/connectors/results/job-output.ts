@@ -2,9 +2,8 @@
 import { isFault } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
 import { isUpsert, type JobSink, logFormat } from '../../job/index.ts';
-import { type LatestLines, putLine } from '../../kernels/index.ts';
+import type { LatestLines } from '../../kernels/index.ts';
 import { destinationFileName } from '../locations.ts';
-import { jsonRuns } from '../parquet/row-groups.ts';
 import type { ResultBlock } from '../result-block.ts';
 import { resultBlocks } from '../result-reader.ts';
 import { type EarlierResults, keptLength } from './earlier-results.ts';
@@ -12,9 +11,6 @@ import { joinedChunks } from './joined-chunks.ts';
 import { encodeRows, type ResultEncoder, resultEncoder } from './result-encoder.ts';
 import { tableOf } from './result-table.ts';
 import type { Chunks } from './whole-lines.ts';
-
-const APPEND_BYTES = 1024 * 1024;
-const LF = Buffer.from('\n');
 
 type Files = Pick<WritableFiles, 'read'>;
 
@@ -49,21 +45,6 @@ export function loggedResults(fs: Files, output: JobSink, to?: number): Results 
       for await (const block of blocks()) yield block.lines();
     },
   };
-}
-
-/** The results in the log of a Parquet file, as a log without row groups. */
-export async function* asJsonLog(log: Chunks): AsyncGenerator<Uint8Array> {
-  let [lines, bytes]: [Uint8Array[], number] = [[], 0];
-  for await (const { rows, types, next } of jsonRuns(resultBlocks(log, 'controlled'))) {
-    for (let row = 0; row < rows; row++) {
-      const json = Buffer.from(next());
-      bytes += json.length;
-      lines.push(json, LF);
-      if (bytes < APPEND_BYTES && row < rows - 1) continue;
-      yield putLine(Buffer.concat(lines.slice(0, -1)), 'controlled', types);
-      [lines, bytes] = [[], 0];
-    }
-  }
 }
 
 /** The latest result of each key. */

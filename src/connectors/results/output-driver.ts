@@ -20,6 +20,7 @@ import { lengthOf, type WritableFiles } from '../../hydfs/index.ts';
 import { type JobSink, logFormat } from '../../job/index.ts';
 import type { BatchLimits } from '../destination.ts';
 import { destinationFileName } from '../locations.ts';
+import { decodedBlock } from '../parquet/logged-results.ts';
 import type { ResultBlock } from '../result-block.ts';
 import { type LogPosition, ResultReader } from '../result-reader.ts';
 import { logParts } from './log-parts.ts';
@@ -56,6 +57,8 @@ export interface LogBatch {
   readonly isStaged: boolean;
   /** Of its results. */
   readonly count: number;
+  /** Its blocks then have fewer indexes than it has results; see `OutputDriver.decoded`. */
+  readonly hasRowGroups: boolean;
   /** Its results, in one block unless it is staged. */
   parts(): AsyncIterable<ResultBlock>;
   /** The bytes of the log, with its keys and control lines. */
@@ -102,6 +105,8 @@ export class OutputDriver {
   #start: LogPosition;
   /** The end of what the reader has dropped of that batch, and the results in it (4); null if nothing. */
   #staged: { readonly to: number; readonly results: number } | null = null;
+  /** The next batch, if its row groups have been decoded. */
+  #decoded: LogBatch | null = null;
   #mode: Mode = 'batching';
   /** When the first bytes of the next batch were read; null if none have been. */
   #firstReadAt: number | null = null;
@@ -165,6 +170,7 @@ export class OutputDriver {
     if (delivered > this.#start.offset) {
       this.#start = this.#reader.drop(delivered);
       this.#staged = null;
+      this.#decoded = null;
       this.#firstReadAt = this.#reader.readTo > delivered ? this.#options.clock.now() : null;
     }
     return this.#start;
@@ -208,6 +214,7 @@ export class OutputDriver {
       to,
       end: reader.positionAt(to),
       isStaged: false,
+      hasRowGroups: reader.hasRowGroupsBefore(to),
       count: reader.countBefore(to),
       async *parts() {
         yield reader.before(to);
@@ -222,6 +229,22 @@ export class OutputDriver {
         return end !== null && end < to ? end : null;
       },
     };
+  }
+
+  /** The next batch with its row groups as JSON, so that each result has an index by which it can be rejected. */
+  async decoded(batch: LogBatch): Promise<LogBatch> {
+    if (!batch.hasRowGroups) return batch;
+    if (this.#decoded?.to === batch.to) return this.#decoded;
+    const block = await decodedBlock(batch.block());
+    this.#decoded = {
+      ...batch,
+      hasRowGroups: false,
+      block: () => block,
+      async *parts() {
+        yield block;
+      },
+    };
+    return this.#decoded;
   }
 
   async close(): Promise<void> {
@@ -274,6 +297,7 @@ export class OutputDriver {
       to,
       end: this.#reader.positionAt(to),
       isStaged: true,
+      hasRowGroups: false, // only tables take staged batches
       count: dropped + this.#reader.countBefore(to),
       parts: () => logParts(fs.read(this.#name, { from, to }), logFormat(output), start, partBytes),
       pieces: isNotHeld,
@@ -320,7 +344,7 @@ export class OutputDriver {
   async #fill(limits: BatchLimits): Promise<boolean> {
     const reader = this.#reader;
     const { heldBytes } = this.#options;
-    const isLarge = (): boolean => reader.openBytes > (heldBytes ?? TRANSACTION_BYTES_MAX);
+    const isLarge = (): boolean => reader.openSize > (heldBytes ?? TRANSACTION_BYTES_MAX);
     const isFull = (): boolean => {
       if (this.#staged !== null) return this.#cut(limits) !== null;
       if (reader.isFull(limits)) return true;

@@ -7,8 +7,8 @@
  */
 import { type JobSpec, type SinkSpec, suggest } from '../../job/index.ts';
 import { ByteSink, CsvRows, TextCells } from '../../kernels/index.ts';
+import type { Kernels } from '../parquet/logged-results.ts';
 import { type DraftChunks, ParquetEncoder } from '../parquet/parquet-encoder.ts';
-import type { Kernels } from '../parquet/row-groups.ts';
 import type { ResultBlock } from '../result-block.ts';
 import type { EarlierResults } from './earlier-results.ts';
 import { type Chunks, wholeLines } from './whole-lines.ts';

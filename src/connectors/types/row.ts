@@ -114,6 +114,11 @@ export class RowReader {
     return [...this.#paths.keys()].some((name) => name.includes('.') && !row.has(name));
   }
 
+  /** Whether the sink stores this member. */
+  selects(name: string): boolean {
+    return this.#paths.size === 0 || this.#paths.has(name);
+  }
+
   /** Whether the sink selects a field inside this member. */
   selectsInside(name: string): boolean {
     return [...this.#paths.keys()].some((path) => path.startsWith(`${name}.`));

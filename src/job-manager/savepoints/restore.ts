@@ -6,7 +6,6 @@
 
 import type { SubmitRequest } from '../../api/index.ts';
 import {
-  asJsonLog,
   destinationFileName,
   handoverProblem,
   restoredPosition,
@@ -321,7 +320,7 @@ export class Restore {
 
   async #seedResults(plan: JobPlan): Promise<void> {
     const { fs } = this.#options;
-    const files = new Map<number, { name: string; needsJson: boolean }>();
+    const files = new Map<number, string>();
     for (const [i, output] of sinksOf(plan).entries()) {
       const { continues } = this.#sinks[i];
       const saved = this.#header.sinks[continues];
@@ -337,22 +336,11 @@ export class Restore {
         );
       }
       await removeFile(fs, name);
-      // A folder partitions and rejects single results, so it cannot take the row groups of a file's log.
-      const needsJson = output.sink.format === 'parquet' && output.sink.connector !== undefined;
-      files.set(continues, { name, needsJson });
+      files.set(continues, name);
     }
     while (this.#next?.head.kind === 'results') {
-      const { sink } = this.#next.head;
-      const [file, saved] = [files.get(sink), this.#savedResults(sink)];
-      for await (const data of file?.needsJson ? asJsonLog(saved) : saved) {
-        if (file !== undefined) await append(fs, plan.id, file.name, data);
-      }
-    }
-  }
-
-  async *#savedResults(sink: number): AsyncGenerator<Uint8Array> {
-    while (this.#next?.head.kind === 'results' && this.#next.head.sink === sink) {
-      yield this.#next.data;
+      const name = files.get(this.#next.head.sink);
+      if (name !== undefined) await append(fs, plan.id, name, this.#next.data);
       await this.#advance();
     }
   }

@@ -12,6 +12,7 @@
  *   D5  The output log is trimmed only behind what the delivery log says has arrived.
  *   D6  A destination that commits its progress gets a source transaction in one append. If it rejects that
  *       without naming a culprit, all results of the transaction are rejected.
+ *   D7  Only single results are rejected. If the destination refuses a batch with row groups, it gets it again as JSON.
  */
 import {
   asRetryable,
@@ -152,7 +153,9 @@ export class Delivery {
     return true;
   }
 
-  async #append(destination: Destination, next: LogBatch): Promise<void> {
+  async #append(destination: Destination, logged: LogBatch): Promise<void> {
+    const hasSkipped = this.#log.state.skipped.length > 0;
+    const next = hasSkipped ? await this.driver.decoded(logged) : logged;
     const batch = this.#progress.withoutSkipped(next);
     if (this.#log.state.pending === null) {
       await this.#rehearsal.awaitTurn([next.to], () =>
@@ -173,6 +176,8 @@ export class Delivery {
       await this.#progress.arrived(next);
       return this.#arrived();
     }
+    // Only single results can be rejected (D7).
+    if (next.hasRowGroups) return this.#append(destination, await this.driver.decoded(next));
     const { results, skipped } = this.#log.state;
     const count = next.count - skipped.filter((number) => number < results + next.count).length;
     assert(count > 0, 'a destination accepts an empty batch');
@@ -217,7 +222,7 @@ export class Delivery {
     const { url } = this.#options.bound.endpoint;
     const records = [];
     let first = results;
-    for await (const block of batch.parts()) {
+    for await (const block of (await this.driver.decoded(batch)).parts()) {
       for (const { result, reason } of letters) {
         if (result < first || result >= first + block.count) continue;
         records.push({ id: `${url}:${result}`, ...block.letterAt(result - first), reason });

@@ -12,6 +12,7 @@ import { hasGoneOn, producersOf, sinkFeeds, stageSpecOf, taskName } from '../../
 import {
   type AnswerFault,
   countBoundaries,
+  countPacked,
   type Deduplicated,
   encodedAppends,
   ingest,
@@ -103,6 +104,7 @@ export class BatchWork {
   readonly #keepsInputs: boolean;
   readonly #isPassThrough: boolean;
   readonly #sendsControls: boolean;
+  readonly #sendsRowGroups: boolean;
   readonly #names: InputNames;
   readonly #partBlocks: PartBlocks;
   /** null unless the operator answers in sections */
@@ -123,9 +125,9 @@ export class BatchWork {
     this.#kernels = services.kernels;
     this.#form = form;
     this.#isPassThrough = stage.protocol === 'none';
-    this.#sendsControls = Object.values(sinkFeeds(plan.spec, attempt.stage)).some(
-      ({ controls }) => controls,
-    );
+    const feeds = Object.values(sinkFeeds(plan.spec, attempt.stage));
+    this.#sendsControls = feeds.some(({ controls }) => controls);
+    this.#sendsRowGroups = feeds.some(({ encoding }) => encoding === 'parquet');
     this.#keepsInputs = outputs.rebuildsFrom === 'log';
     this.#position = outputs.strategy.counts.in;
     this.#names = new InputNames(plan, services.fs);
@@ -330,9 +332,21 @@ export class BatchWork {
       if (result.kind === 'mismatch') throw await this.#mismatch(block, result);
       const { bytes, compressed, lines, filtered, missing } = result;
       const outputs = bytes.length === 0 ? [] : [{ port: 0, count: lines, bytes, compressed }];
+      if (!this.#isPassThrough) return { outputs, out: lines, filtered, missing };
       // All that a pass-through stage does not write are the boundaries of transactions.
-      const counted = this.#isPassThrough ? countsOf(['marks', 'boundaries'], filtered) : [];
-      return { outputs, out: lines, filtered, missing, ...(counted.length > 0 && { counted }) };
+      const packed = keepsMarks ? countPacked(input.answers) : 0;
+      const boundaries = packed === 0 ? filtered : input.count + packed - lines;
+      const counted = [
+        ...countsOf(['marks', 'boundaries'], boundaries),
+        ...countsOf(['packed'], packed),
+      ];
+      return {
+        outputs,
+        out: lines,
+        filtered: boundaries,
+        missing,
+        ...(counted.length > 0 && { counted }),
+      };
     }
     const { stage, index } = this.#context.attempt;
     const ids = isBinaryBlock(block)
@@ -347,7 +361,10 @@ export class BatchWork {
     }));
     const { forwarded: out, missing } = result;
     const filtered = this.#form === 'records' ? Math.max(0, input.count - out) : result.filtered;
-    const counted = countsOf(['sentMarks'], this.#boundariesIn(input.answers));
+    const counted = [
+      ...countsOf(['sentMarks'], this.#boundariesIn(input.answers)),
+      ...packedCounts(this.#packedIn(input.answers), filtered),
+    ];
     return { outputs, out, filtered, missing, ...(counted.length > 0 && { counted }) };
   }
 
@@ -358,13 +375,14 @@ export class BatchWork {
   ): Promise<Shaped> {
     const outputs: StagedOutput[] = [];
     const missing = new Array<number>(to.outputs.fields).fill(0);
-    let [out, sentMarks] = [0, 0];
+    let [out, sentMarks, sentPacked] = [0, 0, 0];
     for (const section of this.#sections(answers, to.outputs)) {
       out += section.count;
       const { messages, task } = section;
       sentMarks +=
         messages?.list.filter(({ isControl }) => isControl).length ??
         this.#boundariesIn(section.bytes);
+      if (messages === null) sentPacked += this.#packedIn(section.bytes);
       for (const consumer of to.outputs.at(section.output).consumers) {
         if (messages !== null) {
           for (const each of this.#partBlocks.of(messages, position))
@@ -386,12 +404,17 @@ export class BatchWork {
         missing.splice(consumer.firstField, shaped.missing.length, ...shaped.missing);
       }
     }
-    const counted = countsOf(['sentMarks'], sentMarks);
-    return { outputs, out, filtered: Math.max(0, count - out), missing, counted };
+    const filtered = Math.max(0, count - out);
+    const counted = [...countsOf(['sentMarks'], sentMarks), ...packedCounts(sentPacked, filtered)];
+    return { outputs, out, filtered, missing, counted };
   }
 
   #boundariesIn(answers: Uint8Array): number {
     return this.#sendsControls ? countBoundaries(answers) : 0;
+  }
+
+  #packedIn(answers: Uint8Array): number {
+    return this.#sendsRowGroups ? countPacked(answers) : 0;
   }
 
   #sections(answers: Uint8Array, outputs: PartOutputs): readonly Section[] {
@@ -428,6 +451,14 @@ export class BatchWork {
 
 function countsOf(names: readonly string[], count: number): NamedCount[] {
   return count === 0 ? [] : names.map((name) => [name, count]);
+}
+
+/** `filtered` compares inputs with lines, so it includes the inputs whose results were sent in a row group. */
+function packedCounts(packed: number, filtered: number): NamedCount[] {
+  return [
+    ...countsOf(['sentPacked'], packed),
+    ...countsOf(['unfiltered'], Math.min(packed, filtered)),
+  ];
 }
 
 function routesOf(shape: OutputShape): TupleRoutes | null {

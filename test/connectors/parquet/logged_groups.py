@@ -1,10 +1,15 @@
-"""Writes the output log of each query into a folder: NAME.json, and NAME.parquet with row groups on offer."""
+"""Writes the output log of each query into a folder: NAME.json, and NAME.parquet with row groups on offer.
+
+by-COLUMN.parquet is the log of `keys` for a sink that is partitioned by that column.
+"""
 
 import json
 import sys
+from collections.abc import Iterable
 from pathlib import Path
 
 from rainstorm.sql import api as sql
+from rainstorm.sql.read import parquet_results
 from rainstorm.sql.run import view as views
 
 ROWS = 700
@@ -43,11 +48,13 @@ def cycled(kind: str) -> str:
     return f'([{texts}, NULL][1 + n % {len(VALUES[kind]) + 1}])::{kind}'
 
 
-def each_type(template: str) -> str:
-    return ', '.join(f'{template.format(cycled(kind))} AS "{kind}"' for kind in VALUES)
+def each_type(template: str, kinds: Iterable[str] = VALUES) -> str:
+    return ', '.join(f'{template.format(cycled(kind))} AS "{kind}"' for kind in kinds)
 
 
+PARTITION_TYPES = ['BOOLEAN', 'BIGINT', 'DECIMAL(38,4)', 'DATE', 'TIMESTAMPTZ']
 QUERIES = {
+    'keys': f'SELECT n, {each_type("{0}", PARTITION_TYPES)} FROM t',
     'flat': f'SELECT {each_type("{0}")}, n::HUGEINT AS "1", n / -7 AS "a.b" FROM t',
     'nested': f'SELECT {each_type("if(n % 17 = 0, NULL, {{a: [{0}, NULL][:n % 3], b: {0}}})")} FROM t',
     'late': f'SELECT {each_type("if(n > 600, {0}, NULL)")}, if(n > 600, n::HUGEINT, NULL) AS total FROM t',
@@ -60,29 +67,33 @@ QUERIES = {
 }
 
 
-def log_of(plan: sql.Plan, encoding: str) -> bytes:
+def log_of(plan: sql.Plan, encoding: str, partition_by: tuple[str, ...] = ()) -> bytes:
     view, pieces = sql.View(plan), []
     view.absorb('t', b''.join(b'{"n":%d}\n' % n for n in range(ROWS)), sql.JSON_LINES)
     view.end('t')
-    view.result_form = 'rows', (), encoding
+    forms = view.result_forms = [sql.ResultForm('rows', (), encoding, partition_by)]
     view.flush(in_parts=True)
     entries = [view.checkpoint()]
     while view.is_logging_flush:
         entries.append(view.checkpoint())
-    pieces += view.results_in([('rows', (), encoding)], False)
+    pieces += view.results_in(forms, False)
     if view.has_parts:  # another process hands out the rest
         entries.append(view.checkpoint())
         view = sql.View(plan)
         view.restore(b''.join(entries))
     while view.has_parts:
-        pieces += view.results_in([('rows', (), encoding)], False)
+        pieces += view.results_in(forms, False)
     types = json.dumps(plan.columns)
     return b''.join(b'\xffT%s\n%s' % ((lines.encoding + types).encode(), lines.data) for lines in pieces)
 
 
-views.GROUP_ROWS_MIN = 1
+views.GROUP_ROWS_MIN = parquet_results.GROUP_ROWS_MIN = 1
+parquet_results.LINE_BYTES_MAX = 192 << 10
 for name, query in QUERIES.items():
     views.PART_BYTES = 4 << 10 if name == 'sorted' else 96 << 10
     compiled = sql.compile_query(query, {'t': sql.Table({'n': 'int64'})})
     for form in ('', 'parquet'):
         Path(sys.argv[1], f'{name}.{form or "json"}').write_bytes(log_of(compiled, form))
+    if name == 'keys':
+        for kind in PARTITION_TYPES:
+            Path(sys.argv[1], f'by-{kind}.parquet').write_bytes(log_of(compiled, 'parquet', (kind,)))

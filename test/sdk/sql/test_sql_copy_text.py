@@ -17,7 +17,7 @@ def results(plan: sql.Plan, data: bytes, layout: sql.Format, encoding: str = '')
     try:
         assert not view.absorb('t', data, layout).rejected
         view.flush()
-        return b''.join(lines.data for lines in view.results_in([('rows', (), encoding)], previews=False))
+        return b''.join(lines.data for lines in view.results_in([sql.ResultForm('rows', (), encoding)], previews=False))
     finally:
         view.close()
 
@@ -46,7 +46,7 @@ class CopyTextTest(unittest.TestCase):
         view.truncate('t')
         view.absorb('t', b'\n'.join([*rows, b'']), layout)
         view.flush()
-        deleted, put = view.results_in([('upserts', (), 'copy')], previews=False)
+        deleted, put = view.results_in([sql.ResultForm('upserts', (), 'copy')], previews=False)
         self.assertEqual((deleted.kind, deleted.encoding, deleted.data), ('delete', '', b'{"id":7}\n'))
         self.assertEqual((put.kind, put.encoding, sorted(put.data.split())), ('put', 'copy', sorted(rows)))
 

@@ -10,6 +10,7 @@ from unittest import mock
 
 from rainstorm.sql import api as sql
 from rainstorm.sql.duckdb.text import literal
+from rainstorm.sql.read import parquet_results
 from rainstorm.sql.run import view as views
 
 ROWS = 3000
@@ -26,9 +27,10 @@ def numbers_in(lines: sql.Lines, view: sql.View) -> list[int]:
     return [json.loads(line)['n'] for line in lines.data.splitlines()]
 
 
+@mock.patch.object(parquet_results, 'GROUP_ROWS_MIN', 10)
 @mock.patch.multiple(views, PART_BYTES=16 << 10, GROUP_ROWS_MIN=1, ROWS_MAX=1)
 class ChangingOffers(unittest.TestCase):
-    def check(self, query: str, form: str, encoding: str) -> None:
+    def check(self, query: str, form: str, encoding: str, partition_by: tuple[str, ...] = ()) -> None:
         """The offer changes after each part, and a restored view takes over after every third."""
         plan = sql.compile_query(query, {'t': sql.Table({'n': 'int64'}, followed=form == 'upserts')})
         view = sql.View(plan)
@@ -42,7 +44,8 @@ class ChangingOffers(unittest.TestCase):
         numbers, encodings = [], set()
         offers, crashes = cycle([encoding, '']), cycle([False, False, True])
         while view.has_parts:
-            for lines in list(view.results_in([(form, (), next(offers))], False)):
+            forms = [sql.ResultForm(form, (), next(offers), partition_by)] * len(plan.each_output())
+            for lines in list(view.results_in(forms, False)):
                 numbers += numbers_in(lines, view)
                 encodings.add(lines.encoding)
             log += view.checkpoint()
@@ -58,6 +61,15 @@ class ChangingOffers(unittest.TestCase):
 
     def test_row_groups_in_an_order_with_ties(self) -> None:
         self.check(f'{ROW} ORDER BY n % 3', 'rows', 'parquet')
+
+    def test_row_groups_of_few_partitions_and_then_of_too_many(self) -> None:
+        query = 'SELECT n, md5(n::VARCHAR) AS text, if(n < 1500, n % 3, n) AS bucket FROM t'
+        self.check(query, 'rows', 'parquet', partition_by=('bucket',))
+
+    def test_row_groups_of_several_outputs(self) -> None:
+        outputs = ['n % 3 = 0 AND n >= 5', 'n < 0', 'n < 5', 'n % 3 > 0 AND n >= 5']
+        script = ''.join(f"COPY ({ROW} WHERE {rows}) TO 'out{n}.parquet';" for n, rows in enumerate(outputs))
+        self.check(script, 'rows', 'parquet')
 
     def test_upserts_in_the_text_of_copy(self) -> None:
         self.check('SELECT n, max(md5(n::VARCHAR)) AS text FROM t GROUP BY n', 'upserts', 'copy')

@@ -14,7 +14,7 @@ from ...graph.graph import reachable
 from ...graph.nodes import Sink
 from ...graph.query import OPTIONS, Query, QueryOutput
 from ...graph.time import Timed
-from ...sql.api import find_tables
+from ...sql.api import ResultForm, find_tables
 from ..chunk import CHUNK_RECORDS, Chunk
 from ..context import UnsupportedError
 from ..operator import Operator, StatefulOperator
@@ -98,8 +98,8 @@ class Results:
                     self._merged_keys.append(keys)
 
     @property
-    def forms(self) -> list[tuple[str, Sequence[str], str]]:
-        return [(output.form, output.times, output.encoding) for output in self._outputs]
+    def forms(self) -> list[ResultForm]:
+        return [ResultForm(output.form, output.times, output.encoding, output.partition_by) for output in self._outputs]
 
     def drain(self, view: View, is_first: bool) -> int:
         """Return the number of results. They form one transaction in each sink, even if they take several calls."""
@@ -186,6 +186,7 @@ class _Output:
         encodings = {sink.encoding for sink in sinks}
         is_shared = len(encodings) == 1 and len(sinks) == len(operator.outputs)
         self._encoding = encodings.pop() if is_shared and self.form != 'changes' else ''
+        self.partition_by = [name for sink in sinks for name in sink.partition_by]
 
         self.applied: list[AppliedResults] = []
         self._open: dict[LineSink, None] = {}  # the sinks that are in a transaction
@@ -265,7 +266,9 @@ class _Output:
             self._apply(self.rekeyed, [lines.data] if self.rekeyed else [], puts=False)
         elif lines.encoding:
             for sink in (*self._upserting, *self._appending):
-                sink.write_lines(lines.count, lines.data, lines.encoding + self._types)
+                # A pass-through stage numbers lines, and a piece of Parquet is a single line.
+                count = 1 if sink.is_forwarded and lines.encoding == 'parquet' else lines.count
+                sink.write_lines(count, lines.data, lines.encoding + self._types)
         elif self.form == 'upserts':
             self._write(self._upserting, lines.count, lines.data, lines.kind == 'delete')
         else:

@@ -268,7 +268,7 @@ class QueryOperator(QueryTables):
                 self._drain()
                 self.edits.retire()
             if self.role in (None, MERGE):
-                self.state.view.result_form = self._current_results().forms[0]
+                self.state.view.result_forms = self._current_results().forms
             self._flush_view(in_parts)
         if not self.has_parts:
             self._drain()

@@ -1,27 +1,36 @@
-"""Lets DuckDB write many results as Parquet, whose column chunks the engine splices into the output file.
+"""Lets DuckDB write results as Parquet, whose column chunks the engine splices into the output files.
 
-Each column has the physical type that the engine gives it (src/connectors/parquet/scalar-types.ts).
+Each Parquet file becomes one line of the output log (src/kernels/encodings.ts). Its columns have the physical types
+that the engine gives them (src/connectors/parquet/scalar-types.ts), and all its rows belong to one partition.
 """
 
 from __future__ import annotations
 
 from binascii import b2a_base64
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.text import commas, identifier, literal
 from ..duckdb.types import DuckType, from_duck
 from ..plan import Plan
-from .results import Lines, written_fields
+from .results import Lines, json_object, read_lines, written_fields
 
 PARQUET = 'parquet'
-# Fewer results go as JSON, which the engine collects into row groups of a useful size.
+# Fewer results for each partition go as JSON, which the engine collects into row groups of a useful size.
 GROUP_ROWS_MIN = 8192
-# Of a row group, in DuckDB's tables and in its files.
+# The rows of a full row group, in DuckDB's tables and in its files.
 _GROUP_ROWS = 122_880
 # One commit takes the bytes of so many parts. The largest undivided flush has about as many as JSON.
 _COMMIT_PARTS = 4
+# A line may have to reach a pass-through stage, and a record between stages has at most 16 MiB.
+LINE_BYTES_MAX = 15 << 20
+# Estimates for JSON: the bytes of a value of fixed size, and the quotes, colon and comma around a name.
+_VALUE_BYTES = 8
+_PUNCTUATION_BYTES = 4
+_VARIABLE_SIZE_TYPES = ('VARCHAR', 'BLOB', 'LIST', 'STRUCT')
+# For these types, the engine cannot tell from a row group's bounds that all its rows have one value.
+_UNPARTITIONED_TYPES = ('DOUBLE', 'LIST', 'STRUCT')
 _PLAIN_TYPES = frozenset(
     ['BOOLEAN', 'TINYINT', 'SMALLINT', 'INTEGER', 'BIGINT', 'DOUBLE', 'VARCHAR', 'BLOB', 'UUID']
     + ['DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE']
@@ -31,12 +40,14 @@ _INT64_DIGITS = 18
 _OPTIONS = 'FORMAT parquet, PARQUET_VERSION V1, COMPRESSION snappy, WRITE_BLOOM_FILTER false, USE_TMP_FILE false'
 
 
-def stored_columns(database: Database, plan: Plan, rows: str) -> str | None:
+def stored_columns(database: Database, plan: Plan, rows: str, partition_by: Sequence[str]) -> str | None:
     """The select list for a Parquet file of `rows`, which is a FROM clause. None if a column needs JSON."""
     selected = []
     for name, value, duck in written_fields(plan):
+        if name in partition_by and duck[0] in _UNPARTITIONED_TYPES:
+            return None
         stored = _stored_type(duck)
-        if duck == ('HUGEINT',):  # as a sum is; the file has 64 bits unless a value needs more
+        if duck == ('HUGEINT',):  # the type of a sum; the file has 64 bits unless a value needs more
             too_wide = database.value(f'SELECT count({value}) - count(try_cast({value} AS BIGINT)) {rows}')
             stored = None if too_wide else 'BIGINT'
         if stored is None or from_duck(duck) != parse_type(plan.columns[name]):
@@ -63,44 +74,76 @@ def _stored_type(duck: DuckType) -> str | None:
     return kind if kind in _PLAIN_TYPES else None
 
 
+def _value_bytes(plan: Plan) -> str:
+    """An expression that estimates the bytes of the values in a row."""
+    sizes = [f'{_VALUE_BYTES * len(plan.columns)}::BIGINT']
+    for _, value, duck in written_fields(plan):
+        if duck[0] in _VARIABLE_SIZE_TYPES:
+            sizes.append(f'coalesce(strlen({value}::VARCHAR), 0)')
+    return ' + '.join(sizes)
+
+
+def _partition_hash(plan: Plan, partition_by: Sequence[str]) -> str | None:
+    """An expression that tells partitions apart, if there are any. The engine notices a collision, and mends it."""
+    values = []
+    for name, value, duck in written_fields(plan):
+        if name in partition_by:  # empty text shares the partition of null
+            values.append(f"nullif({value}, '')" if duck[0] == 'VARCHAR' else value)
+    return f'(hash({commas(values)}) >> 1)::BIGINT' if values else None
+
+
 class NumberedRows:
-    """The counterpart of `NumberedLines`, with the same numbers. The store's rows must not move until it is closed.
+    """The results of one output, for reading them in parts. The store's rows must not move until it is closed.
+
+    Rows have the same numbers as in `NumberedLines`, so either class can continue where the other has stopped.
 
     Args:
+        plan: The plan of this output alone.
         columns: From `stored_columns`.
         rows: A FROM clause with a WHERE clause.
         order: An ORDER BY clause, or nothing.
-        size: An estimate of the bytes of all rows.
+        partition_by: The columns by which the sink divides the results among folders.
     """
 
-    def __init__(self, database: Database, columns: str, rows: str, order: str, size: int) -> None:
+    def __init__(
+        self,
+        database: Database,
+        plan: Plan,
+        output: int,
+        columns: str,
+        rows: str,
+        order: str,
+        partition_by: Sequence[str],
+    ) -> None:
         self._database = database
-        self._bytes = max(size, 1)
-        ((count, first, last),) = database.rows(f'SELECT count(*), min(rowid), max(rowid) {rows}')
+        self._plan = plan
+        self._output = output
+        self._columns = columns
+        self._partition = _partition_hash(plan, partition_by)
+        measures = f'count(*), min(rowid), max(rowid), avg({_value_bytes(plan)})::BIGINT'
+        ((count, first, last, row_bytes),) = database.rows(f'SELECT {measures} {rows}')
         self.count: int = count
+        self._row_bytes: int = row_bytes
+        self._rows = rows
+        self._first_id: int = first
         # Parts are ranges of row ids, so the rows are copied unless their ids are consecutive and in order.
-        has_gaps = not count or last - first >= count
-        self._is_copied = bool(order) or has_gaps
-        self._query = f'SELECT {columns} {rows}'
-        self._first = first
+        self._is_copied = count > 0 and (bool(order) or last - first >= count)
         if self._is_copied:
-            database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {self._query}{order}')
-            self._query = 'FROM lines WHERE true'
-            self._first = 0
+            values = commas(value for _, value, _ in written_fields(plan))
+            database.run(f'CREATE OR REPLACE TEMP TABLE lines{output} AS SELECT {values} {rows}{order}')
+            self._rows = f'FROM lines{output} WHERE true'
+            self._first_id = 0
 
-    def part(self, start: int, size: int) -> Iterator[Lines]:
-        """About `size` bytes, before compression, from row `start` on."""
-        rows = 1 + size * self.count // self._bytes
-        if rows > _GROUP_ROWS:
-            rows -= rows % _GROUP_ROWS
-        if self.count - start <= rows + rows // 4:  # the rest would be a tiny row group
-            rows = self.count - start
-        while rows > 0:
-            lines = self._read(self._first + start, self._first + start + rows)
-            if len(lines.data) <= 2 * size or rows == 1:
-                yield lines
-                return
-            rows //= 2  # these rows are much longer than the others
+    def part(self, start: int, size: int) -> list[Lines]:
+        """About `size` bytes, before compression, from row `start` on. All pieces must be committed together."""
+        count = 1 + size // self._row_bytes
+        if count > _GROUP_ROWS:
+            count -= count % _GROUP_ROWS
+        if self.count - start <= count + count // 4:  # the rest would be a tiny row group
+            count = self.count - start
+        while (pieces := self._read(start, count)) is None:
+            count //= 2
+        return pieces
 
     def parts(self, size: int) -> Iterator[Lines]:
         start = 0
@@ -109,26 +152,57 @@ class NumberedRows:
                 start += lines.count
                 yield lines
 
-    def for_one_commit(self, size: int) -> list[Lines] | None:
-        """All parts. None as soon as they seem to take too much room."""
-        parts = []
-        rows = 0
-        length = 0
-        for lines in self.parts(size):
-            parts.append(lines)
-            rows += lines.count
-            length += len(lines.data)
-            if length * self.count // rows > _COMMIT_PARTS * size:
-                return None
-        return parts
-
-    def _read(self, start: int, end: int) -> Lines:
-        query = f'{self._query} AND rowid >= {start} AND rowid < {end}'
-        file = self._database.file
-        count = self._database.run(f'COPY ({query}) TO {literal(file.path)} ({_OPTIONS})')
-        assert count == end - start, 'the rows have not moved'
-        return Lines('put', count, b'%d %s' % (count, b2a_base64(file.read())), encoding=PARQUET)
-
     def close(self) -> None:
         if self._is_copied:
-            self._database.run('DROP TABLE lines')
+            self._database.run(f'DROP TABLE lines{self._output}')
+
+    def _read(self, start: int, count: int) -> list[Lines] | None:
+        """None if the rows are too long for one line."""
+        first_id = self._first_id + start
+        rows = f'{self._rows} AND rowid >= {first_id} AND rowid < {first_id + count}'
+        partitions = self._partitions(rows, count)
+        pieces = [self._as_parquet(partition) for partition in partitions]
+        is_too_long = any(len(lines.data) > LINE_BYTES_MAX for lines in pieces)
+        if is_too_long and count > 1:
+            return None
+        if is_too_long or not partitions:
+            query = f'SELECT {json_object(written_fields(self._plan))} {rows}'
+            pieces = [lines.of(self._output, False) for lines in read_lines(self._database, query, is_small=True)]
+        assert sum(lines.count for lines in pieces) == count, 'the rows have not moved'
+        return pieces
+
+    def _partitions(self, rows: str, count: int) -> list[str]:
+        """The FROM clause of each partition among these `count` rows. Empty if their row groups would be too small."""
+        if self.count < GROUP_ROWS_MIN:
+            return []
+        if self._partition is None:
+            return [rows]
+        most = max(1, count // GROUP_ROWS_MIN)
+        hashes = self._database.rows(f'SELECT DISTINCT {self._partition} {rows} LIMIT {most + 1}')
+        if len(hashes) > most:
+            return []
+        return [f'{rows} AND {self._partition} = {value}' for (value,) in hashes]
+
+    def _as_parquet(self, rows: str) -> Lines:
+        file = self._database.file
+        count = self._database.run(f'COPY (SELECT {self._columns} {rows}) TO {literal(file.path)} ({_OPTIONS})')
+        name_bytes = sum(len(name) + _PUNCTUATION_BYTES for name in self._plan.columns)
+        line = b'%d,%d %s' % (count, count * (self._row_bytes + name_bytes), b2a_base64(file.read()))
+        return Lines('put', count, line, self._output, PARQUET)
+
+
+def for_one_commit(outputs: Sequence[NumberedRows], part_bytes: int) -> list[Lines]:
+    """All the results of these outputs. It gives up, and returns none, as soon as they seem to take too much room."""
+    total_rows = sum(output.count for output in outputs)
+    pieces = []
+    rows = 0
+    length = 0
+    for output in outputs:
+        for lines in output.parts(part_bytes):
+            pieces.append(lines)
+            rows += lines.count
+            length += len(lines.data)
+            is_representative = length >= part_bytes // _COMMIT_PARTS
+            if is_representative and length * total_rows // rows > _COMMIT_PARTS * part_bytes:
+                return []
+    return pieces

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
-from bisect import bisect_right
-from collections.abc import Container, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
+from typing import NamedTuple
 
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
@@ -34,6 +34,17 @@ DELETED = b'\\-'
 # How these types are written to a table depends on its columns.
 _NOT_COPIED = ('list', 'map', 'struct', 'binary', 'null', 'duration', 'time_ns', 'timestamp_ns', 'timestamptz_ns')
 _YEAR_10000_MICROSECONDS = 253_402_300_800_000_000
+
+
+class ResultForm(NamedTuple):
+    """How the consumers of one output take its results. `View.results` explains `kind` and `times`."""
+
+    kind: str
+    times: Sequence[str] = ()
+    # A form besides JSON that they accept. It is an offer: any piece may be JSON instead.
+    encoding: str = ''
+    # The columns by which a sink divides the results among folders.
+    partition_by: Sequence[str] = ()
 
 
 @dataclass(frozen=True)
@@ -357,34 +368,29 @@ def read_lines(database: Database, query: str, is_small: bool) -> Iterator[Lines
 
 
 class NumberedLines:
-    """The lines of a query for each output, for reading them in parts. Those in `copied` use `copy_row`."""
+    """The lines of one output, for reading them in parts. With `is_copy`, the query uses `copy_row`."""
 
-    def __init__(self, database: Database, queries: Sequence[str], copied: Container[int]) -> None:
+    def __init__(self, database: Database, query: str, output: int, is_copy: bool) -> None:
         self._database = database
-        self._copied = copied
-        self._ends = [database.run(f'CREATE OR REPLACE TEMP TABLE lines AS {queries[0]}')]
-        for query in queries[1:]:
-            self._ends.append(self._ends[-1] + database.run(f'INSERT INTO lines {query}'))
-        self.count = self._ends[-1]
-        self._bytes = int(database.value('SELECT coalesce(sum(strlen(line)), 1)::BIGINT FROM lines'))
-        database.use_threads(1)  # several would copy each part twice more, to keep its order
+        self._output = output
+        self._is_copy = is_copy
+        self.count = database.run(f'CREATE OR REPLACE TEMP TABLE lines{output} AS {query}')
+        self._bytes = int(database.value(f'SELECT coalesce(sum(strlen(line)), 1)::BIGINT FROM lines{output}'))
 
     def part(self, start: int, size: int) -> Iterator[Lines]:
-        """About `size` bytes from line `start` on, of one output."""
-        if start >= self.count:
-            return
-        output = bisect_right(self._ends, start)
-        end = min(start + 1 + size * self.count // self._bytes, self._ends[output])
+        """About `size` bytes from line `start` on."""
+        self._database.use_threads(1)  # several would copy each part twice more, to keep its order
+        end = start + 1 + size * self.count // self._bytes
         left = 2 * size
-        rows = f'FROM lines WHERE rowid >= {start} AND rowid < {end}'
+        rows = f'FROM lines{self._output} WHERE rowid >= {start} AND rowid < {end}'
         for lines in pieces_of(*_copied(self._database, rows), PIECE_BYTES):
-            yield lines.of(output, output in self._copied)
+            yield lines.of(self._output, self._is_copy)
             left -= len(lines.data)
             if left <= 0:
                 return
 
     def close(self) -> None:
-        self._database.run('DROP TABLE lines')
+        self._database.run(f'DROP TABLE lines{self._output}')
 
 
 def _copied(database: Database, query: str) -> tuple[int, bytes]:

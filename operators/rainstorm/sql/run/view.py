@@ -14,11 +14,12 @@ from ..duckdb.python_calls import Probes, PythonCalls, PythonFunction
 from ..duckdb.text import bind, variable
 from ..plan import RESULT, START, Plan, Statement
 from ..read.few_results import ROWS_MAX, are_few, read_few
-from ..read.parquet_results import GROUP_ROWS_MIN, PARQUET, NumberedRows, stored_columns
+from ..read.parquet_results import GROUP_ROWS_MIN, PARQUET, NumberedRows, for_one_commit, stored_columns
 from ..read.results import (
     ROWS_AT_ONCE,
     Lines,
     NumberedLines,
+    ResultForm,
     check_form,
     copy_row,
     lines_query,
@@ -73,10 +74,9 @@ class View(ViewInput):
                 'Resume it with the release that started it, or start it again as a new job.'
             )
         self._outputs = plan.each_output()
-        self._lines: NumberedLines | NumberedRows | None = None
-        # What `results_in` will be asked directly after each flush, for a sole output.
-        self.result_form: tuple[str, Sequence[str], str] = '', (), ''
-        self._encoded: list[Lines] | None = None  # the results of the last flush, if it has read them already
+        self._numbered: list[NumberedLines | NumberedRows] = []  # by output, the results that are leaving in parts
+        self.result_forms: Sequence[ResultForm] = ()  # what `results_in` will be asked directly after each flush
+        self._encoded: list[Lines] = []  # the results of the last flush, if it has read them already
         self._small_flush = 0  # the last one whose results were measured, and need no parts
         self._has_unlogged_flush = False
         self._late_changes = 0
@@ -208,10 +208,14 @@ class View(ViewInput):
         if max([progress.unreleased, *added_rows(state, counts).values()]) < MEASURED_ROWS_MIN:
             return
         has_only_results = self._has_results and set(added_rows(state, counts)) <= {RESULT}
-        if has_only_results and (groups := self._numbered_rows(*self.result_form)):
+        if has_only_results and all(form.encoding == PARQUET for form in self.result_forms):
             # Row groups are compressed, so many more fit in one commit, and need not be logged as state first.
-            self._encoded = groups.for_one_commit(PART_BYTES)
-            groups.close()
+            candidates = [self._numbered_rows(output, form) for output, form in enumerate(self.result_forms)]
+            outputs = [rows for rows in candidates if rows is not None]
+            if len(outputs) == len(self._outputs):
+                self._encoded = for_one_commit(outputs, PART_BYTES)
+            for numbered in outputs:
+                numbered.close()
             if self._encoded:
                 return
         label_bytes = sum(map(len, self._plan.columns)) if self._has_results else None
@@ -264,44 +268,40 @@ class View(ViewInput):
             times: The columns by which to sort the rows of an append-only plan that has no ORDER BY.
             previews: Whether results that come in parts first come once with the kind 'preview'.
         """
-        return self.results_in([(form, times, '')] * len(self._outputs), previews)
+        return self.results_in([ResultForm(form, times)] * len(self._outputs), previews)
 
-    def results_in(self, forms: Sequence[tuple[str, Sequence[str], str]], previews: bool) -> Iterator[Lines]:
-        """The same as `results`, with a form, times and an encoding for each output. They come one after the other.
-
-        An encoding is an offer: any piece may be JSON instead.
-        """
+    def results_in(self, forms: Sequence[ResultForm], previews: bool) -> Iterator[Lines]:
+        """The same as `results`, with a form for each output. The outputs come one after the other."""
         progress = self._state.progress
-        for plan, (form, _, _) in zip(self._outputs, forms):
-            check_form(plan, form)
+        for plan, form in zip(self._outputs, forms):
+            check_form(plan, form.kind)
         if not self._has_results:
             progress.sent = None
             return
         with reported():
-            groups = None if self._lines or self._encoded else self._numbered_rows(*forms[0])
             if self._encoded:
                 while self._encoded:
                     yield self._encoded.pop(0)
-            elif groups and progress.sent is None:
-                yield from groups.parts(PART_BYTES)
-                groups.close()
             elif progress.sent is None:
                 for output in self._changed_outputs():
-                    yield from self._lines_of(output, *forms[output])
+                    yield from self._lines_of(output, forms[output])
             else:
-                numbered = self._lines = self._lines or groups or self._numbered_lines(forms)
-                if previews and progress.previewed < numbered.count:
-                    for lines in numbered.part(progress.previewed, PART_BYTES):
+                if not self._numbered:
+                    for output, form in enumerate(forms):
+                        self._numbered.append(self._numbered_rows(output, form) or self._numbered_lines(output, form))
+                total = sum(numbered.count for numbered in self._numbered)
+                if previews and progress.previewed < total:
+                    for lines in self._part_at(progress.previewed):
                         progress.previewed += lines.count
                         yield replace(lines, kind='preview')
                     return
-                for lines in numbered.part(progress.sent, PART_BYTES):
+                for lines in self._part_at(progress.sent):
                     progress.sent += lines.count
                     yield lines
-                if progress.sent < numbered.count:
+                if progress.sent < total:
                     return
-                numbered.close()
-                self._lines = None
+                while self._numbered:
+                    self._numbered.pop().close()
                 progress.sent = None
                 progress.previewed = 0
             progress.released = progress.flushed
@@ -309,51 +309,57 @@ class View(ViewInput):
                 progress.unreleased = 0
                 self._state.compact()
 
-    def _lines_of(self, output: int, form: str, times: Sequence[str], encoding: str) -> Iterator[Lines]:
+    def _part_at(self, start: int) -> Iterable[Lines]:
+        """The part that begins with this result, counted through all outputs."""
+        for numbered in self._numbered:
+            if start < numbered.count:
+                return numbered.part(start, PART_BYTES)
+            start -= numbered.count
+        return ()
+
+    def _lines_of(self, output: int, form: ResultForm) -> Iterator[Lines]:
         """All the next results of an output."""
+        if rows := self._numbered_rows(output, form):
+            yield from rows.parts(PART_BYTES)
+            rows.close()
+            return
         progress = self._state.progress
         plan = self._outputs[output]
-        row = self._copy_row(output, encoding)
-        if progress.released and are_few(plan, form, progress.unreleased):
+        row = self._copy_row(output, form.encoding)
+        if progress.released and are_few(plan, form.kind, progress.unreleased):
             with self._state.keeping_plans():
-                found = read_few(self._database, plan, form, self._next_results, self._plan.rows_of_output(output))
+                found = read_few(self._database, plan, form.kind, self._next_results, self._plan.rows_of_output(output))
         else:
             is_small = progress.unreleased <= ROWS_AT_ONCE or self._small_flush == progress.flushed
-            found = read_lines(self._database, self._lines_query(output, form, times, row), is_small)
+            found = read_lines(self._database, self._lines_query(output, form, row), is_small)
         for lines in found:
             yield lines.of(output, bool(row))
 
-    def _numbered_lines(self, forms: Sequence[tuple[str, Sequence[str], str]]) -> NumberedLines:
-        queries = []
-        copied = []
-        for output, (form, times, encoding) in enumerate(forms):
-            row = self._copy_row(output, encoding)
-            queries.append(self._lines_query(output, form, times, row))
-            if row:
-                copied.append(output)
-        return NumberedLines(self._database, queries, copied)
+    def _numbered_lines(self, output: int, form: ResultForm) -> NumberedLines:
+        row = self._copy_row(output, form.encoding)
+        return NumberedLines(self._database, self._lines_query(output, form, row), output, bool(row))
 
     def _copy_row(self, output: int, encoding: str) -> str | None:
         """An expression for a result as COPY's text. None if it goes as JSON."""
         are_many = self._state.progress.unreleased > ROWS_MAX  # a table parses a few rows anyway
         return copy_row(self._outputs[output]) if encoding == 'copy' and are_many else None
 
-    def _lines_query(self, output: int, form: str, times: Sequence[str], row: str | None) -> str:
+    def _lines_query(self, output: int, form: ResultForm, row: str | None) -> str:
         is_repeatable = self._state.progress.sent is not None
         table = self._plan.rows_of_output(output)
-        return lines_query(self._outputs[output], form, self._next_results, times, is_repeatable, table, row)
+        return lines_query(self._outputs[output], form.kind, self._next_results, form.times, is_repeatable, table, row)
 
-    def _numbered_rows(self, form: str, times: Sequence[str], encoding: str) -> NumberedRows | None:
-        """The next results for reading as row groups. None if they go as lines."""
+    def _numbered_rows(self, output: int, form: ResultForm) -> NumberedRows | None:
+        """The next results of an output, for reading as row groups. None if they go as lines."""
         progress = self._state.progress
-        plan = self._outputs[0]
-        if encoding != PARQUET or form != 'rows' or len(self._outputs) > 1 or progress.unreleased < GROUP_ROWS_MIN:
+        plan = self._outputs[output]
+        if form.encoding != PARQUET or form.kind != 'rows' or progress.unreleased < GROUP_ROWS_MIN:
             return None
-        rows = f'FROM {self._plan.rows_of_output(0)} WHERE {self._next_results}'
-        if (columns := stored_columns(self._database, plan, rows)) is None:
+        rows = f'FROM {self._plan.rows_of_output(output)} WHERE {self._next_results}'
+        if (columns := stored_columns(self._database, plan, rows, form.partition_by)) is None:
             return None
-        size = self._state.stores[RESULT].size(self._next_results, progress.parameters())
-        return NumberedRows(self._database, columns, rows, order_clause(plan, times, progress.sent is not None), size)
+        order = order_clause(plan, form.times, progress.sent is not None)
+        return NumberedRows(self._database, plan, output, columns, rows, order, form.partition_by)
 
     def _changed_outputs(self) -> list[int]:
         """Those that may have results. With two outputs or many rows, asking costs more than it could save."""
