@@ -23,28 +23,42 @@ export interface EarlierParts {
   readonly columns?: readonly OutputColumn[];
 }
 
-/** @throws CONNECTOR_FAILED unless the folder has no parts, or the sink may add to them */
+/** @throws CONNECTOR_FAILED unless the folder has no parts, the job has begun to write it, or the sink may add to it */
 export async function checkEarlierParts(
   context: Context,
   store: PartStore,
   listing: { readonly isDeep: boolean },
 ): Promise<EarlierParts> {
   const { again, format } = context.spec;
-  const { noun } = store;
-  const appends = again === 'append' || again === 'new-files';
+  if (again !== 'append' && again !== 'new-files') {
+    await refuseOtherRuns(context, store.noun, store.list(listing));
+    return {};
+  }
   const latest = new Map<string, StoredFile>();
   for await (const file of store.list(listing)) {
-    if (!appends) {
-      const problem = `it already has results, such as ${file.shown}; add to them with the option again=append, or choose another folder; to replace them, delete them yourself, because RainStorm never deletes ${noun}s`;
-      throw failed(context, problem);
-    }
     checkPartitions(context, file);
     if (format !== 'parquet') break;
     noteLatest(latest, file);
   }
-  if (!appends || format !== 'parquet') return {};
+  if (format !== 'parquet') return {};
   const newestFirst = [...latest.values()].sort((a, b) => b.modifiedMs - a.modifiedMs);
-  return { columns: await earlierColumns(context, noun, newestFirst.slice(0, RUNS_READ)) };
+  return { columns: await earlierColumns(context, store.noun, newestFirst.slice(0, RUNS_READ)) };
+}
+
+/** A job is checked again when it resumes or is edited. A part of its own shows that it has passed this check before. */
+async function refuseOtherRuns(
+  context: Context,
+  noun: string,
+  files: AsyncIterable<StoredFile>,
+): Promise<void> {
+  let example: StoredFile | undefined;
+  for await (const file of files) {
+    if (nameOf(file).startsWith(`${PART_PREFIX}${context.id}-`)) return;
+    example ??= file;
+  }
+  if (example === undefined) return;
+  const problem = `it already has results, such as ${example.shown}; add to them with the option again=append, or choose another folder; to replace them, delete them yourself, because RainStorm never deletes ${noun}s`;
+  throw failed(context, problem);
 }
 
 /** Readers refuse a folder whose files have different partition columns. */

@@ -1,9 +1,9 @@
 /** The Parquet kernel and the search for a schema, against a schema that sees every field and the library's encoder. */
 import test, { type ExecutionContext } from 'ava';
 import fc from 'fast-check';
+import type { Kernels } from '../../../src/connectors/parquet/logged-results.ts';
 import { type OutputColumn, OutputSchema } from '../../../src/connectors/parquet/output-schema.ts';
 import { ParquetEncoder } from '../../../src/connectors/parquet/parquet-encoder.ts';
-import type { Kernels } from '../../../src/connectors/parquet/logged-results.ts';
 import { rowGroups } from '../../../src/connectors/parquet/row-groups.ts';
 import { SchemaSearch } from '../../../src/connectors/parquet/schema-search.ts';
 import { resultBlocks } from '../../../src/connectors/result-reader.ts';

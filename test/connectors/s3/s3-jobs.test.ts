@@ -7,6 +7,7 @@ import { EditedQuery, totals as totalsOf } from '../../e2e/helpers/edited-query.
 import { Place, range, same } from '../../e2e/helpers/place.ts';
 import { REPLACING, replaceTotals } from '../../e2e/helpers/replaced-totals.ts';
 import { until } from '../../helpers/poll.ts';
+import { startRainstorm } from '../../helpers/processes.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { oracle, readTables } from '../parquet/tools.ts';
 import { S3Server, SECRET, s3Missing } from './server.ts';
@@ -96,6 +97,25 @@ s3Test(
     t.regex(again.stderr, /already has results.*again=append/);
   },
 );
+
+s3Test('a killed query resumes, and each partition gets its row groups once', async (t, place) => {
+  const ids = range(0, 20_000);
+  place.write('in.csv', `id,odd\n${ids.map((id) => `${id},${id % 2}\n`).join('')}`);
+  const run = ['sql', "FROM 'in.csv'", '--to', s3.url('groups.parquet', 'partitionBy=odd')];
+  const killed = startRainstorm(t, run, {
+    cwd: place.dir,
+    env: { RAINSTORM_FAILPOINT: 'part.stored:1' },
+  });
+  t.is((await killed.ended).signal, 'SIGKILL', killed.stderr());
+  await place.done(t, run);
+  for (const odd of [0, 1]) {
+    const objects = await s3.get(`groups.parquet/odd=${odd}/`);
+    const tables = await readTables(
+      ...objects.map(({ body }, i) => place.write(`${i}.parquet`, body)),
+    );
+    t.true(tables.flatMap(({ rows }) => rows).join() === ids.filter((id) => id % 2 === odd).join());
+  }
+});
 
 s3Test(
   'Parquet objects keep their types, and a result that does not fit is a dead letter',
