@@ -1,4 +1,11 @@
-/** The requests between the owner of a data directory and its guests (`guests/README.md`). */
+/**
+ * The requests between local runs that share a data directory (`guests/README.md`).
+ *
+ * One process, the *owner*, holds the directory and leads all of its jobs. Each further process is a
+ * *guest*: it runs the tasks of its own job, and reaches the leader and the stored files through the
+ * owner. Each interface here has a table below, which gives the wire name and the arguments of each
+ * method.
+ */
 import { z } from 'zod';
 import type { FileInfo, WriterPosition } from '../hydfs/index.ts';
 import type { JobSpec } from '../job/index.ts';
@@ -9,7 +16,7 @@ import { answer, answerTo, items, list, type Requests, write } from './request.t
 import { type TaskHost, taskHostRequests } from './task-logs.ts';
 
 export interface GuestFacts {
-  /** Random; the same with every owner. */
+  /** A random id, which the guest keeps when another process becomes the owner. */
   readonly id: string;
   /** The name of its job. */
   readonly name: string;
@@ -21,11 +28,11 @@ export interface GuestFacts {
 export interface GuestHost {
   /** The first request on a connection. The owner adopts the tasks that the guest is running. */
   join(guest: GuestFacts): Promise<void>;
-  /** As `JobManager.unfinished`. */
+  /** The id of the job that `submit` would resume, or null if it would start a new one. */
   unfinished(spec: JobSpec): Promise<string | null>;
   /** Installs the job's Python packages. Only the owner installs, so no two installations collide. */
   install(spec: JobSpec): Promise<void>;
-  /** As `JobManager.submit`; the job's tasks run in the guest. */
+  /** Starts or resumes a job whose tasks run in the guest. */
   submit(request: SubmitRequest): Promise<Submitted>;
 }
 
@@ -33,10 +40,10 @@ export interface GuestHost {
 export interface GuestFileService {
   create(name: string, token?: string): Promise<FileInfo>;
   list(prefix: string): Promise<readonly string[]>;
-  /** As `FileSystem.remove` with a replacer. */
+  /** Removes a file on behalf of a writer that will write it again (see `FileSystem.remove`). */
   replace(name: string, writer: string, epoch: number): Promise<void>;
   trim(name: string, beforeOffset: number): Promise<void>;
-  /** Each entry in one or more items; their value is an `EntryHead`. */
+  /** Streams the entries of a file. An entry takes one or more items, whose value is an `EntryHead`. */
   entries(name: string, fromOffset?: number, signal?: AbortSignal): AsyncIterable<Bulk>;
   openWriter(
     name: string,

@@ -1,4 +1,9 @@
-/** What may be asked about jobs. */
+/**
+ * The requests about jobs that a node serves: submitting, updating, stopping and inspecting them.
+ *
+ * `JobService` declares the methods, and the types of their requests and answers follow. `jobRequests`, at
+ * the end, gives the wire name of each method and the schemas that validate its arguments.
+ */
 import { z } from 'zod';
 import {
   decodeJobSpec,
@@ -28,7 +33,7 @@ import {
 
 export interface JobService {
   /**
-   * Makes a description a job, or resumes the job when it is unfinished.
+   * Starts a job from a spec, or resumes the job if it is unfinished.
    * @throws JOB_UNFINISHED, DESTINATION_TAKEN, DESTINATION_EXISTS, SOURCE_MISSING, OPERATOR_NOT_FOUND, ...
    */
   submit(request: SubmitRequest): Promise<Submitted>;
@@ -36,12 +41,12 @@ export interface JobService {
   /** `job`: an id or a name. @throws JOB_UNKNOWN */
   job(job: string): Promise<JobView>;
   tasks(job?: string): Promise<readonly TaskView[]>;
-  /** The job as it changes, a few times a second, until it has ended or rests. */
+  /** Reports the job's status a few times a second, until it has ended or is suspended. */
   watch(job: string, signal?: AbortSignal): AsyncIterable<JobView>;
-  /** `drain`: the sources end where they are and what was read takes effect; `now`: at once. */
+  /** With `drain`, the sources stop and the records already read are processed. `now` cancels at once. */
   stop(job: string, mode: StopMode): Promise<JobView>;
   /**
-   * Has `tasks` tasks share the keys of a stage, which follow while tuples flow.
+   * Sets the number of tasks of a stage. Keys move to their new tasks while the job keeps running.
    * @throws STAGE_UNKNOWN, STAGE_KEEPS_STATE, STAGE_HAS_TIMES, STAGE_FULL, JOB_STATE_REFUSED
    */
   scale(job: string, stage: string, tasks: number): Promise<JobView>;
@@ -51,7 +56,7 @@ export interface JobService {
    * @throws UPDATE_UNSUPPORTED, OPERATOR_START_FAILED, OPERATOR_STATE_INCOMPATIBLE, JOB_STATE_REFUSED
    */
   update(request: UpdateRequest): Promise<Updated>;
-  /** Brings the job to rest; the same command resumes it later. */
+  /** Suspends the job. The command that started it resumes it later. */
   suspend(job: string): Promise<JobView>;
   /** Stores a savepoint in HyDFS. With `isFinal`, the job ends there. @throws SAVEPOINT_REFUSED */
   savepoint(job: string, isFinal: boolean): Promise<TakenSavepoint>;
@@ -60,7 +65,7 @@ export interface JobService {
   verify(job: string): Promise<Verdict>;
   /** Compares the tables that hold followed views with those views. @throws VERIFY_REFUSED */
   verifySource(job: string): Promise<SourceVerdict>;
-  /** The way of a tuple through a job, from its logs. @throws TUPLE_UNKNOWN, JOB_CLEANED */
+  /** Traces a record through the stages of a job, using its logs. @throws TUPLE_UNKNOWN, JOB_CLEANED */
   trace(job: string, tuple: string): Promise<readonly TraceStep[]>;
   /**
    * Kills the operator `pid` of a task at the node `vm` with SIGKILL, to test recovery.
@@ -75,14 +80,15 @@ export interface JobService {
   queryFigures(job: string): Promise<readonly QueryFigures[]>;
   /** The log files of the tasks of a job on all nodes, and the nodes that did not answer. */
   logs(job: string): Promise<FoundLogs>;
-  /** The bytes of one of them. */
+  /** Reads one of the files that `logs` lists. */
   readLog(vm: string, log: LogPart): AsyncIterable<Uint8Array>;
-  /** What the job was started from. */
+  /** The stored spec of the job. */
   spec(job: string): Promise<JobSpec>;
-  /** What each job keeps in HyDFS, one copy of it. */
+  /** How many bytes each job keeps in HyDFS, not counting replicas. */
   sizes(): Promise<readonly JobSize[]>;
   /**
-   * Removes what only `verify` reads of an ended job, or what is left of a forgotten one; gives the bytes.
+   * Removes the logs of an ended job that only `verify` needs, or the leftovers of a forgotten job.
+   * Returns the number of bytes freed.
    * @throws JOB_NOT_ENDED, JOB_NOT_EXPORTED
    */
   clean(job: string): Promise<number>;
@@ -122,38 +128,38 @@ export interface JobSize {
 
 export interface SubmitRequest {
   readonly spec: JobSpec;
-  /** replace an existing destination that is not this job's own unfinished one */
+  /** Replace an existing output, even if an unfinished run of this job did not write it. */
   readonly overwrite: boolean;
-  /** of an existing destination, `again` in the sink is only about what earlier runs have left there, unchanged */
+  /** A sink's `again` option applies only to an output that earlier runs wrote and nothing has changed since. */
   readonly ownOnly?: boolean | undefined;
-  /** give up the work of an unfinished run of this job, and begin anew */
+  /** Discard an unfinished run of this job, and start from scratch. */
   readonly restart: boolean;
-  /** the id of the job if it is a new one; a random one unless given */
+  /** The id that a new job gets. The default is random. */
   readonly id?: string | undefined;
-  /** the files of the job, whose bytes are stored under `id` already */
+  /** Lists the job's scripts and files, which the client has already stored under `id`. */
   readonly manifest?: PackageManifest | undefined;
-  /** answers UPLOADS_WANTED; their files are stored under `id` already */
+  /** The input files that the client has stored under `id`, in answer to UPLOADS_WANTED. */
   readonly uploads?: readonly Upload[] | undefined;
-  /** takes dead letters of a job in again, which goes on or is run anew; `spec` is that of the job then */
+  /** Retry the dead letters of an existing job. `spec` is then the spec of that job. */
   readonly retry?: RetryRequest | undefined;
-  /** steps of a resumed job that start empty */
+  /** The steps of a resumed job that start with empty state. */
   readonly dropState?: readonly string[] | undefined;
-  /** do not rebuild an edited job, even if it then keeps rows of the old steps */
+  /** Do not rebuild an edited job, even if it then keeps rows that the old steps made. */
   readonly keepState?: true | undefined;
-  /** a query replaces all rows of its tables */
+  /** Let a query replace all rows of its output tables. */
   readonly replaceRows?: true | undefined;
-  /** change nothing, and answer with the plan */
+  /** Change nothing, and answer with the plan. */
   readonly dryRun?: true | undefined;
-  /** the id of the savepoint that a new job starts from, whose bytes are stored under `id` already */
+  /** The id of the savepoint that a new job starts from. The client has already stored it under `id`. */
   readonly savepoint?: string | undefined;
-  /** absent from the first two releases, and optional within one process */
+  /** The first two releases do not send this, and a caller in the same process may omit it. */
   readonly client?: SubmitClient | undefined;
 }
 
 export interface UpdateRequest extends Pick<SubmitRequest, 'replaceRows' | 'dryRun'> {
-  /** its id or name */
+  /** The job's id or name. */
   readonly job: string;
-  /** random; the files of `manifest` are stored under it */
+  /** A random id for this update. The files of `manifest` are stored under it. */
   readonly id: string;
   /** the job file, if it was read again */
   readonly spec?: JobSpec | undefined;
@@ -194,9 +200,12 @@ export interface SubmitClient {
 }
 
 export interface RetryRequest {
-  /** its id or name */
+  /** The job's id or name. */
   readonly job: string;
-  /** numbers from 1; null: all that were not taken in yet; none: what was begun goes on */
+  /**
+   * The dead letters to retry, numbered from 1. Null means all that have not been retried yet. An empty list
+   * only completes a retry that was interrupted.
+   */
   readonly letters: readonly number[] | null;
 }
 
@@ -205,22 +214,22 @@ export type Submitted =
   | {
       readonly kind: 'new';
       readonly job: string;
-      /** what was found out or decided for the user, one message each; older nodes say nothing */
+      /** Messages about what was detected or decided for the user. Older nodes send none. */
       readonly notes?: readonly string[];
     }
-  /** the same job was unfinished and goes on; `atWork`: it was running already */
+  /** The same job was unfinished, and continues. `atWork` is true if it was already running. */
   | {
       readonly kind: 'resumed';
       readonly job: string;
-      /** without sources that were read to their end, and those of which nothing was read */
+      /** Omits the sources that have been read completely or not at all. */
       readonly from: readonly ResumePoint[];
       readonly atWork: boolean;
-      /** what the user should know, a sentence each; older nodes say nothing */
+      /** Messages for the user. Older nodes send none. */
       readonly notes?: readonly string[];
       /** why its query, which needs wider types, was not rebuilt instead */
       readonly obstacle?: string;
     }
-  /** Dead letters are taken in again; `atWork`: the job was at work, and goes on where it is. */
+  /** Dead letters are being retried. `atWork` is true if the job was already running. */
   | {
       readonly kind: 'retried';
       readonly job: string;
@@ -232,7 +241,7 @@ export type Submitted =
   | {
       readonly kind: 'unchanged';
       readonly job: string;
-      /** those that were not taken in yet, when others were asked for; older nodes do not say */
+      /** The dead letters that could be retried instead of those requested. Older nodes omit this. */
       readonly open?: OpenLetters;
       readonly notes?: readonly string[];
     }
@@ -241,13 +250,13 @@ export type Submitted =
   /** the same job had ended, but its local destination was not complete */
   | { readonly kind: 'ended'; readonly job: string };
 
-/** Dead letters that were not taken in yet: how many, and the first of them. */
+/** The number of dead letters that have not been retried yet, and the first few of them. */
 export interface OpenLetters {
   readonly count: number;
   readonly first: LetterRanges;
 }
 
-/** Where a source of a resumed job goes on. */
+/** The position at which a source of a resumed job continues. */
 export interface ResumePoint {
   readonly file: string;
   /** lines before this one need not be read again */
@@ -258,7 +267,7 @@ export interface ResumePoint {
 const text = z.string().max(1024);
 const jobId = z.string().regex(/^[0-9a-f]{32}$/);
 const dropState = z.array(text).max(256).readonly().optional();
-/** Dead letters that are named one by one. */
+/** The most dead letters that one retry request can list by number. */
 const LETTERS_MAX = 10_000;
 
 export const jobSpec = z.codec(z.unknown(), z.custom<JobSpec>(), {

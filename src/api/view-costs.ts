@@ -4,6 +4,7 @@
  * Running tasks report their time by statement and their rows by store. Only the query's text says which view those
  * belong to, so another process compiles it again. That *outline* changes only with the plan, and so is cached.
  */
+import type { StoredQuery } from '../job/index.ts';
 import { isResting } from '../leader/index.ts';
 import type { QueryFigures, QueryTimes } from '../worker/index.ts';
 import type { JobService } from './jobs.ts';
@@ -17,7 +18,7 @@ export interface ViewOutline extends StoredView {
   readonly from: readonly string[];
   /** Among the tables, or among the outputs. */
   readonly position: number;
-  /** Of an output: the steps and sinks that get its results. */
+  /** For an output, the steps and sinks that get its results. */
   readonly consumers?: readonly string[];
   /** The fingerprint of the plan; null while the query has none. */
   readonly plan: string | null;
@@ -29,17 +30,21 @@ export interface ViewOutline extends StoredView {
 export interface ViewCost extends ViewOutline {
   /** Its part of the time that the job's queries have recently taken, from 0 to 1. */
   readonly timeShare: number | null;
-  /** Since the query's processes started. */
+  /** The total time spent on it since the query's processes started. */
   readonly seconds: number | null;
   /** The rows that it holds, including superseded ones that have not been compacted yet. */
   readonly rows: number | null;
-  /** The same by the id of a store. */
+  /** The number of rows in each of its stores, by store id. */
   readonly storeRows: Readonly<Record<string, number>> | null;
 }
 
 type CostService = Pick<JobService, 'job' | 'spec' | 'state' | 'queryFigures'>;
 
-/** A task logs a new plan a moment after it reports it, or never if its file keeps state in variables. */
+/**
+ * How often to fetch an outline that does not match the running plans. A task logs a new plan a moment
+ * after it reports it, so a later attempt may succeed. But it never does if its file keeps state in
+ * variables.
+ */
 const ATTEMPTS_MAX = 3;
 
 interface Outlines {
@@ -67,19 +72,16 @@ export class ViewCosts {
     const queries = spec.queries ?? [];
     const version = queries.map(({ digest, plan }) => `${digest} ${plan?.fingerprint}`).join();
     const plans = [...new Set(figures.map(({ plan }) => plan))].sort().join();
-    const known = this.#outlines;
-    const attempts = known?.plans === plans ? known.attempts : 0;
-    if (known?.version === version) {
-      const views = await known.views;
+    const cached = this.#outlines;
+    const attempts = cached?.plans === plans ? cached.attempts : 0;
+    if (cached?.version === version) {
+      const views = await cached.views;
       const isCurrent = figures.every((task) => isDescribed(task, views));
       if (isCurrent || attempts >= ATTEMPTS_MAX) return costsOf(views, figures);
     }
-    if (this.#outlines === known || this.#outlines === null) {
-      // A task may have compiled, widened or edited its plan. Then only its log has the present one.
-      const isAsSubmitted = queries.every(({ step, plan, isEdited }) => {
-        const own = figures.filter((task) => task.step === step);
-        return !isEdited && own.length > 0 && own.every((task) => task.plan === plan?.fingerprint);
-      });
+    // A concurrent call may have begun to fetch a newer outline during the wait above.
+    if (this.#outlines === cached || this.#outlines === null) {
+      const isAsSubmitted = queries.every((query) => runsSubmittedPlan(query, figures));
       const outline = isAsSubmitted ? 'submitted' : 'logged';
       this.#outlines = {
         version,
@@ -101,13 +103,22 @@ export class ViewCosts {
   }
 }
 
-/** True also for a query that has no outline at all. */
+/** A task may have compiled, widened or edited its plan. Then only its log has the current one. */
+function runsSubmittedPlan(
+  { step, plan, isEdited }: StoredQuery,
+  figures: readonly QueryFigures[],
+): boolean {
+  const tasks = figures.filter((task) => task.step === step);
+  return !isEdited && tasks.length > 0 && tasks.every((task) => task.plan === plan?.fingerprint);
+}
+
+/** Whether `views` describe the plan that `task` runs. A query without any outline counts as described. */
 function isDescribed(task: QueryFigures, views: readonly ViewOutline[]): boolean {
   const own = views.filter(({ step }) => step === task.step);
   return own.length === 0 || own.some(({ plan }) => plan === task.plan);
 }
 
-/** `figures` has an entry for each query in each task. */
+/** Sums the time and rows of each view over its tasks. `figures` has an entry for each query in each task. */
 export function costsOf(
   views: readonly ViewOutline[],
   figures: readonly QueryFigures[],
@@ -120,8 +131,8 @@ export function costsOf(
       return { ...view, timeShare: null, seconds: null, rows: null, storeRows: null };
     }
     const ownTime = (times: QueryTimes): number => {
-      const absorbing = view.kind === 'table' ? times.tables[view.position] : 0;
-      return absorbing + sum(statements.map((position) => times.statements[position]));
+      const inputTime = view.kind === 'table' ? times.tables[view.position] : 0;
+      return inputTime + sum(statements.map((position) => times.statements[position]));
     };
     const storeRows: Record<string, number> = {};
     for (const { id = '' } of view.operators.flatMap(({ stores }) => stores)) {

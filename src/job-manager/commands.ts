@@ -3,6 +3,9 @@
  *
  *   inspect (facts) <-> decide (a plan, or all obstacles) -> execute, or describe for a dry run
  *
+ * An *obstacle* is a reason to refuse the command. A *version* is a second job that recomputes the results
+ * of an edited job while that keeps running (`README.md`).
+ *
  * 1. Until `execute`, no job and no sink changes, and a refused command leaves no files. The exception is a version that
  *    a further edit supersedes: it ends first, unless this is a dry run.
  * 2. A repeated request with the id of an existing job returns that job, so a client that has lost the reply can retry.
@@ -52,6 +55,7 @@ export class Commands {
     this.#options = options;
   }
 
+  /** Serves `run`, or `dlq retry` if the request has `retry`. */
   async submit({ retry, ...request }: SubmitRequest): Promise<Submitted> {
     const { fs, random } = this.#options;
     const { id = randomId(random), restart } = request;
@@ -61,8 +65,8 @@ export class Commands {
     const { jobs } = await confirmLeadership(this.#options);
     // A repeated request returns the job that already has its id (2).
     let submitted: Submitted = { kind: 'new', job: id };
-    if (!jobs.has(id) && retry !== undefined) return this.#retry({ ...request, id }, retry);
     if (!jobs.has(id)) {
+      if (retry !== undefined) return this.#retry({ ...request, id }, retry);
       await this.#catchUp(spec);
       submitted = await this.carryOut(command);
     }
@@ -86,7 +90,7 @@ export class Commands {
     return { job: done.job, revision, notes: ('notes' in done && done.notes) || [] };
   }
 
-  /** The tasks keep running, and so does a version that is being built. */
+  /** Sets the freshness target of a job and of its pending versions. No task restarts. */
   async #changeFreshness({ job: name, freshnessMs }: UpdateRequest): Promise<Updated> {
     const { fs, known } = this.#options;
     const { job } = known.find(name);
@@ -100,10 +104,14 @@ export class Commands {
     return this.#act(await this.#decide(command, facts));
   }
 
-  /** Gathers the facts that `decide` asks for. What keeps an inspection from ending is an obstacle too. */
-  async #decide(command: Command, known: Facts): Promise<Decided> {
-    const options = { ...this.#optionsFor(known), isDryRun: command.dryRun === true };
-    for (let facts = known; ; ) {
+  /**
+   * Gathers the facts that `decide` asks for, until it has decided. A user's error on the way becomes an
+   * obstacle.
+   */
+  async #decide(command: Command, initial: Facts): Promise<Decided> {
+    const options = { ...this.#optionsFor(initial), isDryRun: command.dryRun === true };
+    let facts = initial;
+    for (;;) {
       const decision = decide(facts, command);
       try {
         if (decision.kind === 'start') checkSpec(decision.spec, options.specBytesMax);
@@ -112,20 +120,23 @@ export class Commands {
         facts = await inspect(options, decision, { command, facts });
       } catch (error) {
         if (!isFault(error) || error.domain !== 'user')
-          return unlessRefused(options, command.id, () => Promise.reject(error));
+          return cleanUpAndThrow(options, command.id, error);
         const found = decision.kind === 'inspect' ? (decision.obstacles ?? []) : [];
         return { command, facts, decision: refuse(...found, error) };
       }
     }
   }
 
+  /** Executes a plan or throws a refusal. A dry run describes either one instead. */
   async #act({ command, facts, decision }: Decided): Promise<Submitted> {
     const options = this.#optionsFor(facts);
     const { id, dryRun } = command;
     if (decision.kind === 'supersede') {
-      const next = async (): Promise<Submitted> =>
+      const decideAgain = async (): Promise<Submitted> =>
         this.#act(await this.#decide(command, { ...facts, isSuperseded: true }));
-      return dryRun ? next() : options.versions.discardFor(decision.job, SUPERSEDED, next);
+      return dryRun
+        ? decideAgain()
+        : options.versions.discardFor(decision.job, SUPERSEDED, decideAgain);
     }
     if (dryRun && !asksClient(decision)) {
       const describing = describeDecision({ ...options, isDryRun: true }, decision, {
@@ -136,10 +147,13 @@ export class Commands {
       return { kind: 'planned', job: facts.earlier?.view.job ?? id, dryRun: described };
     }
     if (decision.kind !== 'refuse') return execute(options, decision, { command, facts });
-    return unlessRefused(options, id, () => Promise.reject(combinedFault(decision.obstacles)));
+    return cleanUpAndThrow(options, id, combinedFault(decision.obstacles));
   }
 
-  /** A job that is rebuilt with other types may have another name, and counts as a run of the new one. */
+  /**
+   * Declaring other types changes the generated name of a `rainstorm sql` job. The returned options treat
+   * the earlier job as a run of the new name.
+   */
   #optionsFor({ earlier }: Facts): Options {
     if (earlier?.needsTypes !== true) return this.#options;
     const known = new KnownJobs({ ...this.#options, rebuilt: earlier.view.job });
@@ -159,7 +173,10 @@ export class Commands {
     if (unfinished !== null) await followMove(this.#options, known.record(unfinished.job), spec);
   }
 
-  /** The restored job is marked as outdated by now, so the same command completes its rebuild after a crash. */
+  /**
+   * Rebuilds a job that was just restored from a savepoint whose results no longer fit. The job is already
+   * marked as outdated, so the same command completes the rebuild after a crash.
+   */
   async #rebuildRestored(
     { job, notes = [] }: Extract<Submitted, { kind: 'new' }>,
     { savepoint: _, ...command }: Command,
@@ -212,6 +229,11 @@ export class Commands {
     const isComplete = !isOver || (await known.isComplete(known.find(job), plan));
     return isComplete ? { kind: 'unchanged', job, open: retried.open } : { kind: 'ended', job };
   }
+}
+
+/** Throws `error`. The files stored for the command `id` are removed, unless a repeat of it may succeed. */
+function cleanUpAndThrow(options: Options, id: string, error: unknown): Promise<never> {
+  return unlessRefused(options, id, () => Promise.reject(error));
 }
 
 /** The client answers these refusals by itself: it submits again under another name, or with more of stdin. */

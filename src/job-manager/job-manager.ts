@@ -1,5 +1,6 @@
 /**
- * Serves requests about jobs, on the node of the leader that runs them.
+ * Serves requests about jobs, on the node of the leader that runs them. `JobService` documents the methods.
+ * Most only look up the job by its id or name, and delegate: `run`, `update` and `dlq retry` to `commands.ts`.
  *
  * Invariants
  *   B1  Submissions are handled one at a time, so the checks of one stay valid until it is done.
@@ -46,7 +47,7 @@ import {
 import type { QueryFigures } from '../worker/index.ts';
 import { confirmLeadership } from './accept/unless-refused.ts';
 import { Commands } from './commands.ts';
-import { narrowJob, withStoredStageName } from './inspect/earlier-job.ts';
+import { jobAwaitingTypes, withStoredStageName } from './inspect/earlier-job.ts';
 import type { JobOperators } from './package/operators.ts';
 import { connectorHost, releaseJob } from './resolve/external-systems.ts';
 import { completeResults } from './results/open-results.ts';
@@ -60,7 +61,7 @@ import { JobDisk, readablePlan } from './stored/job-disk.ts';
 import type { NodeTasks } from './stored/node-tasks.ts';
 import { VersionKeeper, type Widening } from './versions/version-keeper.ts';
 
-/** Runs a submission, with work of its own that no other submission may come between (B1). */
+/** Wraps a submission in further work of the caller's. No other submission runs in between (B1). */
 type Around = (submit: () => Promise<Submitted>) => Promise<Submitted>;
 
 export interface JobManagerOptions {
@@ -73,7 +74,7 @@ export interface JobManagerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Jobs at work belong to the processes that wait for them: none is ended for another one. */
+  /** True in a local run, where a running job belongs to its own process and no other command may end it. */
   readonly sparesWorking?: boolean;
   readonly specBytesMax?: number;
   readonly spillFolder?: string;
@@ -81,7 +82,7 @@ export interface JobManagerOptions {
 
 export class JobManager implements JobService {
   readonly #options: JobManagerOptions;
-  /** ends when the last submission is dealt with (B1) */
+  /** Resolves when the last queued submission has been handled (B1). */
   #turn: Promise<unknown> = Promise.resolve();
   readonly #disk: JobDisk;
   readonly #known: KnownJobs;
@@ -100,7 +101,7 @@ export class JobManager implements JobService {
     this.#commands = new Commands({ ...this.#parts, versions: this.#versions });
   }
 
-  /** Completes the switches to new versions by itself, until the returned function is called. */
+  /** Retires each edited job once its new version has taken over, until the returned function is called. */
   keepVersions(): () => Promise<void> {
     return this.#versions.begin();
   }
@@ -164,7 +165,10 @@ export class JobManager implements JobService {
     const { view, mode } = await this.#versions.beforeStop(job, asked);
     if (endedAtSavepoint(view)) return view; // its sources belong to the restored job
     const id = view.job;
-    await (mode === 'drain' ? this.#letters.drain(id) : this.#options.leader.stop(id, mode));
+    if (mode === 'drain') await this.#letters.drain(id);
+    else await this.#options.leader.stop(id, mode);
+
+    // A cancelled job cannot resume, so what it holds at its sources, such as a replication slot, is released.
     const plan = mode === 'now' ? readablePlan(this.#known.record(id)) : null;
     if (!plan?.spec.sources.some(({ connector }) => connector)) return this.#known.find(id);
     await this.#options.leader.whenEnded(id);
@@ -183,7 +187,7 @@ export class JobManager implements JobService {
   }
 
   async verify(job: string): Promise<Verdict> {
-    return verifyJob({ record: await this.#withLogs(job), fs: this.#options.fs });
+    return verifyJob({ record: await this.#verifiableRecord(job), fs: this.#options.fs });
   }
 
   async verifySource(name: string): Promise<SourceVerdict> {
@@ -195,11 +199,11 @@ export class JobManager implements JobService {
   }
 
   async trace(job: string, tuple: string): Promise<readonly TraceStep[]> {
-    return traceTuple({ record: await this.#withLogs(job), fs: this.#options.fs }, tuple);
+    return traceTuple({ record: await this.#verifiableRecord(job), fs: this.#options.fs }, tuple);
   }
 
-  /** @throws JOB_CLEANED, SAVEPOINT_UNVERIFIABLE */
-  async #withLogs(job: string): Promise<JobRecord> {
+  /** The record of a job whose logs are complete. @throws JOB_CLEANED, SAVEPOINT_UNVERIFIABLE */
+  async #verifiableRecord(job: string): Promise<JobRecord> {
     const record = this.#known.record(job);
     if (record.spec.savepoint !== undefined)
       throw fault('SAVEPOINT_UNVERIFIABLE', { name: record.name });
@@ -211,7 +215,7 @@ export class JobManager implements JobService {
     return this.#disk.sizes();
   }
 
-  /** A failed job, which could continue, is given up and forgotten. */
+  /** Frees the disk space of an ended job. A failed job is removed altogether, so it can no longer resume. */
   clean(job: string): Promise<number> {
     return this.#inTurn(async () => {
       const view = this.#options.leader.jobs().find((each) => each.job === job);
@@ -263,8 +267,9 @@ export class JobManager implements JobService {
   async unfinished({ freshnessMs: _, ...given }: JobSpec): Promise<string | null> {
     const spec = await withStoredStageName(this.#parts, given);
     const before = this.#known.unfinished(spec);
-    if (before === null || before.fingerprint === specFingerprint(spec)) return before?.job ?? null;
-    return (await narrowJob(this.#parts, spec))?.job ?? null;
+    if (before === null) return null;
+    if (before.fingerprint === specFingerprint(spec)) return before.job;
+    return (await jobAwaitingTypes(this.#parts, spec))?.job ?? null;
   }
 
   /** Completes the local destination of a job that has ended, when its run has not done it. */

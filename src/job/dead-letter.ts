@@ -1,10 +1,11 @@
 /**
- * A job's dead letter file as text: one line of JSON for each input that its operator could not survive.
+ * Reads a job's *dead letters*, the records that have failed, and describes them for the user. Each is stored as
+ * one line of JSON:
  *
  *   {"id":"in.txt:4","stage":"parse","task":0,"reason":"exited with 1","key":"...","value":"...","trace":"..."}
  *
- * The trace is what the operator wrote to stderr before it died. People want the end of it (what went
- * wrong) and their own lines; the frames of the language's library in between tell them nothing.
+ * The trace is what the operator wrote to stderr before it failed. Messages show its end, which has the error, and
+ * leave out the stack frames of libraries.
  */
 import { z } from 'zod';
 import { truncate } from '../core/index.ts';
@@ -14,13 +15,13 @@ import { inputsOf, isBehindStream } from './job-graph.ts';
 import type { StageSpec } from './job-spec.ts';
 
 export interface DeadLetterLine {
-  /** the tuple, see `formatTupleId` */
+  /** The id of the record; see `formatTupleId`. */
   readonly id: string;
   /** name of the stage */
   readonly stage: string;
   /** index of the task in its stage */
   readonly task: number;
-  /** what became of the operator: `exited with 1` */
+  /** How the operator failed, such as `exited with 1`. */
   readonly reason: string;
   readonly key: string;
   readonly value: string;
@@ -31,7 +32,10 @@ export interface DeadLetterLine {
   readonly step?: string;
   /** For the engine only; never shown. */
   readonly resend?: Resend;
-  /** Of an inherited letter: `inputOf` in the run where it failed, whose sources may have been others. */
+  /**
+   * For a letter inherited from an earlier run, what `inputOf` gave in that run, whose sources may have
+   * differed.
+   */
   readonly input?: string;
 }
 
@@ -73,8 +77,13 @@ const RAISED = 'raised ';
 const LIBRARY =
   /^ {2}File "(?:<frozen |[^"]*\/(?:lib(?:64)?\/python\d|site-packages\/|dist-packages\/))/;
 const FRAME = /^ {2}File "/;
-/** The id of what an operator said after the end of its input. */
+/** The id of a result that an operator emitted at the end of its input. */
 const END = /^end:\d+\.\d+-/;
+/** `in.txt:4-0-2`: a file, a record number from 0, and a suffix if the record was derived from that one. */
+const RECORD_ID = /^(.*):(\d+)((?:-\d+)*)$/s;
+/** The id of a rejected result: the URL of the sink, and a result number from 0. */
+const RESULT_ID = /^(.*):(\d+)$/s;
+const NEWLINE = 10;
 
 const REJECTED_WRITER = 'rejected/';
 
@@ -99,15 +108,15 @@ export function readDeadLetters(pieces: AsyncIterable<Uint8Array>): AsyncGenerat
 
 /** The values in bytes that are lines of JSON. */
 export async function* jsonLines<T>(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<T> {
-  let begun: Uint8Array[] = [];
+  let partialLine: Uint8Array[] = [];
   for await (const piece of pieces) {
     let from = 0;
-    for (let end = piece.indexOf(10); end >= 0; end = piece.indexOf(10, from)) {
-      yield JSON.parse(Buffer.concat([...begun, piece.subarray(from, end)]).toString()) as T;
-      begun = [];
+    for (let end = piece.indexOf(NEWLINE); end >= 0; end = piece.indexOf(NEWLINE, from)) {
+      yield JSON.parse(Buffer.concat([...partialLine, piece.subarray(from, end)]).toString()) as T;
+      partialLine = [];
       from = end + 1;
     }
-    if (from < piece.length) begun.push(piece.slice(from));
+    if (from < piece.length) partialLine.push(piece.slice(from));
   }
 }
 
@@ -121,11 +130,11 @@ export function causeOf(
   if (isRejected({ stage: letter.stage ?? '' })) return truncate(letter.reason, CAUSE_CHARS_MAX);
   const lines = letter.trace.trimEnd().split('\n');
   const reason = headlineOf(letter.reason);
-  const said = headlineOf(lines.slice(causeIndex(lines, letter)).join('\n'));
-  if (said === '') return truncate(`the operator ${reason}`, CAUSE_CHARS_MAX);
+  const inTrace = headlineOf(lines.slice(causeIndex(lines, letter)).join('\n'));
+  if (inTrace === '') return truncate(`the operator ${reason}`, CAUSE_CHARS_MAX);
   // The Python package adds a remedy to some reasons, and only the trace has the module of the type.
-  const raised = reason.startsWith(RAISED) ? reason.slice(RAISED.length) : said;
-  return truncate(said.endsWith(`.${raised}`) ? said : raised, CAUSE_CHARS_MAX);
+  const raised = reason.startsWith(RAISED) ? reason.slice(RAISED.length) : inTrace;
+  return truncate(inTrace.endsWith(`.${raised}`) ? inTrace : raised, CAUSE_CHARS_MAX);
 }
 
 /** Which line of a trace says what went wrong. A process that hung or was killed had survived its exceptions. */
@@ -142,12 +151,12 @@ const REACHED_STATE = 'the record had reached the state of an aggregate\n';
 /** The same prefixes in dead letters of data format 2. */
 const FORMER_PREFIXES = ['made from records before it: ', 'made beside results that stay: '];
 
-/** The beginning of a trace: `value` cannot be traced to one input. */
+/** Begins the trace of a failed `value` that cannot be attributed to a single input. */
 export function madeOfSeveral(value: string): string {
   return `${SEVERAL}${value}\n`;
 }
 
-/** The same of one input, of which other results have gone on. */
+/** Begins the trace of a failed `value` whose input had other results, which were kept. */
 export function madeBeside(value: string): string {
   return `${BESIDE}${value}\n`;
 }
@@ -172,59 +181,66 @@ export function readableTrace(trace: string): string {
   return `failed on one result of this record (its other results were kept): ${trace.slice(BESIDE.length)}`;
 }
 
-/** True where the input of the letter has results already, or is not the one that failed. */
+/**
+ * Whether retrying the letter's input could repeat results: it has some already, or may not be the one
+ * that failed.
+ */
 export function hasGoneOn({ trace }: Pick<DeadLetterLine, 'trace'>): boolean {
   return [SEVERAL, BESIDE, ...FORMER_PREFIXES].some((prefix) => trace.startsWith(prefix));
 }
 
-/** True for what an operator could not make a result of after the end of its input. */
+/** Whether the failure concerns a result emitted at the end of the input, such as a total. */
 export function isOfEnd({ id }: Pick<DeadLetterLine, 'id'>): boolean {
   return END.test(id);
 }
 
-/** What the inputs of a job are called by. */
+/** The parts of a spec that are needed to describe an input. */
 export interface InputNaming {
   readonly sources: readonly (Pick<SourceSpec, 'file' | 'format'> &
     Partial<Pick<SourceSpec, 'skip'>>)[];
   readonly stages: readonly Pick<StageSpec, 'name' | 'from' | 'protocol'>[];
 }
 
-/** `a result of parse`, for an input that has no place in a source that anybody knows; null for all others. */
+/** Names an input that cannot be traced to a source record, such as `a result of parse`. Null for any other. */
 export function resultNameOf(
   { stage: name }: Pick<DeadLetterLine, 'stage'>,
   stages: InputNaming['stages'],
 ): string | null {
-  const stage = stages.findIndex((each) => each.name === name) + 1;
+  const stage = stages.findIndex((candidate) => candidate.name === name) + 1;
   if (stage === 0 || !isBehindStream(stages, stage)) return null;
   const makers = inputsOf(stages, stage).filter((input) => input > 0);
   return `a result of ${makers.map((input) => stages[input - 1].name).join(' or ')}`;
 }
 
-/**
- * Which input it was: `line 5 of in.txt: "some text"`; of a CSV file, which record; behind a stream, whose
- * result.
- */
-export function inputOf(letter: DeadLetterLine, { sources, stages }: InputNaming): string {
-  if (isRejected(letter)) {
-    const shown = JSON.stringify(truncate(letter.value, VALUE_CHARS_MAX));
-    const [, url, number] = /^(.*):(\d+)$/s.exec(letter.stage === 'sink' ? letter.id : '') ?? [];
-    return `${url === undefined ? letter.id : `result ${Number(number) + 1} for ${url}`}: ${shown}`;
-  }
-  const { id, value } = letter;
-  const [, file, line, fan] = /^(.*):(\d+)((?:-\d+)*)$/s.exec(id) ?? [];
-  // a file of a folder or a pattern has another name than its source
-  const source =
-    sources.find((each) => each.file === file) ?? (sources.length === 1 ? sources[0] : undefined);
+/** Describes the input that failed, such as `line 5 of in.txt: "some text"`. */
+export function inputOf(letter: DeadLetterLine, naming: InputNaming): string {
+  const origin = isRejected(letter) ? originOfRejected(letter) : originOfFailed(letter, naming);
+  return `${origin}: ${JSON.stringify(truncate(letter.value, VALUE_CHARS_MAX))}`;
+}
+
+function originOfRejected({ id, stage }: DeadLetterLine): string {
+  const match = stage === 'sink' ? RESULT_ID.exec(id) : null;
+  if (match === null) return id;
+  const [, url, number] = match;
+  return `result ${Number(number) + 1} for ${url}`;
+}
+
+function originOfFailed(letter: DeadLetterLine, { sources, stages }: InputNaming): string {
+  if (isOfEnd(letter)) return 'a result at the end of the input';
+  const [, file, number, derivation] = RECORD_ID.exec(letter.id) ?? [];
+  const isTaskLetter = file === `${letter.stage}[${letter.task}]`; // see `taskLetterId`
+  if (isTaskLetter) return `a value passed to ${letter.step ?? 'a step'}`;
+  const result = resultNameOf(letter, stages);
+  if (result !== null) return result;
+  if (file === undefined) return letter.id;
+
+  // A file of a folder or a pattern has another name than its source, so a sole source always matches.
+  const source = sources.length === 1 ? sources[0] : sources.find((named) => named.file === file);
   const { format = 'lines', skip = 0 } = source ?? {};
   const skipped = format === 'lines' && skip !== 'auto' ? skip : 0;
   const unit = format === 'lines' ? 'line' : 'record';
-  const place = file === undefined ? id : `${unit} ${Number(line) + 1 + skipped} of ${file}`;
-  const text = JSON.stringify(truncate(value, VALUE_CHARS_MAX));
-  if (END.test(id)) return `a result at the end of the input: ${text}`;
-  if (file === `${letter.stage}[${letter.task}]`)
-    return `a value passed to ${letter.step ?? 'a step'}: ${text}`;
-  const result = resultNameOf(letter, stages);
-  return `${result ?? (fan ? `a record derived from ${place}` : place)}: ${text}`;
+  const place = `${unit} ${Number(number) + 1 + skipped} of ${file}`;
+  return derivation ? `a record derived from ${place}` : place;
 }
 
 /** Why it failed: its trace, or the cause where there is none, as for a key that a record lacks. */
@@ -240,10 +256,10 @@ export function traceLines(letter: DeadLetterLine): string[] {
   if (lines[at] !== '' && cause.startsWith(`${lines[at]} (`)) lines[at] = cause; // it has a remedy
   if (lines.length > at + MESSAGE_LINES_MAX)
     lines.splice(at + MESSAGE_LINES_MAX, lines.length, '...');
-  const own = lines.some((line) => FRAME.test(line) && !LIBRARY.test(line));
+  const hasOwnFrames = lines.some((line) => FRAME.test(line) && !LIBRARY.test(line));
   let inLibrary = false;
   const kept = lines.filter((line) => {
-    if (FRAME.test(line)) inLibrary = own && LIBRARY.test(line);
+    if (FRAME.test(line)) inLibrary = hasOwnFrames && LIBRARY.test(line);
     else if (!line.startsWith('    ')) inLibrary = false;
     return !inLibrary && line.trim() !== '';
   });

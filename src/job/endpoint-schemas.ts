@@ -1,4 +1,9 @@
-/** The schemas of a job's sources and sinks. The rules of `job-schema.ts` apply. */
+/**
+ * The schemas that validate the sources and sinks of a job file.
+ *
+ * In `field(schema, title, rule)`, the title says what a setting is for and the rule says which values it
+ * allows. Both appear in error messages and in the JSON Schema for editors (`job-schema.ts`).
+ */
 import { z } from 'zod';
 import { COLUMN_TYPES_RULE, isColumnType } from './data-types.ts';
 import { locationProblem } from './location.ts';
@@ -16,13 +21,16 @@ import {
 import type { STORED, WRITTEN } from './spec-defaults.ts';
 
 export const JOB_SOURCES_MAX = 64;
-/** Lines before the first record of a file. */
+/** The most lines that `skip` can leave out at the start of a file. */
 export const SKIP_MAX = 1000;
 
 export const SOURCE_FORMATS = ['lines', 'csv', 'tsv', 'json'] as const;
 export const SINK_KEEP = ['all', 'last'] as const;
 export const SINK_AGAIN = ['fail', 'replace', 'append', 'new-files'] as const;
 export const SINK_FORMATS = ['kv', 'value', 'tsv', 'json', 'csv', 'parquet'] as const;
+
+/** One character other than a quote, a line break or NUL, optionally followed by a space. */
+const DELIMITER = /^[^"\r\n\0] ?$/;
 
 const location = z
   .string()
@@ -43,11 +51,11 @@ const sourceColumns = field(
   'a list of names (default: all columns)',
 );
 
-/** Sources; `otherwise` is what the fields mean that are left out, `own` are further ones. */
+/** The schema of a list of sources. Job files and stored jobs differ in their defaults and extra fields. */
 export function sourceList<T extends z.core.$ZodLooseShape>(
-  otherwise: typeof STORED.source | typeof WRITTEN.source,
-  own: T,
-  most = JOB_SOURCES_MAX,
+  defaults: typeof STORED.source | typeof WRITTEN.source,
+  extraFields: T,
+  lengthMax = JOB_SOURCES_MAX,
 ) {
   const source = field(
     z.strictObject({
@@ -58,28 +66,26 @@ export function sourceList<T extends z.core.$ZodLooseShape>(
         "a local path, or 'hydfs:' followed by a HyDFS file name",
       ),
       pattern: field(
-        z.union([z.literal('auto'), z.boolean()]).default(otherwise.pattern),
+        z.union([z.literal('auto'), z.boolean()]).default(defaults.pattern),
         'Whether *, ? and [ in the file name are wildcards',
         'true or false (default: true unless a file has exactly that name)',
       ),
       rate,
       follow: flag(false, 'Keep reading as the file grows, like tail -F'),
       format: field(
-        z.enum(SOURCE_FORMATS).default(otherwise.format),
+        z.enum(SOURCE_FORMATS).default(defaults.format),
         'The input format',
         `one of ${SOURCE_FORMATS.join(', ')} (default lines)`,
       ),
       delimiter: field(
-        z
-          .union([z.literal('auto'), z.string().regex(/^[^"\r\n\0] ?$/)])
-          .default(otherwise.delimiter),
+        z.union([z.literal('auto'), z.string().regex(DELIMITER)]).default(defaults.delimiter),
         'The CSV field delimiter',
         "one character, such as ';', optionally followed by a space (default: detected from the file)",
       ),
       header: field(
         z
           .union([z.literal('auto'), z.boolean(), z.array(fieldName).min(1).max(COLUMNS_MAX)])
-          .default(otherwise.header),
+          .default(defaults.header),
         'The CSV header',
         'true (the first row is the header), false, or a list of column names (default: detected from the file)',
       ),
@@ -87,32 +93,32 @@ export function sourceList<T extends z.core.$ZodLooseShape>(
         z
           .string()
           .refine((label) => label === 'auto' || label === 'bytes' || isEncoding(label))
-          .default(otherwise.encoding),
+          .default(defaults.encoding),
         'The character encoding',
         'an encoding such as utf-8, utf-16le, windows-1252 or macintosh (default: detected from the file)',
       ),
       decimal: field(
         z
           .union([z.enum(['auto', '.', ',']), z.array(fieldRef).min(1).max(COLUMNS_MAX)])
-          .default(otherwise.decimal),
+          .default(defaults.decimal),
         'The decimal separator',
         "'.', ',' or a list of the columns with a decimal comma (default: detected from the file)",
       ),
       skip: field(
-        z.union([z.literal('auto'), z.number().int().min(0).max(SKIP_MAX)]).default(otherwise.skip),
+        z.union([z.literal('auto'), z.number().int().min(0).max(SKIP_MAX)]).default(defaults.skip),
         'Number of lines to skip at the start of the file, such as a title',
         `an integer from 0 to ${SKIP_MAX} (default: detected from the file)`,
       ),
       columns: sourceColumns,
-      ...own,
+      ...extraFields,
     }),
     'One source',
     'a map such as { file: data.csv }',
   );
   return field(
-    z.array(source).min(1).max(most),
+    z.array(source).min(1).max(lengthMax),
     'The files to read',
-    `a list of 1 to ${most} sources, such as [{ file: data.csv }]`,
+    `a list of 1 to ${lengthMax} sources, such as [{ file: data.csv }]`,
   );
 }
 

@@ -1,9 +1,14 @@
-/** The sources and sinks of a job, as its spec describes them (`job-spec.ts`). */
+/**
+ * The settings of a job's sources and sinks (`job-spec.ts` has the rest of the spec).
+ *
+ * The user writes only a few of them. The job manager fills in the others when it accepts the job, and
+ * replaces `auto` with what it detects in the data. The field names are stored, so they cannot change.
+ */
 import type { FieldTypes } from './data-types.ts';
 import type { QuerySink } from './query-sink.ts';
 import type { SlotOwner } from './slot-owner.ts';
 
-/** How a tuple becomes a line of the destination. */
+/** How a record is written to a sink. */
 export type SinkFormat = 'kv' | 'value' | 'tsv' | 'json' | 'csv' | 'parquet';
 
 /** How the bytes of a source are cut into records. */
@@ -21,7 +26,10 @@ export type FieldRef = number | string;
 /** In the sink's `keyBy`: a field that no result has, so all share one key and the last of all is kept. */
 export const NO_FIELD = '(none)';
 
-/** For lines that keep their bytes, the engine detects only whether they are `utf-16`. */
+/**
+ * A setting that is detected for each file. For undecoded lines, the only question is whether they are
+ * `utf-16`.
+ */
 export type FoundSetting = (typeof FOUND_SETTINGS)[number];
 export const FOUND_SETTINGS = [
   'encoding',
@@ -45,9 +53,9 @@ export interface PartitionField {
   readonly isInteger?: boolean;
 }
 
-/** What was said about the tables of a source that has several files: by it, each of them tells its own columns. */
+/** The CSV options that the user has declared for a source of several files. Each file is examined with them. */
 export interface CsvOptions {
-  /** false: the names of the columns were given, and hold for all */
+  /** False also if the user has listed the column names, which then apply to all files. */
   readonly header: 'auto' | boolean;
   readonly skip: 'auto' | number;
   /** whether numbers have a decimal comma, in whatever column */
@@ -55,7 +63,7 @@ export interface CsvOptions {
   /** the Python file that reads them; null: another operator does */
   readonly stream: {
     readonly stage: string;
-    /** columns that it cannot do without */
+    /** The columns that every file must have. */
     readonly columns: readonly string[];
     /** whether a query names them, and leaves their decimals to be detected */
     readonly isQuery?: boolean | undefined;
@@ -72,7 +80,7 @@ export interface ConnectorSpec {
   readonly owner?: SlotOwner | undefined;
 }
 
-/** One file that tuples are read from. */
+/** One source: a file, a folder, a glob pattern or an external system. */
 export interface SourceSpec {
   /** What `from` calls it in the job file. */
   readonly name?: string | undefined;
@@ -81,32 +89,32 @@ export interface SourceSpec {
   readonly connector?: ConnectorSpec | undefined;
   /** Whether `file` stands for several files, a folder or a pattern; `auto` until the path has been checked. */
   readonly pattern: 'auto' | boolean;
-  /** Tuples a second from this file; 0 = as fast as the job takes them. */
+  /** The most records to read per second, or 0 for no limit. */
   readonly rate: number;
   /** True: wait for more at the end of the file, until the job is stopped. */
   readonly follow: boolean;
   readonly format: SourceFormat;
-  /** Between the fields of `csv`: one character, or that and a blank; `auto` until the file was looked at. */
+  /** The CSV delimiter: one character, optionally followed by a space, or `auto`. */
   readonly delimiter: string;
-  /** Whether the first record names the columns, or their names; `auto` until the file was looked at. */
+  /** Whether the first record names the columns, or a list of their names. */
   readonly header: 'auto' | boolean | readonly string[];
-  /** A WHATWG label, or `bytes`: as they are; `auto` until the file was looked at. */
+  /** A WHATWG encoding label, `bytes` for no decoding, or `auto`. */
   readonly encoding: string;
-  /** What stands before decimals, or the columns with a comma there; `auto` until the file was looked at. */
+  /** The decimal separator, or a list of the columns that have a decimal comma. */
   readonly decimal: 'auto' | '.' | ',' | readonly FieldRef[];
-  /** Lines in front of the first record; `auto` until the file was looked at. */
+  /** The number of lines before the first record. */
   readonly skip: 'auto' | number;
-  /** Of `csv`: the character around fields, if it is not `"`; empty if they have none (`records/requoter.ts`). */
+  /** The CSV quote character, if it is not `"`. Empty if fields are never quoted (`records/requoter.ts`). */
   readonly quote?: string | undefined;
-  /** Of `csv`: the character that begins a line which is no row. */
+  /** The character that begins a comment line in CSV. */
   readonly comment?: string | undefined;
-  /** Of Parquet files: the only fields that are read. */
+  /** For Parquet, the only columns that are read. */
   readonly columns?: readonly string[] | undefined;
-  /** The types that it declared at submission: those of a row, also if its records are envelopes around rows. */
+  /** The column types that the source had at submission. For change events, they describe the rows inside. */
   readonly types?: FieldTypes | undefined;
-  /** The columns whose values a sink or a query decodes by `types`, so that none may only look like its type. */
+  /** The columns that a sink or a query decodes by `types`. Their later values must really have those types. */
   readonly boundColumns?: readonly string[] | undefined;
-  /** It follows a table, such as Spark's streaming output, whose files are complete once its log lists them, or Parquet files. */
+  /** The source follows complete files that never grow: Parquet files, or those that a log such as Spark's lists. */
   readonly hasCommitLog?: boolean | undefined;
   /** The columns of its table's primary key. */
   readonly key?: readonly string[] | undefined;
@@ -115,11 +123,11 @@ export interface SourceSpec {
   /** What its Python reader makes of a record that has fields: `csv()` rows, or `jsonl()` dictionaries. */
   readonly readAs?: 'rows' | 'dicts' | undefined;
   /**
-   * Of files: positions in Parquet count rows, and CSV reaches Python as text. A source that continues from a savepoint
+   * With format 4, positions in Parquet count rows, and CSV reaches Python as text. A source restored from a savepoint
    * keeps the format of its position, which may be older than that of its job.
    */
   readonly dataFormat?: 4 | undefined;
-  /** Where the source has several files: what each of them has to tell, because the first one was asked for it. */
+  /** For a source of several files, the settings that are detected again for each file. */
   readonly found?: readonly FoundSetting[] | undefined;
   readonly said?: CsvOptions | undefined;
   /** The partition columns that its folder had at submission. */
@@ -132,14 +140,15 @@ export interface SourceSpec {
   readonly began?:
     | { readonly inode: number; readonly size: number; readonly modifiedMs: number }
     | undefined;
-  /** Whether a row that repeats the header of a table is no record: several files were put together. */
+  /** Whether to skip rows that repeat the CSV header, as in files that were concatenated. */
   readonly skipsHeaders?: boolean | undefined;
-  /** The fields of that row, where they are others than the names: blank, twice the same, or with blanks around them. */
+  /** The cells of that header, if they differ from the column names because they are empty, repeated or padded. */
   readonly headerRow?: readonly string[] | undefined;
   /** The written stage whose Python file declares this source; absent if the user listed it. */
   readonly declaredBy?: string | undefined;
   /**
-   * Set when the source is read for event time: its blocks name their splits. `ticks`: they carry the wall clock too.
+   * Set when the source is read for event time. Its blocks then name their split (a file or a partition), so that
+   * each split has its own watermark. `ticks`: they carry the wall clock too.
    * `inOrder`: complete files are still read one after the other, because a step depends on their order.
    */
   readonly splits?: { readonly ticks: boolean; readonly inOrder?: boolean | undefined } | undefined;
@@ -147,7 +156,7 @@ export interface SourceSpec {
   readonly queriedAs?: 'rows' | 'keyed' | 'looked up' | undefined;
   /** A query names it without a format, and it was found to be a log (`records/text-kind.ts`). */
   readonly isLog?: boolean | undefined;
-  /** Likewise, it was found to hold JSON whose rows are no objects (`records/json-values.ts`). */
+  /** A query reads it, and it was found to hold JSON values other than objects (`records/json-values.ts`). */
   readonly hasValues?: boolean | undefined;
   /** A query reads `filename`, so each record of a folder gets that field. */
   readonly namesFiles?: boolean | undefined;
@@ -155,9 +164,12 @@ export interface SourceSpec {
   readonly isReadWhole?: boolean | undefined;
   /** A lookup table that is read again on each update, and every `everyMs` (`connectors/lookup`). */
   readonly reload?: { readonly everyMs?: number | undefined } | undefined;
-  /** Of a database table: the number of the source whose task reads it, which may be its own (`shared-sources.ts`). */
+  /** For a database table, the number of the source whose task reads it, possibly its own (`shared-sources.ts`). */
   readonly readBy?: number | undefined;
-  /** It is followed, and the job rebuilds a query or replaces the rows of its table. Its first transaction lasts until it has caught up. */
+  /**
+   * The source sends all that it has now as one transaction, so that new results replace the old ones in one
+   * step.
+   */
   readonly isReread?: boolean | undefined;
   /** It had been read to its end when the job's savepoint was taken, and is not opened. */
   readonly isExhausted?: boolean | undefined;
@@ -171,10 +183,10 @@ export interface SinkSpec extends QuerySink {
   readonly file: string;
   readonly connector?: ConnectorSpec | undefined;
   readonly format: SinkFormat;
-  /** With `csv` and a Python stream: the fields of its results that are columns, below a header. */
+  /** The fields of the results to write as columns. Empty means all of them. */
   readonly columns: readonly string[];
   readonly keep: SinkKeep;
-  /** Fields of the result that `keep: last` tells results by; none: the key of the tuple. */
+  /** The fields that identify a result for `keep: last`. If empty, the key of the record is used. */
   readonly keyBy: readonly FieldRef[];
   readonly again: SinkAgain;
   /** Its results apply the changes of a table. It has `keep: last`; without `keyBy`, it gets the table's key. */
@@ -225,7 +237,7 @@ export interface NamedSink extends SinkSpec {
 export interface SinkHeader {
   /** The columns that are known before the first result. */
   readonly columns: readonly string[];
-  /** What a field does that is not among them. */
+  /** What happens to a field that is not among them. */
   readonly newFields: 'add' | 'ignore' | 'fail';
   /** The distinct headers of the input files, if there are several. */
   readonly inputHeaders?: readonly (readonly string[])[] | undefined;

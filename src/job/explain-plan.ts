@@ -1,4 +1,7 @@
-/** A resolved job as `rainstorm plan` shows it. The fields are those of its JSON output. */
+/**
+ * Describes a resolved job for `rainstorm plan`: its sources, stages, queries and sinks, with the reason
+ * why each stage exists. The `Explained...` types are the command's JSON output.
+ */
 
 import { type FieldRef, NO_FIELD, type SourceSpec } from './endpoint-specs.ts';
 import { inputNames } from './job-graph.ts';

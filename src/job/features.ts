@@ -1,6 +1,6 @@
 /**
- * The features that a job uses and that a release supports. A task runs only on a node that
- * supports every feature of its job.
+ * Decides which nodes can run a job while a cluster has several releases. A *feature* is a string that names a
+ * capability. A task runs only on a node that supports every feature that its job uses.
  *
  * F1. Every field of the stored spec is a feature, named by its path (`sink.keep`), and so is every
  *     value of an enum (`sink.keep=last`). They are derived from the schema, so a new field or value
@@ -89,7 +89,10 @@ export function usedFeatures(spec: JobSpec): string[] {
   return [...new Set([...fields, ...behaviours, ...library])];
 }
 
-/** The features of `needed` that `offered` lacks, without the values and parts of a missing field. */
+/**
+ * The features of `needed` that `offered` lacks. If `sink.keep` is missing, `sink.keep=last` is not listed
+ * too.
+ */
 export function missingFeatures(needed: Iterable<string>, offered: readonly string[]): string[] {
   const missing = [...needed].filter((name) => !offered.includes(name));
   const isPartOf = (name: string, field: string): boolean =>
@@ -98,7 +101,7 @@ export function missingFeatures(needed: Iterable<string>, offered: readonly stri
 }
 
 /**
- * `spec` tied to the Python package of this release, if it has a stream. Each node runs the package
+ * Ties a job with Python streams to the Python package of this release. Each node runs the package
  * that is embedded in its own executable, and releases differ in state, values and hashing.
  */
 export function withPythonApi(spec: JobSpec): JobSpec {
@@ -106,28 +109,31 @@ export function withPythonApi(spec: JobSpec): JobSpec {
   return hasStream ? { ...spec, pythonApi: PYTHON_API } : spec;
 }
 
+/** The names of all fields and enum values that a schema allows below `path` (F1). */
 function schemaFeatures(schema: z.core.JSONSchema._JSONSchema, path: string): string[] {
   if (typeof schema === 'boolean') return [];
   const values = schema.enum ?? (schema.const === undefined ? [] : [schema.const]);
   const inner = [schema.anyOf, schema.oneOf, schema.allOf, schema.prefixItems, schema.items].flat();
-  return [
-    ...values.map((value) => `${path}=${value}`),
-    ...inner.flatMap((each) => (each === undefined ? [] : schemaFeatures(each, path))),
-    ...Object.entries(schema.properties ?? {}).flatMap(([key, field]) => [
-      fieldPath(path, key),
-      ...schemaFeatures(field, fieldPath(path, key)),
-    ]),
-  ];
+  const features = values.map((value) => `${path}=${value}`);
+  for (const subschema of inner) {
+    if (subschema !== undefined) features.push(...schemaFeatures(subschema, path));
+  }
+  for (const [key, field] of Object.entries(schema.properties ?? {})) {
+    const name = fieldPath(path, key);
+    features.push(name, ...schemaFeatures(field, name));
+  }
+  return features;
 }
 
+/** The names of all fields and values in `value`. The caller keeps those that are features. */
 function valueFeatures(value: unknown, path: string): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => valueFeatures(item, path));
   if (typeof value !== 'object' || value === null) return [`${path}=${value}`];
-  return Object.entries(value).flatMap(([key, field]) =>
-    field === undefined
-      ? []
-      : [fieldPath(path, key), ...valueFeatures(field, fieldPath(path, key))],
-  );
+  return Object.entries(value).flatMap(([key, field]) => {
+    if (field === undefined) return [];
+    const name = fieldPath(path, key);
+    return [name, ...valueFeatures(field, name)];
+  });
 }
 
 function fieldPath(parent: string, key: string): string {

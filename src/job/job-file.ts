@@ -3,8 +3,8 @@
  *
  * F1. Nothing is guessed: an unknown key, a repeated key, a wrong type or a tag is a mistake.
  * F2. All mistakes are reported together, in the order of the text, each as
- *     `file:line:column: key what is wrong, what is allowed`. Only when the text is not YAML at all
- *     are the mistakes of its meaning left out.
+ *     `file:line:column: key what is wrong, what is allowed`. If the text is not valid YAML, only its
+ *     syntax errors are reported.
  * F3. Work is bounded: the text by `JOB_FILE_BYTES_MAX`, aliases by `ALIASES_MAX` (so a small file
  *     cannot unfold into a huge one), the report by `PROBLEMS_SHOWN`.
  */
@@ -56,6 +56,7 @@ export function parseJobFile(
   const yaml = openYaml(text);
   if (yaml.broken) throw invalid(path, yaml.mistakes);
   for (const sink of sinkPaths(yaml.value)) chooseParquet(valueAt(yaml.value, sink));
+  // The options of a URL belong to its connector, so they are set aside while the schema is checked.
   const urls = setUrlsAside(withPipes(yaml.value, baseDir, isStream));
   const value = urls.job;
   const checked = jobFileSchema.safeParse(value);
@@ -84,7 +85,7 @@ function withPipes(job: unknown, baseDir: string, isStream: (path: string) => bo
     const run = valueAt(stage, ['run']);
     if (typeof run !== 'string' || !run.endsWith('.py')) return false;
     return operatorCandidates({ baseDir, operatorDirs }, run).some(
-      (each) => each.kind === 'file' && isStream(each.path),
+      (candidate) => candidate.kind === 'file' && isStream(candidate.path),
     );
   };
   const lacksSources = valueAt(job, ['sources']) === undefined && runsStream(stages[0]);
@@ -106,14 +107,14 @@ function chooseParquet(sink: unknown): void {
   if (isParquetName(name)) Object.assign(sink as object, { format: 'parquet' });
 }
 
-/** As `parseJobFile`, for the `job` that this program has made itself. @throws fault JOB_FILE_INVALID */
+/** Like `parseJobFile`, for a job that a command has built as an object. @throws fault JOB_FILE_INVALID */
 export function checkJob(job: object, path: string, baseDir: string): JobSpec {
   const text = JSON.stringify(job);
   const checked = jobFileSchema.safeParse(job);
-  const isFine = checked.success && ruleProblems(job).length === 0;
-  return isFine && Buffer.byteLength(text) <= JOB_FILE_BYTES_MAX
-    ? normalise(checked.data, path, baseDir)
-    : parseJobFile(text, path, baseDir); // says what is wrong
+  const isValid = checked.success && ruleProblems(job).length === 0;
+  if (isValid && Buffer.byteLength(text) <= JOB_FILE_BYTES_MAX)
+    return normalise(checked.data, path, baseDir);
+  return parseJobFile(text, path, baseDir); // JSON is YAML, so this reports what is wrong
 }
 
 function at(path: string, { line, column }: PlacedProblem): string {
@@ -132,12 +133,12 @@ function invalid(path: string, problems: readonly PlacedProblem[]): Error {
   return fault('JOB_FILE_INVALID', { path, problems: listed(lines) });
 }
 
-/** One problem ends the sentence; several follow it, one a line. */
+/** Formats the end of an error message: a single problem inline, or several on lines of their own. */
 export function listed(problems: readonly string[]): string {
   return problems.length === 1 ? problems[0] : `\n${problems.join('\n')}`;
 }
 
-/** What no job file says of a stage. */
+/** The initial values of the stage settings that the job manager decides, and that a job file cannot set. */
 export const UNDECIDED = {
   logsState: false,
   movesState: false,
@@ -145,6 +146,7 @@ export const UNDECIDED = {
   anyOrder: false,
 } as const satisfies Partial<StageSpec>;
 
+/** Turns a valid job file into a spec, with durations in milliseconds and the graph in its stored form. */
 function normalise(file: JobFile, path: string, baseDir: string): JobSpec {
   const { retention, freshness, sink, sinks, ...job } = file;
   const stages = job.stages.map(({ deadline, from = [], ...stage }) => {
@@ -169,15 +171,15 @@ function normalise(file: JobFile, path: string, baseDir: string): JobSpec {
 }
 
 /**
- * A job name made of the base name of a file: its last extension and accents go, odd characters become
- * `-`. Where nothing is left, as of `出力.txt`, it is a number, so that two such files are two jobs.
+ * Derives a job name from a file name: `Café sales.yaml` gives `Cafe-sales`. If no usable character is left, as
+ * in `出力.txt`, the name has a checksum instead, so that two such files are two jobs.
  */
 export function nameFrom(path: string): string {
   const base = basename(path);
-  const stem = base.replace(/(?<=.)\.[^.]*$/, '');
+  const stem = base.replace(/(?<=.)\.[^.]*$/, ''); // without the last extension
   const name = stem
     .normalize('NFD')
-    .replace(/\p{M}/gu, '')
+    .replace(/\p{M}/gu, '') // the accents, which NFD has separated from their letters
     .replace(/[^A-Za-z0-9._-]+/g, '-')
     .replace(/^[^A-Za-z0-9]+/, '')
     .slice(0, 64);

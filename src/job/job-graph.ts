@@ -1,5 +1,6 @@
 /**
- * Which stage gets whose outputs. Stages have the numbers of a plan: 0 is the sources, `stages[i]` is i + 1.
+ * Answers questions about the graph of a job's stages, such as which sources reach a stage. Stages are identified
+ * by number: 0 stands for all sources, and `stages[i]` has the number i + 1.
  *
  * Edges go from lower to higher numbers, and each stage without consumers writes one sink:
  *
@@ -27,14 +28,16 @@ export function inputsOf(stages: Stages, stage: number): readonly number[] {
   const { from } = stages[stage - 1];
   if (from.length === 0) return [stage - 1];
   const numbers = from.map((name) => {
-    return name === SOURCE_STAGE ? 0 : stages.findIndex((each) => each.name === name) + 1 || -1;
+    if (name === SOURCE_STAGE) return 0;
+    const index = stages.findIndex((candidate) => candidate.name === name);
+    return index === -1 ? -1 : index + 1;
   });
   return numbers.sort((a, b) => a - b);
 }
 
 /**
- * True when stage `stage` gets tuples that nobody can follow to their source: a stream of the Python package,
- * somewhere in front, does not say what it has made each result of. Their ids count its results.
+ * Whether a Python stream is upstream of `stage`. A stream does not report which input each result came from, so
+ * the records of such a stage cannot be traced to their source.
  */
 export function isBehindStream(
   stages: readonly Pick<StageSpec, 'name' | 'from' | 'protocol'>[],
@@ -68,8 +71,9 @@ export function sourcesOfStage({ sources, stages }: Graph, stage: number): numbe
 
 /** The numbers of the sources whose records reach stage `stage`. */
 export function sourcesReaching(graph: Graph, stage: number): number[] {
-  const way = [...upstreamOf(graph.stages, stage), stage];
-  return [...new Set(way.flatMap((each) => sourcesOfStage(graph, each)))].sort((a, b) => a - b);
+  const readers = [...upstreamOf(graph.stages, stage), stage];
+  const sources = new Set(readers.flatMap((reader) => sourcesOfStage(graph, reader)));
+  return [...sources].sort((a, b) => a - b);
 }
 
 /** True when every source has a reader, and no stage selects one that does not exist. */
@@ -86,20 +90,22 @@ export function inputNames(
 ): string[] {
   const { from, sources: selected } = stages[stage - 1];
   const named = selected?.map((i) => sources[i].name ?? sources[i].file);
-  const inputs = from.length > 0 ? from : [stage === 1 ? SOURCE_STAGE : stages[stage - 2].name];
+  const previous = stage === 1 ? SOURCE_STAGE : stages[stage - 2].name;
+  const inputs = from.length > 0 ? from : [previous];
   return inputs.flatMap((name) => (name === SOURCE_STAGE ? (named ?? name) : name));
 }
 
 /** The stages whose output reaches stage `stage`, in ascending order, without the sources. */
 export function upstreamOf(stages: Stages, stage: number): number[] {
   const found = new Set(inputsOf(stages, stage));
-  for (const each of found) {
-    if (each > 0) for (const input of inputsOf(stages, each)) found.add(input);
+  // The loop also visits the stages that it adds.
+  for (const number of found) {
+    if (number > 0) for (const input of inputsOf(stages, number)) found.add(input);
   }
-  return [...found].filter((each) => each > 0).sort((a, b) => a - b);
+  return [...found].filter((number) => number > 0).sort((a, b) => a - b);
 }
 
-/** True for a graph as described above. */
+/** Whether each stage reads only earlier ones, each once, and every stage without consumers has one sink. */
 export function isGraph({
   stages,
   sinks,
@@ -107,14 +113,14 @@ export function isGraph({
   readonly stages: Stages;
   readonly sinks?: readonly Pick<NamedSink, 'stage'>[] | undefined;
 }): boolean {
-  const read = new Set<number>();
+  const consumed = new Set<number>();
   for (const [i] of stages.entries()) {
     const inputs = inputsOf(stages, i + 1);
     if (new Set(inputs).size < inputs.length) return false;
     if (inputs.some((input) => input < 0 || input > i)) return false;
-    for (const input of inputs) read.add(input);
+    for (const input of inputs) consumed.add(input);
   }
-  const ends = stages.filter((_, i) => !read.has(i + 1));
+  const ends = stages.filter((_, i) => !consumed.has(i + 1));
   if (sinks === undefined) return ends.length === 1;
   const hasSink = ({ name }: Stages[number]): boolean => sinks.some(({ stage }) => stage === name);
   return ends.length === sinks.length && ends.every(hasSink);

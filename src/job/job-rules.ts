@@ -1,7 +1,8 @@
 /**
- * Rules between the fields of a job. They look at raw values of any shape, so that they are checked
- * together with the schema and all mistakes appear at once; a value of a wrong type is the schema's
- * to report and passes here.
+ * Checks the rules of a job file that involve several fields, such as "a sink is not also a source".
+ *
+ * The rules take unvalidated values, so that they run even if the schema fails and the user sees all mistakes at
+ * once. They ignore a value of the wrong type, which the schema reports. Each returns the problems that it finds.
  */
 
 import { SINK_RULE } from './endpoint-schemas.ts';
@@ -48,7 +49,7 @@ export function ruleProblems(job: unknown): Problem[] {
   ];
 }
 
-/** The one name that a JavaScript object swallows: refused, since it would be dropped silently. */
+/** Refuses a variable named `__proto__`, which a JavaScript object would silently drop. */
 function protoVariables(stages: readonly unknown[]): Problem[] {
   return stages.flatMap((stage, i) => {
     const path = ['stages', i, 'env'];
@@ -58,6 +59,7 @@ function protoVariables(stages: readonly unknown[]): Problem[] {
   });
 }
 
+/** Reports each entry of the list at `key` whose `field` has the same value as an earlier entry's. */
 function repeated(list: readonly unknown[], key: string, field: string, remedy: string): Problem[] {
   const first = new Map<string, number>();
   const problems: Problem[] = [];
@@ -113,7 +115,7 @@ function sinkIsSource(job: unknown, sink: KeyPath, sources: readonly unknown[]):
   return [{ path, says }];
 }
 
-/** A job that follows its sources has no next run that could go on with them. */
+/** `again: new-files` is about the next run, which a job that follows its sources does not have. */
 function followsNewFiles(job: unknown, sink: KeyPath, sources: readonly unknown[]): Problem[] {
   const path = [...sink, 'again'];
   const at = sources.findIndex((source) => valueAt(source, ['follow']) === true);
@@ -143,38 +145,34 @@ function reservedNames(stages: readonly unknown[]): Problem[] {
     const name = valueAt(stage, ['name']);
     if (typeof name !== 'string' || !RESERVED_STAGE_NAMES.includes(name)) return [];
     const path = ['stages', i, 'name'];
-    return [
-      {
-        path,
-        says: `${formatKeyPath(path)} cannot be '${name}', which is reserved; choose a different name`,
-      },
-    ];
-  });
-}
-
-/** The state of an aggregate stays with its task; that of a Python file or a query may move, which shows when it is started. */
-function aggregateTasks(stages: readonly unknown[]): Problem[] {
-  return stages.flatMap((stage, i) => {
-    const most = valueAt(stage, ['tasksMax']);
-    const tasks = valueAt(stage, ['tasks']) ?? 1;
-    if (valueAt(stage, ['type']) !== 'aggregate' || typeof most !== 'number') return [];
-    if (/\.(py|sql)$/.test(String(valueAt(stage, ['run'])))) return [];
-    if (typeof tasks !== 'number' || most <= tasks) return [];
-    const path = ['stages', i, 'tasksMax'];
-    const says = `${formatKeyPath(path)} cannot exceed tasks for an aggregate that is not a Python stream, got the number ${most}; increase tasks instead`;
+    const says = `${formatKeyPath(path)} cannot be '${name}', which is reserved; choose a different name`;
     return [{ path, says }];
   });
 }
 
-/** 0 is the default of `tasksMax`: as many as `tasks`. */
+/** An aggregate cannot gain tasks, unless it is a Python or SQL file, which may be able to move its state. */
+function aggregateTasks(stages: readonly unknown[]): Problem[] {
+  return stages.flatMap((stage, i) => {
+    const tasksMax = valueAt(stage, ['tasksMax']);
+    const tasks = valueAt(stage, ['tasks']) ?? 1;
+    if (valueAt(stage, ['type']) !== 'aggregate' || typeof tasksMax !== 'number') return [];
+    if (/\.(py|sql)$/.test(String(valueAt(stage, ['run'])))) return [];
+    if (typeof tasks !== 'number' || tasksMax <= tasks) return [];
+    const path = ['stages', i, 'tasksMax'];
+    const says = `${formatKeyPath(path)} cannot exceed tasks for an aggregate that is not a Python stream, got the number ${tasksMax}; increase tasks instead`;
+    return [{ path, says }];
+  });
+}
+
+/** `tasksMax` must not be below `tasks`, except for its default of 0. */
 function fewerThanTasks(stages: readonly unknown[]): Problem[] {
   return stages.flatMap((stage, i) => {
-    const most = valueAt(stage, ['tasksMax']);
+    const tasksMax = valueAt(stage, ['tasksMax']);
     const tasks = valueAt(stage, ['tasks']);
-    if (typeof most !== 'number' || typeof tasks !== 'number') return [];
-    if (most === 0 || most >= tasks) return [];
+    if (typeof tasksMax !== 'number' || typeof tasks !== 'number') return [];
+    if (tasksMax === 0 || tasksMax >= tasks) return [];
     const path = ['stages', i, 'tasksMax'];
-    const says = `${formatKeyPath(path)} must be at least the value of tasks, ${tasks}, got the number ${most}`;
+    const says = `${formatKeyPath(path)} must be at least the value of tasks, ${tasks}, got the number ${tasksMax}`;
     return [{ path, says }];
   });
 }

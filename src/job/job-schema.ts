@@ -1,6 +1,6 @@
 /**
- * The schemas of a job: as people write it (`jobFileSchema`, published as JSON Schema for editors)
- * and as the control log keeps it (`stored-schema.ts`). Both are made of the same fields.
+ * The schema of a job file (`jobFileSchema`), which is also published as JSON Schema for editors. The schema of a
+ * stored job (`stored-schema.ts`) reuses its fields. `field(schema, title, description)` declares one setting.
  *
  * S1. Every field carries `title` (what it is for) and `description` (what is allowed). The error
  *     messages and the published schema are both made of these, so they cannot disagree.
@@ -31,7 +31,7 @@ export const STAGES_MAX = 16;
 export const SINKS_MAX = 16;
 /** A Python file may mirror each of its tables. */
 export const STORED_SINKS_MAX = STORED_SOURCES_MAX;
-/** Tasks of one stage: far above any machine, far below the 1024 slots. */
+/** The most tasks of one stage. It stays far below the 1024 hash slots that they share. */
 export const TASKS_MAX = 64;
 export const PROCESSES_MAX = 16;
 export const DEADLINE_MS_DEFAULT = 30_000;
@@ -72,17 +72,17 @@ function files(title: string) {
   );
 }
 
-/** One name stands for a list of one. */
-function from(title: string, otherwise: string) {
+/** The schema of a `from` key, which takes one name or a list of names. */
+function from(title: string, defaultText: string) {
   const input = field(z.string(), 'An input', "the name of a stage or a source, or 'source'");
   const list = z
     .array(input)
     .min(1)
     .max(STAGES_MAX + JOB_SOURCES_MAX);
   return field(
-    z.union([input.transform((one) => [one]), list]).optional(),
+    z.union([input.transform((single) => [single]), list]).optional(),
     title,
-    `the name of a stage or a source, 'source' for all sources, or a list of them (default: ${otherwise})`,
+    `the name of a stage or a source, 'source' for all sources, or a list of them (default: ${defaultText})`,
   );
 }
 
@@ -226,7 +226,7 @@ export const jobFields = {
   ),
 };
 
-/** All stages, each made of `fields`. */
+/** The schema of a list of stages, each of which has `fields`. */
 export function stageList<T extends z.core.$ZodLooseShape>(fields: T, most = STAGES_MAX) {
   const stage = field(
     z.strictObject(fields),

@@ -1,9 +1,9 @@
 /**
- * What a job is, once every default is filled in: a plain object that survives JSON and CBOR, is
- * kept in the control log and means the same on every node.
+ * The *spec* of a job: all of its settings, as a plain object that survives JSON and CBOR. It is kept in the
+ * control log, and means the same on every node. A *stream* is a script that uses the Python package.
  *
- * J1. Nothing is optional: whoever reads a spec never asks what the default was.
- * J2. `sources[i]` has source number i for ever; tuple ids carry that number.
+ * J1. Defaults are filled in when a spec is decoded. An optional field is absent if it does not apply.
+ * J2. `sources[i]` always has source number i, because record ids contain that number.
  * J3. Paths are kept as they were written. `baseDir` is the folder they are relative to, so that
  *     resuming from another working directory reads the same files and runs the same scripts.
  */
@@ -15,19 +15,23 @@ import type { StoredQuery } from './queries.ts';
 import type { StagePart } from './stage-part.ts';
 import type { Upload } from './uploads.ts';
 
-/** What a stage does to a tuple; only `aggregate` keeps state. */
+/** What a stage does to a record. Only `aggregate` keeps state. */
 export type StageType = 'filter' | 'transform' | 'aggregate';
 
 /**
- * How an operator is spoken to. `lines`: tuples, answered one by one. `text`: values as the lines of a Unix
- * filter. `batch`: records for a Python file that uses the package `rainstorm`. `none`: there is no operator; the
- * stage passes its input to a sink (`written-graph.ts`).
+ * How the engine communicates with an operator.
+ * - `lines`: it sends records, and the operator answers each one.
+ * - `text`: it pipes values through a Unix filter, one on each line.
+ * - `batch`: it sends batches of records to a stream.
+ * - `none`: there is no operator, and the stage passes its input to a sink (`written-graph.ts`).
  */
 export type StageProtocol = 'lines' | 'text' | 'batch' | 'none';
 
 /**
- * Only in format-2 jobs: how a stage knows the times by which windows close. `own`: it gets all records. Where several tasks share the keys,
- * a stage in front of them, which is one task, has the times `given` to each record; the tasks have them `taken` from there.
+ * Only in format-2 jobs: where a stage gets the watermarks that close its windows.
+ * - `own`: it sees all records, and computes them itself.
+ * - `given`: it is a single task that attaches them to the records for the next stage.
+ * - `taken`: it has several tasks, which read them from those records.
  */
 export type StageTimes = 'own' | 'given' | 'taken';
 
@@ -42,28 +46,28 @@ export interface StageSpec {
   readonly run: string;
   readonly args: readonly string[];
   readonly tasks: number;
-  /** How many tasks the stage may have while the job runs; less than `tasks` says no more than these. */
+  /** The most tasks that scaling may give the stage. A value below `tasks` adds none. */
   readonly tasksMax: number;
   /** Operator subprocesses of each task; an aggregate has more than one only when it is a stream of the Python package. */
   readonly processes: number;
-  /** How long one tuple may take before its operator counts as hung. */
+  /** How long one record may take before its operator counts as hung. */
   readonly deadlineMs: number;
-  /** Fields of the value that become the key of each input; none: the key stays. */
+  /** The fields that become the key of each input record. If empty, records keep their keys. */
   readonly keyBy: readonly FieldRef[];
   readonly protocol: StageProtocol;
-  /** Whether a Python script is started through the shim. */
+  /** Whether a line-protocol Python script runs through the shim, which buffers its input and output. */
   readonly shim: boolean;
   /** Added to the operator's environment. */
   readonly env: Readonly<Record<string, string>>;
   /** Files and folders beside the script that it needs, relative to `baseDir`. */
   readonly files: readonly string[];
-  /** The stages whose outputs this one gets, by name, or `source`; none: the one before it. */
+  /** The names of its input stages, or `source`. If empty, it reads the previous stage. */
   readonly from: readonly string[];
   /** The numbers of the sources that `source` stands for in `from`; absent: all of them. */
   readonly sources?: readonly number[] | undefined;
   /**
-   * Whether the log of an aggregate has the changes of its state, instead of the inputs that a fresh process would
-   * have to take in again. Decided when the job is accepted.
+   * Whether an aggregate logs the changes to its state. Otherwise it logs its input, and replays that after a crash.
+   * Decided when the job is accepted.
    */
   readonly logsState: boolean;
   /**
@@ -74,8 +78,7 @@ export interface StageSpec {
   /** Decided when the job is accepted. */
   readonly times: StageTimes;
   /**
-   * Whether windows without a word about late records stay open until the end of the input. Decided when the job is
-   * accepted.
+   * Whether windows without `late=` stay open until the end of the input. Decided when the job is accepted.
    */
   readonly anyOrder: boolean;
   /** The part of a Python file that the stage runs. Absent on a `batch` stage of a format-2 job. */
@@ -83,15 +86,15 @@ export interface StageSpec {
 }
 
 /**
- * Whether stages that can change get more or fewer tasks by themselves: by marks, by how busy their tasks are, or
- * not; `advise` only says what would be done.
+ * How stages are scaled automatically: not at all, by how busy their tasks are (`auto`), or by thresholds on their
+ * throughput. `advise` only reports what would be done.
  */
 export type AutoscaleSpec =
   | false
   | 'auto'
   | 'advise'
   | {
-      /** Tuples a second for each task: below `low` there are too many, above `high` too few. */
+      /** In records per second per task. A task is removed below `low`, and added above `high`. */
       readonly low: number;
       readonly high: number;
       /** How long nothing is decided after a change, as `10s`. */
@@ -100,7 +103,7 @@ export type AutoscaleSpec =
       readonly max: number;
     };
 
-/** Tasks that a stage may have by itself when nobody says more. */
+/** The default for the most tasks that autoscaling gives a stage. */
 export const AUTOSCALE_TASKS_MAX = 8;
 
 /** A whole job (J1). */
@@ -116,10 +119,10 @@ export interface JobSpec {
   readonly requirements: string;
   /** `--env NAME`: variables whose values are never stored, but read wherever an operator starts. */
   readonly envFrom?: readonly string[] | undefined;
-  /** What a source or destination without `hydfs:` names, see `clusterSpec`. */
+  /** Where a path without `hydfs:` points: to the local disk, or to HyDFS in a cluster job (`clusterSpec`). */
   readonly names: 'local' | 'hydfs';
   readonly sources: readonly SourceSpec[];
-  /** Tuples a second over all sources together; 0 = as fast as the job takes them. */
+  /** The most records to read per second from all sources together, or 0 for no limit. */
   readonly rate: number;
   readonly stages: readonly StageSpec[];
   /** The only sink, which the last stage writes. A job has this or `sinks`; read both with `sinksOf`. */

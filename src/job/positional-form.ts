@@ -1,6 +1,8 @@
 /**
- * Where each argument of the positional form stands, and what it may be. See `positional.ts` for
- * the form and the rules P1 to P3.
+ * Validates a command line in the positional form (`POSITIONAL_FORM`), which `positional.ts` turns into a job.
+ *
+ * The meaning of an argument depends on the counts NStages and N_SRC before it. So `layOut` first assigns each
+ * position its *place*, such as "Op_Type of stage 2", and `checkArguments` then checks each argument for its place.
  */
 
 import { JOB_SOURCES_MAX } from './endpoint-schemas.ts';
@@ -16,17 +18,17 @@ export const POSITIONAL_FORM =
   '<WorkerBinPath> <NStages> <NTasks> (<Op_Exe> <Op_Args> <Op_Type>)xNStages <N_SRC> <src>... ' +
   '<AutoScalable> <InputRate> <LW> <HW> <Dest> <ExactlyOnce>';
 
-/** What is wrong with a text as the rest of a sentence, or null. */
+/** Returns what is wrong with an argument, such as "must be a path, got ...", or null if it is valid. */
 type Check = (text: string) => string | null;
 
 const checks = {
   WorkerBinPath: path,
-  NStages: whole(1, STAGES_MAX),
-  NTasks: whole(1, TASKS_MAX),
+  NStages: integerBetween(1, STAGES_MAX),
+  NTasks: integerBetween(1, TASKS_MAX),
   Op_Exe: path,
   Op_Args: text,
   Op_Type: stageType,
-  N_SRC: whole(1, JOB_SOURCES_MAX),
+  N_SRC: integerBetween(1, JOB_SOURCES_MAX),
   src: location,
   AutoScalable: boolean,
   InputRate: rate,
@@ -36,7 +38,7 @@ const checks = {
   ExactlyOnce: boolean,
 } as const satisfies Record<string, Check>;
 
-/** A name of the form. */
+/** The name of an argument in the form. */
 export type PlaceName = keyof typeof checks;
 
 /** One place of the form; argument i + 1 stands at `places[i]`. */
@@ -53,7 +55,7 @@ export interface Layout {
   readonly complete: boolean;
 }
 
-/** Lays the form over `argv`, following its NStages and N_SRC. */
+/** Assigns the places, and stops at a count that is missing or invalid. */
 export function layOut(argv: readonly string[]): Layout {
   const places: Place[] = [single('WorkerBinPath'), single('NStages'), single('NTasks')];
   const nStages = countAt(argv, 'NStages', 1);
@@ -78,7 +80,10 @@ function countAt(argv: readonly string[], name: 'NStages' | 'N_SRC', at: number)
   return text === undefined || checks[name](text) !== null ? null : Number(text);
 }
 
-/** Every mistake in `argv`, one sentence each (P1, P2); empty when it is valid. */
+/**
+ * One message for each mistake in `argv`. If the number of arguments is wrong, only the first mistake is
+ * reported, because the later arguments are probably just shifted.
+ */
 export function checkArguments(
   argv: readonly string[],
   layout: Layout,
@@ -89,28 +94,29 @@ export function checkArguments(
     i < argv.length ? mistake(argv, place, i, isBundled) : [],
   );
   if (complete && argv.length === places.length) {
-    return [...wrong, ...repeatedFiles(argv, places), ...wrongMarks(argv, places)];
+    return [...wrong, ...repeatedFiles(argv, places), ...wrongThresholds(argv, places)];
   }
   if (!complete && argv.length >= places.length) {
     return [...wrong, 'the remaining arguments cannot be checked until this is corrected'];
   }
   const least = complete ? '' : 'at least ';
   const expected = complete ? places.length : places.length + MORE_AFTER_LAST_COUNT;
-  return [`expected ${least}${expected} arguments${because(argv, layout)}, got ${argv.length}`].map(
-    (says) => `${says}; ${wrong[0] ?? firstOff(argv, places)}`,
-  );
+  const firstMistake = wrong[0] ?? missingOrExtra(argv, places);
+  return [
+    `expected ${least}${expected} arguments${describeCounts(argv, layout)}, got ${argv.length}; ${firstMistake}`,
+  ];
 }
 
 /** At least one source and the six arguments after the sources. */
 const MORE_AFTER_LAST_COUNT = 7;
 
-function because(argv: readonly string[], { places, complete }: Layout): string {
+function describeCounts(argv: readonly string[], { places, complete }: Layout): string {
   const at = places.findIndex((place) => place.name === 'N_SRC');
   if (at < 0) return '';
   return complete ? ` for NStages ${argv[1]} and N_SRC ${argv[at]}` : ` for NStages ${argv[1]}`;
 }
 
-function firstOff(argv: readonly string[], places: readonly Place[]): string {
+function missingOrExtra(argv: readonly string[], places: readonly Place[]): string {
   const at = Math.min(argv.length, places.length);
   if (argv.length < places.length) return `argument ${at + 1} (${label(places[at])}) is missing`;
   const hint = argv[at].startsWith('--') ? '; options must come before WorkerBinPath' : '';
@@ -118,8 +124,9 @@ function firstOff(argv: readonly string[], places: readonly Place[]): string {
 }
 
 function mistake(argv: readonly string[], place: Place, i: number, isBundled: IsBundled): string[] {
-  const unsplit = place.name === 'Op_Args' ? words(argv[i - 1], argv[i], isBundled) : null;
-  const wrong = checks[place.name](argv[i]) ?? unsplit;
+  const quotingProblem =
+    place.name === 'Op_Args' ? checkQuoting(argv[i - 1], argv[i], isBundled) : null;
+  const wrong = checks[place.name](argv[i]) ?? quotingProblem;
   return wrong === null ? [] : [`argument ${i + 1} (${label(place)}) ${wrong}`];
 }
 
@@ -144,10 +151,12 @@ function repeatedFiles(argv: readonly string[], places: readonly Place[]): strin
 }
 
 /** With AutoScalable a task is taken away below LW and added above HW. */
-function wrongMarks(argv: readonly string[], places: readonly Place[]): string[] {
+function wrongThresholds(argv: readonly string[], places: readonly Place[]): string[] {
   const at = (name: PlaceName): number => places.findIndex((place) => place.name === name);
-  const [low, high] = [Number(argv[at('LW')]), Number(argv[at('HW')])];
-  if (!isTrue(argv[at('AutoScalable')]) || !(low >= high)) return [];
+  const low = Number(argv[at('LW')]);
+  const high = Number(argv[at('HW')]);
+  const isMisordered = low >= high; // false if either is no number, which is reported separately
+  if (!isTrue(argv[at('AutoScalable')]) || !isMisordered) return [];
   const remedy =
     'with AutoScalable, LW and HW are the scaling thresholds in records per second per task';
   return [`argument ${at('HW') + 1} (HW) must be greater than LW, ${low}, got ${high}; ${remedy}`];
@@ -163,7 +172,7 @@ function location(text: string): string | null {
   return reason === null ? null : `must be a file name, got ${describe(text)}: ${reason}`;
 }
 
-function whole(low: number, high: number): Check {
+function integerBetween(low: number, high: number): Check {
   return (text) => {
     const value = /^\d{1,9}$/.test(text) ? Number(text) : Number.NaN;
     if (value >= low && value <= high) return null;
@@ -190,7 +199,7 @@ function text(text: string): string | null {
   return text.includes('\0') ? `must not contain a NUL character, got ${describe(text)}` : null;
 }
 
-function words(run: string, text: string, isBundled: IsBundled): string | null {
+function checkQuoting(run: string, text: string, isBundled: IsBundled): string | null {
   const result = operatorArguments(run, text, isBundled);
   if (result.kind === 'words') return null;
   return `must be a string of shell-quoted arguments, got ${describe(text)}: ${result.reason}`;

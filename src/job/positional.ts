@@ -1,13 +1,12 @@
 /**
- * The command line of the original system:
+ * Converts between a `JobSpec` and the *positional form*, the command line of the original RainStorm system:
  *
  *   <WorkerBinPath> <NStages> <NTasks> (<Op_Exe> <Op_Args> <Op_Type>)xNStages
  *   <N_SRC> <src>... <AutoScalable> <InputRate> <LW> <HW> <Dest> <ExactlyOnce>
  *
  * P1. Arguments are counted from 1, and every mistake names its number and its name in the form.
- * P2. Two counts decide where everything after them is. While they agree with the number of
- *     arguments, all mistakes are listed; when they do not, what is said is how many were expected
- *     and the first argument that does not fit its place, since the rest is shifted.
+ * P2. NStages and N_SRC determine the positions of the later arguments. If they agree with the number of
+ *     arguments, all mistakes are listed. Otherwise only the first is, since the rest are shifted.
  * P3. Every argument is checked, also one that has no effect (LW and HW without AutoScalable).
  * P4. The result is the same `JobSpec` that a job file would give; nothing later knows the form.
  */
@@ -36,7 +35,7 @@ import {
 import { joinShellWords, splitShellWords } from './shell-words.ts';
 import { WRITTEN } from './spec-defaults.ts';
 
-/** What a job is described in: the words behind it are no arguments of the form, however many they are. */
+/** A command line that begins with such a file is never the positional form. */
 const JOB_FILE = /\.(?:ya?ml|py)$/i;
 
 /** A job given in the positional form. */
@@ -47,8 +46,8 @@ export interface PositionalJob {
 }
 
 /**
- * True when `argv`, whose first word is no command, is meant as the positional form: what follows has a mark
- * of the form. A job file or an option says that it is not.
+ * Whether `argv`, whose first word is no command, is meant as the positional form, even with mistakes: it has a
+ * number as NStages, a stage type, or many arguments.
  */
 export function looksPositional(argv: readonly string[]): boolean {
   const [first, second] = argv;
@@ -61,7 +60,7 @@ export function looksPositional(argv: readonly string[]): boolean {
 /**
  * Reads the positional form.
  * @param baseDir the folder that relative paths are relative to; absolute for a job that is kept
- * @param isBundled for who can see whether the user has a script of that name
+ * @param isBundled whether a name means a bundled operator, and not a script of the user's
  * @throws fault ARGUMENTS_INVALID with one line per mistake
  */
 export function parsePositional(
@@ -99,14 +98,15 @@ function specOf(values: ArgumentValues, baseDir: string, isBundled: IsBundled): 
     exactlyOnce: isTrue(values.one('ExactlyOnce')),
     logOutputs: 'sample',
     ...WRITTEN.job,
-    autoscale: marksOf(values),
+    autoscale: autoscaleOf(values),
   };
 }
 
-/** `LW` and `HW`: tuples a second for each task. */
-function marksOf(values: ArgumentValues): AutoscaleSpec {
+/** `LW` and `HW` are the scaling thresholds, in records per second per task. */
+function autoscaleOf(values: ArgumentValues): AutoscaleSpec {
   if (!isTrue(values.one('AutoScalable'))) return false;
-  const [low, high] = [Number(values.one('LW')), Number(values.one('HW'))];
+  const low = Number(values.one('LW'));
+  const high = Number(values.one('HW'));
   return { low, high, cooldown: '10s', max: AUTOSCALE_TASKS_MAX };
 }
 
@@ -182,6 +182,7 @@ export function formatPositional(spec: JobSpec, workerBinPath = 'rainstorm'): st
 
 function argumentsOf(spec: JobSpec, workerBinPath: string): string[] {
   const tasks = spec.stages[0]?.tasks ?? 1;
+  const thresholds = typeof spec.autoscale === 'object' ? spec.autoscale : null;
   return [
     workerBinPath,
     String(spec.stages.length),
@@ -189,14 +190,13 @@ function argumentsOf(spec: JobSpec, workerBinPath: string): string[] {
     ...spec.stages.flatMap(({ run, args, type }) => [run, textOf(args), type]),
     String(spec.sources.length),
     ...spec.sources.map((source) => source.file),
-    ...marksIn(spec, String(spec.rate)),
-    ...[sinkSpecs(spec)[0].file, String(spec.exactlyOnce)],
+    String(thresholds !== null),
+    String(spec.rate),
+    String(thresholds?.low ?? 0),
+    String(thresholds?.high ?? 0),
+    sinkSpecs(spec)[0].file,
+    String(spec.exactlyOnce),
   ];
-}
-
-function marksIn({ autoscale }: JobSpec, rate: string): string[] {
-  if (typeof autoscale !== 'object') return ['false', rate, '0', '0'];
-  return ['true', rate, String(autoscale.low), String(autoscale.high)];
 }
 
 function textOf(args: readonly string[]): string {
@@ -205,18 +205,21 @@ function textOf(args: readonly string[]): string {
 }
 
 /**
- * What format 1 may have made of the command line that gives `spec`: it split the `Op_Args` of every operator into
- * words, and quotes that kept them together are gone since. None when the positional form does not give `spec`.
+ * The specs that format 1 may have made of the same command line, so that its jobs are still recognized. It split
+ * each `Op_Args` into words unless they were quoted, which `spec` no longer shows. So this returns every combination
+ * of split and unsplit arguments. It returns none if `spec` has no positional form.
  */
 export function formerPositionals(spec: JobSpec): readonly JobSpec[] {
   const bare = { ...spec, stages: spec.stages.map((stage) => ({ ...stage, args: [] })) };
   if (formatPositional(bare) === null) return [];
-  let found: (readonly StageSpec[])[] = [[]];
+  let combinations: (readonly StageSpec[])[] = [[]];
   for (const stage of spec.stages) {
     const split = stage.args.length === 1 ? splitShellWords(stage.args[0]) : null;
     const words = split?.kind === 'words' && split.words.length > 1 ? split.words : null;
-    const may = words === null ? [stage] : [stage, { ...stage, args: words }];
-    found = found.flatMap((stages) => may.map((each) => [...stages, each]));
+    const variants = words === null ? [stage] : [stage, { ...stage, args: words }];
+    combinations = combinations.flatMap((stages) =>
+      variants.map((variant) => [...stages, variant]),
+    );
   }
-  return found.map((stages) => ({ ...spec, stages }));
+  return combinations.map((stages) => ({ ...spec, stages }));
 }

@@ -1,4 +1,11 @@
-/** The SQL queries of a job. The Python package compiles each one when the job is accepted. */
+/**
+ * The schemas of a compiled SQL query: what the Python compiler tells the engine about it when a job is
+ * accepted.
+ *
+ * `compiledQuery` is the compiler's answer, and `storedQuery` is what the job's spec keeps of it. A node
+ * can run a job only if it knows all of its fields (`features.ts`), so some flags exist only to exclude
+ * older nodes. In the comments on fields, "it" is the query.
+ */
 import { z } from 'zod';
 import { storedView } from './followed-views.ts';
 import type { StagePart } from './stage-part.ts';
@@ -7,17 +14,17 @@ const texts = z.array(z.string()).readonly();
 
 const queryResults = z.strictObject({
   columns: texts,
-  /** Those of the columns. They are stored only for `outputs`, since earlier releases do not know them. */
+  /** The types of the columns. They are stored only within `outputs`, since earlier releases do not know them. */
   types: texts.optional(),
   /** The columns that cannot be null. They are not stored either. */
   neverNull: texts.optional(),
-  /** The columns that identify a result; none if there is at most one, null if nothing does. */
+  /** The columns that identify a result. Empty if there is at most one result, and null if there is no key. */
   key: texts.nullable(),
   /** The key is only for sinks that need one. A topic does not, and gets changes. */
   isKeyOptional: z.literal(true).optional(),
   /** No result is ever retracted. */
   appendOnly: z.boolean(),
-  /** A table or a topic keeps such results by their key all the same, if they have one. */
+  /** A table or a topic keeps the results by their key, if they have one, even if they are append-only. */
   isMaintained: z.literal(true).optional(),
   /** The query follows a view, and no key identifies these results, so a PostgreSQL table keeps them as a bag of rows. */
   isBag: z.literal(true).optional(),
@@ -35,7 +42,7 @@ const queryPlan = z.strictObject({
   mayRepeatNulls: z.literal(true).optional(),
   /** The key of one of its tables may be null. Only nodes that know this field can run it. */
   hasNullKeys: z.literal(true).optional(),
-  /** Those of a script that has several, with the types of their columns. Each is named after its sink. */
+  /** The results of each output, if a script has several. Each is named after its sink. */
   outputs: z
     .array(queryResults.extend({ name: z.string(), types: texts }))
     .readonly()
@@ -58,10 +65,11 @@ const sourceTable = z.strictObject({
   schemaId: z.int().optional(),
 });
 
-/** As the `compiled` frame has it. */
+/** One query in the compiler's `compiled` frame. */
 export const compiledQuery = z.strictObject({
+  /** The name of the query's step in its script. */
   step: z.string(),
-  /** Of the query's text and options. */
+  /** A digest of the query's text and options. */
   digest: z.string(),
   /** The columns of its tables and its statements, which only the package reads. */
   binding: z.string(),
@@ -81,15 +89,15 @@ export const compiledQuery = z.strictObject({
   callsFunctions: z.literal(true).optional(),
   /** By the name of each source whose rows only this query reads, the columns that it needs. */
   projections: z.record(z.string(), texts),
-  /** By the name of each source that is a SQLite table, or a topic with a schema. */
+  /** The typed columns of each source that is a SQLite table or a topic with a schema, by its name. */
   sourceTables: z.record(z.string(), sourceTable).optional(),
-  /** If it follows a source, the names of those whose rows it reads within `lookup()`. */
+  /** The names of the sources that it reads within `lookup()`. Set only if it follows a source. */
   lookups: texts.optional(),
   /** The sources of changes of which it takes only the inserts. */
   inserts: texts.optional(),
   /** The database tables in its `timed()`, whose changes it judges by transaction. */
   timedChanges: texts.optional(),
-  /** By the name of a source in `lookup()`, the values that rows from around a migration of it get. */
+  /** For each source in `lookup()`, whether rows from the time of a schema migration see its old or new values. */
   migrations: z.record(z.string(), z.enum(['old', 'new'])).optional(),
   /** The columns whose types come from a sample, as `--types` names them, with those types. Only in a preview. */
   guessedTypes: z.array(z.tuple([z.string(), z.string()])).optional(),
@@ -107,13 +115,13 @@ export const compiledQuery = z.strictObject({
   hasClock: z.literal(true).optional(),
   /** It has been edited with `update --from-now`, so only nodes that know this field can restore its state. */
   isEdited: z.literal(true).optional(),
-  /** Those of the views that it follows. */
+  /** The paths of the database views that it follows. */
   viewPaths: texts.optional(),
   /** It has no plan yet, and may turn out to retract results. */
   mayChange: z.literal(true).optional(),
 });
 
-/** `of` is the written stage of its Python file. */
+/** `of` names the stage, as the user wrote it, that runs the query's script. */
 export const storedQuery = compiledQuery.omit({ viewPaths: true }).extend({
   of: z.string(),
   threads: z.int().min(1),
@@ -124,7 +132,7 @@ export type SourceTable = z.output<typeof sourceTable>;
 export type QueryResults = z.output<typeof queryResults>;
 export type StoredQuery = z.output<typeof storedQuery>;
 
-/** The queries that `stage` runs. A partitioned one is in all three parts of its file. */
+/** The queries that a stage runs. A partitioned query spans three stages: its input, operators and results. */
 export function queriesOf(
   { queries = [] }: { readonly queries?: readonly StoredQuery[] | undefined },
   { part }: { readonly part?: StagePart | undefined },

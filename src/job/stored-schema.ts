@@ -1,4 +1,9 @@
-/** The schema of a job as the control log keeps it: the fields of `job-schema.ts`, and what submission decides. */
+/**
+ * Validates a `JobSpec` that is read from the control log or received from another process.
+ *
+ * A stored job has the fields of a job file (`job-schema.ts`), and those that were decided when it was
+ * accepted. `job-spec.ts` and `endpoint-specs.ts` say what each field means.
+ */
 import { z } from 'zod';
 import { fault } from '../core/index.ts';
 import { FRESHNESS_MS_MAX } from './duration.ts';
@@ -28,7 +33,7 @@ export const STORED_STAGES_MAX = 64 + STORED_SINKS_MAX;
 
 const name = z.string().regex(NAME_FORM);
 
-const csvOptionsOf = z.strictObject({
+const csvOptions = z.strictObject({
   header: z.union([z.literal('auto'), z.boolean()]),
   skip: z.union([z.literal('auto'), z.number().int().min(0).max(SKIP_MAX)]),
   comma: z.boolean(),
@@ -92,7 +97,7 @@ const storedJob = z.strictObject({
     {
       connector,
       found: z.array(z.enum(FOUND_SETTINGS)).optional(),
-      said: csvOptionsOf.optional(),
+      said: csvOptions.optional(),
       partitions: z.array(z.strictObject({ name: z.string(), isInteger: z.boolean() })).optional(),
       types: z.record(z.string(), z.string()).optional(),
       hasCommitLog: z.boolean().optional(),
@@ -183,8 +188,8 @@ export const jobSpecSchema = storedJob
 const decoded = new WeakMap<object, JobSpec>();
 
 /**
- * Reads a job that was stored or sent; nothing from outside this process is believed unchecked. Each object is
- * decoded once, so it must not change afterwards.
+ * Validates a spec, and fills in its defaults. The result is cached for each object, so `value` must not change
+ * afterwards.
  * @throws fault JOB_SPEC_INVALID
  */
 export function decodeJobSpec(value: unknown): JobSpec {

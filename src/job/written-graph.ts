@@ -31,30 +31,33 @@ export function storedGraph(
 ): Pick<JobSpec, 'stages' | 'sink' | 'sinks'> {
   const previous = (stages: readonly StageSpec[], i: number): string =>
     i === 0 ? SOURCE_STAGE : stages[i - 1].name;
-  const stages = sorted(
-    written.map((stage, i) => {
-      return stage.from.length > 0 ? stage : { ...stage, from: [previous(written, i)] };
-    }),
+  const withInputs = written.map((stage, i) =>
+    stage.from.length > 0 ? stage : { ...stage, from: [previous(written, i)] },
   );
+  const stages = sorted(withInputs);
+
+  // Give each sink a stage that writes only to it (2).
   const last = [previous(written, written.length)];
   const inputs = [...stages, ...writtenSinks].flatMap(({ from = last }) => from);
   const sinks = writtenSinks.map(({ from = last, ...sink }) => {
     const [first] = from;
-    const isAlone = inputs.indexOf(first) === inputs.lastIndexOf(first);
-    if (from.length === 1 && written.some(({ name }) => name === first) && isAlone)
-      return { ...sink, stage: first };
+    const readsOneStage = from.length === 1 && written.some(({ name }) => name === first);
+    const isOnlyReader = inputs.indexOf(first) === inputs.lastIndexOf(first);
+    if (readsOneStage && isOnlyReader) return { ...sink, stage: first };
     const stage = freeStageName(sink.name, '-sink', [...sources, ...stages]);
     stages.push(passThrough(stage, from));
     return { ...sink, stage };
   });
-  const short = stages.map((each, i) => {
-    const stage = withSourceNumbers(each, sources);
-    const isNext = stage.from.length === 1 && stage.from[0] === previous(stages, i);
-    return isNext ? { ...stage, from: [] } : stage;
+
+  // Leave out what the defaults imply (3).
+  const stored = stages.map((named, i) => {
+    const stage = withSourceNumbers(named, sources);
+    const readsPrevious = stage.from.length === 1 && stage.from[0] === previous(stages, i);
+    return readsPrevious ? { ...stage, from: [] } : stage;
   });
-  if (sinks.length > 1) return { stages: short, sinks };
+  if (sinks.length > 1) return { stages: stored, sinks };
   const [{ name: _, stage: __, ...sink }] = sinks;
-  return { stages: short, sink };
+  return { stages: stored, sink };
 }
 
 /** Puts each stage after its inputs, and otherwise keeps the written order (1). */
@@ -117,12 +120,15 @@ export function freeStageName(
   }
 }
 
-/** The number of the written stage that stored stage number `stage` belongs to; both count from 1. */
+/**
+ * Maps the number of a stored stage to that of the stage which the user wrote. Both count from 1. They
+ * differ because a Python file may be stored as several consecutive stages.
+ */
 export function writtenStage(
   stages: readonly Pick<StageSpec, 'times' | 'part'>[],
   stage: number,
 ): number {
-  const endsWritten = ({ times, part }: (typeof stages)[number], i: number): boolean =>
+  const isLastOfItsFile = ({ times, part }: (typeof stages)[number], i: number): boolean =>
     times !== 'given' && (part === undefined || part.of !== stages[i + 1].part?.of);
-  return stages.slice(0, stage - 1).filter(endsWritten).length + 1;
+  return stages.slice(0, stage - 1).filter(isLastOfItsFile).length + 1;
 }

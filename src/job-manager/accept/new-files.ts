@@ -1,4 +1,10 @@
-/** What a run with `again: new-files` inherits from earlier runs: the files that they have read and their dead letters, but not their state. */
+/**
+ * Prepares an incremental load: a job whose sinks have `again: new-files`, so that each run reads only the
+ * files that no earlier run of the same name has read.
+ *
+ * A run inherits a *history* from the run before it: the list of files read so far, and their dead
+ * letters. It inherits no state, so the user is warned if a window or an aggregate may span several runs.
+ */
 import { SeenFiles, storeSeen } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -19,7 +25,7 @@ import { recordsFiles, seenBy } from './seen-by.ts';
 interface NewRun {
   readonly id: string;
   readonly spec: JobSpec;
-  /** Without the sinks that its SQL or Python files declare. */
+  /** The job as the command or job file defines it, without the sinks that its scripts declare. */
   readonly written: JobSpec;
 }
 
@@ -33,7 +39,11 @@ function appendsNewFiles(sink: SinkSpec): boolean {
   return sink.again === 'new-files' && !isUpsert(sink);
 }
 
-/** A sink that a script declares, and that upserts or is replaced, has always got all input and would lose results without it. */
+/**
+ * Whether the run skips the files that earlier runs have read. It always does if the command or job file
+ * asks for that. If only a script asks, every sink must append: one that upserts or is replaced would lose
+ * results.
+ */
 export function skipsSeenFiles(spec: JobSpec, written: JobSpec): boolean {
   return readsNewFiles(written) || sinkSpecs(spec).every(appendsNewFiles);
 }
@@ -66,17 +76,21 @@ export async function inheritHistory(
 
   const previous = known.planOf(newest.job);
   // The work of an incomplete run is given up, so its input is new again.
-  const withOwn = (await recordsFiles(fs, previous)) && (await known.isComplete(newest, previous));
-  const files = await seenBy(fs, previous, withOwn ? newest.state : null);
+  const previousRunCounts =
+    (await recordsFiles(fs, previous)) && (await known.isComplete(newest, previous));
+  const files = await seenBy(fs, previous, previousRunCounts ? newest.state : null);
   if (isIncremental || files.length > 0) await storeSeen(fs, id, files);
-  const letters = await inheritLetters(fs, id, { previous, withOwn });
+  const letters = await inheritLetters(fs, id, { previous, withOwn: previousRunCounts });
   if (!isIncremental) return { seen: null, warnings: [] };
   const records = letters === 1 ? '1 record' : `${letters} records`;
   const warning = `warning: ${records} failed in earlier runs and will not be read again; see \`rainstorm dlq ls ${spec.name} --earlier\``;
   return { seen: new SeenFiles(files), warnings: letters === 0 ? [] : [warning] };
 }
 
-/** A total per run is what such a job is usually for, unless each replaces the one before. */
+/**
+ * Warns if `again: new-files` has no effect, or if starting each run with empty state gives misleading
+ * results. An aggregate that appends one total per run is usually intended, and gets no warning.
+ */
 export function warningsOfNewFiles(
   { spec, streams }: DescribedJob,
   written: JobSpec,
@@ -90,11 +104,11 @@ export function warningsOfNewFiles(
   }
   // The stage of a query has the type `aggregate` even if it only copies rows.
   if (isQueryJob(compiled) && compiled.queries?.some(keepsRows) === false) return [];
-  const windows = streams.flatMap((stream) => stream?.steps ?? []).find(({ window }) => window);
-  const name = windows?.name ?? spec.stages.find(({ type }) => type === 'aggregate')?.name;
+  const windowStep = streams.flatMap((stream) => stream?.steps ?? []).find(({ window }) => window);
+  const name = windowStep?.name ?? spec.stages.find(({ type }) => type === 'aggregate')?.name;
   const table = sinkSpecs(spec).find(isUpsert);
-  if (name === undefined || (windows === undefined && table === undefined)) return [];
-  const what = windows === undefined ? 'a key' : 'a window';
+  if (name === undefined || (windowStep === undefined && table === undefined)) return [];
+  const what = windowStep === undefined ? 'a key' : 'a window';
   const effect =
     table === undefined
       ? 'gets one partial result from each of them'

@@ -1,4 +1,10 @@
-/** Resolves the stages of a job without a data directory, for `rainstorm plan`. */
+/**
+ * Resolves the stages of a job for `rainstorm plan`, in a temporary data directory and without opening any
+ * sink.
+ *
+ * A query can be compiled only once its columns are known, so its sources are sampled. Any other job is
+ * planned from the names and sizes of its input files, which need not exist yet.
+ */
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,7 +20,7 @@ import { OperatorCommands, pythonEnvironments } from '../package/operators.ts';
 import { checkSources } from '../resolve/checks.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import { type ResolvedJob, runPasses } from '../resolve/passes.ts';
-import { resolveJob } from '../resolve/resolve-job.ts';
+import { type ResolveJobOptions, resolveJob } from '../resolve/resolve-job.ts';
 import { measureInput } from '../resolve/resolve-order.ts';
 import { type DescribedJob, describeJob } from '../streams/describe-job.ts';
 import { withFilePositions } from '../streams/file-positions.ts';
@@ -28,8 +34,8 @@ const ID = 'preview';
 const STDIN_BYTES = 1024 * 1024;
 
 /**
- * Python streams are imported to describe themselves; no sink is opened, and only the sources of a query are read.
- * @param stdin gives null if it is a terminal
+ * Imports the job's Python files so that they describe their steps, and plans the stages.
+ * @param stdin opens stdin, or returns null if it is a terminal
  */
 export async function previewJob(
   spec: JobSpec,
@@ -58,23 +64,15 @@ export async function previewJob(
       log: silentLog,
       sync: 'os',
     });
-    const piped = job.spec.sources.findIndex(({ file }) => isPipe(file));
-    const sample = hasQuery && piped !== -1 ? await beginningOf(stdin()) : null;
-    if (hasQuery && (piped === -1 || sample !== null)) {
-      const file = join(dir.root, 'stdin');
-      if (sample !== null) await writeFile(file, sample);
-      const sampled = withFile(job.spec, piped, file);
+    const readsStdin = job.spec.sources.some(({ file }) => isPipe(file));
+    const stdinSample = hasQuery && readsStdin ? await beginningOf(stdin()) : null;
+    const canSampleAll = !readsStdin || stdinSample !== null;
+    if (hasQuery && canSampleAll) {
+      const stdinFile = join(dir.root, 'stdin');
+      if (stdinSample !== null) await writeFile(stdinFile, stdinSample);
       return await closingAfter(
         () => fs.close(),
-        async () => {
-          await withFilePositions(job, () => checkSources(sampled, fs));
-          const opened = { ...job, spec: sampled, ahead: [], isPreview: true };
-          const preview = await withCompleteFiles(opened, fs);
-          const { spec: listed } = await resolveInputLists(fs, ID, preview.spec, null);
-          const resolved = await resolveJob(ID, preview, listed.sources, { operators, fs, clock });
-          const notes = resolved.notes.map((note) => note.replaceAll(file, 'stdin'));
-          return { ...resolved, spec: withFile(resolved.spec, piped, '-'), notes };
-        },
+        () => resolveFromSamples(job, stdinFile, { operators, fs, clock }),
       );
     }
     const facts = await closingAfter(
@@ -91,14 +89,33 @@ export async function previewJob(
   }
 }
 
-function withFile(spec: JobSpec, index: number, file: string): JobSpec {
-  return {
-    ...spec,
-    sources: spec.sources.map((each, i) => (i === index ? { ...each, file } : each)),
-  };
+/**
+ * Resolves a job with queries. If it reads stdin, `stdinFile` stands in for that, but is not shown to the
+ * user.
+ */
+async function resolveFromSamples(
+  job: DescribedJob,
+  stdinFile: string,
+  options: ResolveJobOptions,
+): Promise<ResolvedJob> {
+  const { fs } = options;
+  const stdinIndex = job.spec.sources.findIndex(({ file }) => isPipe(file));
+  const sampled = withSourceFile(job.spec, stdinIndex, stdinFile);
+  await withFilePositions(job, () => checkSources(sampled, fs));
+  const opened = { ...job, spec: sampled, ahead: [], isPreview: true };
+  const preview = await withCompleteFiles(opened, fs);
+  const { spec: listed } = await resolveInputLists(fs, ID, preview.spec, null);
+  const resolved = await resolveJob(ID, preview, listed.sources, options);
+  const notes = resolved.notes.map((note) => note.replaceAll(stdinFile, 'stdin'));
+  return { ...resolved, spec: withSourceFile(resolved.spec, stdinIndex, '-'), notes };
 }
 
-/** Null if there is no input. */
+function withSourceFile(spec: JobSpec, index: number, file: string): JobSpec {
+  const sources = spec.sources.map((source, i) => (i === index ? { ...source, file } : source));
+  return { ...spec, sources };
+}
+
+/** Reads about `STDIN_BYTES` of `input`. Returns null if there is no input. */
 async function beginningOf(input: AsyncIterable<Uint8Array> | null): Promise<Buffer | null> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
@@ -112,8 +129,10 @@ async function beginningOf(input: AsyncIterable<Uint8Array> | null): Promise<Buf
 
 /** The size of the input decides how some windows work, which the file itself does not show. */
 function notesOnOrder({ streams }: DescribedJob, facts: InputFacts | null): string[] {
-  if (!streams.some((stream) => stream?.sources.some(({ splits }) => splits === 'unless-short')))
-    return [];
+  const dependsOnSize = streams.some((stream) =>
+    stream?.sources.some(({ splits }) => splits === 'unless-short'),
+  );
+  if (!dependsOnSize) return [];
   const rule =
     'windows without late= stay open to the end, and accept records in any order, only if the input is short (see `rainstorm help semantics`)';
   if (facts === null) return [`${rule}; this is decided when the job starts`];
@@ -124,7 +143,7 @@ function notesOnOrder({ streams }: DescribedJob, facts: InputFacts | null): stri
   ];
 }
 
-/** Null unless the sources are local files that exist: a plan may be made before its data is there. */
+/** Measures the input. Returns null if a file is remote or missing: a plan may precede its data. */
 async function inputFacts(
   job: DescribedJob,
   fs: FileSystem,

@@ -48,6 +48,7 @@ type Verdict =
   | { readonly kind: 'replace'; readonly warning?: string }
   | { readonly kind: 'refuse'; readonly obstacle: Fault };
 
+/** Applies the rules above to each sink. In the returned spec, the sinks to be emptied have `replacesRows`. */
 export function judgeAddedRows(
   spec: JobSpec,
   earlier: Earlier,
@@ -72,10 +73,12 @@ function judgeTable(output: JobSink, earlier: Earlier, overwrite: boolean): Verd
   const { hasRows, owner, hasProgress, misfit } = findingsOf(sink);
   const deletion = `--overwrite deletes the rows that ${url} has now`;
   const ambiguous = { kind: 'refuse', obstacle: fault('OVERWRITE_AMBIGUOUS', { url }) } as const;
-  // Only a job that replaces the rows may reshape a table. No release could keep rows under another key.
-  if (overwrite && misfit?.reshapedTo && !hasRows) return { kind: 'replace' };
-  if (overwrite && misfit?.reshapedTo && misfit.ofKey)
-    return { kind: 'replace', warning: deletion };
+  // The table needs other columns or another key, which only a job that replaces its rows may give it.
+  if (overwrite && misfit?.reshapedTo) {
+    if (!hasRows) return { kind: 'replace' };
+    // No release could keep rows under another key, so no program relies on that.
+    if (misfit.ofKey) return { kind: 'replace', warning: deletion };
+  }
 
   if (isUpsert(sink)) {
     if (!overwrite || !hasRows) return { kind: 'add' };
@@ -127,7 +130,10 @@ function isAggregation(output: JobSink): boolean {
   return operators.some(({ name }) => name === 'aggregate');
 }
 
-/** Delivered results stay everywhere but in the tables of queries, so a new run would send them a second time. */
+/**
+ * Refuses each sink that already has results of an earlier run and would get them a second time. The
+ * tables of queries are exempt, because `judgeTable` decides about them.
+ */
 export function refusedRedelivery(spec: JobSpec, delivered: readonly string[]): Fault[] {
   const obstacles: Fault[] = [];
   for (const output of sinksOf({ id: '', spec })) {

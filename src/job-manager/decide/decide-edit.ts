@@ -1,5 +1,10 @@
 /**
- * Decides how a job gets the scripts of a command that continues it.
+ * Decides how an existing job gets the possibly edited scripts of a `run`, `update` or `dlq retry`.
+ *
+ * A job that is updated *in place* keeps its id, positions and state. A *misfit* is the error that says why
+ * that is impossible. A *version* is a second job that reads all input again beside the old one, and then
+ * *switches*: it takes over the output tables. Only a *followed* job, whose input has no end, gets versions.
+ * A result of the kind `inspect` asks the caller to gather one more fact and call again.
  *
  * 1. The job is updated in place if its state fits. Otherwise a followed job with queries gets a new version.
  * 2. A command with other scripts than the version that is being built discards that version.
@@ -27,8 +32,8 @@ type NotInPlace =
 const START_OVER: Role = { kind: 'run', rebuilt: null, discardsWork: true };
 
 export function decideEdit(facts: Facts, permissions: Permissions, earlier: EarlierJob): Decision {
-  const { verb, keepState } = permissions;
-  const { view, plan } = earlier;
+  const { verb } = permissions;
+  const { view } = earlier;
   if (verb === 'run' && !isResting(view.state)) return decideAttach(facts, permissions, earlier);
   // Other scripts discard the version that is being built (2).
   if (verb !== 'retry' && earlier.building !== null && !facts.isSuperseded)
@@ -37,8 +42,8 @@ export function decideEdit(facts: Facts, permissions: Permissions, earlier: Earl
   if (scripts === undefined) return { kind: 'inspect', topic: 'scripts' };
 
   const isEdit = verb === 'update' || scripts.edited.length > 0 || scripts.mayHaveLostTable;
-  const mayReplace = isEdit && verb !== 'retry' && !view.isPending;
-  if (mayReplace && (scripts.mayHaveLostTable || scripts.isHalfSwitched)) {
+  const mayGetVersion = isEdit && verb !== 'retry' && !view.isPending;
+  if (mayGetVersion && (scripts.mayHaveLostTable || scripts.isHalfSwitched)) {
     // Only a new version can take back a lost table or complete a partial switch (3, 4).
     if (canStartVersion(facts, permissions))
       return decideRebuild(facts, permissions, { kind: 'asked' });
@@ -52,8 +57,19 @@ export function decideEdit(facts: Facts, permissions: Permissions, earlier: Earl
   const inPlace = decideInPlace(facts, permissions, earlier);
   if (inPlace.kind === 'start-over') return decideStart(facts, permissions, START_OVER);
   if (inPlace.kind !== 'misfit') return inPlace;
-  const { misfit } = inPlace;
-  if (!mayReplace) return refuse(misfit);
+  if (!mayGetVersion) return refuse(inPlace.misfit);
+  return decideVersionForMisfit(facts, permissions, earlier, inPlace.misfit);
+}
+
+/** Starts a new version for an edit that does not fit, or refuses it with the best remedy (1). */
+function decideVersionForMisfit(
+  facts: Facts,
+  permissions: Permissions,
+  earlier: EarlierJob,
+  misfit: Fault,
+): Decision {
+  const { keepState } = permissions;
+  const { plan } = earlier;
   if (keepState || plan.spec.queries === undefined || !isFollowed(plan))
     return refuse(refusedEdit(misfit, earlier));
 
@@ -64,7 +80,10 @@ export function decideEdit(facts: Facts, permissions: Permissions, earlier: Earl
   return version.kind === 'start' && !canStartVersion(facts, permissions) ? resumeFirst : version;
 }
 
-/** A running job changes its code only by `update`, which switches all of its tasks together. */
+/**
+ * A `run` of a job that is already running only attaches to it, and warns of edits. The code changes only
+ * by `update`, which switches all tasks together.
+ */
 function decideAttach(facts: Facts, { dropState }: Permissions, { view }: EarlierJob): Decision {
   const command = `rainstorm update ${view.name}`;
   if (dropState !== undefined) {
@@ -106,22 +125,20 @@ export function decideInPlace(
   if (edit === undefined) return { kind: 'inspect', topic: 'edit' };
   if (edit.kind === 'misfit') return orStartOver(edit.misfit);
   const hasOldRows = edit.code !== null && !(mayStartOver && scripts.hasMadeNothing);
+  const edited = hasOldRows ? [...scripts.edited] : [];
+  if (hasOldRows && edit.code.hasOtherSettings) edited.push('a setting');
   // With `--replace-rows`, a new version can replace even a table to which the job only adds.
   const spec = isFollowed(plan) ? replacingSinks(plan.spec, START_OVER, permissions) : plan.spec;
-  const oldRows = judgeOldRows(
-    facts,
-    { ...earlier, plan: { ...plan, spec } },
-    {
-      specs: [plan.spec, edit.code?.spec ?? plan.spec],
-      edited: hasOldRows
-        ? [...scripts.edited, ...(edit.code.hasOtherSettings ? ['a setting'] : [])]
-        : [],
-      isOutdated: hasOldRows && scripts.isOutdated,
-      isRunning: !isResting(view.state),
-      keepState,
-    },
-  );
+  const job = { ...earlier, plan: { ...plan, spec } };
+  const oldRows = judgeOldRows(facts, job, {
+    specs: [plan.spec, edit.code?.spec ?? plan.spec],
+    edited,
+    isOutdated: hasOldRows && scripts.isOutdated,
+    isRunning: !isResting(view.state),
+    keepState,
+  });
   if (oldRows.kind === 'inspect' || oldRows.kind === 'refuse') return oldRows;
+  // `update` starts no process, so a job that is not running is rebuilt only when it resumes.
   const isDeferred = verb === 'update' && earlier.atWork === null;
   if (oldRows.kind === 'rebuild' && !isDeferred)
     return decideStepsRebuild(facts, permissions, earlier, oldRows.change);
@@ -140,6 +157,7 @@ function hasNothingToLose({ code }: Fault, { written }: EarlierJob, scripts: Scr
   return code === 'UPDATE_UNSUPPORTED' && scripts.hasMadeNothing;
 }
 
+/** Decides how to recompute the rows that edited Python steps have made. `change` describes the edit. */
 function decideStepsRebuild(
   facts: Facts,
   permissions: Permissions,

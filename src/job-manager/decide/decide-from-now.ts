@@ -1,11 +1,18 @@
-/** Decides `update --from-now`, which never builds a new version, and recommends it where no version can be built. */
+/**
+ * Decides `update --from-now`, which keeps the results that a job has delivered and applies its edited
+ * queries only to the rest of the input.
+ *
+ * Without that flag, such an edit needs a new *version*: a second job that reads all input again. If no
+ * version can be built, `withAdviceFromNow` suggests the flag in the error message. A result of the kind
+ * `inspect` asks the caller to gather one more fact and call again.
+ */
 import { Fault, fault } from '../../core/index.ts';
 import type { EditObstacle } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
 import { isFollowed } from '../results/open-results.ts';
 import type { Permissions } from './command.ts';
 import type { EarlierJob, Facts, ScriptFacts } from './facts.ts';
-import { callerIn } from './old-rows.ts';
+import { queryWithEditedFunctions } from './old-rows.ts';
 import { type Decision, type Refusal, refuse } from './plan.ts';
 import { RUN_AGAIN } from './remedies.ts';
 
@@ -29,7 +36,7 @@ export function decideFromNow(
   return { kind: 'continue', code, parts, isRebuiltNext: false, notes: [] };
 }
 
-/** `refused`, with `--from-now` as its first remedy if that would work. */
+/** Adds `--from-now` to a refusal as its first remedy, but only after checking that it would work. */
 export function withAdviceFromNow(
   refused: Refusal,
   facts: Facts,
@@ -40,10 +47,13 @@ export function withAdviceFromNow(
   const [first, ...others] = refused.obstacles;
   if (earlier === null || scripts === undefined) return refused;
   const { view, plan } = earlier;
-  const isEdit = verb === 'update' || (verb === 'run' && isResting(view.state) && earlier.isSame);
-  const hasNoVersion = first.code === 'UPDATE_UNSUPPORTED' && first.parameters.orMove !== RUN_AGAIN;
-  const isCandidate = plan.spec.queries !== undefined && isFollowed(plan) && !view.isPending;
-  if (!isEdit || !hasNoVersion || !isCandidate || dropState.length > 0) return refused;
+  const resumesJob = verb === 'run' && isResting(view.state) && earlier.isSame;
+  if (verb !== 'update' && !resumesJob) return refused;
+  // The remedy `RUN_AGAIN` means that a version is possible once the job is running.
+  const isVersionImpossible =
+    first.code === 'UPDATE_UNSUPPORTED' && first.parameters.orMove !== RUN_AGAIN;
+  const supportsFromNow = plan.spec.queries !== undefined && isFollowed(plan) && !view.isPending;
+  if (!isVersionImpossible || !supportsFromNow || dropState.length > 0) return refused;
   if (obstaclesInScripts(scripts, { verb }, earlier).length > 0) return refused;
   if (fromNow === undefined) return { kind: 'inspect', topic: 'fromNow' };
   if (fromNow.code === null) return refused;
@@ -51,6 +61,10 @@ export function withAdviceFromNow(
   return refuse(new Fault(first.code, { ...first.parameters, orFromNow }, first.cause), ...others);
 }
 
+/**
+ * The reasons against `--from-now` that are known without loading the job's state.
+ * @param independent the queries whose state holds no results of Python functions
+ */
 function obstaclesInScripts(
   { mayHaveLostTable, isHalfSwitched, isOutdated, edited }: ScriptFacts,
   { keepState }: Permissions,
@@ -67,7 +81,7 @@ function obstaclesInScripts(
     const remedy = 'resume it first, or add --keep-state to keep its rows as they are';
     obstacles.push({ problem: 'it is waiting to be rebuilt after an earlier edit', remedy });
   }
-  const caller = callerIn([plan.spec, plan.spec], edited, independent);
+  const caller = queryWithEditedFunctions(plan.spec, edited, independent);
   if (caller !== undefined) {
     const problem = `the Python functions of ${caller} may depend on an edited file, and its state may hold their old results`;
     obstacles.push({ problem, remedy: 'if they give the same results, add --keep-state' });

@@ -1,4 +1,13 @@
-/** Decides how a job computes its results again: a followed one in a new version, and any other in a new run. */
+/**
+ * Decides a *rebuild*: a new job computes the results of an earlier one again, from all of its input.
+ *
+ * - A job that follows its sources gets a `version`, which runs beside it until it has caught up.
+ * - A bounded job gets a new `run`, which takes its place at once.
+ * - A `rerun` repeats a job with its stored spec, for example to retry dead letters.
+ *
+ * An *obstacle* is a reason why that is impossible, such as input that is gone. A result of the kind
+ * `inspect` asks the caller to gather one more fact and call again.
+ */
 import { present } from '../../core/index.ts';
 import { isPipe, type JobSpec } from '../../job/index.ts';
 import { isFollowed } from '../results/open-results.ts';
@@ -44,11 +53,11 @@ export function decideRebuild(
       : obstaclesToNewRun(plan.spec, input);
   const refusal = obstacles.length > 0 ? [refusedRebuild(cause, earlier, obstacles)] : [];
   // Without all of its input, a new job could not even be inspected for further obstacles.
-  const isHopeless = kind === 'run' || facts.accepted === undefined;
-  if (refusal.length > 0 && isHopeless) return refuse(...refusal);
+  const canFindMoreObstacles = kind === 'version' && facts.accepted !== undefined;
+  if (refusal.length > 0 && !canFindMoreObstacles) return refuse(...refusal);
   const start = decideStart(facts, permissions, role, refusal);
-  const isSilent = cause.kind !== 'steps' || permissions.verb === 'update';
-  return isSilent ? start : withNote(`${cause.change}, so the job is rebuilt`, start);
+  const needsExplanation = cause.kind === 'steps' && permissions.verb !== 'update';
+  return needsExplanation ? withNote(`${cause.change}, so the job is rebuilt`, start) : start;
 }
 
 interface Version {
@@ -57,7 +66,11 @@ interface Version {
   readonly role: Role;
 }
 
-/** Those that the facts so far show. Each further fact about the new version may add some. */
+/**
+ * The obstacles to a new version that the facts so far show. Its input is checked first, at the latest
+ * when its code has been loaded (`opened`). Its sinks are checked once its queries are compiled
+ * (`accepted`).
+ */
 function obstaclesToVersion(
   { opened, accepted }: Facts,
   permissions: Permissions,
@@ -74,11 +87,13 @@ function obstaclesToVersion(
   const hasLostFiles = input.gone.length > 0 || plan.spec.sources.some(({ file }) => isPipe(file));
   if (!hasLostFiles && opened === undefined) return [];
   const next: JobSpec = opened?.job.spec ?? plan.spec;
-  const ofInput = obstaclesInInput(plan, next.sources, input);
-  if (ofInput.length === 0) return [];
+  const inputObstacles = obstaclesInInput(plan, next.sources, input);
+  if (inputObstacles.length === 0) return [];
   // The new plan will not be made, so the old one stands in for it.
   const switched = replacingSinks(plan.spec, role, permissions);
-  return [...new Set([...ofInput, ...obstaclesToRebuild({ ...plan, spec: switched }, null)])];
+  return [
+    ...new Set([...inputObstacles, ...obstaclesToRebuild({ ...plan, spec: switched }, null)]),
+  ];
 }
 
 function withNote(note: string, decision: Decision): Decision {

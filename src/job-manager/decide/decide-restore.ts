@@ -2,6 +2,9 @@
  * Decides whether a job that starts from a savepoint keeps the saved state. A restored query writes only the differences
  * from that state, so its sinks must hold the results of the savepoint.
  *
+ * To *rebuild* the job is to discard that state and compute the results again from all input. A result of the
+ * kind `inspect` asks the caller to gather one more fact and call again.
+ *
  * 1. A table that another job has taken over is refused, before the restore discards any job.
  * 2. Unless each sink is shown to hold those results, the restored job is rebuilt. If it cannot be, it is refused
  *    without `--keep-state`, except for the differences that `savepoints/continued-tables.ts` allows.
@@ -21,7 +24,8 @@ import { type Decision, type Question, type Refusal, refuse, type StartPlan } fr
 import { obstaclesToReplacing } from './replaced-rows.ts';
 import { fitTables } from './table-shapes.ts';
 
-const OUTCOME = 'it gets only the rows that change, so others may be missing or outdated';
+const RISK_OF_KEEPING_STATE =
+  'it gets only the rows that change, so others may be missing or outdated';
 
 export function decideRestore(facts: Facts, permissions: Permissions, start: StartPlan): Decision {
   const { history, restore } = present(facts.accepted, 'a restore is decided once it is accepted');
@@ -41,8 +45,8 @@ export function decideRestore(facts: Facts, permissions: Permissions, start: Sta
   }
   if (found.handoverProblem !== null) return refuse(mismatch(spec, found.handoverProblem));
   const { warnings } = oldRows;
-  const ofQueries = warningsOfEmptyQueries(found.saved, spec, warnings);
-  return { ...start, spec, notes: [...start.notes, ...found.notes, ...ofQueries, ...warnings] };
+  const queryWarnings = warningsOfEmptyQueries(found.saved, spec, warnings);
+  return { ...start, spec, notes: [...start.notes, ...found.notes, ...queryWarnings, ...warnings] };
 }
 
 /** Refuses each table that another job has taken over since the savepoint (1). */
@@ -57,18 +61,19 @@ function takenTables(spec: JobSpec): Fault[] {
   return obstacles;
 }
 
+/** Decides whether the saved rows can stay. Both the sinks (2) and the Python steps (3) must still fit them. */
 function judgeSavedRows(
   facts: Facts,
   { keepState }: Permissions,
   { plan, saved, differences, edited }: RestoreFacts,
 ): OldRows | Question | Refusal {
-  const ofSinks = judgeSinks(facts, { plan, differences, keepState });
-  if (ofSinks.kind !== 'keep' || !saved.queries || !plan.spec.queries) return ofSinks;
+  const sinkVerdict = judgeSinks(facts, { plan, differences, keepState });
+  if (sinkVerdict.kind !== 'keep' || !saved.queries || !plan.spec.queries) return sinkVerdict;
   const job = { plan, written: [], canBeSaved: false };
   // Edited steps count as they do for any other command (3).
-  const ofSteps = judgeOldRows(facts, job, { specs: [saved, plan.spec], edited, keepState });
-  if (ofSteps.kind !== 'keep') return ofSteps;
-  return { kind: 'keep', warnings: [...ofSinks.warnings, ...ofSteps.warnings] };
+  const stepVerdict = judgeOldRows(facts, job, { specs: [saved, plan.spec], edited, keepState });
+  if (stepVerdict.kind !== 'keep') return stepVerdict;
+  return { kind: 'keep', warnings: [...sinkVerdict.warnings, ...stepVerdict.warnings] };
 }
 
 interface Sinks extends Pick<RestoreFacts, 'differences'>, Pick<Permissions, 'keepState'> {
@@ -85,14 +90,14 @@ function judgeSinks(
 ): OldRows | Question | Refusal {
   if (differences.length === 0) return { kind: 'keep', warnings: [] };
   const obstacles = keepState ? ['--keep-state is set'] : findObstacles(facts, plan);
-  if (!Array.isArray(obstacles)) return obstacles;
+  if (!Array.isArray(obstacles)) return obstacles; // the input has to be inspected first
   if (obstacles.length === 0) return { kind: 'rebuild', change: differences[0].change };
   const warnings: string[] = [];
   const refusals: Fault[] = [];
   for (const { change, isAllowed } of differences) {
     const cause = `${change}, and is not rebuilt, because ${listed(obstacles)}`;
-    const remedy = `give it the rows that belong to this savepoint, use a newer one, or pass --keep-state to accept that ${OUTCOME}`;
-    if (isAllowed || keepState) warnings.push(`warning: ${cause}; ${OUTCOME}`);
+    const remedy = `give it the rows that belong to this savepoint, use a newer one, or pass --keep-state to accept that ${RISK_OF_KEEPING_STATE}`;
+    if (isAllowed || keepState) warnings.push(`warning: ${cause}; ${RISK_OF_KEEPING_STATE}`);
     else refusals.push(mismatch(plan.spec, `${cause}; ${remedy}`));
   }
   return refusals.length > 0 ? refuse(...refusals) : { kind: 'keep', warnings };

@@ -1,4 +1,13 @@
-/** Decides whether a new job may start, and what it does to the files, tables and topics that it writes. */
+/**
+ * Decides whether a new job may start, and what it does to the files, tables and topics that it writes.
+ *
+ * The caller calls `decideStart` again after gathering each fact that it asks for with `inspect`:
+ * 1. `opened`: the job's code has been loaded, so its outputs are known.
+ * 2. `accepted`: its queries are compiled, and its external systems have been checked.
+ *
+ * *Obstacles*, the reasons to refuse the job, are collected on the way so that one error lists them all. A
+ * *rival* is an unfinished job of another name that writes one of the same files.
+ */
 import { canCatchUp, sharedTargets } from '../../connectors/index.ts';
 import { type Fault, fault } from '../../core/index.ts';
 import { type JobSpec, lookedUpSources, ownsRows, sinkSpecs } from '../../job/index.ts';
@@ -30,12 +39,13 @@ export function decideStart(
   if (facts.emptiedLoad !== undefined) return { kind: 'nothing', ...facts.emptiedLoad };
   const rivals = opened?.rivals ?? facts.rivals;
   const mayDiscard = role.kind === 'run' && permissions.overwrite === true;
-  const obstacles = [...found, ...obstaclesInRivals(rivals, facts, { overwrite: mayDiscard })];
+  const rivalObstacles = obstaclesInRivals(rivals, facts, { overwrite: mayDiscard });
+  const obstacles = [...found, ...rivalObstacles];
   if (opened === undefined) return { kind: 'inspect', topic: 'opened', role, obstacles };
 
-  // The file of a rival exists because of it, which is one obstacle and not two.
-  if (obstacles.length === found.length) obstacles.push(...opened.refusals);
-  // Only its plan says whether a query replaces its earlier results.
+  // If a rival writes the output file, "the file exists" would only repeat that obstacle.
+  if (rivalObstacles.length === 0) obstacles.push(...opened.refusals);
+  // Whether a query replaces its earlier results is known only once it is compiled.
   const hasQuerySinks =
     isQueried(opened.job) && sinkSpecs(opened.job.spec).some((sink) => sink.connector);
   if (!hasQuerySinks && !isRestore(permissions, role))
@@ -68,6 +78,7 @@ function startPlan(
   };
 }
 
+/** `--overwrite` permits discarding a rival, but never one that another local process is running. */
 export function obstaclesInRivals(
   rivals: readonly Rival[],
   facts: Facts,
@@ -85,6 +96,7 @@ function keptUrls({ delivered }: OpenedFacts, { kind, rebuilt }: Role): string[]
   return delivered.filter((url) => !rebuilt?.sinks.some(({ file }) => file === url));
 }
 
+/** Decides for each sink whether its rows are kept or replaced, and whether its table is altered. */
 function decideSinks(
   { opened, accepted }: { readonly opened: OpenedFacts; readonly accepted: AcceptedFacts },
   permissions: Permissions,
@@ -116,17 +128,20 @@ function decideSinks(
 }
 
 /**
- * `spec`, whose queries hold their first results until their followed sources have been read once
- * (`connectors/reread-source.ts`). That keeps the rows that they replace, and completes the tables of `lookup()`.
+ * Makes queries hold back their first results until their followed sources have caught up
+ * (`connectors/reread-source.ts`). Readers then see the old rows of a table until the new ones are complete,
+ * and `lookup()` never sees a half-read table.
  */
 function withHeldQueries(spec: JobSpec): JobSpec {
   const isReplacing = sinkSpecs(spec).some((sink) => ownsRows(sink) && findingsOf(sink).hasRows);
-  const isHeld = isReplacing || spec.replaces !== undefined;
+  const waitsForAll = isReplacing || spec.replaces !== undefined;
   // The snapshot of a database table is waited for anyway.
-  const tables = lookedUpSources(spec).filter((i) => spec.sources[i].readBy === undefined);
-  if ((!isHeld && tables.length === 0) || spec.queries === undefined) return spec;
+  const lookups = lookedUpSources(spec).filter((i) => spec.sources[i].readBy === undefined);
+  if ((!waitsForAll && lookups.length === 0) || spec.queries === undefined) return spec;
   const sources = spec.sources.map((source, i) =>
-    canCatchUp(source) && (isHeld || tables.includes(i)) ? { ...source, isReread: true } : source,
+    canCatchUp(source) && (waitsForAll || lookups.includes(i))
+      ? { ...source, isReread: true }
+      : source,
   );
   return { ...spec, sources };
 }

@@ -7,6 +7,10 @@
  *   run, other settings           refuse, unless the job may be discarded         here
  *   update, retry                 as a run with the same settings                 decide-edit.ts
  *   update --from-now             continue the job with its edited queries        decide-from-now.ts
+ *
+ * `facts` describe the earlier job and the new code, and `permissions` are the command's verb and flags. The
+ * answer is a plan, a refusal, or `inspect`, which asks the caller to gather one more fact and call again.
+ * To *rebuild* a job is to compute its results again from all input, in a new job.
  */
 import { type Fault, fault, present } from '../../core/index.ts';
 import { isFollowed } from '../results/open-results.ts';
@@ -50,6 +54,7 @@ function decideRun(facts: Facts, permissions: Permissions): Decision {
   }
   if (otherName !== null && !restart)
     return refuse(fault('JOB_UNDER_OTHER_NAME', { name: otherName }));
+  // The last run has ended without completing its output files, so only that is left to do.
   if (earlier === null && facts.unexported !== null && !restart && !overwrite) {
     const obstacles = obstaclesInRivals(facts.rivals, facts, permissions);
     if (obstacles.length > 0) return refuse(...obstacles);
@@ -77,7 +82,11 @@ function unfinishedJob(earlier: EarlierJob): Fault {
   return fault('JOB_UNFINISHED', { name, job: job.slice(0, 8), difference, needs });
 }
 
-/** A rebuild is preferred, because it gives the results that the wider types would have given from the start. */
+/**
+ * Continues a job whose query needs wider column types, as when a fraction arrives in an integer column. A
+ * rebuild is preferred, because it gives the results that those types would have given from the start.
+ * Otherwise the job continues in place, and converts its state.
+ */
 function decideWiderTypes(facts: Facts, permissions: Permissions, earlier: EarlierJob): Decision {
   const { input, definition } = facts;
   const { plan, view } = earlier;
@@ -90,6 +99,7 @@ function decideWiderTypes(facts: Facts, permissions: Permissions, earlier: Earli
   const hasOtherTypes = !earlier.isSame;
   const mayRewrite =
     hasOtherTypes && obstaclesToNewRun(plan.spec, input, { rewritesFiles: true }).length === 0;
+  // Other types change the generated name of a `rainstorm sql` job, but it can continue only under the old one.
   if (view.name !== definition?.name) {
     if (mayRewrite) return decideStart(facts, permissions, rebuild);
     return refuse(fault('JOB_UNDER_OTHER_NAME', { name: view.name }));
@@ -115,8 +125,8 @@ function decideUpdate(facts: Facts, permissions: Permissions, earlier: EarlierJo
   const { building, plan, atWork } = earlier;
   const { dropState = [], keepState, rebuild } = permissions;
   if (permissions.fromNow) return decideFromNow(facts, permissions, earlier);
-  if (building !== null && earlier.isBuildingSame && dropState.length === 0 && !keepState)
-    return { kind: 'finish-version', job: building.job };
+  const repeatsUpdate = earlier.isBuildingSame && dropState.length === 0 && !keepState;
+  if (building !== null && repeatsUpdate) return { kind: 'finish-version', job: building.job };
   if (!rebuild) return decideEdit(facts, permissions, earlier);
 
   const { name, queries } = plan.spec;

@@ -1,6 +1,11 @@
 /**
- * What `decide` may know. The first facts are cheap and always present. The others load user code or contact other
- * systems, so `decide` asks for each of them only when the plan depends on it.
+ * The facts from which `decide` works out what a command does to a job. The folder `inspect/` gathers them.
+ *
+ * The required fields of `Facts` are cheap. The optional ones need user code to be loaded or other systems to
+ * be contacted, so `decide` asks for each of them only when the plan depends on it.
+ *
+ * A *rebuild* computes a job's results again from all input. A *version* is a rebuild that runs beside the old
+ * job until it has caught up, and then takes over the output tables.
  */
 import type { Fault } from '../../core/index.ts';
 import type { JobPlan, JobSink, JobSpec, RebuiltJob } from '../../job/index.ts';
@@ -23,15 +28,20 @@ export interface Facts {
   readonly otherName: string | null;
   /** The id of a run of this definition that has ended without completing its output files. */
   readonly unexported: string | null;
+  /** Unfinished jobs of other names that write one of the same files. */
   readonly rivals: readonly Rival[];
-  /** A local job belongs to the process that waits for it, and no other command may end it. */
+  /** True in a local run, where a running job belongs to its own process and no other command may end it. */
   readonly sparesWorking: boolean;
   /** The version that `earlier` was building has been discarded. */
   readonly isSuperseded?: true;
   readonly scripts?: ScriptFacts;
+  /** Whether the new code fits the stored stages. */
   readonly edit?: Fit<PlannedCode | null>;
+  /** Whether the new code can load the stored state. */
   readonly state?: Fit<CheckedCode | null>;
+  /** What `update --from-now` would do. */
   readonly fromNow?: FromNowEdit;
+  /** Whether all input can be read again. */
   readonly input?: InputFacts;
   readonly opened?: OpenedFacts;
   /** In place of `opened`: the previous run of an incremental load that has no input files now. */
@@ -46,13 +56,13 @@ export interface EarlierJob {
   readonly isSame: boolean;
   /** The first setting that differs, if the job has stored how it was written. */
   readonly difference: string | null;
-  /** It waits for wider types, and the command differs from it in nothing but types. */
+  /** The job waits for wider column types, and the command differs from it in nothing but types. */
   readonly needsTypes: boolean;
   /** The new version that it is building. */
   readonly building: JobView | null;
   /** That version has the settings and scripts of the command. */
   readonly isBuildingSame: boolean;
-  /** It or one of its versions, if that is not at rest. */
+  /** The job or one of its versions, whichever is running. Null if none is. */
   readonly atWork: JobView | null;
   /** It was interrupted while it was being stopped, and will complete that stop when it resumes. */
   readonly isDraining: boolean;
@@ -66,12 +76,13 @@ export interface EarlierJob {
   readonly canBeSaved: boolean;
 }
 
+/** How the command's scripts compare with those of the earlier job, and what that job has done so far. */
 export interface ScriptFacts {
   /** The digests of the scripts as they are now. */
   readonly judged: Version;
   /** The scripts and files that differ from those that the job last ran. */
   readonly edited: readonly string[];
-  /** It has taken an edit or a savepoint, and awaits its rebuild. */
+  /** The job's results no longer fit its code or its savepoint, and it waits to be rebuilt. */
   readonly isOutdated: boolean;
   /** No stage has results or state. */
   readonly hasMadeNothing: boolean;
@@ -111,7 +122,7 @@ export interface OpenedFacts {
   readonly delivered: readonly string[];
 }
 
-/** A new job whose queries are compiled, and whose sinks have what their checks have found. */
+/** A new job whose queries are compiled, and whose sinks carry the findings of their checks. */
 export interface AcceptedFacts {
   readonly spec: JobSpec;
   readonly destinations: AcceptedSinks;
@@ -135,9 +146,9 @@ export interface History {
 export interface PreviousRun {
   readonly view: JobView;
   readonly plan: JobPlan;
-  /** Which of its input a new run may not see, as the subject of a warning. */
+  /** Describes the input of this run that a new run may not see, for a warning. Null if nothing is gone. */
   readonly gone: string | null;
-  /** For each sink of the new job, its own sink there, if that has results. */
+  /** For each sink of the new job, the sink of this run that wrote results to the same place, if any. */
   readonly sinks: readonly (JobSink | null)[];
   /** A file that the new job would read again despite `again: new-files`, and send to a URL. */
   readonly reloaded: string | null;

@@ -1,5 +1,9 @@
 /**
- * What an edit means for the rows that the Python steps around a query have made.
+ * Decides what an edit means for stored rows that the old Python steps have made.
+ *
+ * In `source -> clean() -> query -> label() -> table`, the query's state holds rows from the old `clean`, and
+ * the table holds rows from the old `label`. They are either kept, or the job is *rebuilt*: its results are
+ * computed again from all input.
  *
  * 1. Any change of the job's scripts, arguments or variables counts, because a step may depend on all of them.
  * 2. A job that holds such rows is rebuilt. With `--keep-state`, the rows stay.
@@ -22,7 +26,7 @@ const RUNS_TO_ITS_END =
   'a bounded job is not rebuilt while it runs; use --restart to recompute them';
 
 export interface Edit {
-  /** Both count, because the edit may add the first step or remove the last. */
+  /** The job before and after the edit. Both count, because it may add the first step or remove the last. */
   readonly specs: readonly [before: JobSpec, now: JobSpec];
   /** What has changed (1). Null if a savepoint does not say which code has made its rows. */
   readonly edited: readonly string[] | null;
@@ -41,14 +45,15 @@ type Job = Pick<EarlierJob, 'plan' | 'written' | 'canBeSaved'>;
 export function judgeOldRows(facts: Facts, job: Job, edit: Edit): OldRows | Question | Refusal {
   const { specs, edited, keepState } = edit;
   const { plan } = job;
-  const caller = edited === null ? undefined : callerIn(specs, edited);
-  const holder = holderIn(specs) ?? caller;
+  const [, newSpec] = specs;
+  const caller = edited === null ? undefined : queryWithEditedFunctions(newSpec, edited);
+  const holder = holderOfOldRows(specs) ?? caller;
   if (holder === undefined && edit.isOutdated && !keepState)
     return { kind: 'rebuild', change: 'its sinks do not hold the results of its savepoint' };
   if (holder === undefined || edited?.length === 0) return { kind: 'keep', warnings: [] };
 
   const obstacles = keepState ? [] : findObstacles(facts, plan);
-  if (!Array.isArray(obstacles)) return obstacles;
+  if (!Array.isArray(obstacles)) return obstacles; // the input has to be inspected first
   if (edited === null) {
     // Code that cannot be compared may be unchanged, so it is rebuilt if possible, but never refused.
     const change = `the savepoint does not say which steps made the rows of ${holder}`;
@@ -78,23 +83,29 @@ export function findObstacles({ input }: Facts, plan: JobPlan): string[] | Quest
   return { kind: 'inspect', topic: 'input', of: plan };
 }
 
-function holderIn(specs: Edit['specs']): string | undefined {
+/** Names a sink or a query that stores rows made by Python steps, for a message. */
+function holderOfOldRows(specs: Edit['specs']): string | undefined {
   const [query] = specs.flatMap(queriesAfterSteps);
   return specs.flatMap(sinksAfterSteps).at(0) ?? (query && `the query ${query}`);
 }
 
+/** Whether a Python step handles inserts and retractions, and not just new records. */
 function passesChanges(spec: JobSpec): boolean {
   const { queries = [] } = spec;
   return sinksAfterSteps(spec).length > 0 || queries.some((query) => query.hasChangesFromSteps);
 }
 
-/** The query whose functions may depend on an edited file (4), apart from those whose state is `independent` of them. */
-export function callerIn(
-  [, { stages, queries }]: Edit['specs'],
+/**
+ * Names a stateful query whose Python functions may depend on an edited file (4).
+ * @param independent the queries whose state holds no results of their functions
+ */
+export function queryWithEditedFunctions(
+  { stages, queries }: JobSpec,
   edited: readonly string[],
   independent: readonly string[] = [],
 ): string | undefined {
-  if (edited.every((name) => stages.some(({ run }) => normalize(run) === name))) return undefined;
+  const isScript = (name: string): boolean => stages.some(({ run }) => normalize(run) === name);
+  if (edited.every(isScript)) return undefined;
   const caller = queries?.find(
     (query) => query.callsFunctions && keepsRows(query) && !independent.includes(query.step),
   );

@@ -1,4 +1,10 @@
-/** What `decide` answers: a plan, a refusal, or the need for another fact. */
+/**
+ * The answers that `decide` can give to a `run`, `update` or `dlq retry`: a plan for `execute/` to carry
+ * out, a refusal, or a request to do something first and ask again.
+ *
+ * A *rebuild* computes a job's results again from all input. A *version* is a rebuild that runs beside the
+ * old job until it has caught up, and then *switches*: it takes over the output tables.
+ */
 import type { Fault } from '../../core/index.ts';
 import type { JobPlan, JobSink, JobSpec } from '../../job/index.ts';
 import type { JobView } from '../../leader/index.ts';
@@ -59,9 +65,10 @@ export interface Refusal {
   readonly obstacles: readonly Fault[];
 }
 
+/** Asks the caller to gather the field `topic` of `Facts`, and to call `decide` again. */
 export type Question = {
   readonly kind: 'inspect';
-  /** Those that are known already. The inspection only looks for further ones. */
+  /** The obstacles that are already known. They are reported too if the inspection fails. */
   readonly obstacles?: readonly Fault[];
 } & (
   | { readonly topic: 'scripts' | 'edit' | 'state' | 'fromNow' }

@@ -1,5 +1,6 @@
 /**
- * What a new run does to the results of the previous run of its name, where that is more than computing them again.
+ * Protects the results of the previous run of a job's name from being lost or duplicated by a new run. The
+ * verdict has obstacles (reasons to refuse the run), warnings, and files to back up.
  *
  * 1. Results whose input is gone cannot be recomputed. A local file that has such results is copied before the new run
  *    replaces it.
@@ -16,6 +17,7 @@ import {
   namesTable,
   ownsRows,
   readsNewFiles,
+  type SinkSpec,
   sinkSpecs,
 } from '../../job/index.ts';
 import { isListener } from '../runs/consumed-input.ts';
@@ -39,51 +41,63 @@ export function judgePreviousRun(
   if (role.kind === 'version') return verdict;
   // Without a previous run, the origin of existing rows is unknown, so only warn (4).
   if (previous === null) return { ...verdict, warnings: warningsWithoutHistory(spec) };
-  const { state } = previous.view;
-  const hasEnded = state === 'finished' || state === 'stopped';
-  const gone = role.rebuilt?.sources.length ? null : previous.gone; // a rebuild has found it all
+  const hasFoundAllInput = Boolean(role.rebuilt?.sources.length); // a rebuild checks that first
+  const gone = hasFoundAllInput ? null : previous.gone;
   const reread = rereadSource(previous, spec, role.discardsWork);
+  const reloaded = role.rebuilt === null ? previous.reloaded : null;
+  const wasInterrupted = !hasEnded(previous) && previous.view.state !== 'cancelled';
+
   for (const [index, sink] of sinkSpecs(spec).entries()) {
-    const { file, connector, again } = sink;
+    const { file, connector } = sink;
     const isAddedTo = delivered.includes(file) && !isUpsert(sink) && !ownsRows(sink);
-    if (previous.reloaded !== null && isAddedTo && role.rebuilt === null) {
+    if (reloaded !== null && isAddedTo) {
+      // `again: new-files` never adds a file to a table twice (3).
       if (findingsOf(sink).hasRows) {
-        // `again: new-files` never adds a file to a table twice (3).
-        verdict.obstacles.push(refusedReload(spec, previous.reloaded, file));
+        verdict.obstacles.push(refusedReload(spec, reloaded, file));
         continue;
       }
-      if (!namesTable(file)) {
-        verdict.warnings.push(
-          `warning: this run reads ${previous.reloaded} again, so its results are sent to ${file} a second time`,
-        );
-      }
+      if (!namesTable(file)) verdict.warnings.push(warningOfReload(reloaded, sink));
     }
+
     const before = previous.sinks[index];
     if (before === null || sink.replacesRows !== undefined) continue;
-    const stays = connector
+    const keepsOldResults = connector
       ? delivered.includes(file)
-      : hasEnded && destinations[index].earlier.kind === 'append';
-    if (!stays && !connector && gone !== null) {
-      const warning = `warning: ${gone}, so this run replaces results in ${before.sink.file} that it may not recompute`;
+      : hasEnded(previous) && destinations[index].earlier.kind === 'append';
+    const appends = !connector || isAppendedTo(sink);
+    if (!keepsOldResults) {
+      if (connector || gone === null) continue;
       // Results whose input is gone are copied before they are replaced (1).
+      const warning = `warning: ${gone}, so this run replaces results in ${before.sink.file} that it may not recompute`;
       verdict.backups.push({ output: before, warning });
+    } else if (isUpsert(sink)) {
+      if (gone !== null) verdict.warnings.push(warningOfLostRecords(gone, sink));
+    } else if (appends && reread !== null) {
+      // Results at a URL cannot be taken back, so `--restart` alone must not repeat them (2).
+      const hasConsent = overwrite || before.sink.again !== sink.again;
+      if (wasInterrupted && !hasConsent)
+        verdict.obstacles.push(fault('RESTART_SENDS_AGAIN', { name: spec.name, url: file }));
+      verdict.warnings.push(warningOfDuplicates(reread, sink));
     }
-    if (stays && isUpsert(sink) && gone !== null) {
-      verdict.warnings.push(
-        `warning: ${gone}, so this run overwrites the results in ${file} with ones that lack those records`,
-      );
-    }
-    if (!stays || isUpsert(sink) || reread === null || (connector && !isAppendedTo(sink))) continue;
-    const isUnasked = !hasEnded && state !== 'cancelled' && before.sink.again === again;
-    // Results at a URL cannot be taken back, so `--restart` alone must not repeat them (2).
-    if (isUnasked && !overwrite)
-      verdict.obstacles.push(fault('RESTART_SENDS_AGAIN', { name: spec.name, url: file }));
-    const remedy = connector ? '' : '; --overwrite replaces them instead';
-    verdict.warnings.push(
-      `warning: this run reads ${reread} again, so results that the previous run wrote to ${file} are added a second time${remedy}`,
-    );
   }
   return verdict;
+}
+
+function hasEnded({ view }: PreviousRun): boolean {
+  return view.state === 'finished' || view.state === 'stopped';
+}
+
+function warningOfReload(reloaded: string, { file }: SinkSpec): string {
+  return `warning: this run reads ${reloaded} again, so its results are sent to ${file} a second time`;
+}
+
+function warningOfLostRecords(gone: string, { file }: SinkSpec): string {
+  return `warning: ${gone}, so this run overwrites the results in ${file} with ones that lack those records`;
+}
+
+function warningOfDuplicates(reread: string, { file, connector }: SinkSpec): string {
+  const remedy = connector ? '' : '; --overwrite replaces them instead';
+  return `warning: this run reads ${reread} again, so results that the previous run wrote to ${file} are added a second time${remedy}`;
 }
 
 function warningsWithoutHistory(spec: JobSpec): string[] {
@@ -107,9 +121,9 @@ function refusedReload(spec: JobSpec, file: string, url: string): Fault {
 }
 
 /** A source whose records the new run processes a second time. */
-function rereadSource({ view, plan }: PreviousRun, spec: JobSpec, restart: boolean): string | null {
-  const hasEnded = view.state === 'finished' || view.state === 'stopped';
-  if (readsNewFiles(spec) && hasEnded) return null;
+function rereadSource(previous: PreviousRun, spec: JobSpec, restart: boolean): string | null {
+  const { view, plan } = previous;
+  if (readsNewFiles(spec) && hasEnded(previous)) return null;
   // After a finished run, `again: append` is the user's statement that the files have new content.
   const reread = plan.spec.sources.filter(
     ({ follow }) => view.state !== 'finished' || restart || follow,

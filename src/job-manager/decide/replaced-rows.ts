@@ -1,5 +1,9 @@
 /**
- * Which sinks a new job empties before its first results, and whether it may.
+ * Decides which sinks a new job empties before its first results, and whether it may.
+ *
+ * A *changing* query updates and deletes its results, and a *mirror* copies the changes of a database table.
+ * The job that maintains a table is recorded there as its *owner*. A *rebuild* computes an earlier job's
+ * results again, and a *version* is a rebuild that runs beside that job until it has caught up.
  *
  * 1. A changing query and a mirror maintain all rows of their sink. They need consent if another job has filled it.
  * 2. Any other query replaces the rows of its table with `--replace-rows`. For a new version, `--overwrite` means the same,
@@ -34,7 +38,7 @@ import type { History, Role } from './facts.ts';
 
 type Owner = NonNullable<TableFindings['owner']>;
 
-/** `spec`, whose sinks say which rows they replace, and from which jobs they take their tables. */
+/** Records in each sink of `spec` which rows it replaces, and from which jobs it may take its table. */
 export function replacingSinks(
   spec: JobSpec,
   { kind, rebuilt }: Role,
@@ -49,7 +53,8 @@ export function replacingSinks(
     // A new version also accepts `--overwrite`; a rebuild does not empty the table again (2, 3).
     const isAsked = isVersion ? replaceRows || isOverwritten : replaceRows && rebuilt === null;
     const isAdding = addsToTable(output) || isReloadable(spec);
-    const replacesAll = isAdding && (isAsked || (isVersion && owners !== undefined));
+    const takesOwnedTable = isVersion && owners !== undefined;
+    const replacesAll = isAdding && (isAsked || takesOwnedTable);
     const replacesRows = replacesAll ? ALL_ROWS : rows;
     return {
       ...sink,
@@ -62,7 +67,7 @@ export function replacingSinks(
   return isVersion ? withSwitchedFiles(replacing) : replacing;
 }
 
-/** `spec` without the right to delete rows that a flag gave to `old`, because each edit needs that flag again. */
+/** Withdraws the right to delete rows that a flag gave to `old`, because each edit needs that flag again. */
 export function withoutInheritedReplacing(spec: JobSpec, old: JobSpec): JobSpec {
   const adding = sinkSpecs(old).filter((sink) => !maintainsRows(sink));
   const sinks = sinkSpecs(spec).map((sink) =>
@@ -71,7 +76,11 @@ export function withoutInheritedReplacing(spec: JobSpec, old: JobSpec): JobSpec 
   return withSinks(spec, sinks);
 }
 
-/** @param own the URLs that earlier runs of the job have written */
+/**
+ * Refuses a `--replace-rows` that cannot apply, and the replacement of another job's rows without a flag
+ * (1).
+ * @param own the URLs that earlier runs of the job have written
+ */
 export function obstaclesToReplacing(
   spec: JobSpec,
   { own, history }: { readonly own: readonly string[]; readonly history: History },
@@ -89,8 +98,15 @@ export function obstaclesToReplacing(
       '--replace-rows applies only to a table that a query writes directly, and without again=append; leave it out, or use --overwrite to replace an output file';
     return [fault('USAGE', { problem })];
   }
-  if (overwrite || replaceRows) return [];
+  return overwrite || replaceRows ? [] : occupiedSinks(outputs, own, history);
+}
 
+/** An error for each sink that the job would maintain, but that holds rows which are not its own. */
+function occupiedSinks(
+  outputs: readonly JobSink[],
+  own: readonly string[],
+  history: History,
+): Fault[] {
   const obstacles: Fault[] = [];
   for (const output of outputs.filter(({ sink }) => maintainsRows(sink))) {
     const { file: url, connector } = output.sink;
@@ -98,23 +114,26 @@ export function obstaclesToReplacing(
     // The same table may have another URL now, such as one with another user.
     const found = findingsOf(output.sink).owner;
     if (found !== undefined && history.runs.some(({ id }) => id === jobOf(found))) continue;
-    const owner = own.includes(url) ? takerOf(output.sink, history.runs) : writerOf(url, history);
-    if (owner !== null) obstacles.push(fault('MIRROR_OCCUPIED', { url, owner }));
+    const hint = own.includes(url)
+      ? hintOnTakeover(output.sink, history.runs)
+      : hintOnWriter(url, history);
+    if (hint !== null) obstacles.push(fault('MIRROR_OCCUPIED', { url, owner: hint }));
   }
   return obstacles;
 }
 
-function writerOf(url: string, { writers }: History): string {
+/** The end of an error message that names the job which writes `url`. Empty if no job does. */
+function hintOnWriter(url: string, { writers }: History): string {
   const name = writers.get(url);
   return name === undefined ? '' : `; the job ${name} writes it, so stop that first`;
 }
 
-/** Names the job that has taken the table from `runs`; null if none has. */
-function takerOf(sink: SinkSpec, runs: readonly JobPlan[]): string | null {
+/** The end of an error message that names the job which has taken the table from `runs`. Null if none has. */
+function hintOnTakeover(sink: SinkSpec, runs: readonly JobPlan[]): string | null {
   const { owner } = findingsOf(sink);
   if (owner === undefined || owner.id === sink.ownedBy || isAmong(owner, runs, sink.file))
     return null;
-  // Such a rebuild cannot take the table even with `--overwrite`, and its sink says so.
+  // A rebuild cannot take a table from an unexpected owner even with `--overwrite`. The sink reports that itself.
   if (sink.previousOwners?.includes(owner.id) === false) return null;
   return `; the job ${owner.name} (${jobOf(owner).slice(0, 8)}) has taken over this table, so stop that first`;
 }
@@ -126,14 +145,18 @@ function isAmong(owner: Owner, runs: readonly JobPlan[], url: string): boolean {
     .filter((sink) => sink.file === url && ownsRows(sink));
   // The run that wrote the table is forgotten, so only its name is known.
   if (sinks.length === 0) return runs.some(({ spec }) => spec.name === owner.name);
-  const replaced = sinks.flatMap((sink) => {
+  const jobs = runs.map(({ id }) => id);
+  for (const sink of sinks) {
+    const { previousOwners } = sink;
+    jobs.push(...(previousOwners ?? []));
     const found = findingsOf(sink).owner;
-    const isAllowed = found !== undefined && sink.previousOwners?.includes(found.id) !== false;
-    return [...(sink.previousOwners ?? []), ...(isAllowed ? [jobOf(found)] : [])];
-  });
-  return [...runs.map(({ id }) => id), ...replaced].includes(jobOf(owner));
+    if (found === undefined) continue;
+    if (previousOwners === undefined || previousOwners.includes(found.id)) jobs.push(jobOf(found));
+  }
+  return jobs.includes(jobOf(owner));
 }
 
+/** The id of the owning job. A job restored from a savepoint owns its tables under the saved job's id. */
 function jobOf({ id, restoredAs }: Owner): string {
   return restoredAs ?? id;
 }

@@ -1,4 +1,9 @@
-/** Carries out a plan that keeps the earlier job: it gets the command's code, and resumes if the command is a run. */
+/**
+ * Carries out a plan that keeps an existing job, with its positions and state.
+ *
+ * The job first gets the command's files and code. Then `run` resumes it, while `update` and `dlq retry`
+ * only record which scripts it has now, so that the next command can detect further edits.
+ */
 import type { Submitted } from '../../api/index.ts';
 import { present } from '../../core/index.ts';
 import { isResting } from '../../leader/index.ts';
@@ -27,45 +32,49 @@ export async function continueJob(
   const { verb, id, manifest } = command;
   const { job } = view;
   const isAtRest = isResting(view.state);
-  const brought = { spec: stored.spec, manifest, judged };
+  const scripts = { spec: stored.spec, manifest, judged };
+  // A `run` that only attaches to a running job has no use for the files that it has uploaded.
   if (manifest !== undefined && verb !== 'update') {
     if (isAtRest || verb === 'retry') await adoptPackage(fs, job, { from: id, manifest });
     else await removePackage(fs, id);
   }
   await storeFreshness(fs, job, command.freshnessMs);
-  if (plan.code !== null)
-    await applyUpdate(options, known.record(job), plan.code, plan.isRebuiltNext ? null : judged);
+  if (plan.code !== null) {
+    const digests = plan.isRebuiltNext ? null : judged;
+    await applyUpdate(options, known.record(job), plan.code, digests);
+  }
   const outputs = (plan.parts ?? []).filter(({ kind }) => kind === 'output');
-  const ofOutputs = outputs.map(({ name, detail }) => `${name}: ${detail}`);
-  const notes = [...ofOutputs, ...(plan.code?.notes ?? []), ...plan.notes];
+  const outputNotes = outputs.map(({ name, detail }) => `${name}: ${detail}`);
+  const notes = [...outputNotes, ...(plan.code?.notes ?? []), ...plan.notes];
 
   if (verb === 'run') {
-    const note = isAtRest ? await noteOnScripts(fs, stored, brought) : null;
+    const note = isAtRest ? await noteOnScripts(fs, stored, scripts) : null;
     const resumed = await resume(options, facts, note === null ? notes : [...notes, note]);
     return { ...resumed, ...(plan.obstacle !== undefined && { obstacle: plan.obstacle }) };
   }
   if (verb === 'retry') {
     await admitCode(fs, stored, judged);
     // Otherwise the next run would rebuild the rows that the user has chosen to keep.
-    if (command.keepState) await recordScripts(fs, job, brought);
+    if (command.keepState) await recordScripts(fs, job, scripts);
   } else {
     const awaitsRebuild = plan.code === null ? await isOutdated(fs, job) : plan.isRebuiltNext;
-    if (!awaitsRebuild) await recordScripts(fs, job, { ...brought, spec: known.planOf(job).spec });
+    if (!awaitsRebuild) await recordScripts(fs, job, { ...scripts, spec: known.planOf(job).spec });
     if (atWork !== null && isAtRest) await leader.resume(job); // only its version was running
   }
   return { kind: 'resumed', job, from: [], atWork: !isAtRest, notes };
 }
 
+/** Resumes the job, or completes the stop or retry that was interrupted. Reports where each source continues. */
 async function resume(
   options: ExecuteOptions,
   { earlier }: Facts,
-  ofCode: readonly string[],
+  codeNotes: readonly string[],
 ): Promise<Extract<Submitted, { kind: 'resumed' }>> {
   const { fs, known, leader, letters } = options;
   const { view, plan } = present(earlier, 'a resumed job exists');
   const { job, name } = view;
   const atWork = !isResting(view.state);
-  const notes = [...(await notesOnGrowth(fs, plan)), ...ofCode];
+  const notes = [...(await notesOnGrowth(fs, plan)), ...codeNotes];
   if (!atWork && known.record(job).draining)
     notes.push(`warning: ${name} was being stopped, so it reads no more input, and then ends`);
   else if (!atWork)
@@ -74,8 +83,8 @@ async function resume(
   const hasResumedForRetry = !atWork && (await letters.complete(job));
   if (view.state === 'stopping') await leader.stop(job, 'drain');
   else if (!hasResumedForRetry) await leader.resume(job);
-  // A crash just after its submission has left the run before it, possibly with a replication slot.
-  const left = view.isPending ? [] : await forgetOthers(options, name, job);
-  notes.unshift(...left.map((text) => `warning: ${text}`));
+  // A crash just after this job's submission may have left the previous run behind, with its replication slot.
+  const warnings = view.isPending ? [] : await forgetOthers(options, name, job);
+  notes.unshift(...warnings.map((text) => `warning: ${text}`));
   return { kind: 'resumed', job, from, atWork, ...(notes.length > 0 && { notes }) };
 }

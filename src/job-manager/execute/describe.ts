@@ -1,4 +1,9 @@
-/** Says what a decision would do to each source, view and sink, for a dry run. */
+/**
+ * Answers `--dry-run`: says what a decision would do, without doing it.
+ *
+ * The answer has one `Effect` for each source, stateful view or step, and sink. An effect has an `action`
+ * for programs and a `text` for people, such as `replace` and "delete 12 rows, and write the new results".
+ */
 import type { DryRun, Effect } from '../../api/index.ts';
 import { canRebuildFrom, countRows, startsWithSnapshot } from '../../connectors/index.ts';
 import { isFault, present } from '../../core/index.ts';
@@ -17,11 +22,11 @@ import {
   sinkSpecs,
   sinksOf,
 } from '../../job/index.ts';
-import { isResting } from '../../leader/index.ts';
+import { isResting, type JobView } from '../../leader/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import { skipsSeenFiles } from '../accept/new-files.ts';
 import { type Context, resetsHistory } from '../decide/command.ts';
-import type { Plan, Refusal, StartPlan } from '../decide/plan.ts';
+import type { ContinuePlan, Plan, Refusal, StartPlan } from '../decide/plan.ts';
 import type { InspectOptions } from '../inspect/options.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import type { AcceptedDestination } from '../runs/accept-destination.ts';
@@ -41,12 +46,13 @@ export async function describeDecision(
   const name = present(definition?.name ?? earlier?.view.name, 'a command names a job');
   const found = earlier?.view ?? options.known.named(name).at(0);
   const job = found === undefined ? null : { id: found.job, state: found.state };
-  const isStart = decision.kind === 'start';
-  const discarded = [
-    ...(isStart ? decision.rivals : []),
-    ...(isStart && decision.role.kind !== 'version' && earlier ? [earlier.view] : []),
-    ...(isSuperseded && earlier?.building ? [earlier.building] : []),
-  ];
+  const discarded: JobView[] = [];
+  if (decision.kind === 'start') {
+    discarded.push(...decision.rivals);
+    // A new version runs beside the earlier job. Any other new job takes its place.
+    if (earlier && decision.role.kind !== 'version') discarded.push(earlier.view);
+  }
+  if (isSuperseded && earlier?.building) discarded.push(earlier.building);
   const discards = discarded.map((view) => ({ id: view.job, name: view.name, state: view.state }));
   if (decision.kind === 'refuse') {
     const obstacles = decision.obstacles.map(({ code, message, exit }) => ({
@@ -73,44 +79,56 @@ async function freshnessNotes(
 async function effectsOf(options: InspectOptions, plan: Plan, context: Context): Promise<Effects> {
   if (plan.kind === 'start') return effectsOfStart(options, plan, context);
   if (plan.kind === 'nothing') return { action: plan.kind, ...NO_EFFECTS, notes: plan.notes };
-  if (plan.kind !== 'continue') {
-    const finished = options.known.planOf(plan.job);
-    const sinks = plan.kind === 'finish-version' ? await continuedSinks(options, finished) : [];
-    return { action: plan.kind, ...NO_EFFECTS, sinks };
-  }
-  const { verb, dropState = [] } = context.command;
-  const {
-    view,
-    plan: stored,
-    isDraining,
-  } = present(context.facts.earlier, 'a continued job exists');
+  if (plan.kind === 'continue') return effectsOfContinuing(options, plan, context);
+  const finished = options.known.planOf(plan.job);
+  const sinks = plan.kind === 'finish-version' ? await continuedSinks(options, finished) : [];
+  return { action: plan.kind, ...NO_EFFECTS, sinks };
+}
+
+async function effectsOfContinuing(
+  options: InspectOptions,
+  plan: ContinuePlan,
+  { command, facts }: Context,
+): Promise<Effects> {
+  const { view, plan: stored, isDraining } = present(facts.earlier, 'a continued job exists');
   const spec = plan.code?.spec ?? stored.spec;
-  const { isRebuiltNext } = plan;
-  const sinks = await continuedSinks(options, { id: stored.id, spec }, isRebuiltNext);
-  const continuing = isResting(view.state) ? 'resume' : 'attach';
-  const resuming = isDraining ? 'finish-stop' : continuing;
-  const reading = isRebuiltNext ? 'read-again' : 'continue';
-  const before = statefulNames(stored.spec);
-  const edited = (plan.parts ?? []).map(({ kind, name, action, detail }): Effect => {
-    return { kind, name, action: action === 'state-dropped' ? 'drop-state' : action, text: detail };
-  });
-  const others = [...statefulNames(spec)]
-    .filter(([, kind]) => edited.length === 0 || kind === 'step')
-    .map(([name, kind]) => {
-      if (isRebuiltNext) return viewEffect(kind, name, 'rebuild');
-      if (dropState.includes(name)) return viewEffect(kind, name, 'drop-state');
-      return viewEffect(kind, name, before.has(name) ? 'keep-state' : 'start-empty');
-    });
+  const sinks = await continuedSinks(options, { id: stored.id, spec }, plan.isRebuiltNext);
+  let action: Effects['action'];
+  if (command.verb !== 'run') action = 'update';
+  else if (isDraining) action = 'finish-stop';
+  else action = isResting(view.state) ? 'resume' : 'attach';
+  const reading = plan.isRebuiltNext ? 'read-again' : 'continue';
   return {
-    action: verb === 'run' ? resuming : 'update',
+    action,
     sources: spec.sources.map((source) => sourceEffect(source, isDraining ? 'stop' : reading)),
-    views: [...edited, ...others],
+    views: continuedViews(plan, stored.spec, command.dropState),
     sinks,
     notes: [...(plan.code?.notes ?? []), ...plan.notes],
   };
 }
 
-/** A job that was interrupted before its first transaction still has to replace the rows that it found. */
+/** The effects on the state of each view and step of a job that continues. */
+function continuedViews(
+  plan: ContinuePlan,
+  stored: JobSpec,
+  dropState: readonly string[] = [],
+): Effect[] {
+  // For `--from-now`, the plan already says what happens to each view.
+  const effects = (plan.parts ?? []).map(({ kind, name, action, detail }): Effect => {
+    return { kind, name, action: action === 'state-dropped' ? 'drop-state' : action, text: detail };
+  });
+  const areViewsDescribed = effects.length > 0;
+  const before = statefulNames(stored);
+  for (const [name, kind] of statefulNames(plan.code?.spec ?? stored)) {
+    if (kind === 'view' && areViewsDescribed) continue;
+    if (plan.isRebuiltNext) effects.push(viewEffect(kind, name, 'rebuild'));
+    else if (dropState.includes(name)) effects.push(viewEffect(kind, name, 'drop-state'));
+    else effects.push(viewEffect(kind, name, before.has(name) ? 'keep-state' : 'start-empty'));
+  }
+  return effects;
+}
+
+/** The effects on the sinks of a job that continues. */
 async function continuedSinks(
   options: InspectOptions,
   job: Pick<JobPlan, 'id' | 'spec'>,
@@ -121,9 +139,12 @@ async function continuedSinks(
     const { sink } = output;
     const rows = await rowsIn(options, output);
     const isExternal = sink.connector !== undefined;
-    const isFirst = isExternal && (await readDelivery(options.fs, output)).delivered === 0;
-    const isDue = isRebuiltNext || (isFirst && job.spec.savepoint === undefined);
-    if (isDue && (!isExternal || replacesRows(sink))) effects.push(replacedEffect(output, rows));
+    // A job that was interrupted before its first transaction still has to replace the rows that it found.
+    const hasDeliveredNothing =
+      isExternal && (await readDelivery(options.fs, output)).delivered === 0;
+    const startsOver = isRebuiltNext || (hasDeliveredNothing && job.spec.savepoint === undefined);
+    if (startsOver && (!isExternal || replacesRows(sink)))
+      effects.push(replacedEffect(output, rows));
     else {
       const text = `keep ${rowsText(rows)}, and continue writing`;
       effects.push({ ...sinkEffect(output, 'continue', text), rowsDeleted: 0, rowsKept: rows });
@@ -161,6 +182,7 @@ async function effectsOfStart(
       sinks.push(fileEffect(output, plan.destinations[index], hasResults));
     else sinks.push(await externalEffect(options, output, saved !== undefined));
   }
+  // A new version may no longer have some outputs of the old job.
   const before = role.kind === 'version' && facts.earlier ? sinksOf(facts.earlier.plan) : [];
   for (const output of before) {
     if (sinkSpecs(spec).some(({ file }) => file === output.sink.file)) continue;
@@ -267,11 +289,14 @@ async function rowsIn(options: InspectOptions, output: JobSink): Promise<number 
 }
 
 function sinkEffect({ sink }: JobSink, action: string, text: string): Effect {
-  const { file, connector } = sink;
-  if (isPipe(file)) return { kind: 'sink', name: 'stdout', action, text };
-  const external = connector?.kind === 'kafka' ? 'topic' : 'sink';
-  const kind = connector === undefined ? 'file' : namesTable(file) ? 'table' : external;
-  return { kind, name: file, action, text };
+  if (isPipe(sink.file)) return { kind: 'sink', name: 'stdout', action, text };
+  return { kind: kindOfSink(sink), name: sink.file, action, text };
+}
+
+function kindOfSink({ file, connector }: SinkSpec): string {
+  if (connector === undefined) return 'file';
+  if (namesTable(file)) return 'table';
+  return connector.kind === 'kafka' ? 'topic' : 'sink';
 }
 
 function rowsText(rows: number | null): string {

@@ -1,4 +1,11 @@
-/** Carries out a plan that submits a new job. This is the only place where a job starts. */
+/**
+ * Carries out a plan that submits a new job. This is the only place where a job starts.
+ *
+ * 1. The jobs in its way are cancelled. A new *version* of a job skips this, because it runs beside the
+ *    old job until it has caught up.
+ * 2. Its sinks and the files that it inherits are prepared, and it is submitted to the leader.
+ * 3. The earlier runs of its name are *forgotten*: their records and files are removed.
+ */
 import { constants } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
 import type { Submitted } from '../../api/index.ts';
@@ -40,15 +47,15 @@ export async function startJob(
   const { spec, role } = plan;
   const job = { id, spec };
   const old = role.kind === 'version' ? present(facts.earlier, 'a version has a job') : null;
-  // A version or a rebuild is the same job to its user.
+  // To the user, a version or a rebuild is still the same job, so it keeps the freshness target.
   const continued = command.restart ? undefined : facts.earlier?.view.job;
   const freshnessMs =
     command.freshnessMs ?? (continued === undefined ? null : await readFreshness(fs, continued));
   const warnings = await unlessRefused(options, id, async () => {
-    const ofRoom = old === null ? await makeRoom(options, plan, facts.earlier) : [];
+    const roomWarnings = old === null ? await makeRoom(options, plan, facts.earlier) : [];
     await confirmLeadership(options);
     if (old !== null) checkUnchanged(options, old.view);
-    return ofRoom;
+    return roomWarnings;
   });
   if (plan.isRebuiltNext) await markOutdated(fs, planJob(id, spec));
   await storeFreshness(fs, id, freshnessMs);
@@ -60,8 +67,8 @@ export async function startJob(
   await leader.submit(spec, { id, fingerprint: fingerprintOf(plan, facts) });
   if (old !== null) failpoint('version.submitted');
   // Earlier runs are forgotten only now, so that a crash loses nothing.
-  const left = old ? versions.forgetObsolete(old.view) : forgetOthers(options, spec.name, id);
-  warnings.push(...(await left).map((text) => `warning: ${text}`));
+  const forgetting = old ? versions.forgetObsolete(old.view) : forgetOthers(options, spec.name, id);
+  warnings.push(...(await forgetting).map((text) => `warning: ${text}`));
   const notes = old
     ? [...plan.notes, ...notesOnVersion(old.plan, job), ...warnings]
     : [...warnings, ...plan.notes, ...notesOnOldNodes(leader.nodes(), spec)];
@@ -111,11 +118,12 @@ export async function forgetOthers(
 /** The user may have stopped or suspended the job while its version was inspected. @throws JOB_STATE_REFUSED */
 function checkUnchanged({ known }: ExecuteOptions, old: JobView): void {
   const { state, draining } = known.record(old.job);
-  const hasLeft = state !== old.state && state !== 'failed' && isResting(state);
-  if (draining || hasLeft)
+  const wasHalted = state !== old.state && state !== 'failed' && isResting(state);
+  if (draining || wasHalted)
     throw fault('JOB_STATE_REFUSED', { job: old.name, state, wish: 'updated' });
 }
 
+/** The digest by which a later command recognizes the job as the same one. */
 function fingerprintOf({ role }: StartPlan, { earlier, definition }: Facts): string {
   if (role.kind === 'rerun') return present(earlier, 'a rerun has a job').view.fingerprint;
   return specFingerprint(present(definition, 'a new job has a definition'));
@@ -137,7 +145,7 @@ function notesOnVersion(old: JobPlan, { id, spec }: Job): string[] {
   ];
 }
 
-/** The name of the copy; null if the results are in no local file. */
+/** Backs up an output file. Returns the name of the copy, or null if the results are in no local file. */
 async function keepCopy(output: JobSink): Promise<string | null> {
   const location = locateSink(output);
   if (location.kind !== 'local') return null;

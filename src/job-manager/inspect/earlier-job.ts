@@ -1,4 +1,12 @@
-/** Finds the job that a command continues or replaces, and gathers the first facts. */
+/**
+ * Finds the job that a command continues or replaces, and gathers the facts about it that need no user
+ * code.
+ *
+ * Usually that is the unfinished job of the same name. There are two complications:
+ * - An edited job may be building a *version*: a second job of the same name that will take its place.
+ * - A `rainstorm sql` job is named after its command line. If it fails because a column needs a wider
+ *   type, and the user declares that type, the command gets another name but still means the same job.
+ */
 import { startsWithSnapshot } from '../../connectors/index.ts';
 import { isLive } from '../../control/index.ts';
 import { lengthOf } from '../../hydfs/index.ts';
@@ -37,6 +45,7 @@ export async function firstFacts(options: Options, command: Command): Promise<Fa
     };
   }
   const named = known.find(command.job ?? '');
+  // An update that names a pending or replaced version applies to the current job of that name.
   const isVersion = command.verb === 'update' && (named.isPending || wasReplaced(named));
   const view = isVersion ? known.find(named.name) : named;
   const written = command.spec ?? (await readWritten(fs, view))?.spec;
@@ -45,6 +54,7 @@ export async function firstFacts(options: Options, command: Command): Promise<Fa
   return { definition, earlier, otherName: null, unexported: null, rivals: [], sparesWorking };
 }
 
+/** The job that a `run` of `spec` would continue or replace, or null if there is none. */
 async function jobOfRun(
   options: Options,
   command: Command,
@@ -57,8 +67,8 @@ async function jobOfRun(
   const mayResume = !command.restart && !command.keepState;
   if (mayResume && own?.building && own.isBuildingSame && isResting(own.view.state))
     return { ...(await describe(options, own.building, asked)), atWork: own.atWork };
-  const narrow = await narrowJob(options, spec);
-  if (narrow !== null) return { ...(await describe(options, narrow, asked)), needsTypes: true };
+  const failed = await jobAwaitingTypes(options, spec);
+  if (failed !== null) return { ...(await describe(options, failed, asked)), needsTypes: true };
   if (own === null || command.overwrite) return own;
   return { ...own, needsTypes: await declaresMigration(options, own, spec) };
 }
@@ -98,7 +108,10 @@ async function describe(
   };
 }
 
-/** The stage of `rainstorm sql` is named after its command too. With other types, it keeps the name that its job has. */
+/**
+ * The stage of a `rainstorm sql` job is named after the command line too. If only the types have changed,
+ * this gives the stage the name that it has in the unfinished job.
+ */
 export async function withStoredStageName({ fs, known }: Options, spec: JobSpec): Promise<JobSpec> {
   const before = spec.stages[0]?.run === INLINE_QUERY ? known.unfinished(spec) : null;
   const written = before && (await readWritten(fs, before));
@@ -107,13 +120,15 @@ export async function withStoredStageName({ fs, known }: Options, spec: JobSpec)
   return { ...spec, stages };
 }
 
-/** The job that needs wider types, and that `spec` continues. `rainstorm sql` gives it another name with other types. */
-export async function narrowJob(options: Options, spec: JobSpec): Promise<JobView | null> {
+/** Finds a job that has failed for lack of wider types, and that differs from `spec` at most in its types. */
+export async function jobAwaitingTypes(options: Options, spec: JobSpec): Promise<JobView | null> {
   const { fs, known, leader } = options;
-  const own = known.unfinished(spec);
-  for (const view of own === null ? leader.jobs() : [own]) {
-    if (view.state !== 'failed' || (await lengthOf(fs, widerTypesFileName(view.job))) === null)
-      continue;
+  const sameName = known.unfinished(spec);
+  const candidates = sameName === null ? leader.jobs() : [sameName];
+  for (const view of candidates) {
+    if (view.state !== 'failed') continue;
+    const hasAskedForTypes = (await lengthOf(fs, widerTypesFileName(view.job))) !== null;
+    if (!hasAskedForTypes) continue;
     if ((await awaitedTypes(fs, known.planOf(view.job), view)) === null) continue;
     const written = await readWritten(fs, view);
     if (isSameJob(view, spec) || (written !== null && differInTypes(written.spec, spec)))
@@ -139,7 +154,10 @@ async function declaresMigration(
   );
 }
 
-/** A job that was resumed with other types has kept its name, which the same command does not give it. */
+/**
+ * The name under which this `rainstorm sql` command already has a job, if that is not the name in `spec`.
+ * This happens after a job was resumed with other types, because it keeps its first name.
+ */
 function otherNameOf({ known, leader }: Options, spec: JobSpec): string | null {
   if (!isNamedByCommand(spec) || known.unfinished(spec) !== null) return null;
   for (const { name, state } of leader.jobs()) {

@@ -1,4 +1,13 @@
-/** How the code that a command brings compares with the earlier job, and whether it fits that job's stages and state. */
+/**
+ * Gathers the facts about an edit for `decide`, in three steps of rising cost:
+ *
+ * 1. `inspectScripts` compares digests to find the edited files.
+ * 2. `inspectEdit` loads the new code, and checks that it fits the job's stored stages.
+ * 3. `inspectState` checks that the new code can load the job's stored state.
+ *
+ * Code that does not fit is reported as a *misfit* and not thrown, because `decide` may rebuild the job
+ * instead.
+ */
 import { fault, isFault, present } from '../../core/index.ts';
 import { canonicalJson, type JobPlan, type JobSpec, nextCode } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
@@ -30,8 +39,12 @@ import { readWritten } from '../update/written-job.ts';
 import { isHalfSwitched, switchProgress } from '../versions/switch-progress.ts';
 import type { InspectOptions } from './options.ts';
 
-/** The last is what a query gets that names a column which its table did not have when the job started. */
-const MISFITS = ['UPDATE_UNSUPPORTED', 'SOURCE_SETTING_CHANGED', 'GRAPH_UNSUPPORTED'] as const;
+/** The errors which mean that the code does not fit this job, although a new job might run it. */
+const MISFITS = [
+  'UPDATE_UNSUPPORTED',
+  'SOURCE_SETTING_CHANGED',
+  'GRAPH_UNSUPPORTED', // a query names a column that its table did not have when the job started
+] as const;
 
 export async function inspectScripts(
   { fs, known }: InspectOptions,
@@ -119,6 +132,7 @@ function changeOf({ id, spec, settings, manifest, dropState }: Command) {
   return { id, spec, settings, manifest, dropState };
 }
 
+/** Plans the code with which `run` resumes a job. Returns null if the stored spec can stay as it is. */
 async function codeOfRun(
   options: InspectOptions,
   command: Command,
@@ -129,7 +143,7 @@ async function codeOfRun(
   const written = present(facts.definition, 'a run has a definition');
   const isAtRest = isResting(view.state);
   if (isAtRest) {
-    const staged = await stage(options, command, { id: plan.id, spec: written });
+    const staged = await stageUploadedFiles(options, command, { id: plan.id, spec: written });
     if (command.manifest !== undefined) await checkOperators(options.operators, staged);
     const changed = await changedSetting(plan, staged.spec, options);
     const job = plan.id.slice(0, 8);
@@ -141,8 +155,9 @@ async function codeOfRun(
 
   // Nodes of an earlier release may still run the jobs that they started, so those keep their spec.
   const isEdited = facts.scripts?.edited.length !== 0 && (await readWritten(fs, view)) !== null;
-  const hasParts = plan.spec.stages.some(({ part }) => part !== undefined);
-  if (!(isEdited && hasParts) && isSame && command.dropState === undefined) return null;
+  const hasPlannedStages = plan.spec.stages.some(({ part }) => part !== undefined);
+  const needsNewPlan = (isEdited && hasPlannedStages) || !isSame || command.dropState !== undefined;
+  if (!needsNewPlan) return null;
   return planUpdate(options, known.record(plan.id), {
     ...changeOf(command),
     spec: isSame ? undefined : written, // only its types can differ
@@ -150,7 +165,10 @@ async function codeOfRun(
   });
 }
 
-/** `stored` with the sources that it still has to read, as the command names them. */
+/**
+ * Returns `stored` with the sources that must still exist, as the command names them. A source with
+ * `reload` is left out, because the job has its rows in a log.
+ */
 function withUnloggedSources(stored: JobSpec, written: JobSpec): JobSpec {
   const sources = stored.sources.map((source, i) =>
     source.declaredBy === undefined ? written.sources[i] : { ...source, pattern: 'auto' as const },
@@ -164,7 +182,7 @@ async function codeOfRetry(
   command: Command,
   { plan, edited }: { readonly plan: JobPlan; readonly edited: readonly string[] },
 ): Promise<Fit<PlannedCode | null>> {
-  const staged = { ...plan, ...(await stage(options, command, plan)) };
+  const staged = { ...plan, ...(await stageUploadedFiles(options, command, plan)) };
   await checkMended(options.operators, staged);
   await checkQueries(options, staged);
   if (plan.spec.queries === undefined || edited.length === 0) return { kind: 'fits', code: null };
@@ -176,8 +194,8 @@ async function codeOfRetry(
   return { kind: 'fits', code: { spec, written: null, hasOtherSettings: false, notes: [] } };
 }
 
-/** `job` with the uploaded files, which are staged under a code id that its tasks do not use. */
-async function stage(
+/** Stores the uploaded files under a code id that no task uses yet, and returns `job` pointing to them. */
+async function stageUploadedFiles(
   { fs, known }: InspectOptions,
   { id, manifest }: Command,
   job: Pick<JobPlan, 'id' | 'spec'>,

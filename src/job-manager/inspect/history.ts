@@ -1,4 +1,8 @@
-/** What the jobs of this data directory or cluster have done to the sinks of a new job. */
+/**
+ * Finds out what other jobs have done to the sinks of a new job, so that `decide` can keep it from
+ * duplicating or destroying their results. It looks at the earlier runs of the same name, at the live jobs
+ * that write the same URLs, and at the jobs that have already loaded the same input into the same tables.
+ */
 import { resolve } from 'node:path';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -46,7 +50,8 @@ async function previousRun({ fs, known }: InspectOptions, job: Job): Promise<Pre
   const sinks: (JobSink | null)[] = [];
   for (const output of sinksOf(job)) {
     const before = isPipe(output.sink.file) ? null : sinkWithFileOf(plan, output);
-    sinks.push(before !== null && (await outputLength(fs, before)) ? before : null);
+    const hasResults = before !== null && (await outputLength(fs, before));
+    sinks.push(hasResults ? before : null);
   }
   // A version and a restored job continue the input, so nothing of it is lost to them.
   const startsOver = job.spec.replaces === undefined && job.spec.savepoint === undefined;
@@ -55,13 +60,14 @@ async function previousRun({ fs, known }: InspectOptions, job: Job): Promise<Pre
   return { view, plan, sinks, reloaded, gone: startsOver ? await goneInput(fs, plan) : null };
 }
 
+/** The jobs that have read the same input as `job`, and added rows to a table to which it would add too. */
 async function earlierLoads({ fs, known }: InspectOptions, job: Job): Promise<EarlierLoad[]> {
   const { spec } = job;
   const filled = sinksOf(job)
     .filter((output) => addsToTable(output) && findingsOf(output.sink).hasRows)
     .map(({ sink }) => withoutOptions(sink.file));
-  const isFleeting = spec.sources.some(({ file }) => isPipe(file) || isListener(file));
-  if (filled.length === 0 || isFleeting) return [];
+  const hasUnrepeatableInput = spec.sources.some(({ file }) => isPipe(file) || isListener(file));
+  if (filled.length === 0 || hasUnrepeatableInput) return [];
   const loads: EarlierLoad[] = [];
   for (const earlier of known.plans()) {
     if (!readsAllOf(spec, earlier.spec) && !readsAllOf(earlier.spec, spec)) continue;
@@ -72,7 +78,10 @@ async function earlierLoads({ fs, known }: InspectOptions, job: Job): Promise<Ea
   return loads;
 }
 
-/** A file may have been replaced, and a database table may have got the next day's rows, so names do not decide this. */
+/**
+ * Whether the input still has the content that `earlier` read. Equal names do not show that: a file may
+ * have been replaced, and a database table may have got the next day's rows.
+ */
 async function hasSameInput(fs: FileSystem, earlier: JobPlan, spec: JobSpec): Promise<boolean> {
   if (earlier.spec.name === spec.name && isFollowed(earlier)) return true;
   if (spec.sources.some(({ file }) => urlScheme(file))) return false;
@@ -80,7 +89,10 @@ async function hasSameInput(fs: FileSystem, earlier: JobPlan, spec: JobSpec): Pr
   return hasLogs && (await consumedInput(fs, earlier, { comparesAll: true })).gone.length === 0;
 }
 
-/** An edit may add or remove a join. Two loads that only join the same table each have a source of their own. */
+/**
+ * Whether `spec` reads every source of `other`. A subset counts as the same load, because an edit may add
+ * or remove a join. A mere overlap does not, because different loads may join the same table.
+ */
 function readsAllOf(spec: JobSpec, other: JobSpec): boolean {
   const namesOf = ({ sources, baseDir }: JobSpec): string[] =>
     sources.map(({ file }) => (urlScheme(file) ? file : resolve(baseDir, file)));

@@ -1,4 +1,13 @@
-/** Prepares a new job in its own files: it is opened, and then accepted. Nothing runs yet. */
+/**
+ * Prepares a new job in two steps, each of which gives `decide` more facts. Only the new job's own files
+ * are written, and nothing runs yet.
+ *
+ * 1. `openNewJob` loads its code, and checks its input and output files.
+ * 2. `acceptNewJob` compiles its queries, detects formats, and checks its external systems.
+ *
+ * The job's `role` says how it relates to an earlier job. A `run` replaces that job, a `version` runs
+ * beside it until it has caught up, and a `rerun` repeats it with its stored spec.
+ */
 import { makePipedFiles, resolveInputLists } from '../../connectors/index.ts';
 import { fault, present } from '../../core/index.ts';
 import { isPipe, type JobSpec, nextCode, withPythonApi } from '../../job/index.ts';
@@ -51,8 +60,8 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
   }
   if (command.manifest) await adoptPackage(fs, id, { from: id, manifest: command.manifest });
   const opened = await openJob(id, written, options);
-  const hasOwnSources = opened.spec.sources !== written.sources;
-  if (hasOwnSources || role.kind === 'version') await requireInputs(fs, opened.spec, client);
+  const codeDeclaresSources = opened.spec.sources !== written.sources;
+  if (codeDeclaresSources || role.kind === 'version') await requireInputs(fs, opened.spec, client);
   const spec = withDataFormat(opened.spec, leader.nodes(), client);
   if (spec.names === 'hydfs' && spec.sources.some(({ file }) => isPipe(file))) {
     throw fault('STDIN_IN_CLUSTER', {
@@ -60,19 +69,22 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
       append: 'rainstorm fs append NAME',
     });
   }
-  if (hasOwnSources) await withFilePositions(opened, () => checkSources(spec, fs));
+  if (codeDeclaresSources) await withFilePositions(opened, () => checkSources(spec, fs));
   const found = { job: { ...opened, spec }, rivals: known.rivals(spec) };
   if (isRestore(command, role)) return { ...found, destinations: [], refusals: [], delivered: [] };
   const permissions = { spec: definition, overwrite, restart: role.discardsWork };
-  const own = role.kind === 'version' ? permissions : { ...permissions, ownOnly };
+  const sinkPermissions = role.kind === 'version' ? permissions : { ...permissions, ownOnly };
   return {
     ...found,
-    ...(await acceptSinks(fs, known, { id, spec }, own)),
+    ...(await acceptSinks(fs, known, { id, spec }, sinkPermissions)),
     delivered: await deliveredUrls(fs, known.newest(spec.name)),
   };
 }
 
-/** Gives the new job what it takes from the earlier one, and returns it as it is written. */
+/**
+ * Copies what the new job inherits from the earlier one: its scripts, stored input and environment.
+ * Returns the job's definition, extended to refer to those.
+ */
 async function inherit(
   { fs, known, leader, operators }: InspectOptions,
   { command, facts, role }: NewJob,
@@ -114,13 +126,14 @@ export async function acceptNewJob(options: InspectOptions, next: NewJob): Promi
   const opened = present(facts.opened, 'a job is opened before it is accepted');
   const { job } = opened;
   const written = writtenOf(job); // it may throw, so it precedes the steps that must be awaited
-  const scripts = describedVersion(job, clock).then((judged) =>
+  const storingScripts = describedVersion(job, clock).then((judged) =>
     storeScripts(fs, id, { spec: job.spec, manifest, judged }),
   );
+  // A restore compares the stored digests of the scripts with those in the savepoint, so it waits for them.
   const accepting = isRestore(command, role)
-    ? scripts.then(() => acceptRestored(options, command, job)) // it compares them
+    ? storingScripts.then(() => acceptRestored(options, command, job))
     : acceptFresh(options, next, opened);
-  const steps = [accepting, scripts, storeWritten(fs, id, written)] as const;
+  const steps = [accepting, storingScripts, storeWritten(fs, id, written)] as const;
   await Promise.allSettled(steps); // the files of a refused job are removed, so none may be written later
   const [accepted] = await Promise.all(steps);
   await checkUploads(fs, accepted.spec);
@@ -128,6 +141,7 @@ export async function acceptNewJob(options: InspectOptions, next: NewJob): Promi
   return { ...accepted, spec, history: await inspectHistory(options, { id, spec }) };
 }
 
+/** Accepts a job that starts with empty state: lists its input files, and resolves its spec. */
 async function acceptFresh(
   options: InspectOptions,
   { command, facts, role }: NewJob,
@@ -158,7 +172,10 @@ async function acceptFresh(
   return { ...(await fitSinks(fs, { id, spec: resolved.spec }, opened.destinations)), notes };
 }
 
-/** @throws SAVEPOINT_UNREADABLE, SAVEPOINT_MISMATCH, SAVEPOINT_SOURCE_DIFFERS, ... */
+/**
+ * Accepts a job that starts from a savepoint, and writes the saved positions and state to its logs.
+ * @throws SAVEPOINT_UNREADABLE, SAVEPOINT_MISMATCH, SAVEPOINT_SOURCE_DIFFERS, ...
+ */
 async function acceptRestored(
   options: InspectOptions,
   { id, overwrite = false, dropState }: Command,

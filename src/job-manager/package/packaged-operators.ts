@@ -1,12 +1,15 @@
 /**
- * Operators of the jobs of a cluster, run from a copy of what the job brought.
+ * Builds the commands that start a cluster job's operators on this node.
+ *
+ * A job's *package* is the scripts and files that were uploaded with it. It is fetched from HyDFS into a local
+ * folder, its Python dependencies are installed, and the operators run from that copy.
  *
  * Invariants
  *   O1  A package is fetched once a process, however many tasks ask for it, and checked file by file
  *       before anything of it is run.
  *   O2  A folder under its final name is complete. What an earlier process fetched is not trusted: it
  *       is fetched again.
- *   O3  A copy goes with its job; of one that could not be fetched nothing is left.
+ *   O3  A copy is removed when its job is forgotten. A failed fetch leaves no files.
  *   O4  A job goes without the dependencies of an undeclared project if they cannot be installed, and warns. The
  *       process tries to install them once per job.
  */
@@ -37,8 +40,8 @@ import { variablesOf, withDependencies } from './python-setup.ts';
 
 const SCRIPT_MODE = 0o700;
 const FILE_MODE = 0o600;
-/** What a path is answered with that another file of the package has, or has made a folder of. */
-const TAKEN = new Set(['EEXIST', 'ENOTDIR', 'EISDIR']);
+/** The error codes which mean that two files of a package claim the same path. */
+const PATH_CONFLICTS = new Set(['EEXIST', 'ENOTDIR', 'EISDIR']);
 
 export interface PackagedOperatorsOptions {
   readonly fs: FileSystem;
@@ -51,9 +54,9 @@ export interface PackagedOperatorsOptions {
 
 export class PackagedOperators implements JobOperators {
   readonly #options: PackagedOperatorsOptions;
-  /** by job and manifest */
+  /** The folder of each fetched package, by job id and manifest digest. */
   readonly #fetched = new Map<string, Promise<string>>();
-  /** by the job's script: why its dependencies are not installed (O4) */
+  /** For each script whose dependencies could not be installed, the warning that says why (O4). */
   readonly #uninstalled = new Map<string, string>();
   readonly #emptied: Promise<void>;
 
@@ -80,8 +83,9 @@ export class PackagedOperators implements JobOperators {
     const env = variablesOf(spec, spec.stages[stage - 1], environments.host);
     const place = manifest.scripts[String(writtenStage(spec.stages, stage))];
     const script = place === undefined ? null : join(folder, place);
-    const top = python?.project === undefined ? null : join(folder, python.project.root);
-    const root = top !== null && script !== null && isInside(top, script) ? top : null;
+    const project = python?.project === undefined ? null : join(folder, python.project.root);
+    const isInProject = project !== null && script !== null && isInside(project, script);
+    const root = isInProject ? project : null;
     const hasDependencies =
       python !== undefined &&
       spec.requirements === '' &&
@@ -111,12 +115,14 @@ export class PackagedOperators implements JobOperators {
       project: root,
       unpassed: python?.variables ?? [],
     });
+    // These variables let the operator explain a missing file or Python package.
+    const commandEnv = { ...command.env };
     const omitted = python?.omitted ?? [];
-    const watched = omitted.length > 0 && { RAINSTORM_OMITTED: JSON.stringify([folder, omitted]) };
+    if (omitted.length > 0) commandEnv.RAINSTORM_OMITTED = JSON.stringify([folder, omitted]);
+    if (root !== null && isDeclaredProject(root)) commandEnv.RAINSTORM_STRICT = '1';
     const warning = this.#uninstalled.get(script ?? '');
-    const told = warning !== undefined && { RAINSTORM_UNINSTALLED: warning };
-    const strict = root !== null && isDeclaredProject(root) && { RAINSTORM_STRICT: '1' };
-    return { ...command, env: { ...command.env, ...watched, ...strict, ...told }, isBrought: true };
+    if (warning !== undefined) commandEnv.RAINSTORM_UNINSTALLED = warning;
+    return { ...command, env: commandEnv, isBrought: true };
   }
 
   /** Removes the local copies of a job's packages (O3). */
@@ -133,7 +139,10 @@ export class PackagedOperators implements JobOperators {
     }
   }
 
-  /** O4. A script's own block is a declaration too. */
+  /**
+   * Installs the dependencies of `script`. A failure is only a warning (O4), unless its project is declared
+   * or it lists its dependencies in a PEP 723 block.
+   */
   async #withDependencies(script: string, root: string | null): Promise<HostEnvironment> {
     const { environments } = this.#options;
     if (this.#uninstalled.has(script)) return environments.host;
@@ -163,21 +172,21 @@ export class PackagedOperators implements JobOperators {
   async #fetch(job: string, key: string, manifest: PackageManifest): Promise<string> {
     const { dir, random } = this.#options;
     await this.#emptied;
-    const mark = randomId(random).slice(0, 8);
-    const fresh = join(dir, `${key}.${mark}`);
-    // Of its own name: one that is forgotten at this moment goes without this one.
-    const folder = join(dir, `${key}-${mark}`);
+    const suffix = randomId(random).slice(0, 8);
+    const temporary = join(dir, `${key}.${suffix}`);
+    // The final name is unique too, so a concurrent `forget` of an earlier copy cannot remove this one.
+    const folder = join(dir, `${key}-${suffix}`);
     try {
-      await mkdir(fresh, { recursive: true, mode: 0o700 });
+      await mkdir(temporary, { recursive: true, mode: 0o700 });
       for (const file of manifest.files) {
-        for (const each of await this.#read(job, file)) await write(fresh, job, each);
+        for (const each of await this.#read(job, file)) await write(temporary, job, each);
       }
-      await mkdir(join(fresh, manifest.python?.project?.home ?? ''), { recursive: true });
-      await createFolders(fresh, manifest.python?.omitted ?? []);
-      await rename(fresh, folder);
+      await mkdir(join(temporary, manifest.python?.project?.home ?? ''), { recursive: true });
+      await createFolders(temporary, manifest.python?.omitted ?? []);
+      await rename(temporary, folder);
     } catch (error) {
       // only the first failure is reported
-      await Promise.allSettled([rm(fresh, { recursive: true, force: true })]);
+      await Promise.allSettled([rm(temporary, { recursive: true, force: true })]);
       if (isFault(error)) throw error;
       throw fault('PACKAGE_UNWRITABLE', { job, path: dir, reason: reasonOf(error) }, error);
     }
@@ -199,7 +208,7 @@ async function write(folder: string, job: string, file: ArchivedFile): Promise<v
     await writeFile(path, file.contents, { mode: FILE_MODE, flag: 'wx' });
     if (file.executable) await chmod(path, SCRIPT_MODE);
   } catch (error) {
-    if (!TAKEN.has(errorCode(error))) throw error;
+    if (!PATH_CONFLICTS.has(errorCode(error))) throw error;
     const problem = 'another file already has that path';
     throw fault('PACKAGE_DAMAGED', { job, file: file.path, problem }, error);
   }

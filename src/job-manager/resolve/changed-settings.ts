@@ -1,6 +1,9 @@
 /**
- * How a Python file reads its sources is found out when its job is accepted, and stored with it. Who corrects
- * such a setting, as `delimiter=` or `skip=`, and runs the same command again, means the new one.
+ * Detects that an edited Python file reads or writes its data differently than its unfinished job does.
+ *
+ * Settings such as `delimiter=` and `skip=` are resolved once, and stored with the job. A user who corrects one
+ * and runs the command again expects the new value, so resuming with the stored one would be wrong. This file
+ * resolves the job a second time, and compares the two.
  */
 import {
   canonicalJson,
@@ -37,8 +40,8 @@ const SETTINGS = [
 ] as const;
 
 /**
- * The first setting of a source or a sink by which `written` would differ from the job of `plan`; null
- * when there is none, or when it is the job file that has all of them.
+ * The first setting of a source or sink in which `written` differs from the stored job, or null. A job without
+ * a Python stream is skipped, because all of its settings are in the job file, which is compared elsewhere.
  */
 export async function changedSetting(
   { id, spec: stored }: JobPlan,
@@ -55,16 +58,16 @@ export async function changedSetting(
   );
   const job = await withCompleteFiles(opened, options.fs, stored);
   const moved = changedFiles(stored, job.spec);
-  // what is found out about a log that grows may be another thing tomorrow
-  if (moved !== null || stored.savepoint !== undefined || stored.sources.some(mayChange))
-    return moved;
-  const sources = withFormerHeaders(stored, job.spec.sources, job.streams[0]?.source.header).map(
-    (source, i) => {
-      // Releases differ in what they take for a log, so the job keeps its own finding.
-      const { pattern, isLog } = stored.sources[i];
-      return { ...source, pattern, ...(isLog && { isLog }) };
-    },
-  );
+  if (moved !== null) return moved;
+  // Detection depends on the data. If that may have changed, a difference does not prove an edit.
+  if (stored.savepoint !== undefined || stored.sources.some(mayChange)) return null;
+
+  const declared = withFormerHeaders(stored, job.spec.sources, job.streams[0]?.source.header);
+  const sources = declared.map((source, i) => {
+    // Releases differ in what they take for a log, so the job keeps its own finding.
+    const { pattern, isLog } = stored.sources[i];
+    return { ...source, pattern, ...(isLog && { isLog }) };
+  });
   await checkSources(job.spec, options.fs);
   const { spec } = await resolveJob(
     id,
@@ -74,7 +77,7 @@ export async function changedSetting(
   );
   for (const [i, before] of stored.sources.entries()) {
     const now = spec.sources[i];
-    const setting = SETTINGS.find((each) => shown(before[each]) !== shown(now[each]));
+    const setting = SETTINGS.find((name) => shown(before[name]) !== shown(now[name]));
     if (setting === undefined) continue;
     const source = isPipe(before.file) ? 'stdin' : before.file;
     return { source, setting, before: shown(before[setting]), now: shown(now[setting]) };
@@ -87,18 +90,24 @@ export function mayChange({ follow, connector, reload }: SourceSpec): boolean {
   return follow || connector !== undefined || reload !== undefined;
 }
 
-/** A Python file may name other files than it did. */
+/** Reports whether an edited Python file names other sources or sinks than the stored job has. */
 export function changedFiles(stored: JobSpec, spec: JobSpec): ChangedSetting | null {
-  const lists = {
-    sources: ({ sources }: JobSpec) =>
-      sources.map(({ file, follow }) => (follow ? `${file} (followed)` : file)),
-    sinks: (of: JobSpec) => sinkSpecs(of).map(({ file, format }) => `${file} (${format})`),
-  };
-  for (const [setting, filesOf] of Object.entries(lists)) {
-    const [before, now] = [stored, spec].map((each) => filesOf(each).join(', '));
-    if (before !== now) return { source: 'its data', setting: `the ${setting}`, before, now };
-  }
-  return null;
+  const lists = [
+    { setting: 'the sources', before: listSources(stored), now: listSources(spec) },
+    { setting: 'the sinks', before: listSinks(stored), now: listSinks(spec) },
+  ];
+  const changed = lists.find(({ before, now }) => before !== now);
+  return changed === undefined ? null : { source: 'its data', ...changed };
+}
+
+function listSources({ sources }: JobSpec): string {
+  return sources.map(({ file, follow }) => (follow ? `${file} (followed)` : file)).join(', ');
+}
+
+function listSinks(spec: JobSpec): string {
+  return sinkSpecs(spec)
+    .map(({ file, format }) => `${file} (${format})`)
+    .join(', ');
 }
 
 function shown(value: unknown): string {

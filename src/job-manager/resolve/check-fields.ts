@@ -1,14 +1,15 @@
 /**
- * Looks for the fields that a job names in its sources, before anything is read: `keyBy` of any stage, and
- * the columns of `project`.
+ * Catches misspelt field names before a job starts, by looking for them in samples of its sources. It
+ * checks the `keyBy` of each stage, the arguments of the operator `project`, and the columns that Python
+ * files use.
  *
- * 1. A name that the sources cannot have is refused. A table has the columns of its header. Lines have names
- *    only if they are JSON: when none of the first ones is, none is expected later.
- * 2. A field that none of the first records has is pointed out: later ones may have it.
- * 3. Only stages that get the values of the sources unchanged can be judged: those with nothing
- *    but filters upstream. At the others, missing fields show when the job ends.
- * 4. One source that may have the field is enough.
- * 5. What a Python file needs of a table, each source has to have: without it no record gets through.
+ * 1. A field that the sources cannot have is an error. A CSV file has only the columns of its header.
+ *    Lines of text have named fields only if they are JSON, which the first lines show.
+ * 2. A field that none of the first records has gets only a warning, because later records may have it.
+ * 3. A stage is checked only if nothing but filters is upstream of it, since other stages may add fields.
+ * 4. For a stage with several sources, it is enough that one of them may have the field.
+ * 5. But each source must have the columns that a Python file needs from it, or all its records would
+ *    fail.
  */
 import type { ConnectorHost } from '../../connectors/index.ts';
 import { fault, truncate } from '../../core/index.ts';
@@ -26,6 +27,8 @@ import { type FirstRecords, SourceSample } from './source-sample.ts';
 
 /** Characters of a line, or of the names of columns, that are shown. */
 const SHOWN_CHARS_MAX = 80;
+/** A column that is named by its number, such as `3` or `3_`, need not be in the header. */
+const NUMBERED_COLUMN = /^\d+_*$/;
 
 interface Job {
   readonly id: string;
@@ -41,9 +44,9 @@ interface Reader {
 }
 
 /**
- * Checks the fields of a settled job; gives a sentence for each one that no record has so far (2).
- * @param bundled per stage the name of its bundled operator, null for a script of the user
- * @param columns by source, what the streams that read it need of a table
+ * Checks the fields of a resolved job. Returns a warning for each one that no sampled record has (2).
+ * @param bundled for each stage, the name of its bundled operator, or null for a script of the user's
+ * @param columns for each source, the columns that Python files need from it
  * @throws FIELD_UNKNOWN (1)
  */
 export async function checkFields(
@@ -56,7 +59,7 @@ export async function checkFields(
     const stage = (streamReader(job.spec, source) ?? stages[0]).name;
     for (const field of needed) {
       // Every source must have the columns that the Python file needs from it (5).
-      const reason = await whyNot(job, source, field);
+      const reason = await whyFieldIsImpossible(job, source, field);
       if (reason !== null) throw fault('FIELD_UNKNOWN', { stage, field, reason });
     }
   }
@@ -64,6 +67,7 @@ export async function checkFields(
   for (const [i, stage] of stages.entries()) {
     if (upstreamOf(stages, i + 1).some((input) => stages[input - 1].type !== 'filter')) continue;
     const reader = { stage: stage.name, sources: sourcesReaching(job.spec, i + 1) };
+    // Partition columns come from the names of folders, so the records do not have them.
     const partitions = reader.sources.flatMap(
       (source) => job.spec.sources[source].partitions ?? [],
     );
@@ -78,7 +82,7 @@ export async function checkFields(
   return notes;
 }
 
-/** `project` takes numbers and names; both may be keys of other records. */
+/** The fields that a stage uses, by name or by column number. */
 function fieldsOf({ keyBy, args }: StageSpec, bundled: string | null): readonly FieldRef[] {
   if (bundled !== 'project') return keyBy;
   const columns = args.filter((text) => text !== '--key');
@@ -91,15 +95,15 @@ async function absentFields(
   { stage, sources }: Reader,
   fields: readonly FieldRef[],
 ): Promise<string[]> {
-  const looked: FirstRecords[] = [];
+  const samples: FirstRecords[] = [];
   for (const i of sources) {
     const records = await SourceSample.with(job, i, (sample) => sample.records(fields));
-    if (records.count > 0) looked.push(records);
+    if (records.count > 0) samples.push(records);
   }
-  const [first] = looked;
+  const [first] = samples;
   if (first === undefined) return [];
   const absent = fields.filter((_, i) =>
-    looked.every(({ count, missing }) => missing[i] === count),
+    samples.every(({ count, missing }) => missing[i] === count),
   );
   const shown = truncate(first.first ?? '', SHOWN_CHARS_MAX);
   return absent.map((field) => {
@@ -108,22 +112,28 @@ async function absentFields(
   });
 }
 
+/** Throws FIELD_UNKNOWN unless at least one source may have the field (4). */
 async function checkName(job: Job, { stage, sources }: Reader, field: string): Promise<void> {
-  let first: string | null = null;
+  let firstReason: string | null = null;
   for (const i of sources) {
-    const reason = await whyNot(job, i, field);
+    const reason = await whyFieldIsImpossible(job, i, field);
     if (reason === null) return;
-    first ??= reason;
+    firstReason ??= reason;
   }
-  throw fault('FIELD_UNKNOWN', { stage, field, reason: first ?? '' });
+  throw fault('FIELD_UNKNOWN', { stage, field, reason: firstReason ?? '' });
 }
 
 /** Why source number `index` cannot have the field, with the remedy; null when it may have it. */
-async function whyNot(job: Job, index: number, field: string): Promise<string | null> {
+async function whyFieldIsImpossible(
+  job: Job,
+  index: number,
+  field: string,
+): Promise<string | null> {
   const { file, format, header, encoding } = job.spec.sources[index];
   if (format === 'json') return null;
   if (format !== 'lines') {
-    if (!Array.isArray(header) || header.includes(field) || /^\d+_*$/.test(field)) return null;
+    if (!Array.isArray(header) || header.includes(field) || NUMBERED_COLUMN.test(field))
+      return null;
     const isBlank = (sample: SourceSample): Promise<boolean> => sample.isBlank(encoding);
     if (header.length === 1 && (await SourceSample.with(job, index, isBlank))) return null; // no record lacks the field
     return whyNoColumn(file, header, field);

@@ -1,5 +1,6 @@
 /**
- * The passes that resolve a job, in their order. `run`, `plan` and `update` all use this list.
+ * The passes that *resolve* a job: they fill in what the user has left open, such as formats, keys and query
+ * plans, and check the result. `run`, `plan` and `update` all use this list.
  *
  * A pass returns what it changes in the draft. Those marked with `reading` open sources or ask external systems. They
  * are skipped without access to the input, so what the data decides then stays open.
@@ -38,13 +39,13 @@ import { checkSystems } from './check-systems.ts';
 import { refuseCutJson } from './cut-json.ts';
 import { checkUnits } from './mixed-units.ts';
 import { withPartitionedQueries } from './partition-queries.ts';
+import { withDetectedFormats } from './query-formats.ts';
 import { readColumns } from './read-columns.ts';
 import { notesOnMirrors } from './resolve-mirror.ts';
 import { resolveParquetSinks } from './resolve-parquet.ts';
 import {
   type EditFacts,
   sinkTypesOf,
-  withDetectedFormats,
   withoutResultShapes,
   withQueries,
 } from './resolve-queries.ts';
@@ -66,12 +67,13 @@ export interface InputAccess {
   readonly id: string;
   readonly fs: FileSystem;
   readonly host: ConnectorHost;
-  /** By source, what `lookAhead` has given. */
+  /** For each source, the search for its encoding that `lookAhead` has started, if any. */
   readonly ahead: readonly (Promise<string | null> | null)[];
   /** The sinks of a query are not opened. */
   readonly isPreview: boolean;
 }
 
+/** What every pass is given, and none changes. */
 export interface Resolving {
   readonly job: DescribedJob;
   readonly facts: InputFacts;
@@ -80,6 +82,7 @@ export interface Resolving {
   readonly edit?: EditFacts | undefined;
 }
 
+/** The spec and the notes so far, and what one pass hands to a later one. */
 type Draft = PlannedJob & { readonly headersOf?: HeadersOf; readonly sinkTypes?: FieldTypes };
 type Change = Partial<Draft> | Promise<Partial<Draft>>;
 type Pass = (job: Draft & Resolving) => Change;
@@ -112,7 +115,7 @@ const QUERY_PASSES: readonly Pass[] = [
   reading(checkSinksOfQueries),
 ];
 
-/** @throws what the passes throw */
+/** Runs all passes, and returns the complete spec with their notes for the user. */
 export async function runPasses(given: Resolving): Promise<ResolvedJob> {
   const resolving = { ...given, job: await withTableClocks(given.job, given.facts, given.clock) };
   const first = { ...resolving, spec: resolving.job.spec, readers: [], notes: [] };
@@ -120,7 +123,7 @@ export async function runPasses(given: Resolving): Promise<ResolvedJob> {
   return { spec, notes };
 }
 
-/** The result has only the notes of these passes. */
+/** Applies `passes` in order. The result has only their notes, and not those of `first`. */
 async function runInTurn(passes: readonly Pass[], first: Draft & Resolving): Promise<Draft> {
   let draft: Draft & Resolving = { ...first, notes: [] };
   for (const pass of passes) {
@@ -130,6 +133,7 @@ async function runInTurn(passes: readonly Pass[], first: Draft & Resolving): Pro
   return draft;
 }
 
+/** Wraps a pass that needs the input, so that it is skipped when there is no access to it. */
 function reading(pass: (job: Reading) => Change): Pass {
   return ({ input, ...rest }) => (input === undefined ? {} : pass({ ...rest, input }));
 }
@@ -140,7 +144,7 @@ async function planStages({ job, facts, clock }: Resolving): Promise<PlannedJob>
   return planned;
 }
 
-/** The sinks of a query wait for its plan, which has their keys. */
+/** Contacts the sources and sinks. The sinks of a query are checked later, when its plan gives their keys. */
 function checkExternalSystems({ spec, job, input }: Reading): Change {
   return checkSystems(spec, job.streams, input, isQueried(job) ? 'sources' : undefined);
 }
@@ -166,6 +170,7 @@ function decideDelivery({ spec }: Draft): Change {
   return { spec: { ...spec, exactlyOnce }, notes };
 }
 
+/** Detects how each source is read: its encoding, delimiter, header and so on. */
 async function decideSources({ spec, readers, job, input }: Reading): Promise<Partial<Draft>> {
   const bundled = bundledOf(spec, job.commands);
   const optionsOf = (source: number): ResolveSourceOptions => {
@@ -190,7 +195,8 @@ async function decideSources({ spec, readers, job, input }: Reading): Promise<Pa
 }
 
 function takesColumns({ keyBy }: StageSpec, bundled: string | null): boolean {
-  return (bundled !== null && BY_COLUMN.has(bundled)) || keyBy.some((f) => typeof f === 'number');
+  if (bundled !== null && BY_COLUMN.has(bundled)) return true;
+  return keyBy.some((field) => typeof field === 'number');
 }
 
 /** A sink can be checked only with a plan. If its table then declares types, the query is compiled again. */

@@ -1,4 +1,11 @@
-/** What the engine tells the compiler of a query about its sources (`hosts/compiling.py`). */
+/**
+ * Collects what the Python compiler of a query (`hosts/compiling.py`) needs to know about its input
+ * tables: declared types, keys and partitions, and samples of text from which it infers the other columns.
+ *
+ *   const facts = await QueryFacts.of(spec, script, input);
+ *   const { sources, data } = facts.frame();   // send these to the compiler
+ *   await facts.search('coupon');              // if it misses a column: sample more, and compile again
+ */
 import {
   boundSource,
   type ConnectorHost,
@@ -32,21 +39,25 @@ export type QueryInput = Omit<SampledJob, 'spec'> & {
   readonly isPreview?: boolean;
 };
 
+type PartitionValue = [name: string, value: string | null];
+
 interface Table {
-  /** Of several sources under one name, the first gives the columns. */
+  /** The index of the table's first source, which gives the columns. It is -1 if stages feed the table. */
   readonly index: number;
+  /** Passed to the compiler as they are. */
   readonly facts: object;
-  /** Those that can be read here. */
+  /** The files that can be sampled. Stdin and connectors have none. */
   readonly files: readonly string[];
   readonly samples: Sample[];
 }
 
 export class QueryFacts {
-  /** With the types that are known of each source. */
+  /** The job's spec, updated with what has been learned about its sources. */
   spec: JobSpec;
   readonly #input: QueryInput | undefined;
-  /** By the name in the Python file. */
+  /** The tables, by the names that the script gives them. */
   readonly #tables = new Map<string, Table>();
+  /** The fields that `search` has already looked for, in lower case. */
   readonly #searched = new Set<string>();
 
   private constructor(spec: JobSpec, input: QueryInput | undefined) {
@@ -54,10 +65,10 @@ export class QueryFacts {
     this.#input = input;
   }
 
-  /** For the Python file `of`. Without `input`, no source is read. */
-  static async of(spec: JobSpec, of: string, input?: QueryInput): Promise<QueryFacts> {
+  /** Collects the facts for the queries of `script`. Without `input`, no source is read. */
+  static async of(spec: JobSpec, script: string, input?: QueryInput): Promise<QueryFacts> {
     const found = new QueryFacts(spec, input);
-    const inputs = spec.stages.flatMap(({ part }) => (part?.of === of ? part.inputs : []));
+    const inputs = spec.stages.flatMap(({ part }) => (part?.of === script ? part.inputs : []));
     for (const { source: name, numbers, stages } of inputs) {
       const upstream = spec.stages.flatMap((stage, i) =>
         stages.includes(stage.name) ? sourcesReaching(spec, i + 1) : [],
@@ -73,17 +84,17 @@ export class QueryFacts {
     return found;
   }
 
-  /** The `sources` of the `compile` frame, and its data. */
+  /** The content of a `compile` request. `data` has all samples in a row, and `sources` has their byte ranges. */
   frame(): { sources: Record<string, object>; data: Buffer } {
     const texts: Uint8Array[] = [];
     let end = 0;
-    const placed = ({ text, ...rest }: Sample): object => {
+    const appendSample = ({ text, ...rest }: Sample): object => {
       texts.push(text);
       end += text.length;
       return { ...rest, sample: [end - text.length, end] };
     };
     const sources = [...this.#tables].map(([name, { facts, samples }]) => {
-      const [first, ...further] = samples.map(placed);
+      const [first, ...further] = samples.map(appendSample);
       return [name, { ...first, further, searched: [...this.#searched], ...facts }];
     });
     return { sources: Object.fromEntries(sources), data: Buffer.concat(texts) };
@@ -95,7 +106,7 @@ export class QueryFacts {
     const input = this.#input;
     if (input === undefined || this.#searched.has(field)) return false;
     this.#searched.add(field);
-    let isFound = field === 'filename';
+    let isFound = field === 'filename'; // the engine can supply this column itself (`nameFiles`)
     for (const { index, files, samples } of this.#tables.values()) {
       if (samples.length === 0 || this.spec.sources[index].isLog) continue;
       const found = await rowsWithField({ ...input, spec: this.spec }, index, files, field);
@@ -123,6 +134,7 @@ export class QueryFacts {
     this.spec = { ...this.spec, sources };
   }
 
+  /** Describes and samples the source `index`. `isSole` says that no other source feeds the same table. */
   async #tableOf(index: number, isSole: boolean): Promise<Table> {
     const source = this.spec.sources[index];
     if (this.#input === undefined)
@@ -130,14 +142,14 @@ export class QueryFacts {
     const job = { ...this.#input, spec: this.spec };
     const files = await filesOf(job, index);
     const isFolder = source.pattern === true;
-    const values = isFolder ? files.flatMap((file) => [...partitionValues(source.file, file)]) : [];
-    const partitionSample = [...new Map(values.map((pair) => [pair.join('='), pair])).values()];
-    const schemas = isFolder && source.types ? await this.#unite(job, index, files) : [];
+    const partitionSample = isFolder ? distinctPartitionValues(source.file, files) : [];
+    const schemas = isFolder && source.types ? await this.#mergeSchemas(job, index, files) : [];
     const fileTypes = schemas.map((schema) => Object.entries(schema));
     const logged = await tableColumns(job.spec, index, job.fs);
     const facts = { ...declaredFacts(this.spec, index), fileTypes, partitionSample, logged };
     const canPeek = boundSource({ id: '', spec: job.spec }, index)?.side.peek !== undefined;
     if (source.types && !canPeek) return { index, facts, files, samples: [] };
+
     const first = await firstSample(job, index);
     const file = files.find((name) => first.file.endsWith(name)) ?? first.file;
     const further = isFolder ? await nextFiles(job, index, files, first) : [];
@@ -150,14 +162,30 @@ export class QueryFacts {
     return { index, facts: { ...facts, ...registered }, files, samples };
   }
 
-  /** Other steps of a Python file keep the units of the first file. */
-  async #unite(job: SampledJob, index: number, files: readonly string[]): Promise<FieldTypes[]> {
+  /**
+   * Reads the schema of each file in a folder, and merges them into the types of the source. If the job has
+   * other steps than queries, a column keeps the unit that it has in the first file.
+   */
+  async #mergeSchemas(
+    job: SampledJob,
+    index: number,
+    files: readonly string[],
+  ): Promise<FieldTypes[]> {
     const { spec } = this;
     const schemas = await folderSchemas(job, index, files);
     const types = withLaterColumns(spec.sources[index].types ?? {}, schemas, isQueryJob(spec));
     this.spec = { ...spec, sources: spec.sources.with(index, { ...spec.sources[index], types }) };
     return schemas;
   }
+}
+
+/** The distinct pairs of name and value in paths such as `year=2024/a.csv`. */
+function distinctPartitionValues(pattern: string, files: readonly string[]): PartitionValue[] {
+  const pairs = new Map<string, PartitionValue>();
+  for (const file of files) {
+    for (const pair of partitionValues(pattern, file)) pairs.set(pair.join('='), pair);
+  }
+  return [...pairs.values()];
 }
 
 async function filesOf(job: SampledJob, index: number): Promise<string[]> {
@@ -177,6 +205,7 @@ async function firstSample(job: SampledJob & QueryInput, index: number): Promise
   return { file: source.file, text, isAll: text.length < SAMPLE_BYTES, csv };
 }
 
+/** What the spec and the connector's earlier check say about a source. No data is read. */
 function declaredFacts(spec: JobSpec, index: number): object {
   const { file, pattern, connector, types, key, partitions = [] } = spec.sources[index];
   const { isLog, hasValues, follow, readBy, reload } = spec.sources[index];

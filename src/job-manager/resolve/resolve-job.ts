@@ -1,4 +1,13 @@
-/** Decides what a job leaves to be detected, once, so that every attempt of it does the same. */
+/**
+ * Turns a job as the user wrote it into the complete spec that is stored, in two steps:
+ *
+ * 1. `openJob` runs its Python files, which report their steps, sources and sinks.
+ * 2. `resolveJob` fills in what the user has left open, such as formats, keys and query plans
+ *    (`passes.ts`).
+ *
+ * This happens once, before the job starts, so that every task and every restart works with the same
+ * decisions.
+ */
 
 import { preloadConnectors } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
@@ -23,7 +32,7 @@ export interface ResolveJobOptions {
 
 /** A job whose Python files have described themselves. */
 export interface OpenedJob extends DescribedJob {
-  /** By source, what `lookAhead` has given. */
+  /** For each source, the search for its encoding that `lookAhead` has started, if any. */
   readonly ahead: readonly (Promise<string | null> | null)[];
   /** What was decided for the job that this one continues. */
   readonly inherited?: Omit<InputFacts, 'sources'>;
@@ -59,6 +68,7 @@ async function open(
   const commands: OperatorCommand[] = [];
   for (const i of written.stages.keys())
     commands.push(await operators.of({ id, spec: written }, i + 1));
+  // The encodings are searched for while the Python processes start.
   const ahead = written.sources.map((_, i) => {
     const readers = sourceReaders(written.stages, i).map((stage) => commands[stage - 1]);
     const isStream = readers.some(({ protocol }) => protocol === 'batch');
@@ -71,7 +81,7 @@ async function open(
 
 /**
  * Fills in what `job` leaves to be detected.
- * @param listed the sources of `job.spec`, with `pattern` decided
+ * @param listed the sources of `job.spec`, where `pattern` now says whether each names several files
  */
 export async function resolveJob(
   id: string,

@@ -1,4 +1,11 @@
-/** Completes and checks the sinks that mirror a table (`apply`). */
+/**
+ * Completes and checks the sinks that *mirror* a table: with `apply`, a sink repeats the inserts, updates
+ * and deletes of its source.
+ *
+ * A mirror finds rows by a key, which must be unique, and whose old value the source must report for each
+ * change. The source's `identity` lists the columns with such old values. It is null if the whole old row
+ * is reported.
+ */
 import { boundSource, type MirrorFacts } from '../../connectors/index.ts';
 import {
   isPipe,
@@ -18,7 +25,7 @@ export interface MirrorInput {
 }
 
 /**
- * `sink` with the key and the columns of its source. They stay open until the source has been checked.
+ * Gives `sink` the key and the columns of its source. Before the source has been checked, it changes nothing.
  * @throws GRAPH_UNSUPPORTED
  */
 export function resolveMirror(spec: JobSpec, sink: SinkSpec, input: MirrorInput): SinkSpec {
@@ -39,13 +46,13 @@ export function resolveMirror(spec: JobSpec, sink: SinkSpec, input: MirrorInput)
   const facts = checked === undefined ? undefined : bound.side.mirrorFacts(checked);
   if (facts === undefined) return sink;
   const key = sink.keyBy.length > 0 ? sink.keyBy : (facts.identity ?? source.key ?? []);
-  // A table without a key loses one copy of the whole old row. A step could change that row on only one side.
-  const takesCopies =
+  // Without a key, a delete removes one row that equals the whole old row, so no step may change rows.
+  const canMatchWholeRows =
     facts.identity === null &&
     input.keepsRows &&
     sink.connector?.kind === 'postgres' &&
     sink.again !== 'append';
-  const isKeyless = takesCopies && key.every((name) => name === NO_FIELD);
+  const isKeyless = canMatchWholeRows && key.every((name) => name === NO_FIELD);
   const keyBy = isKeyless ? [NO_FIELD] : key;
   const problem = isKeyless ? null : keyProblem(key.map(String), facts, input);
   if (problem !== null) throw refused(problem);
@@ -55,6 +62,7 @@ export function resolveMirror(spec: JobSpec, sink: SinkSpec, input: MirrorInput)
   return { ...sink, keyBy, ...(input.keepsRows && { mirrored }) };
 }
 
+/** Why `key` cannot identify the rows of a mirror, with a remedy. Null if it can. */
 function keyProblem(
   key: readonly string[],
   { columns, identity, uniqueKeys }: MirrorFacts,
@@ -63,8 +71,8 @@ function keyProblem(
   if (key.length === 0) {
     return 'the source table has no primary key; add one, or name unique columns with key=. Without a key, only a PostgreSQL table can mirror it, with no step but filters and without again=append';
   }
-  const proofs = uniqueWithin(key, uniqueKeys);
-  if (proofs.length > 0 && proofs.every(({ isDeferrable }) => isDeferrable)) {
+  const uniqueIndexes = uniqueWithin(key, uniqueKeys);
+  if (uniqueIndexes.length > 0 && uniqueIndexes.every(({ isDeferrable }) => isDeferrable)) {
     return "the source's key is deferrable, so two rows can have the same key within a transaction; name other unique columns with key=";
   }
   const isColumn = (name: string): boolean => columns.some(([column]) => column === name);
@@ -75,7 +83,7 @@ function keyProblem(
     return `the source does not report the old value of the key '${hidden}'; use the primary key, or run ALTER TABLE ... REPLICA IDENTITY FULL`;
   }
   const better = uniqueKeys.find(({ isDeferrable }) => !isDeferrable);
-  if (proofs.length > 0 || !keepsRows || better === undefined) return null;
+  if (uniqueIndexes.length > 0 || !keepsRows || better === undefined) return null;
   return `${notUnique(key)}; use the key (${better.columns.join(', ')}), or create a unique index`;
 }
 
@@ -91,24 +99,27 @@ function notUnique(key: readonly string[]): string {
   return `the source has no unique index on (${key.join(', ')}), so rows that share this key would replace each other`;
 }
 
-/** What the user should know about the mirrors of a resolved job. */
+/** Warns of mirrors whose key may not be unique, and of columns that the source does not replicate. */
 export function notesOnMirrors(spec: JobSpec): string[] {
   const mirrors = sinksOf({ id: '', spec }).filter(({ sink }) => sink.apply === true);
   if (mirrors.length === 0) return [];
   const factsOf = (i: number): MirrorFacts | undefined =>
     boundSource({ id: '', spec }, i)?.side.mirrorFacts?.(spec.sources[i].connector?.checked);
-  const unproven = mirrors.flatMap((output) => {
-    const [facts, key] = [factsOf(originOf(output).sources[0]), output.sink.keyBy.map(String)];
-    const isProven =
-      facts === undefined || key[0] === NO_FIELD || uniqueWithin(key, facts.uniqueKeys).length > 0;
-    return isProven ? [] : `warning: ${output.sink.file}: ${notUnique(key)}`;
-  });
-  const lacking = spec.sources.flatMap(({ file }, i) => {
+  const notes: string[] = [];
+  for (const output of mirrors) {
+    const facts = factsOf(originOf(output).sources[0]);
+    const key = output.sink.keyBy.map(String);
+    if (facts === undefined || key[0] === NO_FIELD) continue;
+    if (uniqueWithin(key, facts.uniqueKeys).length === 0)
+      notes.push(`warning: ${output.sink.file}: ${notUnique(key)}`);
+  }
+  for (const [i, { file }] of spec.sources.entries()) {
     const { omitted = [] } = factsOf(i) ?? {};
+    if (omitted.length === 0) continue;
     const columns = `the generated ${omitted.length === 1 ? 'column' : 'columns'} ${omitted.join(', ')}`;
-    return omitted.length === 0
-      ? []
-      : `warning: a mirror of ${file} lacks ${columns}, which PostgreSQL does not replicate`;
-  });
-  return [...unproven, ...lacking];
+    notes.push(
+      `warning: a mirror of ${file} lacks ${columns}, which PostgreSQL does not replicate`,
+    );
+  }
+  return notes;
 }

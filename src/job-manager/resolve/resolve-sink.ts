@@ -1,4 +1,11 @@
-/** Completes each sink that gets the results of Python streams: its header and its key. */
+/**
+ * Completes the sinks of a new job with what its Python streams and queries imply: the columns of a CSV or
+ * Parquet file, and the key by which `keep: last` replaces results.
+ *
+ * Each stage that feeds a sink is a *producer*. The sink is resolved for each producer alone, and the
+ * results are merged. Several producers reach a sink through a pass-through stage, whose protocol is
+ * `none`.
+ */
 import { fault } from '../../core/index.ts';
 import {
   canonicalJson,
@@ -23,15 +30,10 @@ import {
 import type { StreamDescription } from '../../operator/index.ts';
 import { type Streams, unsupported } from '../streams/connect-streams.ts';
 import { checkPartitions } from './check-archive.ts';
+import { checkSinkWithoutPlan, fieldsOfQuery, sinkAfterQuery, sinkOfQuery } from './query-sinks.ts';
 import { resolveMirror } from './resolve-mirror.ts';
-import {
-  checkSinkWithoutPlan,
-  fieldsOfQuery,
-  sinkAfterQuery,
-  sinkOfQuery,
-} from './resolve-queries.ts';
 
-/** Column names of input files that the stored job may hold; they only order the output columns. */
+/** The most column names of input files that are stored with a job. They only order the output columns. */
 const INPUT_NAMES_MAX = 1000;
 
 type Headers = readonly (readonly string[])[];
@@ -41,7 +43,7 @@ type Stream = Pick<StreamDescription, 'steps'>;
 const PASSES_RECORDS: ReadonlySet<string> = new Set(['filter', 'timed', 'unique']);
 
 /** A stage whose results go to a sink, directly or through its pass-through stage. */
-interface Maker {
+interface Producer {
   readonly stage: number;
   readonly name: string;
   /** The linear run of steps that ends in the sink. */
@@ -66,34 +68,41 @@ export async function resolveSinks(
 ): Promise<JobSpec> {
   const sinks: SinkSpec[] = [];
   for (const output of sinksOf({ id: '', spec })) {
-    const makers = makersOf(output, streams);
-    checkOrder(output, makers);
-    const each: SinkSpec[] = [];
-    for (const maker of makers) {
-      const read = hasColumnsOfSources(output.sink, maker) ? await headersOf(maker.sources) : null;
-      const [sink, stream] = withQuery(output, maker) ?? [withMirror(output, maker), maker.stream];
-      each.push(sinkFor(sink, { ...maker, stream }, read, makers.length > 1));
+    const producers = producersOf(output, streams);
+    checkOrder(output, producers);
+    const candidates: SinkSpec[] = [];
+    for (const producer of producers) {
+      const inputHeaders = hasColumnsOfSources(output.sink, producer)
+        ? await headersOf(producer.sources)
+        : null;
+      const fromQuery = resolveForQuery(output, producer);
+      const sink = fromQuery?.sink ?? resolveForChanges(output, producer);
+      const stream = fromQuery?.stream ?? producer.stream;
+      candidates.push(
+        withHeaderAndKey(sink, { ...producer, stream }, inputHeaders, producers.length > 1),
+      );
     }
-    sinks.push(each.length === 1 ? each[0] : merged(output, makers, each));
+    sinks.push(candidates.length === 1 ? candidates[0] : merged(output, producers, candidates));
   }
   for (const sink of sinks) checkPartitions(sink);
   return withSinks(spec, sinks);
 }
 
-function makersOf({ spec, stage: writer }: JobSink, streams: Streams): Maker[] {
+/** The stages that feed a sink, each with the Python steps and the sources that lead there. */
+function producersOf({ spec, stage: writer }: JobSink, streams: Streams): Producer[] {
   const { stages } = spec;
-  const makers = stages[writer - 1].protocol === 'none' ? inputsOf(stages, writer) : [writer];
-  return makers.map((stage): Maker => {
+  const producers = stages[writer - 1].protocol === 'none' ? inputsOf(stages, writer) : [writer];
+  return producers.map((stage): Producer => {
     if (stage === 0) return { stage, name: SOURCE_STAGE, stream: null, sources: [] };
     const { name, part } = stages[stage - 1];
     const stream = streams[writtenStage(stages, stage) - 1];
     const output = part?.outputs.find(
-      (each) => stage === writer || each.stages.includes(stages[writer - 1].name),
+      (candidate) => stage === writer || candidate.stages.includes(stages[writer - 1].name),
     );
-    const sink = stream?.sinks.find((each) => each.name === output?.name);
+    const sink = stream?.sinks.find((candidate) => candidate.name === output?.name);
     if (!stream || !sink) return { stage, name, stream: null, sources: [] };
-    const inputs = stages.flatMap((each) =>
-      each.part?.of === part?.of ? (each.part?.inputs ?? []) : [],
+    const inputs = stages.flatMap((other) =>
+      other.part?.of === part?.of ? (other.part?.inputs ?? []) : [],
     );
     const input = inputs.find(({ source }) => source === sink.source);
     const sources = input?.stages.length === 0 ? input.numbers : [];
@@ -102,35 +111,45 @@ function makersOf({ spec, stage: writer }: JobSink, streams: Streams): Maker[] {
   });
 }
 
-/** If the results come straight from a compiled query: the sink with their key, and a step with their fields. */
-function withQuery(
+/**
+ * If the results come straight from a compiled query, returns the sink with their key. The returned stream
+ * presents the query as an aggregate, since that is the kind of step whose fields are known in advance.
+ */
+function resolveForQuery(
   { spec, sink }: JobSink,
-  { stage, stream, output }: Maker,
-): [SinkSpec, Stream] | null {
+  { stage, stream, output }: Producer,
+): { sink: SinkSpec; stream: Stream } | null {
   const last = stream?.steps.at(-1);
   if (last?.kind !== 'sql') return null;
   const query = queriesOf(spec, spec.stages[stage - 1]).find(({ step }) => step === last.name);
   if (query?.mayChange === true) checkSinkWithoutPlan(spec, sink);
   if (!query?.plan) return null;
-  const own = output === undefined ? undefined : query.plan.outputs?.[output];
-  const plan = own ?? query.plan;
-  // A Parquet file without rows has nothing else to take its types from.
-  const types =
-    own?.appendOnly &&
-    sink.format === 'parquet' &&
-    own.columns.map((name, i) => [name, own.types[i]]);
-  const typed = types ? { ...sink, sourceTypes: Object.fromEntries(types) } : sink;
+  const outputPlan = output === undefined ? undefined : query.plan.outputs?.[output];
+  const plan = outputPlan ?? query.plan;
+  let typed = sink;
+  if (outputPlan?.appendOnly && sink.format === 'parquet') {
+    // A Parquet file without rows has nothing else to take its types from.
+    const types = outputPlan.columns.map((name, i) => [name, outputPlan.types[i]]);
+    typed = { ...sink, sourceTypes: Object.fromEntries(types) };
+  }
   const keyed = sinkOfQuery(spec, typed, plan);
-  return [
-    keyed,
-    { steps: [{ ...last, kind: 'aggregate', fields: [...fieldsOfQuery(keyed, plan)] }] },
-  ];
+  const fields = [...fieldsOfQuery(keyed, plan)];
+  return { sink: keyed, stream: { steps: [{ ...last, kind: 'aggregate', fields }] } };
 }
 
-function withMirror({ spec, sink }: JobSink, { stage, stream, sources, output }: Maker): SinkSpec {
+/**
+ * Completes a sink that applies changes, from an earlier query or from a mirrored table. Others stay as
+ * they are.
+ */
+function resolveForChanges(
+  { spec, sink }: JobSink,
+  { stage, stream, sources, output }: Producer,
+): SinkSpec {
   const step = stream?.steps.findLast(({ kind }) => kind === 'sql');
   if (sink.ofQuery === true && step !== undefined) {
-    const query = queriesOf(spec, spec.stages[stage - 1]).find((one) => one.step === step.name);
+    const query = queriesOf(spec, spec.stages[stage - 1]).find(
+      (stored) => stored.step === step.name,
+    );
     const plan = output === undefined ? query?.plan : query?.plan?.outputs?.[output];
     return sinkAfterQuery(spec, sink, plan ?? null);
   }
@@ -139,11 +158,14 @@ function withMirror({ spec, sink }: JobSink, { stage, stream, sources, output }:
   return resolveMirror(spec, sink, { sources, keepsRows });
 }
 
-/** When a key moves to another task, its new results could overtake those that still wait for a pass-through stage. */
-function checkOrder({ spec, sink, stage: writer }: JobSink, makers: readonly Maker[]): void {
+/**
+ * Refuses a keyed sink behind a pass-through stage if a producer can be rescaled. When a key moves to
+ * another task, its new results could overtake the old ones that still wait for that stage.
+ */
+function checkOrder({ spec, sink, stage: writer }: JobSink, producers: readonly Producer[]): void {
   if (!isUpsert(sink) || spec.stages[writer - 1].protocol !== 'none') return;
   const plan = planJob('unsubmitted', spec);
-  const elastic = makers.find(({ stage }) => isElastic(plan, stage));
+  const elastic = producers.find(({ stage }) => isElastic(plan, stage));
   if (elastic === undefined) return;
   throw unsupported(
     spec,
@@ -152,10 +174,10 @@ function checkOrder({ spec, sink, stage: writer }: JobSink, makers: readonly Mak
 }
 
 /** @param isShared other stages add their results, which may have other fields */
-function sinkFor(
+function withHeaderAndKey(
   sink: SinkSpec,
-  { name, stream }: Maker,
-  read: Headers | null,
+  { name, stream }: Producer,
+  inputHeaders: Headers | null,
   isShared: boolean,
 ): SinkSpec {
   const hasColumns = sink.format === 'parquet' || (stream !== null && sink.format === 'csv');
@@ -164,61 +186,68 @@ function sinkFor(
   }
   if (stream === null) return sink;
   if (sink.format === 'tsv') throw fault('RESULTS_WITHOUT_COLUMNS', { stage: name });
-  const header = hasColumns ? { header: headerOf(sink, name, stream, read, isShared) } : {};
+  const header = hasColumns ? { header: headerOf(sink, name, stream, inputHeaders, isShared) } : {};
   return { ...sink, ...header, keyBy: keyOfResults(sink, name, stream) };
 }
 
-/** One sink for several stages, from the sink that `each` of them would have by itself. */
+/** Merges the `candidates` of several producers into one sink. They must agree on the key. */
 function merged(
   { spec, sink }: JobSink,
-  makers: readonly Maker[],
-  each: readonly SinkSpec[],
+  producers: readonly Producer[],
+  candidates: readonly SinkSpec[],
 ): SinkSpec {
-  const stream = makers.find((maker) => maker.stream !== null);
-  const other = makers.find((maker) => maker.stream === null);
+  const stream = producers.find((producer) => producer.stream !== null);
+  const other = producers.find((producer) => producer.stream === null);
   if (stream !== undefined && other !== undefined && !['value', 'parquet'].includes(sink.format)) {
     throw unsupported(
       spec,
       `${sink.file} merges the records of the Python stream ${stream.name} with the keys and values of ${other.name}; set \`format: value\`, or give each its own sink`,
     );
   }
-  const [{ keyBy, header }] = each;
-  if (each.some((one) => canonicalJson(one.keyBy) !== canonicalJson(keyBy))) {
-    const names = makers.map(({ name }) => name).join(' and ');
+  const [{ keyBy, header }] = candidates;
+  if (candidates.some((candidate) => canonicalJson(candidate.keyBy) !== canonicalJson(keyBy))) {
+    const names = producers.map(({ name }) => name).join(' and ');
     throw unsupported(
       spec,
       `${sink.file} has \`keep: last\`, but ${names} have different keys; set \`keyBy\` in the sink`,
     );
   }
-  if (header === undefined || header.newFields === 'ignore') return each[0];
-  const columns = [...new Set(each.flatMap((one) => one.header?.columns ?? []))];
-  return { ...each[0], header: { columns, newFields: 'add' } };
+  if (header === undefined || header.newFields === 'ignore') return candidates[0];
+  const columns = [...new Set(candidates.flatMap((candidate) => candidate.header?.columns ?? []))];
+  return { ...candidates[0], header: { columns, newFields: 'add' } };
 }
 
-/** Only aggregates and rows that pass through filters have columns before the first result. */
+/**
+ * The columns with which a file starts, and what happens to fields that appear later. Columns are known in
+ * advance only for an aggregate, or for CSV rows that no step changes.
+ */
 function headerOf(
   sink: SinkSpec,
   stage: string,
   { steps }: Stream,
-  read: Headers | null,
+  inputHeaders: Headers | null,
   isShared: boolean,
 ): SinkHeader {
-  const maker = steps.findLast(({ kind }) => !PASSES_RECORDS.has(kind));
-  const ofAggregate = maker?.kind === 'aggregate' ? maker.fields : null;
-  const known = [...new Set(maker === undefined ? read?.flat() : ofAggregate)];
+  const lastChange = steps.findLast(({ kind }) => !PASSES_RECORDS.has(kind));
+  const aggregateFields = lastChange?.kind === 'aggregate' ? lastChange.fields : null;
+  const known = [...new Set(lastChange === undefined ? inputHeaders?.flat() : aggregateFields)];
   const endsWithAggregate = steps.at(-1)?.kind === 'aggregate';
   if (sink.columns.length > 0) {
     // A filter after an aggregate may add fields to its results; rows are immutable.
-    if (!isShared && (maker === undefined || endsWithAggregate)) checkSelection(sink, stage, known);
+    if (!isShared && (lastChange === undefined || endsWithAggregate))
+      checkSelection(sink, stage, known);
     return { columns: sink.columns, newFields: 'ignore' };
   }
   if (endsWithAggregate && isPipe(sink.file)) return { columns: known, newFields: 'fail' };
-  const filesDiffer = read !== null && read.length > 1 && read.flat().length <= INPUT_NAMES_MAX;
-  const inputs = filesDiffer && known.length === 0 ? { inputHeaders: read } : {};
+  const filesDiffer =
+    inputHeaders !== null &&
+    inputHeaders.length > 1 &&
+    inputHeaders.flat().length <= INPUT_NAMES_MAX;
+  const inputs = filesDiffer && known.length === 0 ? { inputHeaders } : {};
   return { columns: known, newFields: 'add', ...inputs };
 }
 
-/** @throws COLUMN_UNKNOWN */
+/** Checks the columns that the user has selected against the `known` ones. @throws COLUMN_UNKNOWN */
 function checkSelection(sink: SinkSpec, stage: string, known: readonly string[]): void {
   const isPath = (name: string): boolean => known.some((field) => name.startsWith(`${field}.`));
   // The extra cells of a row that is too long are named by their position.
@@ -237,7 +266,7 @@ function checkSelection(sink: SinkSpec, stage: string, known: readonly string[])
   });
 }
 
-function hasColumnsOfSources({ format }: SinkSpec, { stream, sources }: Maker): boolean {
+function hasColumnsOfSources({ format }: SinkSpec, { stream, sources }: Producer): boolean {
   if (stream === null || stream.steps.some(({ kind }) => ['aggregate', 'sql'].includes(kind)))
     return false;
   return format === 'csv' && sources.length > 0;

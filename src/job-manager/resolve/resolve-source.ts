@@ -1,6 +1,10 @@
 /**
- * Decides how a source is read, when its job is accepted. The decision is stored with the job: what a
- * later attempt, `verify` or another node finds out by itself could be something else.
+ * Detects how a source is read, from a sample of its first file: its encoding, its CSV dialect or JSON layout,
+ * and the types of a Parquet file. Each guess is reported to the user in a note.
+ *
+ * This happens once, when the job is accepted, and the result is stored with it. A restarted task, `verify` or
+ * another node could otherwise guess differently. Throughout, a *stream* is a script that uses the Python
+ * package, and `index` is the position of the source in the job's spec.
  */
 
 import {
@@ -13,43 +17,40 @@ import {
   logFileAt,
 } from '../../connectors/index.ts';
 
-import { fault, truncate } from '../../core/index.ts';
+import { fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type CsvOptions,
   type FieldTypes,
   type FoundSetting,
-  isPipe,
   isQueryJob,
   type JobSpec,
   type SourceSpec,
 } from '../../job/index.ts';
 import {
-  delimiterOf,
   delimiterWithMarks,
   detectCsv,
   hasOwnMarks,
   holdsValues,
   isSpreadJson,
-  isWholeUtf8,
-  QuotedBreaks,
   type StreamTable,
 } from '../../records/index.ts';
 import { streamReader } from '../streams/source-readers.ts';
 import { warnOfLaterDecimals } from './source-decimals.ts';
 import { checkFieldOptions } from './source-fields.ts';
+import {
+  aboutEncoding,
+  aboutPeriods,
+  isGuessed,
+  LINE_ENDS,
+  nameOf,
+  noteOnRawLines,
+  quotedLine,
+} from './source-notes.ts';
 import { SourceSample } from './source-sample.ts';
 
-/** How far quoted line breaks are looked for in a table that is read by lines: about a second. */
-const QUOTES_BYTES_MAX = 1024 * 1024 * 1024;
-const TABLE_NAME = /\.(?:csv|tsv)(?:\.(?:gz|gzip|zst))?$/i;
-/** Nothing yet, an array or an object, or a whole object on a later line. */
+/** Matches text that is blank, begins with an array or an object, or has a whole object on a later line. */
 const MAY_BE_JSON = /^\s*(?:[[{]|$)|[\r\n][ \t]*\{.*\}/;
-const LINE_ENDS = /[\r\n]/;
-const WORDS = /\S\s+\S/;
-/** Characters of a line that are shown. */
-const SHOWN_CHARS_MAX = 80;
-const BEYOND_ASCII = /[\p{L}\p{N}]{0,20}[^\p{ASCII}][\p{L}\p{N}]{0,20}/u;
 
 export interface ResolvedSource {
   readonly source: SourceSpec;
@@ -74,15 +75,15 @@ export interface ResolveSourceOptions {
   readonly takesValues?: boolean;
   /** whether it is a query, which would reject each line in an unknown encoding */
   readonly needsText?: boolean;
-  /** what that stream says, when it reads a table */
+  /** The CSV options of that stream, if it reads CSV. */
   readonly table?: StreamTable | null;
-  /** for each source what `lookAhead` has given */
+  /** For each source, the search for its encoding that `lookAhead` has started, if any. */
   readonly ahead?: readonly (Promise<string | null> | null)[];
 }
 
 /**
- * Searches a source for its encoding before all is known that `resolveSource` needs: of a long text without any letter
- * beyond ASCII that takes as long as the start of a stream. Null for a source that may not be there yet.
+ * Starts to detect the encoding of a local file in the background. Scanning a long ASCII file takes about as
+ * long as starting Python, so the two overlap. Returns null for other sources, and if the encoding is declared.
  */
 export function lookAhead(
   job: Pick<ResolveSourceOptions, 'id' | 'spec' | 'fs'>,
@@ -92,7 +93,7 @@ export function lookAhead(
   const isFile = !follow && pattern !== true && locate(job.spec, file).kind === 'local';
   if (!isFile || encoding !== 'auto') return null;
   const found = SourceSample.with(job, index, (sample) => sample.shownEncoding());
-  found.catch(() => undefined); // whoever opens the source tells what is wrong with it
+  found.catch(() => undefined); // `resolveSource` reports the error when it opens the file
   return found;
 }
 
@@ -113,20 +114,20 @@ export async function resolveSource(
   if (types !== undefined || !(await awaitsParquet(options, index))) {
     checkFieldOptions(options.spec, { ...source, types }, types !== undefined);
   }
-  const found = foundIn(options.spec.sources[index], options);
-  const began = await beginningOf(options, index);
-  const said = csvOptionsOf(options, index);
-  const later = await warnOfLaterDecimals(options, index);
+  const found = settingsDetectedPerFile(options.spec.sources[index], options);
+  const began = await firstLogFile(options, index);
+  const csvOptions = csvOptionsOf(options, index);
+  const decimalWarning = await warnOfLaterDecimals(options, index);
   return {
     source: {
       ...source,
       ...(found.length > 0 && { found }),
-      ...(said !== null && { said }),
+      ...(csvOptions !== null && { said: csvOptions }),
       ...began,
       ...(dataFormat && { dataFormat, ...(types && { types }) }),
     },
     types,
-    note: later === null ? note : `${note}; ${later}`,
+    note: decimalWarning === null ? note : `${note}; ${decimalWarning}`,
   };
 }
 
@@ -134,17 +135,18 @@ export async function resolveSource(
 async function awaitsParquet(options: ResolveSourceOptions, index: number): Promise<boolean> {
   const { pattern, typed, columns } = options.spec.sources[index];
   const isLog = isFollowedLog(options, index);
-  const isOpen = (typed || columns) && pattern === true && !isLog && options.spec.dataFormat;
-  return Boolean(isOpen) && SourceSample.with(options, index, (sample) => sample.isBlank('utf-8'));
+  const hasParquetOptions = typed || columns;
+  if (!hasParquetOptions || pattern !== true || isLog || !options.spec.dataFormat) return false;
+  return SourceSample.with(options, index, (sample) => sample.isBlank('utf-8'));
 }
 
-/** The file that a log leads to now. */
-async function beginningOf(
+/** Identifies the file with which a followed log begins, so that it is found even after a rotation. */
+async function firstLogFile(
   job: ResolveSourceOptions,
   index: number,
 ): Promise<Pick<SourceSpec, 'began'>> {
   const { file: name, follow, pattern, began } = job.spec.sources[index];
-  if (began !== undefined) return { began }; // where the job began that this one rebuilds
+  if (began !== undefined) return { began }; // a rebuild begins where the earlier job did
   const location = locate(job.spec, name);
   if (!follow || pattern === true || location.kind !== 'local') return {};
   const file = await logFileAt(location.path);
@@ -153,7 +155,10 @@ async function beginningOf(
   return { began: { inode, size, modifiedMs } };
 }
 
-/** What holds for each table of a folder or a pattern. The next file of a log goes on as the one before. */
+/**
+ * The declared CSV options with which each further file of a source is examined. Null for a single file,
+ * and for a followed log, whose next file is read like the one before.
+ */
 function csvOptionsOf({ spec, table }: ResolveSourceOptions, index: number): CsvOptions | null {
   const { pattern, follow, format, header, skip, decimal, connector, reload } = spec.sources[index];
   const isLog = follow && connector === undefined && !spec.sources[index].hasCommitLog;
@@ -163,12 +168,12 @@ function csvOptionsOf({ spec, table }: ResolveSourceOptions, index: number): Csv
   const stream = table
     ? { stage, columns: table.columns, ...(table.isQuery && { isQuery: true }) }
     : null;
-  const isFound = typeof header !== 'object';
-  return { header: isFound && header, skip, comma: decimal === ',', stream };
+  const hasColumnNames = typeof header === 'object';
+  return { header: hasColumnNames ? false : header, skip, comma: decimal === ',', stream };
 }
 
-/** What each further file has to tell as well. */
-function foundIn(
+/** The settings that the user has left open, and that are detected again for each further file. */
+function settingsDetectedPerFile(
   source: SourceSpec,
   { isStream, readsJson }: ResolveSourceOptions,
 ): readonly FoundSetting[] {
@@ -177,7 +182,7 @@ function foundIn(
   const keepsBytes = format === 'lines' && !isStream;
   const found: FoundSetting[] = [];
   if (encoding === 'auto' && !keepsBytes) found.push('encoding');
-  // the files of one log are alike in that
+  // The rotated files of one log are all UTF-16 or none is, so only a pattern needs this.
   if (encoding === 'auto' && keepsBytes && pattern === true) found.push('utf-16');
   if (format === 'csv' && delimiter === 'auto' && !hasOwnMarks(source)) found.push('delimiter');
   // the first rows of a log say little about the numbers in the next ones
@@ -228,41 +233,14 @@ async function delimiterToRewrite(
   return delimiterWithMarks(source, Buffer.from(text).toString(), isAll);
 }
 
-function aboutPeriods(source: SourceSpec, names: readonly string[]): string | null {
-  if (names.length === 0) return null;
-  const listed = names.map((name) => `'${name}'`).join(', ');
-  return `warning: the pandas periods in ${listed} of ${nameOf(source)} are read as integers that count from 1970; convert them with to_timestamp() or astype(str) before you write the file`;
-}
-
-/** What the user is told about the encoding; of a code page, which is a guess, a word to judge it by. */
-function aboutEncoding(source: SourceSpec, encoding: string, text: Uint8Array): string[] {
-  if (encoding === 'utf-8') {
-    if (isWholeUtf8(text)) return [];
-    return ['invalid UTF-8 bytes are passed through unchanged, but a SQL query rejects their rows'];
-  }
-  if (!isGuessed(source, encoding)) return [`encoding ${encoding}`];
-  const word = BEYOND_ASCII.exec(Buffer.from(text).toString())?.[0];
-  const check = word === undefined ? 'letters with accents are' : `'${word}' is`;
-  const other = encoding === 'macintosh' ? 'windows-1252' : 'macintosh';
-  return [
-    `encoding ${encoding} (guessed; check that ${check} spelled correctly, or set the file's \`encoding\`, such as ${other})`,
-  ];
-}
-
-/** No bytes prove a code page. */
-function isGuessed(source: SourceSpec, encoding: string): boolean {
-  return source.encoding === 'auto' && (encoding === 'windows-1252' || encoding === 'macintosh');
-}
-
-function nameOf({ file }: SourceSpec): string {
-  return isPipe(file) ? 'stdin' : file;
-}
-
 function skipOf({ skip }: SourceSpec): number {
   return skip === 'auto' ? 0 : skip;
 }
 
-/** Lines keep their bytes; only UTF-16, which has no lines of bytes, is decoded. */
+/**
+ * Resolves a source of lines. They are decoded for a stream, or if the user names an encoding. Otherwise
+ * they keep their bytes, except in UTF-16, which cannot be split at newline bytes.
+ */
 async function resolveLines(
   source: SourceSpec,
   sample: SourceSample,
@@ -274,8 +252,8 @@ async function resolveLines(
   const found = await sample.encoding(ahead?.[index]);
   if (found === null && needsText)
     throw fault('SOURCE_ENCODING_UNKNOWN', { source: nameOf(source) });
-  const isAsked = isStream || source.encoding !== 'auto';
-  const isDecoded = found !== null && (isAsked || found.startsWith('utf-16'));
+  const wantsText = isStream || source.encoding !== 'auto';
+  const isDecoded = found !== null && (wantsText || found.startsWith('utf-16'));
   const plain = (await sample.isPlain()) ? 'bytes' : 'utf-8';
   const encoding = isDecoded ? found : plain;
   const resolved = { ...source, encoding, skip: skipOf(source) };
@@ -289,36 +267,15 @@ async function resolveLines(
     const warning = `warning: ${note ?? `${nameOf(source)} is not UTF-8`}; ${guess}`;
     return { source: { ...resolved, ...layout }, note: warning };
   }
-  const isUnread = !isDecoded && found !== 'utf-8';
-  const doubts = await doubtsOf(source, sample, { encoding, usesColumns });
-  const guess = found === null ? '' : ` (it looks like ${found})`;
-  if (isUnread) doubts.push(`its text is not UTF-8${guess}`);
-  if (doubts.length === 0) {
-    return {
-      source: resolved,
-      note: usesColumns ? await noteOnWords(source, sample, encoding) : null,
-    };
-  }
-  const isTable = doubts.length > 1 || !isUnread || TABLE_NAME.test(source.file);
-  const remedy = isTable ? '`format: csv`' : `\`encoding: ${found ?? 'NAME'}\``;
-  const note = `${nameOf(source)} is read line by line, but ${doubts.join(' and ')}; set ${remedy} on the source to read it correctly`;
+  const isUndecoded = !isDecoded && found !== 'utf-8';
+  const note = await noteOnRawLines(source, sample, { encoding, usesColumns, found, isUndecoded });
   return { source: resolved, note };
 }
 
-/** Where words stand between blanks, the whole line is column 0: people who mean the first word would get other groups. */
-async function noteOnWords(
-  source: SourceSpec,
-  sample: SourceSample,
-  encoding: string,
-): Promise<string | null> {
-  const { text } = await sample.text(encoding);
-  const lines = Buffer.from(text).toString().split(LINE_ENDS);
-  const first = lines.find((line) => WORDS.test(line));
-  if (first === undefined || lines.some((line) => line.includes(','))) return null;
-  return `the lines of ${nameOf(source)} have no commas, so column 0 is the whole line, such as ${JSON.stringify(truncate(first, SHOWN_CHARS_MAX))}; to group by the first word, add an upstream stage that makes it the key`;
-}
-
-/** Text does not pass as it is where its values do not stand one to a line. */
+/**
+ * Detects whether JSON records span lines (`format: json`), and whether they include values other than
+ * objects.
+ */
 async function jsonLayoutOf(
   { file, encoding, follow, pattern, partitions = [] }: SourceSpec,
   sample: SourceSample,
@@ -330,34 +287,10 @@ async function jsonLayoutOf(
   const hasValues = takesValues && partitions.length === 0 && holdsValues(beginning, isAll);
   const isOtherText = takesValues && !hasValues && !MAY_BE_JSON.test(beginning);
   if (isOtherText && !follow && pattern !== true) {
-    const first = JSON.stringify(truncate(beginning.trim().split(LINE_ENDS)[0], SHOWN_CHARS_MAX));
+    const first = quotedLine(beginning.trim().split(LINE_ENDS)[0]);
     const problem = `cannot read ${file} as JSON: it begins with ${first}; read it with csv(...) or lines(...)`;
     throw fault('USAGE', { problem });
   }
   const isSpread = isSpreadJson(beginning, isAll, hasValues);
   return { ...(hasValues && { hasValues }), ...(isSpread && { format: 'json' }) };
-}
-
-/** What a table holds that lines, cut at commas, do not show as it is meant. */
-async function doubtsOf(
-  { file }: SourceSpec,
-  sample: SourceSample,
-  { encoding, usesColumns }: { readonly encoding: string; readonly usesColumns: boolean },
-): Promise<string[]> {
-  const { text, isAll } = await sample.text(encoding);
-  const beginning = Buffer.from(text).toString();
-  if (!TABLE_NAME.test(file) && !(usesColumns && LINE_ENDS.test(beginning))) return [];
-  const delimiter = delimiterOf(beginning, isAll)[0];
-  const doubts: string[] = [];
-  if (usesColumns && delimiter !== ',') {
-    const shown = delimiter === '\t' ? 'tabs' : `'${delimiter}'`;
-    doubts.push(`its columns are separated by ${shown}, not by commas`);
-  }
-  const breaks = new QuotedBreaks(delimiter);
-  for await (const piece of sample.pieces(encoding, QUOTES_BYTES_MAX)) {
-    if (!breaks.isIn(piece)) continue;
-    doubts.push('it has a line break inside quotes');
-    break;
-  }
-  return doubts;
 }

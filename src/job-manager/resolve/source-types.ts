@@ -1,4 +1,11 @@
-/** Gives each sink that stores types the column types of its sources. `connectors/types/row.ts` applies them by name. */
+/**
+ * Passes the column types of a job's sources on to the sinks that store types: tables, Parquet files and
+ * topics.
+ *
+ * Records travel as JSON, where a decimal, a timestamp or bytes look like any number or string. A sink
+ * restores their types by column name (`connectors/types/row.ts`). Some types are *ambiguous*: once a step
+ * has made a new record, base64 text may no longer be bytes, and an integer may no longer be a duration.
+ */
 import { mapLeaves, unambiguous } from '../../connectors/index.ts';
 import {
   type DataType,
@@ -16,9 +23,10 @@ import {
   withSinks,
 } from '../../job/index.ts';
 
-/** Columns whose types the stored job may hold. */
+/** The most columns whose types are stored with a job. */
 const SOURCE_TYPES_MAX = 2000;
 const HEX = 'binary(hex)';
+/** The Python steps and bundled operators that pass records on unchanged. */
 const KEEPING_STEPS = ['filter', 'timed', 'union', 'unique'];
 const KEEPING_OPERATORS: readonly unknown[] = ['identity', 'filter'];
 const WIDER: Partial<Record<DataType['kind'], DataType>> = {
@@ -38,7 +46,7 @@ export function withSourceTypes(
     const { sink } = output;
     const isTable = sink.format === 'parquet' || namesTable(sink.file);
     if (!isTable && sink.connector?.kind !== 'kafka') return sink;
-    if (sink.sourceTypes !== undefined && spec.queries?.length) return sink; // those of its query
+    if (sink.sourceTypes !== undefined && spec.queries?.length) return sink; // its query has set them
     const sources = originOf(output).sources.map((i) => spec.sources[i]);
     const types = commonTypes(sources);
     if (spec.dataFormat === undefined) return withDecimals(sink, types);
@@ -51,20 +59,24 @@ export function withSourceTypes(
     }
     const note = isTable && !spec.queries?.length ? noteOnAmbiguous(sink, sources) : null;
     if (note !== null) notes.add(note);
-    // A step may compute larger numbers later, and objects that are stored cannot be widened.
-    const isRolling = sink.format === 'parquet' && sink.connector !== undefined;
-    for (const [name, type] of isRolling ? types : []) {
-      types.set(
-        name,
-        mapLeaves(type, (leaf) => WIDER[leaf.kind] ?? leaf),
-      );
+    // A step may compute larger numbers later, when the files that are already written cannot be widened.
+    const writesManyFiles = sink.format === 'parquet' && sink.connector !== undefined;
+    if (writesManyFiles) {
+      for (const [name, type] of types) types.set(name, widened(type));
     }
     return { ...sink, sourceTypes: formatted(types) };
   });
   return { spec: withBoundColumns(withSinks(spec, sinks)), notes: [...notes] };
 }
 
-/** Only SQLite and a folder can have values of another type than the one that they declare. */
+function widened(type: DataType): DataType {
+  return mapLeaves(type, (leaf) => WIDER[leaf.kind] ?? leaf);
+}
+
+/**
+ * Lists in each source the `boundColumns`, whose declared types a query or a sink relies on. Only SQLite
+ * and sources of several files need that, because their later values may have other types.
+ */
 function withBoundColumns(spec: JobSpec): JobSpec {
   if (spec.dataFormat === undefined) return spec;
   const outputs = sinksOf({ id: '', spec });
@@ -72,20 +84,21 @@ function withBoundColumns(spec: JobSpec): JobSpec {
     const isSqlite = source.connector?.kind === 'sqlite';
     if (!isSqlite && source.pattern !== true && source.reload === undefined) return source;
     const sinks = outputs.filter((output) => originOf(output).sources.includes(i));
-    const boundColumns = Object.entries(source.types ?? {})
-      .slice(0, SOURCE_TYPES_MAX)
-      .filter(
-        ([name, type]) =>
-          (!isSqlite || type === HEX) &&
-          (spec.queries?.length || sinks.some(({ sink }) => decodes(sink, name))),
-      )
-      .map(([name]) => name);
+    const boundColumns: string[] = [];
+    for (const [name, type] of Object.entries(source.types ?? {}).slice(0, SOURCE_TYPES_MAX)) {
+      if (isSqlite && type !== HEX) continue;
+      const isReliedOn = spec.queries?.length || sinks.some(({ sink }) => decodes(sink, name));
+      if (isReliedOn) boundColumns.push(name);
+    }
     return boundColumns.length === 0 ? source : { ...source, boundColumns };
   });
   return { ...spec, sources };
 }
 
-/** After a step, base64 and counts of a unit are decoded only for a column that already has such a type. */
+/**
+ * Whether `sink` decodes the column `name` by its source type. After a step, it decodes an ambiguous type
+ * only if its own column may already have that type.
+ */
 function decodes(sink: SinkSpec, name: string): boolean {
   const { sourceTypes = {}, types = {}, columns } = sink;
   const isSelected =
@@ -117,16 +130,18 @@ export function ambiguousColumns(types: SourceSpec['types']): string[] {
   );
 }
 
-/** A name that has different types in two sources has none. */
+/** The column types of all sources together. A column on whose type they disagree is left out. */
 function commonTypes(sources: readonly Pick<SourceSpec, 'types'>[]): Map<string, DataType> {
   const texts = new Map<string, string>();
   for (const [name, text] of sources.flatMap(({ types = {} }) => Object.entries(types))) {
-    texts.set(name, (texts.get(name) ?? text) === text ? text : '');
+    const isConflict = texts.has(name) && texts.get(name) !== text;
+    texts.set(name, isConflict ? '' : text); // the empty text parses as no type
   }
-  const types = [...texts].flatMap(([name, text]) => {
+  const types: [string, DataType][] = [];
+  for (const [name, text] of texts) {
     const type = parseType(text);
-    return type === null ? [] : [[name, type] as const];
-  });
+    if (type !== null) types.push([name, type]);
+  }
   return new Map(types.slice(0, SOURCE_TYPES_MAX));
 }
 
@@ -134,7 +149,7 @@ function formatted(types: Iterable<readonly [string, DataType]>): Record<string,
   return Object.fromEntries(Array.from(types, ([name, type]) => [name, formatType(type)]));
 }
 
-/** Nodes of data format 3 know only these. */
+/** Passes on only decimals, and only to Parquet, because nodes of data format 3 support nothing else. */
 function withDecimals(sink: SinkSpec, types: ReadonlyMap<string, DataType>): SinkSpec {
   const decimals = [...types].filter(
     ([, type]) => type.kind === 'decimal' && (type.precision ?? Infinity) <= DECIMAL_DIGITS_MAX,

@@ -1,4 +1,9 @@
-/** What has become of the sources of an unfinished job since it began to read them. */
+/**
+ * Compares the input files of an unfinished job with what it has logged about them, before it resumes.
+ *
+ * A bounded job reads each file only as it was at the start. So the user is told if a file has grown, and
+ * a job that has failed without results starts over if its input was corrected or was empty.
+ */
 import { openInput, openSource, sourceLocation } from '../../connectors/index.ts';
 import { isFault, silentLog, systemClock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
@@ -13,7 +18,7 @@ import { streamReader } from '../streams/source-readers.ts';
 /** Says which files have grown: a job reads what they had when it began. */
 export async function notesOnGrowth(fs: FileSystem, plan: JobPlan): Promise<string[]> {
   const notes: string[] = [];
-  for await (const { file, index, state } of filesOf(fs, plan)) {
+  for await (const { file, index, state } of begunFiles(fs, plan)) {
     if (plan.spec.sources[index].pattern === true) continue;
     const input = await openInput(sourceLocation(plan, index), fs);
     try {
@@ -30,28 +35,28 @@ export async function notesOnGrowth(fs: FileSystem, plan: JobPlan): Promise<stri
 }
 
 /**
- * True for a job without results that has failed, and cannot go on because a source has other content than it had: so it
- * is after a mistake in the file was corrected. A job of a job file that failed elsewhere than at that source stays, with
- * what it has counted.
+ * Whether a job has failed without results, and cannot resume because a source file has changed, as when the
+ * user has corrected it. Unless a Python stream reads that source, it counts only if it caused the failure.
  */
 export async function hasLostSource(
   fs: FileSystem,
   view: JobView,
   plan: JobPlan,
 ): Promise<boolean> {
-  const hasFailedAt = (index: number): boolean =>
+  const mayHaveCausedFailure = (index: number): boolean =>
     streamReader(plan.spec, index) !== undefined || jobCause(view)?.source === index;
   if (view.state !== 'failed' || (await hasResults(fs, plan))) return false;
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   try {
-    for await (const { index, state: begun } of filesOf(fs, plan)) {
-      if (!hasFailedAt(index)) continue;
+    for await (const { index, state: begun } of begunFiles(fs, plan)) {
+      if (!mayHaveCausedFailure(index)) continue;
       const { slots = [] } = begun;
       const { state: logged } = await readSourceLog(
         fs,
         walFileName({ job: plan.id, stage: 0, index }),
         0,
       );
+      // Opening a source at its logged position checks that the file is unchanged.
       try {
         const source = await openSource({
           plan,
@@ -106,12 +111,10 @@ interface BegunFile {
   readonly state: SourceState;
 }
 
-/** Sources that were begun, without streams and what is followed. */
-async function* filesOf(fs: FileSystem, plan: JobPlan): AsyncGenerator<BegunFile> {
-  for (const [
-    index,
-    { file, follow, connector, isExhausted, reload },
-  ] of plan.spec.sources.entries()) {
+/** The bounded file sources that the job has begun to read, each with its last logged state. */
+async function* begunFiles(fs: FileSystem, plan: JobPlan): AsyncGenerator<BegunFile> {
+  for (const [index, source] of plan.spec.sources.entries()) {
+    const { file, follow, connector, isExhausted, reload } = source;
     if (isPipe(file) || follow || isExhausted || connector || reload) continue;
     const state = await lastState(fs, walFileName({ job: plan.id, stage: 0, index }));
     if (state !== null) yield { file, index, state };

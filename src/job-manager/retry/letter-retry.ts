@@ -1,20 +1,19 @@
 /**
- * Retries the dead letters of a job, after its script was fixed.
+ * Serves `dlq retry`: sends a job's *dead letters*, the records that have failed, through its fixed code.
  *
- * The letters go to the tasks at which they died, as one more producer of them; `job/retries.ts` says what that
- * means there. This part decides it, with the job at rest:
+ * Each letter goes back to the task in which it failed (`job/retries.ts`). A letter is *open* until it has been
+ * retried. While the job's tasks are stopped, a retry is recorded in three steps:
  *
- *   entry in `retries` -> marker of complete results removed -> `job-reopen` in the control log
+ *   append an entry to `retries` -> remove the markers of complete output -> log `job-reopen`
  *
  * Invariants
- *   N1  A retry takes effect by the control log only. A leader that dies before that leaves an entry, which is the next
- *       one to take effect, before anything else is done with the job (`complete`).
- *   N2  A letter that is in an entry is not taken in by another one: the same request again adds nothing.
- *   N3  A running job pauses for it and continues; `watch` does not show the pause.
- *   N4  Where an operator has answered the end of its input, as with totals, another answer would stand beside
- *       the first one. There, and where its state comes from the source, nothing is written and the caller
- *       has to start a new run.
- *   N5  The destination is as the job has left it, or nothing is done.
+ *   N1  A retry takes effect only through the control log. If the leader dies after writing the entry,
+ *       `complete` applies that entry before anything else is done with the job.
+ *   N2  A letter is in at most one entry, so repeating a request adds nothing.
+ *   N3  A running job pauses for the retry and then continues; `watch` does not show the pause.
+ *   N4  An operator that has emitted final results, such as totals, would emit them a second time. In that case,
+ *       or if its state is not available, nothing is written and the caller has to start a new run.
+ *   N5  A retry is refused if the output has been modified since the job ended.
  *   N6  No other request starts or moves the job's tasks while a retry is being decided (`betweenRetries`).
  */
 
@@ -49,7 +48,7 @@ import { hasEnded, removeFile } from '../stored/job-disk.ts';
 import { hasWholeStream, reasonToRerun, refusedRetry } from './rerun.ts';
 import { resendRejected } from './resend-rejected.ts';
 
-/** Of the letters that are open, so many ranges are named. */
+/** How many ranges of open letters an answer lists. */
 const RANGES_SHOWN = 5;
 
 export interface LetterRetryOptions {
@@ -58,9 +57,9 @@ export interface LetterRetryOptions {
   readonly fs: FileSystem;
 }
 
-export interface RetryWish {
+export interface LetterRequest {
   readonly job: string;
-  /** numbers of `dlq ls`; null: all; none: what was begun goes on */
+  /** The numbers that `dlq ls` shows, or null for all. An empty list only completes an interrupted retry. */
   readonly letters: readonly number[] | null;
   /**
    * Whether the job can continue with the command's code. A paused job resumes with the edited files even if the retry
@@ -71,9 +70,16 @@ export interface RetryWish {
   readonly prepare?: () => Promise<void>;
 }
 
-/** What came of a wish. */
+interface Selection {
+  /** The open letters that the request asks for. */
+  readonly letters: NumberedLetter[];
+  readonly open: OpenLetters;
+  /** The number of all dead letters, retried or not. */
+  readonly total: number;
+}
+
 export type Retried =
-  /** `letters`: how many are taken in; `atWork`: the job was at work, and goes on */
+  /** This many `letters` are being retried. `atWork` is true if the job was already running. */
   | { readonly kind: 'taken'; readonly letters: number; readonly atWork: boolean }
   | { readonly kind: 'nothing'; readonly open: OpenLetters }
   /** `mayContinue` has said no, and nothing was changed. */
@@ -90,9 +96,9 @@ export class LetterRetry {
     this.#options = options;
   }
 
-  /** @throws LETTER_UNKNOWN, RETRY_LATER, RETRY_REFUSED, JOB_NAME_TAKEN */
-  take(wish: RetryWish): Promise<Retried> {
-    return this.betweenRetries(wish.job, () => this.#take(wish));
+  /** Retries the requested letters. @throws LETTER_UNKNOWN, RETRY_LATER, RETRY_REFUSED, JOB_NAME_TAKEN */
+  take(request: LetterRequest): Promise<Retried> {
+    return this.betweenRetries(request.job, () => this.#take(request));
   }
 
   /** Runs `work` while no retry of `job` is being decided (N6). */
@@ -119,28 +125,31 @@ export class LetterRetry {
     const name = deadLettersFileName(job);
     if ((await lengthOf(fs, name)) === null) return 0;
     const entries = await this.entries(job);
-    let [number, open] = [0, 0];
-    for await (const _ of readDeadLetters(fs.read(name)))
-      if (!isRetried(entries, ++number)) open += 1;
+    let number = 0;
+    let open = 0;
+    for await (const _ of readDeadLetters(fs.read(name))) {
+      number += 1;
+      if (!isRetried(entries, number)) open += 1;
+    }
     return open;
   }
 
-  async #take(wish: RetryWish): Promise<Retried> {
+  async #take(request: LetterRequest): Promise<Retried> {
     const { leader } = this.#options;
-    const { job } = wish;
-    if (isResting(this.#record(job).state)) return this.#takeAtRest(wish);
-    const { letters, open } = await this.#chosen(wish);
+    const { job } = request;
+    if (isResting(this.#record(job).state)) return this.#takeAtRest(request);
+    const { letters, open } = await this.#select(request);
     if (letters.length === 0) return { kind: 'nothing', open };
-    if ((await wish.mayContinue?.()) === false) return { kind: 'edited' };
+    if ((await request.mayContinue?.()) === false) return { kind: 'edited' };
     // a running job pauses for the retry, which `watch` does not show (N3)
-    const retried = await leader.whileResting(job, () => this.#takeAtRest(wish, true));
+    const retried = await leader.whileResting(job, () => this.#takeAtRest(request, true));
     if (retried.kind === 'taken') return { ...retried, atWork: true };
     if (retried.kind !== 'needs-new-run') return retried;
     const { name } = this.#record(job);
     throw fault('RETRY_LATER', { name, job: job.slice(0, 8), reason: retried.reason });
   }
 
-  /** Has the last entry take effect, if it has not (N1); the job goes on then. */
+  /** Applies an entry that a crash has left unapplied (N1), which resumes the job. Returns whether there was one. */
   async complete(job: string): Promise<boolean> {
     const entries = await this.entries(job);
     const { retries } = this.#record(job);
@@ -149,26 +158,28 @@ export class LetterRetry {
     return true;
   }
 
-  /** @param isFed the command that asks brings the streams that the job reads, and continues them */
-  async #takeAtRest(wish: RetryWish, isFed = false): Promise<Retried> {
+  /** @param wasRunning the job is only paused, so the command that runs it still supplies its stdin */
+  async #takeAtRest(request: LetterRequest, wasRunning = false): Promise<Retried> {
     const { leader } = this.#options;
-    const { job, prepare } = wish;
-    const { letters, of, open } = await this.#chosen(wish);
+    const { job, prepare } = request;
+    const { letters, total, open } = await this.#select(request);
     const record = this.#record(job);
-    await this.#checkKept(record);
-    const begun = (await this.entries(job)).length > record.retries;
-    const isUnfinished = !hasEnded(record) && (record.retries > 0 || wish.letters?.length === 0);
-    if (letters.length === 0 && !begun && !isUnfinished) return { kind: 'nothing', open };
+    await this.#checkResumable(record);
+    const hasUnappliedEntry = (await this.entries(job)).length > record.retries;
+    const isUnfinished = !hasEnded(record) && (record.retries > 0 || request.letters?.length === 0);
+    if (letters.length === 0 && !hasUnappliedEntry && !isUnfinished)
+      return { kind: 'nothing', open };
     const plan = planOf(record);
-    if (!isFed && !(await hasWholeStream(this.#options.fs, plan))) {
+    if (!wasRunning && !(await hasWholeStream(this.#options.fs, plan))) {
       throw fault('RETRY_NEEDS_STREAM', { name: record.name, job: job.slice(0, 8) });
     }
     const reason = letters.length === 0 ? null : await this.#reasonToRerun(record, letters);
-    if (reason !== null && !begun) return { kind: 'needs-new-run', reason };
+    if (reason !== null && !hasUnappliedEntry) return { kind: 'needs-new-run', reason };
     await this.#checkDestination(record, plan);
-    if ((await wish.mayContinue?.()) === false) return { kind: 'edited' };
+    if ((await request.mayContinue?.()) === false) return { kind: 'edited' };
     await prepare?.();
-    if (await this.complete(job)) return letters.length === 0 ? taken(0) : this.#take(wish);
+    // An unapplied entry goes first (N1). That resumes the job, so this request then starts again.
+    if (await this.complete(job)) return letters.length === 0 ? taken(0) : this.#take(request);
     if (letters.length === 0) {
       await leader.resume(job);
       return taken(0);
@@ -176,7 +187,7 @@ export class LetterRetry {
     const entry = makeRetry({
       plan,
       letters,
-      of,
+      of: total,
       epochOf: ({ stage, index }) => record.tasks.get(`${stage}/${index}`)?.epoch ?? 0,
     });
     await this.#append(job, record.retries + 1, entry);
@@ -196,8 +207,8 @@ export class LetterRetry {
     });
   }
 
-  /** Of a cancelled job nothing goes on, nor of one whose logs are gone. */
-  async #checkKept(record: JobRecord): Promise<void> {
+  /** Refuses a job that was cancelled, or whose logs have been removed. */
+  async #checkResumable(record: JobRecord): Promise<void> {
     const { job, name, state } = record;
     if (state === 'cancelled') {
       throw fault('JOB_STATE_REFUSED', { job: name, state, wish: 'resumed' });
@@ -214,11 +225,8 @@ export class LetterRetry {
     throw refusedRetry(plan, reason);
   }
 
-  /** The letters that are wanted and were not taken in (N2), all that were not, and how many there are. */
-  async #chosen({
-    job,
-    letters: wanted,
-  }: RetryWish): Promise<{ letters: NumberedLetter[]; open: OpenLetters; of: number }> {
+  /** Reads all dead letters, and selects the requested ones that have not been retried yet (N2). */
+  async #select({ job, letters: wanted }: LetterRequest): Promise<Selection> {
     const { fs } = this.#options;
     const entries = await this.entries(job);
     const plan = planOf(this.#record(job));
@@ -226,19 +234,20 @@ export class LetterRetry {
     const letters: NumberedLetter[] = [];
     const open: [number, number][] = [];
     let openCount = 0;
-    let rejected: number | null = null;
+    let firstUnsendable: number | null = null;
     let number = 0;
     try {
       for await (const letter of readDeadLetters(fs.read(deadLettersFileName(job)))) {
         number += 1;
         if (isRetried(entries, number)) continue;
+        const isWanted = numbers === null || numbers.has(number);
         if (isRejected(letter) && !canResend(plan, letter)) {
-          if (numbers?.has(number) !== false) rejected ??= number;
+          if (isWanted) firstUnsendable ??= number;
           continue;
         }
         openCount += 1;
         if (open.length <= RANGES_SHOWN) addToRanges(open, number);
-        if (numbers?.has(number) === false) continue;
+        if (!isWanted) continue;
         // traces are long, and only their first line is needed here
         const trace = letter.trace.slice(0, letter.trace.indexOf('\n') + 1);
         letters.push({ number, letter: { ...letter, key: '', value: '', trace } });
@@ -246,15 +255,19 @@ export class LetterRetry {
     } catch (error) {
       if (!isFault(error, 'FILE_MISSING')) throw error;
     }
-    const unknown = wanted?.find((each) => each > number);
+    const unknown = wanted?.find((asked) => asked > number);
     if (unknown !== undefined) {
       const { name } = this.#record(job);
       throw fault('LETTER_UNKNOWN', { number: unknown, name, count: number });
     }
-    if (rejected !== null && (wanted !== null || letters.length === 0)) {
-      throw fault('LETTER_REJECTED', { number: rejected, name: this.#record(job).name });
+    if (firstUnsendable !== null && (wanted !== null || letters.length === 0)) {
+      throw fault('LETTER_REJECTED', { number: firstUnsendable, name: this.#record(job).name });
     }
-    return { letters, open: { count: openCount, first: open.slice(0, RANGES_SHOWN) }, of: number };
+    return {
+      letters,
+      open: { count: openCount, first: open.slice(0, RANGES_SHOWN) },
+      total: number,
+    };
   }
 
   /** The retries of `job`, oldest first. */
@@ -273,6 +286,7 @@ export class LetterRetry {
     failpoint('retry.entry-written');
   }
 
+  /** Makes the last entry take effect, by logging `job-reopen` (N1). */
   async #reopen(job: string, entries: readonly RetryEntry[]): Promise<void> {
     const { control, fs } = this.#options;
     const { term } = control;
@@ -311,7 +325,10 @@ export class LetterRetry {
   }
 }
 
-/** With `keep: last`, an old result could replace a newer one. */
+/**
+ * Whether a result that a sink has rejected can be sent again. With `keep: last`, it could replace a newer
+ * one.
+ */
 function canResend(plan: JobPlan, letter: DeadLetterLine): boolean {
   const output = rejectingSink(plan, letter);
   return output !== undefined && !isUpsert(output.sink);

@@ -1,6 +1,9 @@
 /**
- * When inputs cannot be taken in again by themselves, because the right results come only from reading everything
- * once more; and whether that is still possible.
+ * Decides when `dlq retry` needs a *rerun*: a new job that reads all input again.
+ *
+ * Usually the failed records, or *dead letters*, can be retried by themselves. That gives wrong results if a
+ * stage has already emitted its totals, or no longer has its state (`reasonToRerun`). A rerun in turn needs
+ * unchanged input, and outputs that can be replaced (`acceptRerun`).
  */
 
 import { destinationFileName, isFollowedLog, readEarlier } from '../../connectors/index.ts';
@@ -43,20 +46,20 @@ import { type AcceptedDestination, acceptDestination } from '../runs/accept-dest
 import { lastState } from '../runs/resume-points.ts';
 import { isAppendedTo, isQueryTable, isReloadable, maintainsRows } from '../runs/row-holders.ts';
 
-/** Of the destination, so much is looked at first for the last appends of the tasks; then more. */
+/** How much of the end of an output log is searched first for the final appends of its tasks. */
 const TAIL_BYTES = 4 * 1024 * 1024;
 
 export interface LettersOfStages {
   readonly letters: readonly NumberedLetter[];
-  /** those that take them in, and all behind */
+  /** The stages that would process the letters, including all downstream ones. */
   readonly stages: readonly number[];
-  /** The job has ended: the states that the engine keeps of operators went with that. */
+  /** The job has ended, so the stored state of its operators has been removed. */
   readonly isOver: boolean;
   /** Stages whose keys have gone to other tasks. */
   readonly rescaled: ReadonlySet<number>;
 }
 
-/** Why `letters` cannot be taken in by themselves, as the end of a sentence; null when they can. */
+/** Why `letters` cannot be retried by themselves, as the end of a sentence. Null if they can. */
 export async function reasonToRerun(
   fs: FileSystem,
   plan: JobPlan,
@@ -64,17 +67,15 @@ export async function reasonToRerun(
 ): Promise<string | null> {
   if (!plan.spec.exactlyOnce) return 'it runs at-least-once and does not log its inputs';
   const nameOf = (stage: number): string => stageOf(plan, stage).name;
-  const late = letters.find(
-    ({ letter }) => isOfEnd(letter) || (hasPayload(letter) ? isOver : hasGoneOn(letter)),
-  );
-  if (late !== undefined) return needsInput(late.letter.stage);
+  const blocked = letters.find(({ letter }) => !canRetryAlone(letter, isOver));
+  if (blocked !== undefined) return needsInput(blocked.letter.stage);
   for (const stage of stages) {
     const hasNoState =
       replaysSource(plan, stage, isFollowedLog(plan, 0)) ||
       (isOver && stageSpecOf(plan, stage).logsState);
-    // a letter belongs to the task at which it died, the state of its key may be elsewhere
+    // A letter returns to the task in which it failed, but the state of its key may have moved.
     const hasMoved = stageSpecOf(plan, stage).movesState && rescaled.has(stage);
-    const needsAll = hasNoState || hasMoved || (await hasAnsweredEnd(fs, plan, stage));
+    const needsAll = hasNoState || hasMoved || (await hasEmittedAtEnd(fs, plan, stage));
     if (needsAll) return needsInput(nameOf(stage));
     const own = letters
       .map(({ letter }) => letter)
@@ -84,6 +85,13 @@ export async function reasonToRerun(
   return null;
 }
 
+function canRetryAlone(letter: DeadLetterLine, isOver: boolean): boolean {
+  if (isOfEnd(letter)) return false; // the failure came after the last record
+  if (hasPayload(letter)) return !isOver;
+  return !hasGoneOn(letter); // otherwise the steps that it has passed would see it twice
+}
+
+/** Whether the letter holds the intermediate record that failed, so that a retry can start at that step. */
 function hasPayload({ resend }: DeadLetterLine): boolean {
   return resend?.payload !== undefined;
 }
@@ -109,8 +117,8 @@ async function needsOwnStateAgain(
   return ((await lengthOf(fs, inputLogFileName(task))) ?? 0) > 0;
 }
 
-/** True when an operator of the stage gave tuples after the end of its input. */
-async function hasAnsweredEnd(fs: FileSystem, plan: JobPlan, stage: number): Promise<boolean> {
+/** Whether an operator of the stage has emitted records at the end of its input, such as totals. */
+async function hasEmittedAtEnd(fs: FileSystem, plan: JobPlan, stage: number): Promise<boolean> {
   if (isLastStage(plan, stage) && !isStateful(plan, stage)) return hasAppendedLast(fs, plan, stage);
   for (const task of tasksOf(plan, stage)) {
     const length = (await lengthOf(fs, walFileName(task))) ?? 0;
@@ -124,16 +132,16 @@ async function hasAnsweredEnd(fs: FileSystem, plan: JobPlan, stage: number): Pro
   return false;
 }
 
-/** The same of a last stage whose appends to the destination are its log. */
+/** The same check for a stateless last stage, which has no log but its appends to the output. */
 async function hasAppendedLast(fs: FileSystem, plan: JobPlan, stage: number): Promise<boolean> {
   const name = destinationFileName(sinkAt(plan, stage));
   const length = (await lengthOf(fs, name)) ?? 0;
   const { trimmedTo = 0 } = length === 0 ? {} : await fs.stat(name);
+  // Search an ever longer tail, until the final append of every task has been seen.
   for (let tail = TAIL_BYTES; ; tail *= 16) {
     const missing = new Set(tasksOf(plan, stage).map(taskWriterName));
-    for await (const entry of fs.entries(name, {
-      fromOffset: Math.max(trimmedTo, length - tail),
-    })) {
+    const fromOffset = Math.max(trimmedTo, length - tail);
+    for await (const entry of fs.entries(name, { fromOffset })) {
       if (entry.kind !== 'append' || !missing.has(entry.writer)) continue;
       const { last = false } = decodeSinkMeta(entry.meta);
       if (!last) continue;
@@ -145,7 +153,7 @@ async function hasAppendedLast(fs: FileSystem, plan: JobPlan, stage: number): Pr
   }
 }
 
-/** It recommends `--overwrite` only if that would add no result a second time. */
+/** The error for a refused retry. It recommends `--overwrite` only if that would duplicate no result. */
 export function refusedRetry(plan: JobPlan, reason: string): Fault {
   const { id, spec } = plan;
   const added = sinksOf(plan).filter(
@@ -162,8 +170,8 @@ export function refusedRetry(plan: JobPlan, reason: string): Fault {
 }
 
 /**
- * What becomes of the results of each sink of a job when another run over the same inputs takes its place.
- * @throws RETRY_REFUSED when that would not give the same results, or would take those of others
+ * Checks that a rerun is possible, and decides what it does to each output.
+ * @throws RETRY_REFUSED if the input or output has changed, or results would be sent twice
  */
 export async function acceptRerun(fs: FileSystem, plan: JobPlan): Promise<AcceptedDestination[]> {
   const changed = (await whatChanged(fs, plan)) ?? (await modifiedOutput(fs, plan));
@@ -177,7 +185,7 @@ export async function acceptRerun(fs: FileSystem, plan: JobPlan): Promise<Accept
   const left = await readLeft(fs, plan.id);
   const accepted: AcceptedDestination[] = [];
   for (const output of sinksOf(plan)) {
-    // what the job has appended to stays
+    // If the job appended to a file, the earlier content of that file stays.
     const again = (await readEarlier(fs, output)).kind === 'append' ? 'append' : 'replace';
     accepted.push(
       await acceptDestination({ fs, output, again, dropped: plan, finished: null, left }),
@@ -186,7 +194,7 @@ export async function acceptRerun(fs: FileSystem, plan: JobPlan): Promise<Accept
   return accepted;
 }
 
-/** False when the job reads a stream that has not ended. */
+/** False if the job reads stdin, and has not stored it up to its end. */
 export async function hasWholeStream(fs: FileSystem, { id, spec }: JobPlan): Promise<boolean> {
   for (const [i, { file }] of spec.sources.entries()) {
     if (isPipe(file) && (await lengthOf(fs, pipedEndFileName(id, i))) === null) return false;
@@ -211,7 +219,7 @@ async function whatChanged(fs: FileSystem, plan: JobPlan): Promise<string | null
   return null;
 }
 
-/** Gives job `to` what the one of `plan` has stored of its sources. */
+/** Copies a job's stored input to the job `to`: its lists of files, its stdin, and what it has inherited. */
 export async function copyInputs(fs: FileSystem, { id, spec }: JobPlan, to: string): Promise<void> {
   const named = [inputsFileName, pipedInputFileName, pipedEndFileName];
   const names = (job: string): string[] => [

@@ -1,4 +1,11 @@
-/** Decides, for each sink of a job that is submitted, what becomes of the results that its file already has. */
+/**
+ * Decides what a new job does to each output file that already exists: replace it, append to it, or
+ * refuse.
+ *
+ * That depends on the sink's `again` option, on `--overwrite`, and on whether an earlier run of the same
+ * name has written the file. `acceptSinks` and `fitSinks` only decide; `prepareSinks` then changes the
+ * files.
+ */
 
 import type { SubmitRequest } from '../../api/index.ts';
 import { readEarlier } from '../../connectors/index.ts';
@@ -42,7 +49,7 @@ export async function acceptSinks(
 ): Promise<{ readonly destinations: AcceptedSinks; readonly refusals: readonly Fault[] }> {
   const newest = known.named(spec.name).at(0);
   const before = newest === undefined ? null : known.planOf(newest.job);
-  const kept = before === null ? null : await readLeft(fs, before.id);
+  const leftByEarlierRuns = before === null ? null : await readLeft(fs, before.id);
   const isComplete =
     newest !== undefined && before !== null && (await known.isComplete(newest, before));
   const finished = isComplete ? before : null;
@@ -53,30 +60,35 @@ export async function acceptSinks(
   for (const output of sinksOf({ id, spec })) {
     // Like `--to`, a sink that a Python file declares replaces only what earlier runs have written.
     const isDeclared = sinkSpecs(written).every(({ file }) => file !== output.sink.file);
-    const left = ownOnly || isDeclared ? (kept ?? []) : kept;
-    const isOthers = (ownOnly || isDeclared) && !(await isAsLeft(fs, output, left ?? []));
+    const replacesOnlyOwn = ownOnly || isDeclared;
+    const left = replacesOnlyOwn ? (leftByEarlierRuns ?? []) : leftByEarlierRuns;
+    const isForeign = replacesOnlyOwn && !(await isAsLeft(fs, output, left ?? []));
     // A restored job that is rebuilt before it has written anything passes on its right to replace the file.
     const rebuilt = isRebuild ? sinkWithFileOf(before, output) : null;
     const mayReplace = rebuilt !== null && (await readEarlier(fs, rebuilt)).kind === 'replace';
-    const again = overwrite || mayReplace ? 'replace' : isOthers ? 'fail' : output.sink.again;
-    // A cancelled job has published an unfinished file, which its next run replaces.
-    const own = isCancelled ? sinkWithFileOf(before, output) : null;
-    const isGivenUp =
-      !isComplete &&
-      (restart || again !== 'fail' || (own !== null && (await hasOnlyRowsOf(fs, own))));
-    const dropped = isGivenUp ? before : await known.vain(output);
+    let { again } = output.sink;
+    if (overwrite || mayReplace) again = 'replace';
+    else if (isForeign) again = 'fail';
+
+    // The partial results of an incomplete run are discarded if the user permits that. Those of a cancelled
+    // run need no permission, as long as the file has nothing else.
+    let discardsPrevious = !isComplete && (restart || again !== 'fail');
+    const cancelledSink = isCancelled ? sinkWithFileOf(before, output) : null;
+    if (!discardsPrevious && cancelledSink !== null)
+      discardsPrevious = await hasOnlyRowsOf(fs, cancelledSink);
+    const dropped = discardsPrevious ? before : await known.failedRunWithoutResults(output);
     try {
       destinations.push(await acceptDestination({ fs, output, again, dropped, finished, left }));
     } catch (error) {
       if (!isFault(error) || error.domain !== 'user') throw error;
       destinations.push({ earlier: { kind: 'replace' }, table: null, remove: null, left });
-      refusals.push(isDeclared || ownOnly ? withoutAgain(error) : error);
+      refusals.push(replacesOnlyOwn ? withoutAgain(error) : error);
     }
   }
   return { destinations, refusals };
 }
 
-/** The remedies of DESTINATION_EXISTS are keys of a job file's sink. */
+/** DESTINATION_EXISTS recommends the key `again`, which only a job file has. Other jobs get another message. */
 function withoutAgain(error: Fault): Fault {
   if (error.code !== 'DESTINATION_EXISTS') return error;
   return fault(

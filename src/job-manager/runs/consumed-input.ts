@@ -1,4 +1,11 @@
-/** Checks that all that a followed job has read is still there, and starts the job that rebuilds it at the same files. */
+/**
+ * Checks that the files which a job has read still have that content, so that a *rebuild* (a new job that
+ * computes the same results again) can read them too.
+ *
+ * Here a *log* is a followed file such as `app.log`, together with the files into which it has been
+ * rotated. The rebuild must begin each log at the file where the earlier job began, which may be
+ * `app.log.2` by now.
+ */
 import {
   afterTime,
   ConsumedLogs,
@@ -31,7 +38,9 @@ import { readSourceLog, SourceRoutes } from '../../worker/index.ts';
 
 type Sources = RebuiltJob['sources'];
 
-/** The sources that the job follows, with their logs, and the files that no longer have what was read from them. */
+type Located = { readonly logs: ConsumedLog[] } | { readonly changedFile: string };
+
+/** Returns the followed sources with their logs, and the files that no longer have what the job has read. */
 export async function consumedInput(
   fs: FileSystem,
   plan: JobPlan,
@@ -45,10 +54,10 @@ export async function consumedInput(
       if (reload !== undefined) continue;
       const { routes } = new SourceRoutes(plan, index, []);
       const options = { plan, index, fs, kernels, routes };
-      const found =
-        connector === undefined && !isPipe(file) ? await locateFiles(options, comparesAll) : [];
-      if (typeof found === 'string') gone.push(found);
-      else if (follow) sources.push({ file, logs: found });
+      const readsFiles = connector === undefined && !isPipe(file);
+      const found: Located = readsFiles ? await locateFiles(options, comparesAll) : { logs: [] };
+      if ('changedFile' in found) gone.push(found.changedFile);
+      else if (follow) sources.push({ file, logs: found.logs });
     }
     return { sources, gone };
   } finally {
@@ -66,7 +75,7 @@ export async function isRereading(fs: FileSystem, plan: JobPlan): Promise<boolea
   return false;
 }
 
-/** `spec` of the new job `id`, whose followed sources catch up first, and whose logs begin where those of the rebuilt job did. */
+/** Makes the followed sources of the new job `id` begin where those of the rebuilt job did, and catch up first. */
 export async function withFirstFiles(
   fs: FileSystem,
   { id, spec }: Pick<JobPlan, 'id' | 'spec'>,
@@ -80,7 +89,9 @@ export async function withFirstFiles(
   for (const [index, source] of sources.entries()) {
     const logs = rebuilt.sources.find(({ file }) => file === source.file)?.logs ?? [];
     if (logs.length === 0 || !source.follow) continue;
-    if (logs[0].name !== source.file) {
+    // A pattern keeps its logs in a stored list. A single log has its first file in the spec.
+    const isPattern = logs[0].name !== source.file;
+    if (isPattern) {
       const lines = logs.map(({ name, isRotated, first, after }) => ({
         name,
         ...(isRotated && { isRotated }),
@@ -100,12 +111,14 @@ export async function withFirstFiles(
 async function locateFiles(
   options: RelocateOptions & { plan: JobPlan },
   comparesAll: boolean,
-): Promise<ConsumedLog[] | string> {
+): Promise<Located> {
   const { fs, plan, index } = options;
   if (isFollowedLog(plan, index)) return locateLogs(options, await consumedLogs(fs, plan, index));
-  return (await changedFile(options, await positionOf(fs, plan, index), comparesAll)) ?? [];
+  const changed = await changedFile(options, await positionOf(fs, plan, index), comparesAll);
+  return changed === null ? { logs: [] } : { changedFile: changed };
 }
 
+/** The last logged position of the source `index`, or null if it has none. */
 export async function positionOf(
   fs: FileSystem,
   plan: JobPlan,
@@ -117,11 +130,13 @@ export async function positionOf(
   return state?.progress.position ?? null;
 }
 
-/** Where the job is behind the one that it rebuilds, the log is that one's, and has `first`. */
+/** How far each log has been read: by this job or, if that was further, by the job that it rebuilds. */
 async function consumedLogs(fs: FileSystem, plan: JobPlan, index: number): Promise<ConsumedLog[]> {
   const own = await storedLogs({ plan, index, fs }, await positionOf(fs, plan, index));
   const { file } = plan.spec.sources[index];
-  const inherited = (await readRebuilt(fs, plan.id))?.sources.find((one) => one.file === file);
+  const inherited = (await readRebuilt(fs, plan.id))?.sources.find(
+    (source) => source.file === file,
+  );
   const earlier = new Map(inherited?.logs.map((log) => [log.name, log]));
   return own.map((log) => {
     const before = earlier.get(log.name) ?? log;
@@ -133,7 +148,7 @@ async function consumedLogs(fs: FileSystem, plan: JobPlan, index: number): Promi
 async function locateLogs(
   options: RelocateOptions,
   logs: readonly ConsumedLog[],
-): Promise<ConsumedLog[] | string> {
+): Promise<Located> {
   const files = new ConsumedLogs(options, logs);
   const located: ConsumedLog[] = [];
   for (const log of logs) {
@@ -142,13 +157,14 @@ async function locateLogs(
       continue;
     }
     const file = await files.firstFile(log);
-    if (file === null) return log.name;
+    if (file === null) return { changedFile: log.name };
     const { path, inode, size, modifiedMs } = file;
     located.push({ ...log, first: { path, inode, size, modifiedMs } });
   }
-  return located;
+  return { logs: located };
 }
 
+/** Whether a source receives HTTP requests, which cannot be read again. */
 export function isListener(file: string): boolean {
   return urlScheme(file)?.startsWith('http') === true;
 }

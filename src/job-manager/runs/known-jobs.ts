@@ -1,3 +1,10 @@
+/**
+ * Looks up the jobs in the control log: by id or name, or by the files that they write.
+ *
+ * Each run of a command is a job with its own id, so several jobs may share a name. An edited job may also
+ * have a new *version*, which is *pending* until it has caught up and taken over. Lookups by name skip
+ * pending versions.
+ */
 import { type ControlLog, isLive, type JobRecord } from '../../control/index.ts';
 import { type Fault, fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
@@ -17,6 +24,9 @@ import { hasResults, outputLength } from '../results/markers.ts';
 import { incompleteSinks } from '../results/open-results.ts';
 import { hasOnlyOwnOutput } from '../results/own-output.ts';
 import { sinkWithFileOf } from './accept-destination.ts';
+
+/** The shortest prefix by which a job id can be abbreviated. */
+const ID_PREFIX_MIN = 6;
 
 export interface KnownJobsOptions {
   readonly leader: Leader;
@@ -38,16 +48,16 @@ export class KnownJobs {
     this.#options = options;
   }
 
-  /** A job by id, by the only id that begins so, or by name: the newest of that name. */
+  /** Finds a job by its id, a unique prefix of that, or its name. A name means the live job, or else the newest. */
   find(job: string): JobView {
     const all = this.#options.leader.jobs();
     const byId = all.filter(
-      (view) => view.job === job || (job.length >= 6 && view.job.startsWith(job)),
+      (view) => view.job === job || (job.length >= ID_PREFIX_MIN && view.job.startsWith(job)),
     );
     if (byId.length === 1) return byId[0];
     const named = all.filter((view) => view.name === job && !view.isPending);
     const live = named.find((view) => isLive(view.state) && !wasReplaced(view));
-    const newest = live ?? named.sort((a, b) => b.submittedAt - a.submittedAt).at(0);
+    const newest = live ?? named.sort(newestFirst).at(0);
     if (newest === undefined) throw fault('JOB_UNKNOWN', { job });
     return newest;
   }
@@ -59,7 +69,7 @@ export class KnownJobs {
       .filter(
         (view) => (view.name === name && !view.isPending) || view.job === this.#options.rebuilt,
       )
-      .sort((a, b) => b.submittedAt - a.submittedAt);
+      .sort(newestFirst);
   }
 
   /** The new versions of `job` that have not taken over, oldest first. Only the last may be live. */
@@ -123,7 +133,7 @@ export class KnownJobs {
   }
 
   /** A failed job without results that wrote to the file of `output`, if that file is unchanged since. */
-  async vain(output: JobSink): Promise<JobPlan | null> {
+  async failedRunWithoutResults(output: JobSink): Promise<JobPlan | null> {
     const { leader, fs } = this.#options;
     for (const view of leader.jobs()) {
       if (!(await this.leftNothing(view))) continue;
@@ -134,17 +144,13 @@ export class KnownJobs {
     return null;
   }
 
-  /** The newest job made of `spec`, if it has ended and its results are not where they are wanted. */
+  /** The id of the newest ended run of `spec`, if it has results that its output files still lack. */
   async endedButNotExported(spec: JobSpec): Promise<string | null> {
     const fingerprint = specFingerprint(spec);
     const ended = this.#options.leader
       .jobs()
-      .filter(
-        (view) =>
-          view.fingerprint === fingerprint &&
-          (view.state === 'finished' || view.state === 'stopped'),
-      )
-      .sort((a, b) => b.submittedAt - a.submittedAt)
+      .filter((view) => view.fingerprint === fingerprint && hasSucceeded(view))
+      .sort(newestFirst)
       .at(0);
     if (ended === undefined) return null;
     const { fs } = this.#options;
@@ -154,9 +160,9 @@ export class KnownJobs {
     return null;
   }
 
-  /** The job has ended, and its results are where they are wanted. */
-  async isComplete({ state }: JobView, plan: JobPlan): Promise<boolean> {
-    if (state !== 'finished' && state !== 'stopped') return false;
+  /** Whether the job has ended, and all of its results have reached its outputs. */
+  async isComplete(view: JobView, plan: JobPlan): Promise<boolean> {
+    if (!hasSucceeded(view)) return false;
     return (await incompleteSinks(this.#options.fs, plan)).length === 0;
   }
 
@@ -164,6 +170,14 @@ export class KnownJobs {
     const { job: id, spec } = this.record(job);
     return planJob(id, decodeJobSpec(spec));
   }
+}
+
+function newestFirst(a: JobView, b: JobView): number {
+  return b.submittedAt - a.submittedAt;
+}
+
+function hasSucceeded({ state }: JobView): boolean {
+  return state === 'finished' || state === 'stopped';
 }
 
 function isResumable(view: JobView): boolean {
@@ -174,7 +188,7 @@ export function destinationTaken({ name, job, destination }: Rival): Fault {
   return fault('DESTINATION_TAKEN', { destination, name, job: job.slice(0, 8) });
 }
 
-/** True when `spec` is what `view` was made of, by this version or by format 1. */
+/** Whether a job was started from `spec`. Format 1 made other specs of the same command, which count too. */
 export function isSameJob({ fingerprint }: Pick<JobView, 'fingerprint'>, spec: JobSpec): boolean {
   if (fingerprint === specFingerprint(spec)) return true;
   return formerPositionals(spec).some((former) => fingerprint === specFingerprint(former));

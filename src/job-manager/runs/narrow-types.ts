@@ -1,4 +1,11 @@
-/** What a command does about a job that has failed because a value did not fit a guessed type. */
+/**
+ * Handles a query that has failed because a value did not fit the type of its column, such as 1.5 in a
+ * column that was inferred as an integer, or after a *migration* has altered a source table.
+ *
+ * The failed task stores a request for wider types. The command then *rebuilds* the job, which reads all
+ * input again with those types. If an *obstacle* prevents that, the error message is extended with it and
+ * with advice.
+ */
 import {
   isQueryJob,
   isUpsert,
@@ -24,15 +31,17 @@ export async function typesToRebuildWith(
 ): Promise<WiderTypes | null> {
   const wider = await awaitedTypes(fs, plan, view);
   if (wider === null || wider.columns.length === 0) return null;
-  const wanted = ({ step, table, columns }: WiderTypes) => JSON.stringify([step, table, columns]);
+  const keyOf = ({ step, table, columns }: WiderTypes) => JSON.stringify([step, table, columns]);
   const earlier = (await readWiderTypes(fs, plan.id)).filter(({ job }) => job !== plan.id);
-  const tried = wider.step === undefined ? earlier.slice(-1) : earlier; // a migration may be undone and repeated
-  if (tried.some((one) => wanted(one) === wanted(wider))) return null; // they have not helped
+  // Types that have been tried before would fail again. But a migration may be undone and repeated.
+  const isMigration = wider.step === undefined;
+  const tried = isMigration ? earlier.slice(-1) : earlier;
+  if (tried.some((request) => keyOf(request) === keyOf(wider))) return null;
   return (await knownObstacle(fs, plan)) === null ? wider : null;
 }
 
 /**
- * If the job needs wider types, its reason also says why it is not rebuilt, and what else starting over takes.
+ * Extends the failure message of a job that needs wider types: why it is not rebuilt, and how to start over.
  * @param found the obstacle that a submission has reported
  */
 export async function withObstacle(
@@ -43,7 +52,7 @@ export async function withObstacle(
 ): Promise<JobView> {
   const wider = await awaitedTypes(fs, plan, view);
   if (wider === null || wider.columns.length === 0 || view.reason === null) return view;
-  // The task has put its advice after the problem. That of another task may be about another value.
+  // The message is the problem followed by advice. If it lacks this problem, another task has failed.
   const at = view.reason.indexOf(wider.problem);
   if (at === -1) return view;
   const problem = view.reason.slice(0, at + wider.problem.length);
@@ -73,10 +82,11 @@ async function restartOption(fs: Files, plan: JobPlan): Promise<string> {
   return parts.join(', ');
 }
 
-/** A partitioned query cannot convert its state. */
+/** Advises declaring the wider types, except for a partitioned query, which cannot convert its state. */
 function adviceToDeclare(spec: JobSpec, { declaration }: WiderTypes): string {
   if (declaration === undefined || spec.stages.some(({ part }) => part?.mode === 'keyed'))
     return '';
+  // `declaration` is a list such as `a=double,b=text`. Other columns keep their earlier declarations.
   const earlier = Object.entries(declaredTypes(spec))
     .filter(([column]) => !`,${declaration}`.includes(`,${column}=`))
     .map((entry) => entry.join('='));

@@ -1,4 +1,11 @@
-/** Why a job cannot compute its results again. Each function is pure, and lists all obstacles that it finds. */
+/**
+ * Lists the *obstacles* to a rebuild: the reasons why a job cannot compute its results again from all
+ * input. Each is a clause for an error message, such as "stdin cannot be read again". All functions here
+ * are pure.
+ *
+ * A rebuild is either a *new run*, which takes the job's place at once, or a *new version*, which runs
+ * beside a followed job until it has caught up, and then replaces the results of each sink in one step.
+ */
 import {
   canRebuildFrom,
   knowsLosses,
@@ -25,7 +32,7 @@ type Job = Pick<JobPlan, 'id' | 'spec'>;
 
 /** What has become of the input that a job has read, and whether it has results. */
 export interface InputFacts {
-  /** What a job needs to know that reads the same input again. */
+  /** What a new run inherits in order to read the same input again. */
   readonly rebuilt: RebuiltJob;
   /** The same for a new version, which must also fence this job and its discarded versions. */
   readonly rebuiltByVersion: RebuiltJob;
@@ -42,7 +49,7 @@ export function listed(obstacles: readonly string[]): string {
 }
 
 /**
- * To a new run that takes the job's place at once. It may repeat no result, and take none back from a reader.
+ * The obstacles to a new run, which must neither repeat a result nor take one back from a reader.
  * @param rewritesFiles the user has agreed to other results, so the files of a followed job may be replaced
  */
 export function obstaclesToNewRun(
@@ -50,7 +57,8 @@ export function obstaclesToNewRun(
   { gone, written }: Pick<InputFacts, 'gone' | 'written'>,
   { rewritesFiles = false } = {},
 ): string[] {
-  const obstacles = [obstacleInLookups(spec) ?? []].flat();
+  const inLookups = obstacleInLookups(spec);
+  const obstacles = inLookups === null ? [] : [inLookups];
   for (const [index, { file }] of spec.sources.entries()) {
     if (!canRebuildFrom({ id: '', spec }, index))
       obstacles.push(`${file} may no longer have all that was read from it`);
@@ -58,14 +66,15 @@ export function obstaclesToNewRun(
   const isRestored = spec.savepoint !== undefined; // the results before a savepoint count too
   for (const [index, sink] of sinkSpecs(spec).entries()) {
     const isRewritten = rewritesFiles && sink.connector === undefined && !isRestored;
-    if (isRewritten || isReplaceable(spec, sink) || !(isRestored || written[index])) continue;
+    const hasResults = isRestored || written[index];
+    if (isRewritten || isReplaceable(spec, sink) || !hasResults) continue;
     const name = isPipe(sink.file) ? 'stdout' : sink.file;
     obstacles.push(`results have already been written to ${name}`);
   }
   return [...obstacles, ...gone.map(lostRows)];
 }
 
-/** To a rebuild with the plan that the job has. Without `input`, only those that its spec shows. */
+/** The obstacles to rebuilding a job with its present plan. Without `input`, only its spec is checked. */
 export function obstaclesToRebuild(job: JobPlan, input: InputFacts | null): string[] {
   const reloaded = job.spec.sources.filter(({ reload }) => reload?.everyMs !== undefined);
   if (reloaded.length > 0)
@@ -73,7 +82,7 @@ export function obstaclesToRebuild(job: JobPlan, input: InputFacts | null): stri
   if (!isFollowed(job)) return input === null ? [] : obstaclesToBoundedRebuild(job.spec, input);
 
   const spec = withSwitchedFiles(job.spec);
-  // The job only upserts into these tables. They are no streams, but it cannot tell its rows from others.
+  // A query without a plan only upserts into its tables, so it cannot tell its own rows from those of others.
   const shared = sinksWithoutPlan(spec).filter(({ file }) => namesTable(file));
   const others = sinkSpecs(spec).filter((sink) => !shared.some(({ file }) => file === sink.file));
   const obstacles = [
@@ -87,6 +96,7 @@ export function obstaclesToRebuild(job: JobPlan, input: InputFacts | null): stri
   return [...new Set(obstacles)];
 }
 
+/** If the job's savepoint is the only obstacle, the message says so. */
 function obstaclesToBoundedRebuild(spec: JobSpec, input: InputFacts): string[] {
   const { savepoint: _, ...unrestored } = spec;
   const own = obstaclesToNewRun(unrestored, input);
@@ -94,7 +104,7 @@ function obstaclesToBoundedRebuild(spec: JobSpec, input: InputFacts): string[] {
   return ['its sinks may hold results from before its savepoint'];
 }
 
-/** To a new version of `old` that reads `sources`. */
+/** The obstacles that keep a new version of `old` from reading `sources` again. */
 export function obstaclesInInput(
   old: Job,
   sources: readonly SourceSpec[],
@@ -114,7 +124,7 @@ export function obstaclesInInput(
   return obstacles;
 }
 
-/** To a new version with this plan, which must replace the results in `sinks` at once. */
+/** The obstacles in the compiled plan of a new version, which must replace the results in `sinks` at once. */
 export function obstaclesInPlan(job: Job, sinks = sinkSpecs(job.spec)): string[] {
   const { spec } = job;
   if (spec.queries === undefined) return ['it would have no query'];

@@ -1,5 +1,6 @@
 /**
- * What a job inherits from the one that it rebuilds.
+ * What a *rebuild* inherits. That is a new job which computes the results of an earlier one again, after an edit
+ * or because a column needs a wider type. The last functions recognize a command that differs only in its types.
  *
  * 1. It inherits the requested types, and what was stored of stdin. Its logs begin with the same files, also if those have
  *    been rotated, and it ignores a savepoint.
@@ -39,14 +40,14 @@ import { outputLength } from '../results/markers.ts';
 import { consumedInput, isRereading } from './consumed-input.ts';
 
 const NEWLINE = 10;
-/** The source task of a running job trims its log, rarely while that is being read. */
+/** A running job may trim a source log while it is being read. That is rare, so a few attempts suffice. */
 const READ_ATTEMPTS = 5;
 const NO_INPUT = { sources: [], gone: [] };
 
 export type Files = Pick<FileSystem, 'stat' | 'read'>;
 
 /**
- * What a job needs to know that reads the input of `plan` again, and which files have lost a part of that input.
+ * Collects what a rebuild of `plan` inherits, and the files that have lost part of its input (`gone`).
  * @param checksFiles false for a bounded job that may as well read its files as they are now
  */
 export async function inheritanceOf(
@@ -67,6 +68,7 @@ export async function inheritanceOf(
   }
 }
 
+/** The sinks that a rebuild takes over, with the number of `rows` to delete and the possible `owners` (2). */
 async function replacedSinks(fs: FileSystem, plan: JobPlan): Promise<RebuiltJob['sinks']> {
   const sinks: RebuiltJob['sinks'][number][] = [];
   for (const output of sinksOf(plan)) {
@@ -101,13 +103,13 @@ export async function hasUnusedOverwrite(fs: FileSystem, plan: JobPlan): Promise
   return rows.length > 0 && !rows.includes(0);
 }
 
-/** Until its first transaction, the table may still belong to a job before it. */
+/** The jobs that may own the table. Until this job's first transaction, that includes its predecessors. */
 async function ownersOf(fs: FileSystem, output: JobSink): Promise<string[]> {
   const { ownedBy = output.id, previousOwners = [] } = output.sink;
   return (await readDelivery(fs, output)).delivered > 0 ? [ownedBy] : [...previousOwners, ownedBy];
 }
 
-/** With those of a batch that may have arrived. */
+/** How many rows the job may have written, including a batch whose delivery is unconfirmed. */
 async function deliveredRows(fs: FileSystem, output: JobSink): Promise<number> {
   const { results, delivered, pending } = await readDelivery(fs, output);
   if (pending === null) return results;
@@ -125,7 +127,7 @@ export async function namedSavepoint(
   return spec.savepoint?.id ?? (await readRebuilt(fs, id))?.savepoint;
 }
 
-/** The stored `spec` of a job, for another one that starts as if it had been submitted. */
+/** Removes the references to earlier jobs from a stored spec, so that a new job can start from it. */
 export function withoutPredecessors({ replaces: _, ...spec }: JobSpec): JobSpec {
   return withSinks(
     spec,
@@ -133,7 +135,7 @@ export function withoutPredecessors({ replaces: _, ...spec }: JobSpec): JobSpec 
   );
 }
 
-/** Gives the new job `id` its files (1). A client that has begun to store stdin for it has read that from the start. */
+/** Stores the inheritance, the requested types and stdin among the files of the new job `id` (1). */
 export async function inheritInput(
   fs: FileSystem,
   id: string,
@@ -144,6 +146,7 @@ export async function inheritInput(
   const text = requests.map((line) => `${JSON.stringify(line)}\n`).join('');
   await store(fs, widerTypesFileName(id), [Buffer.from(text)]);
   const source = plan.spec.sources.findIndex(({ file }) => isPipe(file));
+  // If the client has already begun to store stdin for the new job, it has read it from the start.
   if (source === -1 || (await lengthOf(fs, pipedInputFileName(id, source))) !== null) return;
   await fs.create(pipedInputFileName(id, source), id);
   await store(fs, pipedInputFileName(id, source), fs.read(pipedInputFileName(plan.id, source)));
@@ -162,8 +165,8 @@ async function store(
 }
 
 /** Whether two written jobs differ at most in their `--types`, and in the name that is derived from the command. */
-export function differInTypes(one: JobSpec, other: JobSpec): boolean {
-  return specFingerprint(withoutTypes(one)) === specFingerprint(withoutTypes(other));
+export function differInTypes(spec: JobSpec, other: JobSpec): boolean {
+  return specFingerprint(withoutTypes(spec)) === specFingerprint(withoutTypes(other));
 }
 
 /** The `--types` of a job whose query has accepted its arguments, by column. */
@@ -172,6 +175,7 @@ export function declaredTypes({ stages }: JobSpec): Readonly<Record<string, stri
   return JSON.parse(options).types ?? {};
 }
 
+/** Whether this is a `rainstorm sql` job whose name was generated from a digest of its command line. */
 export function isNamedByCommand({ name, stages }: JobSpec): boolean {
   return stages.some(({ run }) => run === INLINE_QUERY) && /^sql-[0-9a-f]{10}$/.test(name);
 }
@@ -194,7 +198,7 @@ function optionsWithoutTypes(text: string): string {
   }
 }
 
-/** The results before a savepoint count too. */
+/** Whether the sink has results of the job. A restored job counts those from before its savepoint. */
 export async function hasWritten(fs: Files, output: JobSink): Promise<boolean> {
   return output.spec.savepoint !== undefined || Boolean(await outputLength(fs, output));
 }

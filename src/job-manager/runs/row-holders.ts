@@ -1,4 +1,11 @@
-/** Which queries and sinks of a job hold rows, and who has made those. */
+/**
+ * Predicates about where a job keeps rows, from which `decide/` works out what an edit or a new run must
+ * replace.
+ *
+ * A *step* is a Python function before or after a query, as in `source -> clean() -> query -> label() ->
+ * table`. A query is *changing* if it may update or retract its results, as an aggregate does. Its `plan`
+ * is null if it cannot be compiled until rows arrive.
+ */
 import type { TableFindings } from '../../connectors/index.ts';
 import {
   isQueryJob,
@@ -19,6 +26,7 @@ import {
 /** Steps that pass on the records of their inputs, without any function that makes a row. */
 const NEUTRAL_KINDS = ['sql', 'timed', 'union', 'late'];
 
+/** The URLs or paths of the sinks that get the results of a changing query through steps. */
 export function sinksAfterSteps(spec: JobSpec): string[] {
   return sinksOf({ id: '', spec })
     .filter((output) => output.sink.ofQuery && appliesChangedResults(output))
@@ -46,20 +54,21 @@ function appliesChangedResults(output: JobSink): boolean {
   return found !== undefined && !found.isDirect && isChanging(found.query);
 }
 
+/** The names of the stateful queries whose input has passed through a step. */
 export function queriesAfterSteps(spec: JobSpec): string[] {
   return (spec.queries ?? [])
     .filter((query) => keepsRows(query) && followsSteps(spec, query))
     .map(({ step }) => step);
 }
 
-/** An earlier stage of a job file counts as a step. */
+/** Searches upstream from a query for a step that makes rows. An earlier stage of a job file counts as one. */
 function followsSteps({ stages }: JobSpec, { of, step }: StoredQuery): boolean {
   const steps = stepsOfFile(stages, of);
   const inputs = stages.flatMap(({ part }) => (part?.of === of ? part.inputs : []));
-  const upstream = new Set([step]);
+  const upstream = new Set([step]); // the loop also visits the names that it adds
   for (const name of upstream) {
     if (inputs.some((input) => input.source === name && input.stages.length > 0)) return true;
-    const found = steps.find((each) => each.name === name);
+    const found = steps.find((candidate) => candidate.name === name);
     if (found !== undefined && !NEUTRAL_KINDS.includes(found.kind)) return true;
     for (const input of found?.inputs ?? []) upstream.add(input);
   }
@@ -71,8 +80,10 @@ function isChanging({ plan, mayChange }: StoredQuery): boolean {
   return (plan.outputs ?? [plan]).some(({ appendOnly }) => !appendOnly);
 }
 
+/** Whether the query has state. One without a plan is assumed to. */
 export function keepsRows(query: StoredQuery): boolean {
-  return isChanging(query) || (query.plan?.operators.some(({ state }) => state !== 'none') ?? true);
+  if (query.plan === null || isChanging(query)) return true;
+  return query.plan.operators.some(({ state }) => state !== 'none');
 }
 
 /** Whether a query writes the table directly, from a SQL file or from a Python file. */
@@ -101,7 +112,10 @@ export function maintainsRows(sink: SinkSpec): boolean {
   return ownsRows({ ...sink, replacesRows: undefined });
 }
 
-/** `spec` of a new version. A keyed file is marked like a table, so that its log shows the first flush even if that has no rows. */
+/**
+ * Marks the keyed output files of queries as maintained, for a new version of an edited job. Like that of
+ * a table, their log then shows when the version has caught up, even if it has no rows.
+ */
 export function withSwitchedFiles(spec: JobSpec): JobSpec {
   const unplanned = sinksWithoutPlan(spec).map(({ file }) => file);
   const sinks = sinksOf({ id: '', spec }).map(({ sink }) => {
@@ -112,6 +126,7 @@ export function withSwitchedFiles(spec: JobSpec): JobSpec {
   return withSinks(spec, sinks);
 }
 
+/** What the connector found when it checked the sink, such as whether the table has rows. */
 export function findingsOf({ connector }: SinkSpec): TableFindings {
   return connector?.checked ?? {};
 }

@@ -1,6 +1,6 @@
 /**
- * Records the scripts that a job has run with, and their lookup files, so that a run that resumes with different
- * ones can warn about it.
+ * Records the code that a job has run with, so that a later command can tell which files have been edited.
+ * Here a *version* is a set of digests: of the scripts, the modules that they import and the files that they name.
  *
  *   jobs/<id>/scripts = *( version LF )     ; JSON: the SHA-256 of each script by its `run:`, and of modules and files by their path
  *   jobs/<id>/loaded  = *( version LF )     ; further modules that processes have loaded
@@ -35,24 +35,26 @@ import { hasResults } from '../results/markers.ts';
 import { removeFile } from '../stored/job-disk.ts';
 import { goneInput } from './gone-input.ts';
 
-/** Larger files are data, which takes a while to read. */
+/** A larger file that a script names is taken for data, and is not hashed. */
 const LOOKED_UP_BYTES_MAX = 16 * 1024 * 1024;
+const DATABASE_FILE = /\.(?:db|sqlite3?)$/;
 
+/** Stands in for a digest, and matches no file (V4). */
 const OUTDATED = 'outdated';
 
 export type Version = Readonly<Record<string, string>>;
 
-interface Brought {
+interface JobFiles {
   readonly spec: JobSpec;
-  /** what a job of a cluster brings; others are run from where they are */
+  /** The uploaded files of a cluster job. A local job has none, and its files are hashed where they are. */
   readonly manifest?: PackageManifest | undefined;
-  /** Digests that were taken earlier. They stand for their local files, so that a later save counts as another edit. */
+  /** Digests taken earlier in this command. They take precedence, so a file saved since counts as another edit. */
   readonly judged?: Version | undefined;
 }
 
 /** Records the scripts with which the new job `job` starts. This is idempotent. */
-export async function storeScripts(fs: FileSystem, job: string, brought: Brought): Promise<void> {
-  const version = await versionOf(brought);
+export async function storeScripts(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
+  const version = await versionOf(files);
   if (Object.keys(version).length > 0)
     await appendVersion(fs, scriptsFileName(job), { version, number: 1 });
 }
@@ -64,11 +66,11 @@ export async function storeScripts(fs: FileSystem, job: string, brought: Brought
 export async function noteOnScripts(
   fs: FileSystem,
   plan: JobPlan,
-  brought: Brought,
+  files: JobFiles,
 ): Promise<string | null> {
   const name = scriptsFileName(plan.id);
   const before = await readVersions(fs, plan.id);
-  const version = await currentVersion(fs, plan.id, brought);
+  const version = await currentVersion(fs, plan.id, files);
   const changed = changedScripts(before, version);
   if (changed.length === 0) return null;
   if (await hasMadeNothing(fs, plan)) {
@@ -76,7 +78,7 @@ export async function noteOnScripts(
     await appendVersion(fs, scriptsFileName(plan.id), { version, number: 1 });
     return null;
   }
-  await recordScripts(fs, plan.id, brought);
+  await recordScripts(fs, plan.id, files);
   const have = changed.length === 1 ? 'has' : 'have';
   return `${changed.map(normalize).join(', ')} ${have} changed since this job started, so the results so far come from the old version${await restartAdvice(fs, plan)}`;
 }
@@ -94,16 +96,16 @@ async function restartAdvice(fs: FileSystem, plan: JobPlan): Promise<string> {
 export async function editedScripts(
   fs: FileSystem,
   job: string,
-  brought: Brought,
+  files: JobFiles,
 ): Promise<string[]> {
   const last = (await readVersions(fs, job)).slice(-1);
-  return changedScripts(last, await currentVersion(fs, job, brought)).map(normalize);
+  return changedScripts(last, await currentVersion(fs, job, files)).map(normalize);
 }
 
 /** Adds a version when the job resumes with scripts that differ from the last version's (V1). */
-export async function recordScripts(fs: FileSystem, job: string, brought: Brought): Promise<void> {
+export async function recordScripts(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
   const before = await readVersions(fs, job);
-  const version = await currentVersion(fs, job, brought);
+  const version = await currentVersion(fs, job, files);
   if (before.length === 0 || canonicalJson(before.at(-1)) === canonicalJson(version)) return;
   await appendVersion(fs, scriptsFileName(job), { version, number: before.length + 1 });
 }
@@ -138,6 +140,7 @@ export async function recordLoaded(fs: FileSystem, job: string, modules: Version
   await fs.append(loadedFileName(job), Buffer.from(`${JSON.stringify(modules)}\n`));
 }
 
+/** The digests of the modules that `recordLoaded` has recorded. The earliest one of each module wins. */
 export async function readLoaded(fs: FileSystem, job: string): Promise<Version> {
   const reports = await readVersionsIn(fs, loadedFileName(job));
   return Object.fromEntries(reports.reverse().flatMap((modules) => Object.entries(modules)));
@@ -147,19 +150,19 @@ function loadedFileName(job: string): string {
   return `jobs/${job}/loaded`;
 }
 
-/** `versionOf`, with the further modules that `job` has loaded, as they are now (V5). */
+/** The present digests of the job's files, including the further modules that it has loaded (V5). */
 export async function currentVersion(
   fs: FileSystem,
   job: string,
-  brought: Brought,
+  files: JobFiles,
 ): Promise<Version> {
-  const loaded = await digestsOf(brought, Object.keys(await readLoaded(fs, job)));
-  return { ...loaded, ...(await versionOf(brought)) };
+  const loaded = await digestsOf(files, Object.keys(await readLoaded(fs, job)));
+  return { ...loaded, ...(await versionOf(files)) };
 }
 
-/** Of those of the local files `names` that exist. */
+/** The digests of the local files `names`. Files that cannot be read are left out. */
 export async function digestsOf(
-  { spec, judged }: Brought,
+  { spec, judged }: JobFiles,
   names: readonly string[],
 ): Promise<Version> {
   const version: Record<string, string> = {};
@@ -179,29 +182,30 @@ export async function readVersionsIn(fs: FileSystem, name: string): Promise<Vers
   return versions;
 }
 
-/** Those scripts of `version` that were others in one of the versions `before`. */
+/** The files of `version` that had another digest in any of the versions `before`. */
 export function changedScripts(before: readonly Version[], version: Version): string[] {
   return Object.keys(version).filter((run) =>
-    before.some((each) => each[run] !== undefined && each[run] !== version[run]),
+    before.some((earlier) => earlier[run] !== undefined && earlier[run] !== version[run]),
   );
 }
 
-export async function versionOf({ spec, manifest, judged }: Brought): Promise<Version> {
+/** The present digests of the scripts, and of the files that they import or name. */
+export async function versionOf({ spec, manifest, judged }: JobFiles): Promise<Version> {
   const version: Record<string, string> = {};
   for (const [i, { run }] of spec.stages.entries()) {
     const sha =
       manifest === undefined
-        ? await digestHere(spec, run)
-        : digestIn(manifest, writtenStage(spec.stages, i + 1));
+        ? await digestOfLocalScript(spec, run)
+        : digestOfUploadedScript(manifest, writtenStage(spec.stages, i + 1));
     if (sha !== null) version[run] = sha;
   }
-  const now = { ...(await filesIn({ spec, manifest })), ...version };
+  const now = { ...(await digestsOfDependencies({ spec, manifest })), ...version };
   if (judged === undefined || manifest !== undefined) return now;
   return Object.fromEntries(Object.entries(now).map(([path, sha]) => [path, judged[path] ?? sha]));
 }
 
 /** The SHA-256 of what the scripts import from beside them, and of files that they name, by their path. */
-async function filesIn({ spec, manifest }: Brought): Promise<Version> {
+async function digestsOfDependencies({ spec, manifest }: JobFiles): Promise<Version> {
   const data = [...spec.sources, ...sinkSpecs(spec)].map(({ file }) => resolve(spec.baseDir, file));
   if (manifest !== undefined) {
     const scripts = new Set(Object.values(manifest.scripts));
@@ -212,8 +216,9 @@ async function filesIn({ spec, manifest }: Brought): Promise<Version> {
       others.map(({ path, sha256 }) => [path === ARCHIVE ? 'the project' : path, sha256]),
     );
   }
+  if (spec.names !== 'local') return {};
   const version: Record<string, string> = {};
-  for (const { run, args } of spec.names === 'local' ? spec.stages : []) {
+  for (const { run, args } of spec.stages) {
     const script = await scriptOf(spec, run);
     if (script === null) continue;
     const named = await namedEntries({ script, args, home: spec.baseDir });
@@ -227,19 +232,19 @@ async function filesIn({ spec, manifest }: Brought): Promise<Version> {
   return version;
 }
 
-/** That of a file which a script reads as a whole. Databases may be its own, and change while it runs. */
+/** The digest of a small file that a script names. Databases are skipped, since the script may write to them. */
 async function digestOfLookedUp(path: string): Promise<string | null> {
-  if (/\.(?:db|sqlite3?)$/.test(path)) return null;
+  if (DATABASE_FILE.test(path)) return null;
   const found = await stat(path);
   return found.isFile() && found.size <= LOOKED_UP_BYTES_MAX ? digestOfFile(path) : null;
 }
 
-function digestIn({ files, scripts }: PackageManifest, stage: number): string | null {
+function digestOfUploadedScript({ files, scripts }: PackageManifest, stage: number): string | null {
   const path = scripts[String(stage)];
   return files.find((file) => file.path === path)?.sha256 ?? null;
 }
 
-async function digestHere(spec: JobSpec, run: string): Promise<string | null> {
+async function digestOfLocalScript(spec: JobSpec, run: string): Promise<string | null> {
   const script = spec.names === 'local' ? await scriptOf(spec, run) : null;
   return script === null ? null : digestOfFile(script);
 }

@@ -1,6 +1,9 @@
 /**
- * Finds the sinks of a restored query that may not hold the results of its savepoint (`sink-changes.ts`). The job is then
- * rebuilt if possible. Otherwise, only these differences are allowed:
+ * Finds the sinks of a restored job that may not hold the results of its savepoint (`sink-changes.ts`).
+ *
+ * A *changing* query, such as an aggregate, writes only the rows that change. If its table has lost or gained rows
+ * since the savepoint, it would stay wrong. The job then computes all results again if it can. If it cannot,
+ * only these differences are allowed:
  *
  * 1. A new sink that continues no changing results, such as that of a new query. It gets the later results, like that of
  *    any new step.
@@ -23,11 +26,13 @@ import { changeOf, isAccountedFor, LACKS_ROWS, type SavedJob } from './sink-chan
 type Options = SavedJob & Pick<SubmitRequest, 'dropState'>;
 
 export interface Difference {
+  /** Describes the difference for a message. */
   readonly change: string;
   /** The job may continue without a rebuild (1, 2). */
   readonly isAllowed: boolean;
 }
 
+/** The database tables whose rows a followed query maintains. */
 export function changingTables(plan: JobPlan): SinkSpec[] {
   return isFollowed(plan) ? sinkSpecs(plan.spec).filter(isChangingTable) : [];
 }
@@ -38,7 +43,8 @@ function isChangingTable(sink: SinkSpec): boolean {
 
 /** The sinks in which a followed query keeps its current results. */
 export function changingSinks(plan: JobPlan): JobSink[] {
-  return (isFollowed(plan) ? sinksOf(plan) : []).filter(
+  if (!isFollowed(plan)) return [];
+  return sinksOf(plan).filter(
     (output) => isChangingTable(output.sink) || (isUpsert(output.sink) && changingQueryOf(output)),
   );
 }
@@ -55,15 +61,15 @@ export async function findDifferences(options: Options, plan: JobPlan): Promise<
 async function differenceOf(options: Options, output: JobSink): Promise<Difference | null> {
   const { file, connector } = output.sink;
   const saved = sinksOf(options.saved);
-  const own = saved.find(({ sink }) => sink.file === file);
-  const carried = own ?? saved.find(({ name }) => name === output.name);
+  const sameTarget = saved.find(({ sink }) => sink.file === file);
+  const carried = sameTarget ?? saved.find(({ name }) => name === output.name);
   // The savepoint itself holds the rows of a file.
   if (connector === undefined && carried && carried.sink.connector === undefined) return null;
-  const before = predecessorOf(options, output) ?? own;
+  const before = predecessorOf(options, output) ?? sameTarget;
   if (before === undefined) return { change: `${file} ${LACKS_ROWS}`, isAllowed: true };
   const change = await changeOf(options, { before, output });
   if (change !== null) return { change: `${file} ${change}`, isAllowed: false };
-  if (own === undefined || !namesTable(file) || isAccountedFor(options)) return null;
+  if (sameTarget === undefined || !namesTable(file) || isAccountedFor(options)) return null;
   return { change: `${file} may still be written by the saved job`, isAllowed: true };
 }
 
@@ -71,12 +77,13 @@ async function differenceOf(options: Options, output: JobSink): Promise<Differen
 function predecessorOf({ saved, dropState = [] }: Options, output: JobSink): JobSink | undefined {
   const query = changingQueryOf(output);
   if (query === undefined || dropState.includes(query.step)) return undefined;
-  const ofQuery = sinksOf(saved).filter((before) => {
+  const sameQuery = sinksOf(saved).filter((before) => {
     const { step, digest } = changingQueryOf(before) ?? {};
     return step === query.step || digest === query.digest;
   });
-  const ofOutput = ofQuery.filter((before) => outputNumber(before) === outputNumber(output));
-  const earlier = ofOutput.length > 0 ? ofOutput : ofQuery;
+  const sameOutput = sameQuery.filter((before) => outputNumber(before) === outputNumber(output));
+  const earlier = sameOutput.length > 0 ? sameOutput : sameQuery;
+  // Prefer the sink with the same target, and then one that the new job no longer writes.
   const kept = sinkSpecs(output.spec).map(({ file }) => file);
   return (
     earlier.find(({ sink }) => sink.file === output.sink.file) ??

@@ -46,10 +46,15 @@ export interface RestoredSink {
   readonly destination: AcceptedDestination;
   /** The number of the saved job's sink that it continues; -1 for a new sink. */
   readonly continues: number;
+  /** For a HyDFS file that the tasks keep appending to, the job that has created it. */
   readonly createdBy?: string;
 }
 
-/** Changes nothing. @throws SAVEPOINT_MISMATCH, DESTINATION_OCCUPIED, DESTINATION_UNWRITABLE */
+/**
+ * Pairs each sink with the saved one that has its path or else its name, and applies the rules. Changes
+ * nothing.
+ * @throws SAVEPOINT_MISMATCH, DESTINATION_OCCUPIED, DESTINATION_UNWRITABLE
+ */
 export async function acceptRestoredSinks(
   options: SinkRestoreOptions,
   job: Pick<JobPlan, 'id' | 'spec'>,
@@ -58,13 +63,11 @@ export async function acceptRestoredSinks(
   const outputs = sinksOf(job);
   const restored: RestoredSink[] = [];
   for (const output of outputs) {
-    const continues = [
-      before.findIndex(({ sink }) => sink.file === output.sink.file),
-      before.findIndex(({ name }) => name === output.name),
-    ].find((index) => index >= 0);
+    let continues = before.findIndex(({ sink }) => sink.file === output.sink.file);
+    if (continues < 0) continues = before.findIndex(({ name }) => name === output.name);
     await refuseRepeats(options, output);
-    const saved = continues === undefined ? null : options.header.sinks[continues];
-    restored.push({ ...(await acceptSink(options, output, saved)), continues: continues ?? -1 });
+    const saved = continues < 0 ? null : options.header.sinks[continues];
+    restored.push({ ...(await acceptSink(options, output, saved)), continues });
   }
   const lost = before.find(
     (_, i) =>
@@ -78,17 +81,19 @@ export async function acceptRestoredSinks(
   return restored;
 }
 
+/** Whether the savepoint itself contains the results of the sink (2). */
 export function isCarried({ kind }: SavedSink): boolean {
   return kind === 'log' || kind === 'table';
 }
 
-/** The results in a savepoint, or in a file that is continued, have the form of the sink that wrote them. */
+/** Describes a changed setting with which new results would not fit the earlier ones. Null if there is none. */
 export function formChange({ sink: before }: JobSink, { sink: now }: JobSink): string | null {
   const setting = (['format', 'keep', 'keyBy'] as const).find(
     (key) => canonicalJson(before[key]) !== canonicalJson(now[key]),
   );
   if (setting === undefined) return null;
-  const [was, is] = [before, now].map((sink) => canonicalJson(sink[setting]));
+  const was = canonicalJson(before[setting]);
+  const is = canonicalJson(now[setting]);
   return `the ${setting} of ${now.file} was ${was}, and is now ${is}; keep it, so that earlier and later results fit together`;
 }
 
@@ -113,20 +118,16 @@ async function acceptSink(
 ): Promise<Omit<RestoredSink, 'continues'>> {
   const left = (newest && (await readLeft(fs, newest.id))) ?? [];
   const accept = async (again: SinkAgain, dropped: JobPlan | null = null) => ({
-    destination: await acceptDestination({
-      fs,
-      output,
-      again,
-      dropped,
-      finished: null,
-      left,
-    }),
+    destination: await acceptDestination({ fs, output, again, dropped, finished: null, left }),
   });
   const found = await findDestination(output, fs);
   const { file, again } = output.sink;
   if (found === null) return accept(again);
   const location = locateSink(output);
+  // The tasks append to such a file themselves, with no output log in between.
   const isDirect = location.kind === 'hydfs' && destinationFileName(output) === location.name;
+
+  // The file is as it was at the savepoint, so it is continued (1).
   if (saved?.kind === 'file' && found.length === saved.bytes) {
     if (!isDirect) return accept('append');
     const { createdBy } = saved;
@@ -137,22 +138,26 @@ async function acceptSink(
       };
     }
   }
-  const isRewritten =
-    saved !== null && isCarried(saved) && location.kind === 'local' && newest?.id === header.job;
+
+  // The savepoint has the results, so they may replace what the saved job or an unfinished one has written (2).
+  const hasSavedResults = saved !== null && isCarried(saved);
+  const isRewritten = hasSavedResults && location.kind === 'local' && newest?.id === header.job;
   if (overwrite || isRewritten) return accept('replace');
-  const writer = saved !== null && isCarried(saved) ? sinkWithFileOf(newest, output) : null;
+  const writer = hasSavedResults ? sinkWithFileOf(newest, output) : null;
   const name = writer === null ? null : publishedName(writer);
   if (writer !== null && name !== null && !isDirect) {
-    const isDropped = writer.id === header.job || !(await isExported(fs, writer));
+    const mayDiscard = writer.id === header.job || !(await isExported(fs, writer));
     const before = await readEarlier(fs, writer);
-    if (isDropped && before.kind === 'append' && !isUpsert(output.sink))
+    if (mayDiscard && before.kind === 'append' && !isUpsert(output.sink))
       return accept('append', newest);
-    if (isDropped && (await isMadeBy(fs, name, writer.id))) return accept('replace');
+    if (mayDiscard && (await isMadeBy(fs, name, writer.id))) return accept('replace');
   }
+
   if (saved?.kind === 'file' && found.length !== saved.bytes) {
-    const cut = found.length > saved.bytes && location.kind === 'local';
+    const canTruncate = found.length > saved.bytes && location.kind === 'local';
+    const orTruncate = canTruncate ? `cut it back with \`truncate -s ${saved.bytes}\`, or ` : '';
     throw refused(
-      `${file} has ${found.length} bytes, but had ${saved.bytes} at the savepoint, so results would be repeated or missing; ${cut ? `cut it back with \`truncate -s ${saved.bytes}\`, or ` : ''}move it away so that a new file gets the later results`,
+      `${file} has ${found.length} bytes, but had ${saved.bytes} at the savepoint, so results would be repeated or missing; ${orTruncate}move it away so that a new file gets the later results`,
     );
   }
   if (again === 'append' && !isUpsert(output.sink) && saved?.kind !== 'file')

@@ -1,4 +1,10 @@
-/** `rainstorm state`: loads the committed state of each task of a step into a process of its own. The job is not involved. */
+/**
+ * Serves `rainstorm state`, which lists the stateful steps and views of a job, or prints the rows of one
+ * of them.
+ *
+ * Only the job's own code can decode its state. So a separate Python process loads the committed state of
+ * each task in turn, and answers the request. The running job is not disturbed.
+ */
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import type { StateQuery, StoredView } from '../../api/index.ts';
@@ -23,13 +29,13 @@ type Refused = (problem: string) => Error;
 interface Step {
   readonly name: string;
   readonly kind: string;
-  /** The stage as the user wrote it. */
+  /** The name of the stage that the user wrote, which the planner may have split into several. */
   readonly of: string;
-  /** A partitioned query has state in all parts of its file. */
+  /** The numbers of the stages that hold its state. A partitioned query has several. */
   readonly stages: readonly number[];
 }
 
-/** JSON lines. @throws STATE_UNAVAILABLE */
+/** Yields JSON lines: the rows of `step` or, without it, one for each view. @throws STATE_UNAVAILABLE */
 export async function* showState(
   options: ShowStateOptions,
   { job, step, key, first = 0, outline }: StateQuery,
@@ -45,19 +51,21 @@ export async function* showState(
     throw refused(`its folder ${baseDir} is gone; if you moved it, resume the job there first`);
   }
   const steps = statefulSteps(plan);
-  const tasks = (of: Step) => () =>
-    loadedTasks(options, { plan, step: of, readsLog, skipsRows }, refused);
+  const loaderOf = (stateful: Step): LoadedTasks => {
+    const loading = { plan, step: stateful, readsLog, skipsRows };
+    return () => loadedTasks(options, loading, refused);
+  };
   const listing: Listing = {
     action: outline ? 'outline' : 'views',
     first: skipsRows ? null : first,
   };
-  if (step !== undefined) return yield* showNamed(steps, { name: step, key, tasks }, refused);
-  for (const each of steps) {
-    const { name, kind } = each;
+  if (step !== undefined) return yield* showNamed(steps, { name: step, key, loaderOf }, refused);
+  for (const stateful of steps) {
+    const { name, kind } = stateful;
     if (outline && kind !== 'sql') continue;
     const views: StoredView[] =
       kind === 'sql'
-        ? await listViews({ step: name, tasks: tasks(each) }, listing)
+        ? await listViews({ step: name, tasks: loaderOf(stateful) }, listing)
         : [{ name, kind, step: name, text: '', reads: [], note: '', operators: [] }];
     for (const view of views) yield Buffer.from(`${JSON.stringify(view)}\n`);
   }
@@ -80,12 +88,13 @@ interface Named {
   /** A view, an output, or a step, which may be qualified as `STAGE/STEP`. */
   readonly name: string;
   readonly key: string | undefined;
-  readonly tasks: (step: Step) => LoadedTasks;
+  readonly loaderOf: (step: Step) => LoadedTasks;
 }
 
+/** Yields the stored rows of the step, view or output `name`. */
 async function* showNamed(
   steps: readonly Step[],
-  { name, key, tasks }: Named,
+  { name, key, loaderOf }: Named,
   refused: Refused,
 ): AsyncGenerator<Uint8Array> {
   if (steps.length === 0) throw refused('it has no Python step whose state this release stores');
@@ -96,20 +105,22 @@ async function* showNamed(
     throw refused(`several stages have a step ${name}; choose one of ${choices}`);
   }
   if (found.length === 1 && found[0].kind !== 'sql') {
-    for await (const process of tasks(found[0])()) {
+    for await (const process of loaderOf(found[0])()) {
       const chunks = process.chunks({ action: 'show', step: found[0].name, key });
       for await (const { data } of chunks) yield data;
     }
     return;
   }
+
+  // Unless `name` is a query, it may be a view or an output of any query.
   const known = steps.filter(({ kind }) => kind !== 'sql').map((step) => step.name);
   const queries = found.length === 1 ? found : steps.filter(({ kind }) => kind === 'sql');
   let isShown = false;
   for (const query of queries) {
     const asked = { name: found.length === 1 ? query.name : name, key };
-    const others = yield* showRows({ step: query.name, tasks: tasks(query) }, asked);
-    if (others === null) isShown = true;
-    else known.push(...others);
+    const otherNames = yield* showRows({ step: query.name, tasks: loaderOf(query) }, asked);
+    if (otherNames === null) isShown = true;
+    else known.push(...otherNames);
   }
   if (isShown) return;
   const what = queries.length === 0 ? 'stateful step' : 'view, output or stateful step';
@@ -124,7 +135,10 @@ interface Loading {
   readonly skipsRows: boolean;
 }
 
-/** A finished task of a query is yielded without state, because its views can still be described. */
+/**
+ * Loads each task of a step into one process, and yields the process each time. A finished task of a query
+ * is yielded without state, because its views can still be described.
+ */
 async function* loadedTasks(
   options: ShowStateOptions,
   { plan, step: { kind, stages }, readsLog, skipsRows }: Loading,
@@ -146,7 +160,10 @@ async function* loadedTasks(
   }
 }
 
-/** False if the task has finished, and so has emitted all of its state. Starts again if the task trims its logs. */
+/**
+ * Loads the state of one task, and starts again if the task trims its logs meanwhile. Returns false if the
+ * task has finished, and so has no state left.
+ */
 async function load(
   fs: FileSystem,
   process: StateProcess,
@@ -160,7 +177,7 @@ async function load(
       const arrived = await arrivedStates(fs, task, moved?.taken ?? {});
       for await (const data of storedState(fs, task))
         await process.request({ action: 'load' }, data);
-      // Moved keys are newer than the log only until the task has logged them.
+      // The state of keys from other tasks is newer than the log only until this task has logged it.
       const now = await stageProgress(fs, plan, { ...task, epoch: 0 });
       if (!isDeepStrictEqual(now.moved, moved)) continue;
       for await (const data of arrived?.read() ?? [])

@@ -1,4 +1,10 @@
-/** The views of a query and their stored rows, put together from the answers for each of its tasks. */
+/**
+ * Lists the views of a query and prints their stored rows, for `rainstorm state`.
+ *
+ * A view consists of operators, such as joins, and each operator keeps its rows in *stores*. Every task of
+ * the query has the same views, but only its share of the rows, so the answers for all tasks are combined
+ * here.
+ */
 import type { StoredView } from '../../api/index.ts';
 import { hidePasswords } from '../../job/index.ts';
 import type { StateProcess } from './state-process.ts';
@@ -17,7 +23,7 @@ export interface Listing {
   readonly first: number | null;
 }
 
-/** Each store has its size in all tasks together, and its `first` rows. */
+/** Lists the views. Each store has its total size over all tasks, and its `first` rows. */
 export async function listViews(
   { step, tasks }: QueryTasks,
   listing: Listing,
@@ -25,29 +31,26 @@ export async function listViews(
   const { first } = listing;
   let total: StoredView[] | null = null;
   for await (const process of tasks()) {
-    const own = await viewsOf(process, step, listing);
-    if (first === null) return own; // all tasks have the same plan
-    total = total === null ? own : added(total, own, first);
+    const views = await viewsOf(process, step, listing);
+    if (first === null) return views; // all tasks have the same plan
+    total = total === null ? views : total.map((view, i) => mergeViews(view, views[i], first));
   }
   return total ?? [];
 }
 
-function added(total: StoredView[], own: StoredView[], first: number): StoredView[] {
-  return total.map((view, v) => ({
-    ...view,
-    operators: view.operators.map((operator, o) => ({
-      ...operator,
-      stores: operator.stores.map((store, s) => {
-        const other = own[v].operators[o].stores[s];
-        return {
-          ...store,
-          rows: store.rows + other.rows,
-          bytes: store.bytes + other.bytes,
-          first: [...store.first, ...other.first].slice(0, first),
-        };
-      }),
-    })),
-  }));
+/** Adds up the stores that two tasks have for the same view. */
+function mergeViews(view: StoredView, other: StoredView, rowsMax: number): StoredView {
+  const operators = view.operators.map((operator, i) => {
+    const otherStores = other.operators[i].stores;
+    const stores = operator.stores.map((store, j) => ({
+      ...store,
+      rows: store.rows + otherStores[j].rows,
+      bytes: store.bytes + otherStores[j].bytes,
+      first: [...store.first, ...otherStores[j].first].slice(0, rowsMax),
+    }));
+    return { ...operator, stores };
+  });
+  return { ...view, operators };
 }
 
 /**
@@ -58,11 +61,12 @@ export async function* showRows(
   { step, tasks }: QueryTasks,
   { name, key }: { readonly name: string; readonly key: string | undefined },
 ): AsyncGenerator<Uint8Array, string[] | null> {
-  let [views, isEmpty]: [StoredView[], boolean] = [[], true];
+  let views: StoredView[] = [];
+  let isEmpty = true;
   for await (const process of tasks()) {
     const all = await viewsOf(process, step, { action: 'views', first: null });
-    const named = all.filter((each) => each.name === name);
-    if (named.length === 0 && name !== step) return all.map((each) => each.name);
+    const named = all.filter((view) => view.name === name);
+    if (named.length === 0 && name !== step) return all.map((view) => view.name);
     const view = named.length > 0 ? name : undefined;
     views = named.length > 0 ? named : all;
     for await (const { data } of process.chunks({ action: 'rows', step, view, key })) {

@@ -1,11 +1,12 @@
 /**
- * Whether a sink holds the results that a saved sink had at a savepoint.
+ * Checks that a sink of a restored job still holds the results that its predecessor had at the savepoint.
  *
- * 1. The savepoint's fingerprint decides, wherever the rows are now.
- * 2. There is none if an earlier release took the savepoint, or if the sink could not be read. It may also differ because of
- *    other writers, if the job does not own the rows. Then the sink must be the saved one, must not have been emptied, and
- *    must be known to have taken no later results.
- * 3. Without a fingerprint, another table is compared with the saved one, if that passes (2).
+ * 1. A savepoint has a *fingerprint* of the content of each sink. If that matches, the sink is accepted, even
+ *    at another address.
+ * 2. The fingerprint is missing if an earlier release took the savepoint, or if the sink could not be read. It may
+ *    also differ just because others write to the table too. Then the sink must be the saved one, must not have
+ *    been emptied, and must be known to have received no later results.
+ * 3. Without a fingerprint, another table is accepted if it equals the saved one, and that one passes rule 2.
  */
 import {
   boundSink,
@@ -22,6 +23,7 @@ import { readDelivery } from '../../worker/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import type { ResolveJobOptions } from '../resolve/resolve-job.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
+import { withoutOptions } from '../runs/row-holders.ts';
 import type { SavedSink, SavepointHeader } from './savepoint-file.ts';
 
 export const LACKS_ROWS = 'lacks the rows from before the savepoint';
@@ -36,11 +38,13 @@ export interface SavedJob extends ResolveJobOptions {
 }
 
 interface SinkPair {
+  /** The sink of the saved job. */
   readonly before: JobSink;
+  /** The sink of the restored job that continues it. */
   readonly output: JobSink;
 }
 
-/** A database that is down must not prevent a savepoint. */
+/** Returns undefined if the sink cannot be read, because a database that is down must not prevent a savepoint. */
 export async function fingerprintIfReadable(
   output: JobSink,
   host: ConnectorHost,
@@ -66,10 +70,12 @@ export async function changeOf(job: SavedJob, pair: SinkPair): Promise<string | 
   const isShared = !ownsRows(output.sink);
   if (!isSameSink(pair, found)) {
     // What a function or a web service does with the results is unknown, so it may have any address.
-    if (boundSink(output)?.side.contents === undefined || (isShared && wasEmpty)) return null;
+    const isUnreadable = boundSink(output)?.side.contents === undefined;
+    if (isUnreadable || (isShared && wasEmpty)) return null;
     return fingerprint === undefined && (await isCopy(job, pair)) ? null : HAS_OTHER_ROWS;
   }
-  return fingerprint !== undefined && !isShared ? HAS_CHANGED : laterResults(job, before, found);
+  if (fingerprint !== undefined && !isShared) return HAS_CHANGED;
+  return laterResults(job, before, found);
 }
 
 /** Whether the saved job has stopped at the savepoint, or its logs are here. */
@@ -77,6 +83,7 @@ export function isAccountedFor({ header, known }: SavedJob): boolean {
   return header.isFinal || known.plans().some(({ id }) => id === header.job);
 }
 
+/** Asks the connector of `output` how its content compares with the savepoint. Null if it cannot tell. */
 function compare(
   job: SavedJob,
   { before, output }: SinkPair,
@@ -100,11 +107,12 @@ function mayHaveWritten(job: SavedJob, before: JobSink): boolean {
   return written.results > (ownsRows(before.sink) ? 1 : 0); // emptying a table counts as a result
 }
 
-/** A database or a cluster may have a new address. */
+/** Whether both name the same table or topic, even if its server has a new address. */
 function isSameSink({ before, output }: SinkPair, found: ContentsFound | null): boolean {
-  const [was, is] = [before, output].map(({ sink }) => sink.file.split('?')[0]);
-  const hasSameName = was.split('/').at(-1) === is.split('/').at(-1);
-  return was === is || (hasSameName && found?.knowsWriter !== false);
+  const oldUrl = withoutOptions(before.sink.file);
+  const newUrl = withoutOptions(output.sink.file);
+  const hasSameName = oldUrl.split('/').at(-1) === newUrl.split('/').at(-1);
+  return oldUrl === newUrl || (hasSameName && found?.knowsWriter !== false);
 }
 
 /** Why the saved sink may have taken later results, or null. This decides where no fingerprint does (2). */
@@ -119,9 +127,12 @@ async function laterResults(
   const continues = (plan: JobPlan): boolean =>
     plan.spec.savepoint?.id === header.id ||
     (plan.spec.name === saved.spec.name && generation(plan) > generation(saved));
-  for (const plan of known.plans().filter((one) => one.id === saved.id || continues(one)))
+  const possibleWriters = known.plans().filter((plan) => plan.id === saved.id || continues(plan));
+  for (const plan of possibleWriters) {
     if (await hasSentSince(fs, header, plan, sink.file)) return HAS_CHANGED;
-  return found?.hasMoved === false || isAccountedFor(job) ? null : MAY_HAVE_CHANGED;
+  }
+  const isKnownUnchanged = found?.hasMoved === false || isAccountedFor(job);
+  return isKnownUnchanged ? null : MAY_HAVE_CHANGED;
 }
 
 /** Without a saved fingerprint: whether another table equals the saved one, which must be unchanged (3). */

@@ -1,4 +1,11 @@
-/** A process of a Python file that loads stored state, one task at a time, to convert or show it (`native-proto/batch.md`). */
+/**
+ * Runs a job's Python file in a separate process that loads stored state, to convert it for a restore or
+ * to show it. The caller sends `begin` once, and then `task` and `load` for one task at a time
+ * (`native-proto/batch.md`).
+ *
+ * The planner may split a Python file into several *parts*, each of which runs as a stage. One process
+ * serves all parts of its file.
+ */
 import type { Clock } from '../../core/index.ts';
 import { type JobPlan, stageSpecOf } from '../../job/index.ts';
 import { FunctionProcess, type OpenedInput, ProcessEnded } from '../../operator/index.ts';
@@ -32,7 +39,7 @@ export class StateProcess {
 
   /**
    * @param refused makes the error for a problem that the process reports
-   * @param remedy what else than undoing the edit helps if the state does not fit the code
+   * @param remedy the advice, besides undoing the edit, for state that does not fit the code
    */
   static async start(
     { operators, clock }: StateProcessOptions,
@@ -44,6 +51,7 @@ export class StateProcess {
     return new StateProcess(new FunctionProcess({ command, clock, log: null }), refused, remedy);
   }
 
+  /** Sends one request, and returns its answer. Throws if the process fails or reports a problem. */
   async request(head: object, data: Uint8Array = new Uint8Array(0)): Promise<StateChunk> {
     const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
     const answer = await this.#process
@@ -54,25 +62,25 @@ export class StateProcess {
           : error;
       });
     const { kind, step, reason } = answer.head;
-    if (kind !== 'stored')
-      throw this.#refused(
-        typeof step === 'string'
-          ? `the state of ${step} does not fit the code: ${reason}; undo the change, or ${this.#remedy}`
-          : String(reason),
-      );
-    return answer;
+    if (kind === 'stored') return answer;
+    if (typeof step !== 'string') throw this.#refused(String(reason));
+    throw this.#refused(
+      `the state of ${step} does not fit the code: ${reason}; undo the change, or ${this.#remedy}`,
+    );
   }
 
   /** Forgets the previous task, and prepares for one of `stage` in `stored`. */
   async beginTask(stored: JobPlan, stage: number): Promise<void> {
     const { part } = stageSpecOf(stored, stage);
+    // A step with several inputs, such as a join, has one side for each.
     const sides = Math.max(1, ...(part?.details ?? []).map(({ inputs }) => inputs.length));
     await this.request({ action: 'task', part: part?.name, step: part?.steps.at(0), sides });
   }
 
   /** The answers to `head`, up to the first one without data. */
   async *chunks(head: object): AsyncGenerator<StateChunk> {
-    for (let chunk = await this.request(head); chunk.data.length > 0; ) {
+    let chunk = await this.request(head);
+    while (chunk.data.length > 0) {
       yield chunk;
       chunk = await this.request({ action: 'next' });
     }
@@ -83,13 +91,13 @@ export class StateProcess {
   }
 }
 
-/** The members of `begin` for the Python file that `stage` runs. */
+/** The `begin` request for the Python file that `stage` runs. It lists the source inputs of all its parts. */
 export function beginningOf(plan: JobPlan, stage: number): object {
   const inputs: OpenedInput[] = [];
   for (const part of partsOf(plan, stageSpecOf(plan, stage).part?.of)) {
     for (const [i, input] of (partOpening(plan, part)?.inputs ?? []).entries()) {
       if (input === null || !('source' in input)) continue;
-      // Sources keep their numbers, by which clocks know their splits.
+      // An input keeps its index if that is free, because stored event-time clocks refer to it.
       while (inputs.length <= i) inputs.push(null);
       if (inputs[i] === null) inputs[i] = input;
       else inputs.push(input);
@@ -98,7 +106,7 @@ export function beginningOf(plan: JobPlan, stage: number): object {
   return { action: 'begin', opening: openingOf(plan, stage), inputs };
 }
 
-/** The stages that run the Python file of a written stage. */
+/** The numbers of the stages into which the user's stage `written` has been split. */
 export function partsOf({ spec }: JobPlan, written: string | undefined): number[] {
   return spec.stages.flatMap(({ part }, i) =>
     part !== undefined && part.of === written ? i + 1 : [],

@@ -1,6 +1,9 @@
 /**
  * Takes a savepoint into a HyDFS file, from which the command copies it.
  *
+ * A *cut* is the committed progress of all tasks, as their logs show it. It is *consistent* if no record is between
+ * two tasks. A *final* savepoint also ends the job.
+ *
  * 1. The leader holds the job's sources until the logs show a consistent cut (`cut.ts`). A job that is not running
  *    is resumed for that if it has records in flight, and suspended again.
  * 2. The file counts only if the cut is the same after it has been written.
@@ -50,8 +53,9 @@ import { encodeSavepoint, type SavepointHeader } from './savepoint-file.ts';
 const POLL_MS = 100;
 /** How long the tasks get to process their queues before a restart, which has to load their state again (6). */
 const QUEUE_MS = 10_000;
-/** How long a running job may commit nothing before the savepoint is given up, and how long one may take to start. */
+/** How long a running job may commit nothing before the savepoint is given up. */
 const STALLED_MS = 60_000;
+/** The same limit for a job that is still starting. */
 const STARTING_MS = 600_000;
 /** How long the run that writes a local file gets to catch up with the output log. */
 const EXPORT_MS = 10_000;
@@ -75,10 +79,10 @@ export function takeSavepoint(
   job: string,
   isFinal: boolean,
 ): Promise<TakenSavepoint> {
-  return new Taking(options, options.known.planOf(job), isFinal).run();
+  return new SavepointWriter(options, options.known.planOf(job), isFinal).run();
 }
 
-class Taking {
+class SavepointWriter {
   readonly #options: SavepointOptions;
   readonly #plan: JobPlan;
   readonly #isFinal: boolean;
@@ -102,18 +106,18 @@ class Taking {
     const final = savepointFileName(id, FINAL);
     if (endedAtSavepoint(this.#record) && (await lengthOf(fs, final)) !== null)
       return this.#taken(final, true);
-    this.#check(null);
+    this.#checkCanBeSaved(null);
     // The runs that share a local data directory may still be connecting to its new owner.
     if (this.#plan.spec.names === 'hydfs') leader.requireFeature('savepoints', 'take a savepoint');
     if (this.#options.known.find(id).isPending || (await isRereading(fs, this.#plan)))
       throw this.#refused('its query is being rebuilt; let it run until it has caught up');
     await this.#removeAbandoned();
     const wasResting = isResting(this.#record.state);
+    const suspendAgain = async (): Promise<void> => {
+      if (this.#hasResumed) await leader.suspend(id);
+    };
     await leader.whileHeld(id, (checkHeld) =>
-      closingAfter(
-        async () => void (this.#hasResumed && (await leader.suspend(id))),
-        () => this.#save(wasResting, checkHeld),
-      ),
+      closingAfter(suspendAgain, () => this.#save(wasResting, checkHeld)),
     );
     return this.#taken(this.#file, this.#isFinal);
   }
@@ -126,7 +130,7 @@ class Taking {
     return fault('SAVEPOINT_REFUSED', { name: this.#plan.spec.name, problem });
   }
 
-  #check(cut: Cut | null): void {
+  #checkCanBeSaved(cut: Cut | null): void {
     const { state, draining } = this.#record;
     if (hasEnded({ state }) || state === 'cancelling')
       throw this.#refused(`it is ${state}, and has no state left`);
@@ -138,7 +142,8 @@ class Taking {
   async #save(wasResting: boolean, checkHeld: () => void): Promise<void> {
     // A retry that began earlier is part of the cut (5).
     this.#hasResumed = wasResting && (await this.#options.letters.complete(this.#plan.id));
-    for (let isSaved = false; !isSaved; ) {
+    let isSaved = false;
+    while (!isSaved) {
       const cut = await this.#consistentCut(wasResting, checkHeld);
       const isWritten = (await unlessMoved(this.#write(cut, wasResting))) !== null;
       const isCurrent = async (): Promise<boolean> => isDeepStrictEqual(cut, await this.#cut());
@@ -160,7 +165,7 @@ class Taking {
     };
     if (!(await leader.cancelIf(id, AT_SAVEPOINT, mayStop))) return false;
     this.#hasResumed = false;
-    if (!endedAtSavepoint(await leader.whenEnded(id))) this.#check(null);
+    if (!endedAtSavepoint(await leader.whenEnded(id))) this.#checkCanBeSaved(null);
     return true;
   }
 
@@ -173,15 +178,17 @@ class Taking {
   /** Waits, with the sources held, until the logs show a consistent cut (1). */
   async #consistentCut(wasResting: boolean, checkHeld: () => void): Promise<Cut> {
     const { leader, clock } = this.#options;
-    let [before, since] = [await this.#cut(), clock.now()];
-    const restartAt = since + QUEUE_MS;
+    let before = await this.#cut();
+    let movedAt = clock.now();
+    const restartAt = movedAt + QUEUE_MS;
     for (;;) {
       checkHeld(); // without the hold, a busy job never has a consistent cut
       const { state, reason } = this.#record;
       const began = clock.now();
       const cut = await this.#cut();
-      this.#check(cut);
+      this.#checkCanBeSaved(cut);
       const problem = cut === null ? 'its tasks keep restarting' : inconsistency(this.#plan, cut);
+      // The logs are read one after another, so only two equal readings show a single moment.
       const isStill = isDeepStrictEqual(before, cut);
       if (cut !== null && problem === null && isStill) return cut;
       if (isResting(state) && problem !== null) {
@@ -194,9 +201,9 @@ class Taking {
         await leader.resume(this.#plan.id);
       }
       if (!isStill && !wasResting && clock.now() > restartAt) await this.#dropQueues(cut);
-      if (!isStill) since = clock.now();
+      if (!isStill) movedAt = clock.now();
       const patienceMs = state === 'running' ? STALLED_MS : STARTING_MS;
-      if (clock.now() - since > patienceMs) {
+      if (clock.now() - movedAt > patienceMs) {
         throw this.#refused(
           `${problem}, and nothing has moved for ${patienceMs / 1000} s; see \`rainstorm jobs\`, then try again`,
         );
@@ -236,16 +243,17 @@ class Taking {
     };
     await removeFile(fs, this.#file);
     await storeBytes(fs, this.#file, encodeSavepoint(savedFrames(fs, plan, { cut, header })));
-    await (wasResting ? this.#export() : this.#whenExported(header));
+    if (wasResting) await this.#export();
+    else await this.#whenExported(header);
   }
 
-  /** A source task does not log the position at which it ends. 0 if it has not ended. */
+  /** How many records a finished source has read, which its log does not show. It is 0 for an unfinished source. */
   #finalCount(source: number): number {
     const counts = this.#record.tasks.get(taskKey(0, source))?.done;
     return counts ? counts.in + (this.#plan.spec.sources[source].recordsBefore ?? 0) : 0;
   }
 
-  /** No run is writing the local files of the job. */
+  /** Brings the local output files up to date, for a job that no command is running. */
   async #export(): Promise<void> {
     const { fs, clock } = this.#options;
     const results = await openResults({ fs, plan: this.#plan, clock });
@@ -255,17 +263,21 @@ class Taking {
     );
   }
 
-  /** The user may copy the output files as soon as the command returns. One that stays short is refused at the restore. */
+  /**
+   * Waits a while for the running command to write the local output files, since the user may copy them
+   * right after the savepoint. A file that stays short is refused at the restore.
+   */
   async #whenExported({ sinks }: SavepointHeader): Promise<void> {
     const { clock } = this.#options;
     const until = clock.now() + EXPORT_MS;
     for (const [i, output] of sinksOf(this.#plan).entries()) {
-      const [location, saved] = [locateSink(output), sinks[i]];
+      const location = locateSink(output);
+      const saved = sinks[i];
       if (location.kind !== 'local' || saved.kind !== 'file') continue;
       const size = (): Promise<number> =>
         stat(location.path).then(
           ({ size }) => size,
-          () => saved.bytes,
+          () => saved.bytes, // a file that cannot be examined is not waited for
         );
       while ((await size()) < saved.bytes && clock.now() < until) await sleep(clock, POLL_MS);
     }
@@ -278,6 +290,7 @@ class Taking {
     }
   }
 
+  /** The answer to the command, with notes on what the savepoint does not contain. */
   async #taken(file: string, isFinal: boolean): Promise<TakenSavepoint> {
     const plan = this.#plan;
     const notes = plan.spec.sources.flatMap(
@@ -306,13 +319,15 @@ async function unlessMoved<T>(reading: Promise<T>): Promise<T | null> {
 
 const APPEND_BYTES = 1024 * 1024;
 
+/** Writes `pieces` to a new file, in appends of about `APPEND_BYTES`. */
 async function storeBytes(
   fs: FileSystem,
   name: string,
   pieces: AsyncIterable<Uint8Array>,
 ): Promise<void> {
   const writer = await fs.openWriter(name, 'savepoint', 1, { create: true });
-  let [seq, bytes] = [0, 0];
+  let seq = 0;
+  let bytes = 0;
   const parts: Uint8Array[] = [];
   const flush = (): Promise<void> => writer.append({ seq: ++seq, parts: parts.splice(0) });
   for await (const piece of pieces) {

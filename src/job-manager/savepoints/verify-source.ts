@@ -1,9 +1,12 @@
 /**
- * Compares the tables that hold followed views with those views, at the same commit, while the database is written to.
+ * Verifies a job that follows PostgreSQL views: each output table must have the same rows as its view. Both are
+ * read as of one commit of the source database, which may be written to all the while.
  *
  *   snapshot of the source -> the source stops at its commit -> consistent cut -> snapshots of the tables -> compare
  *
- * The job stands still from the first snapshot until the last, and runs again while the rows are compared.
+ * To *pin* a commit or a table is to open such a snapshot. A *cut* is the committed progress of all tasks, and is
+ * consistent once every record has reached the sinks. The job stands still from the first snapshot until the
+ * last, and runs again while the rows are compared.
  */
 import { isDeepStrictEqual } from 'node:util';
 import {
@@ -52,6 +55,12 @@ interface Pair {
   readonly reader: number;
 }
 
+/** A sink that cannot be compared. */
+interface Skipped {
+  readonly output: JobSink;
+  readonly reason: string;
+}
+
 /** @throws VERIFY_REFUSED, and the faults of the connectors */
 export async function verifySource(
   options: SavepointOptions,
@@ -63,13 +72,13 @@ export async function verifySource(
   const pairings = sinksOf(plan).map((output) => pairOf(plan, output));
   const pairs = pairings.filter((pairing) => 'view' in pairing);
   if (pairs.length === 0) {
-    const reasons = pairings.map((pairing) => 'reason' in pairing && pairing.reason);
-    throw comparison.refused(`${subjectOf(pairings[0].output).id} is not compared: ${reasons[0]}`);
+    const [{ output, reason }] = pairings.filter((pairing) => 'reason' in pairing);
+    throw comparison.refused(`${subjectOf(output).id} is not compared: ${reason}`);
   }
   const checks = new Map<JobSink, TableCheck>();
-  for (const [reader, own] of Map.groupBy(pairs, (pair) => pair.reader)) {
-    for (const [i, check] of (await comparison.run(reader, own)).entries())
-      checks.set(own[i].output, check);
+  for (const [reader, group] of Map.groupBy(pairs, (pair) => pair.reader)) {
+    const results = await comparison.run(reader, group);
+    for (const [i, check] of results.entries()) checks.set(group[i].output, check);
   }
   const all = pairings.map((pairing) =>
     'reason' in pairing
@@ -80,10 +89,7 @@ export async function verifySource(
   return sourceVerdict({ job, name, state }, all);
 }
 
-function pairOf(
-  { spec }: JobPlan,
-  output: JobSink,
-): Pair | { readonly output: JobSink; readonly reason: string } {
+function pairOf({ spec }: JobPlan, output: JobSink): Pair | Skipped {
   const skipped = (reason: string) => ({ output, reason });
   const { view: path, columns, again } = output.sink;
   const view = viewsOf(spec.queries).find((known) => known.path === path);
@@ -102,6 +108,7 @@ function pairOf(
   return { output, view, reader };
 }
 
+/** The names under which the report shows a sink. */
 function subjectOf(
   { sink }: JobSink,
   view?: StoredView,
@@ -173,7 +180,7 @@ class Comparison {
     return `${this.#plan.spec.sources[reader].file} has not been read up to ${pinned.commit}`;
   }
 
-  /** Two equal readings show one moment (`cut.ts`). */
+  /** Waits until all results up to the pinned commit are in the tables, and two readings of the cut agree. */
   async #untilDelivered(
     reader: number,
     pinned: PinnedCommit,
@@ -191,7 +198,8 @@ class Comparison {
   async #until(obstacleIn: (cut: Cut, isStill: boolean) => Promise<string | null>): Promise<void> {
     const { clock, known } = this.#options;
     let before: Cut | null = null;
-    let [progress, movedAt] = ['', clock.now()];
+    let progress = '';
+    let movedAt = clock.now();
     for (;;) {
       const { state } = known.record(this.#plan.id);
       if (isResting(state) || hasEnded({ state }))
@@ -202,8 +210,11 @@ class Comparison {
         ? await obstacleIn(cut, isDeepStrictEqual(before, cut))
         : 'its tasks keep restarting';
       if (obstacle === null) return;
-      const now = cut === null ? progress : progressOf(cut);
-      if (now !== progress) [progress, movedAt] = [now, clock.now()];
+      const latest = cut === null ? progress : progressOf(cut);
+      if (latest !== progress) {
+        progress = latest;
+        movedAt = clock.now();
+      }
       if (clock.now() - movedAt > STALLED_MS) {
         const stalled = `nothing has moved for ${STALLED_MS / 1000} s`;
         throw this.refused(`${obstacle}, and ${stalled}; see \`rainstorm jobs\`, then try again`);
@@ -227,7 +238,7 @@ class Comparison {
   }
 }
 
-/** Positions and clock ticks move even while a sink is down, so they do not count. */
+/** A value that changes when the job makes progress. It omits positions, which move even while a sink is down. */
 function progressOf({ sources, deliveries }: Cut): string {
   return JSON.stringify([sources.map(({ records }) => records), deliveries]);
 }

@@ -7,7 +7,7 @@
  *   D2  What a later run needs stays while the job is in the control log: its record, the markers, the
  *       earlier contents of its output, its table with `keep: last`, its dead letters, its log, and the
  *       list of inputs that were read if the next run is to read others.
- *   D3  The marker is written first, so that missing logs are never mistaken for corruption.
+ *   D3  A job is marked as cleaned before its logs are removed, so that this is never mistaken for corruption.
  *   D4  Results that exist nowhere else are kept: those of a cluster job that writes to stdout.
  *   D5  Logs expire only if their job ended under a release that has expiry. Those of the first release
  *       stay until the user removes them.
@@ -53,9 +53,9 @@ import { removePackage } from '../package/job-package.ts';
 import { isMadeFromOutput } from '../results/open-results.ts';
 import { jobLogName } from './job-log.ts';
 
-/** Files without a job that are younger may be of one that is being submitted. */
+/** Files without a job are removed only at this age, because their job may still be being submitted. */
 const LEFTOVER_MS = 3_600_000;
-/** A program that removes logs by itself has first looked at them by then, after its first job has ended (D5). */
+/** A release with expiry creates `KEPT_UNTIL_FILE` at most this long after its first job has ended (D5). */
 const FIRST_LOOK_MS = 7_200_000;
 /** Files that are removed concurrently, so that they share directory syncs. */
 const REMOVALS_MAX = 16;
@@ -98,7 +98,7 @@ export class JobDisk {
     const { control, fs } = this.#options;
     const record = (await control.read()).jobs.get(job);
     const files = await fs.statAll(`jobs/${job}/`);
-    const problem = record === undefined ? null : problemOf(record, files);
+    const problem = record === undefined ? null : obstacleToCleaning(record, files);
     if (problem !== null) throw problem;
     const spare = this.#spare(record, files);
     if (record !== undefined) await this.#prepare(record);
@@ -114,7 +114,7 @@ export class JobDisk {
     return (await lengthOf(this.#options.fs, cleanedFileName(job))) !== null;
   }
 
-  /** Removes what only a job at work reads: its scripts, and the inputs and states of its aggregates. */
+  /** Removes what only a running job reads: its scripts, and the inputs and states of its aggregates. */
   async release(job: string): Promise<void> {
     const { control, fs } = this.#options;
     const record = control.state.jobs.get(job);
@@ -122,30 +122,33 @@ export class JobDisk {
     if (record === undefined || plan === null || !hasEnded(record)) return;
     const isOver = (): boolean => {
       const now = control.state.jobs.get(job);
-      return now !== undefined && hasEnded(now); // it may take dead letters in again meanwhile
+      return now !== undefined && hasEnded(now); // a retry of dead letters may reopen it meanwhile
     };
     const states = plan.tasks
       .filter(({ stage }) => stage > 0 && isStateful(plan, stage))
       .flatMap((task) => [replayFileName(task), statesFileName(task), movedStatesFileName(task)]);
     await removeFiles(fs, states, isOver);
-    // The code after `run()` is yet to run, on another node if its own is lost. Such scripts go with the logs.
-    const runsMore = [...record.tasks.values()].some(({ done }) => (done?.[AFTER_RUN] ?? 0) > 0);
-    if (plan.spec.names === 'hydfs' && !runsMore && isOver()) await removePackage(fs, job);
+    // If a script has code after `run()`, a node may still have to run that, so it stays as long as the logs.
+    const hasCodeAfterRun = [...record.tasks.values()].some(
+      ({ done }) => (done?.[AFTER_RUN] ?? 0) > 0,
+    );
+    if (plan.spec.names === 'hydfs' && !hasCodeAfterRun && isOver()) await removePackage(fs, job);
   }
 
-  /** Cleans the jobs that ended longer ago than their logs are kept, and `least` milliseconds ago. */
-  async expire(least: number): Promise<void> {
+  /** Cleans the jobs whose retention has expired, and that ended at least `ageMsMin` ago. */
+  async expire(ageMsMin: number): Promise<void> {
     const { control, clock } = this.#options;
     const records = [...control.state.jobs.values()].filter(hasEnded);
-    const beginning = records.length > 0 ? await this.#beginning() : 0;
+    if (records.length === 0) return;
+    const expiryStart = await this.#expiryStart();
     for (const record of records) {
       const age = clock.wall() - (record.endedAt ?? Number.POSITIVE_INFINITY);
-      const plan = age < least ? null : readablePlan(record);
-      const isUsual = plan?.spec.retentionMs === WRITTEN.job.retentionMs;
-      // jobs of the first release keep their logs until the user removes them (D5)
-      if (isUsual && (record.endedAt ?? 0) < beginning) continue;
-      if (plan === null || age < plan.spec.retentionMs || (await this.isCleaned(record.job)))
-        continue;
+      const plan = age < ageMsMin ? null : readablePlan(record);
+      if (plan === null) continue;
+      // Jobs of the first release keep their logs until the user removes them (D5).
+      const hasDefaultRetention = plan.spec.retentionMs === WRITTEN.job.retentionMs;
+      if (hasDefaultRetention && (record.endedAt ?? 0) < expiryStart) continue;
+      if (age < plan.spec.retentionMs || (await this.isCleaned(record.job))) continue;
       await this.clean(record.job).catch((error: unknown) => {
         if (!isFault(error, 'JOB_NOT_EXPORTED')) throw error; // the next run completes its results
       });
@@ -153,25 +156,25 @@ export class JobDisk {
   }
 
   /** The logs of jobs that ended before this time are not removed automatically (D5). */
-  async #beginning(): Promise<number> {
+  async #expiryStart(): Promise<number> {
     const { fs } = this.#options;
     await createFile(fs, KEPT_UNTIL_FILE);
     return (await fs.stat(KEPT_UNTIL_FILE)).createdAt - FIRST_LOOK_MS;
   }
 
-  /** Those of `files` that can be removed. */
+  /** Selects the files of a job that can be removed. `record` is undefined if the job is not in the control log. */
   #spare(record: JobRecord | undefined, files: readonly FileInfo[]): readonly FileInfo[] {
     if (record === undefined) {
       const isOld = ({ createdAt, damaged }: FileInfo): boolean =>
         damaged === undefined && this.#options.clock.wall() - createdAt >= LEFTOVER_MS;
       return files.every(isOld) ? files : [];
     }
-    if (problemOf(record, files) !== null) return [];
+    if (obstacleToCleaning(record, files) !== null) return [];
     const needed = neededFiles(planOf(record));
     return files.filter(({ name }) => !needed.has(name));
   }
 
-  /** Makes the marker (D3), and the table of the last results out of all of them (D2). */
+  /** Marks the job as cleaned (D3), and compacts each keyed output log into a table for the next run (D2). */
   async #prepare(record: JobRecord): Promise<void> {
     const { fs } = this.#options;
     const plan = planOf(record);
@@ -189,8 +192,8 @@ export class JobDisk {
   }
 }
 
-/** Why nothing of `files`, all that a job has, can be removed (D1); null when something can. */
-function problemOf(record: JobRecord, files: readonly FileInfo[]): Error | null {
+/** The error that says why the job must keep all of its `files` (D1), or null if it can be cleaned. */
+function obstacleToCleaning(record: JobRecord, files: readonly FileInfo[]): Error | null {
   const { name, state } = record;
   const job = record.job.slice(0, 8);
   if (!hasEnded(record)) return fault('JOB_NOT_ENDED', { name, job, state });
@@ -227,18 +230,18 @@ function neededFiles(plan: JobPlan): ReadonlySet<string> {
   return new Set(names);
 }
 
-/** Which inputs were read, and how far. */
+/** The files that record which inputs were read, and how far. */
 function filesOfSources({ id, spec, tasks }: JobPlan): readonly string[] {
   const logs = tasks.filter(({ stage }) => stage === 0).map(walFileName);
   return [...logs, ...spec.sources.map((_, i) => inputsFileName(id, i))];
 }
 
-/** A failed job may continue. */
+/** Whether the job is over. A failed job is not, because it can resume. */
 export function hasEnded({ state }: Pick<JobRecord, 'state'>): boolean {
   return !isLive(state) && state !== 'failed';
 }
 
-/** Null for a job of a newer program. */
+/** The plan of a job, or null if only a newer release can decode its spec. */
 export function readablePlan(record: JobRecord): JobPlan | null {
   try {
     return planOf(record);

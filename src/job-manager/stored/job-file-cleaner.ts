@@ -14,8 +14,8 @@ import { onEnded, onForgotten } from './forgotten-jobs.ts';
 import { JobDisk, removeFiles } from './job-disk.ts';
 
 const SWEEP_MS = 3_600_000;
-/** Those who follow a job of a cluster read its results until then. */
-const FOLLOWED_MS = 600_000;
+/** How long the logs of an ended job stay at least, because a client may still be reading its results. */
+const READER_GRACE_MS = 600_000;
 
 export interface JobFileCleanerOptions {
   readonly control: ControlLog;
@@ -40,11 +40,11 @@ export class JobFileCleaner {
     ];
   }
 
-  /** Removes what is old, at once and every hour. */
+  /** Removes leftovers and expired logs, now and then every hour. */
   begin(): void {
     this.#attempt(async () => {
       await this.#leftovers();
-      await this.#disk.expire(FOLLOWED_MS);
+      await this.#disk.expire(READER_GRACE_MS);
     });
     this.#timer = this.#options.clock.timer(SWEEP_MS, () => this.begin());
   }
@@ -54,19 +54,20 @@ export class JobFileCleaner {
     for (const end of this.#unsubscribe) end();
   }
 
-  /** Resolves when what was begun is done. */
+  /** Resolves when the removals that are in progress have ended. */
   async whenIdle(): Promise<void> {
     await Promise.all(this.#working);
   }
 
-  /** Removes the logs whose time is over and closes. `isFollowed`: other processes may still read results. */
-  async finish(isFollowed = false): Promise<void> {
+  /** Closes, and removes expired logs one last time. With `hasReaders`, other processes may still read results. */
+  async finish(hasReaders = false): Promise<void> {
     this.close();
     await this.whenIdle();
-    this.#attempt(() => this.#disk.expire(isFollowed ? FOLLOWED_MS : 0));
+    this.#attempt(() => this.#disk.expire(hasReaders ? READER_GRACE_MS : 0));
     await this.whenIdle();
   }
 
+  /** Runs `work` in the background. A failure is only logged. */
   #attempt(work: () => Promise<void>): void {
     const working = work()
       .catch((error: unknown) => {

@@ -54,7 +54,7 @@ interface Series {
   readonly nameOf: (job: string, at: number) => string;
   readonly lineOf: (view: JobView, at: number) => object;
   readonly keptMs: number;
-  /** One warning a minute is enough. */
+  /** The log level of a failed write. Only one series warns, since one warning a minute is enough. */
   readonly level: 'debug' | 'warn';
 }
 
@@ -85,7 +85,7 @@ export class JobHistory {
     await this.#writing;
   }
 
-  /** Steps are skipped while storage is unavailable, so that writes do not pile up. */
+  /** Schedules the next write. It is skipped if the last one has not ended, so that writes do not pile up. */
   #next(): Timer {
     return this.#options.clock.timer(HISTORY_STEP_MS, () => {
       this.#timer = this.#next();
@@ -120,6 +120,7 @@ export class JobHistory {
       await fs.append(name, bytes);
     } catch (error) {
       if (!isFault(error, 'FILE_MISSING')) throw error;
+      // A new hour or day has begun, which is also the time to remove old files.
       await fs.create(name);
       await fs.append(name, bytes);
       await this.#removeBefore(nameOf(view.job, at - keptMs));

@@ -1,9 +1,10 @@
 /**
- * What can be asked about the tasks of one node: their log files, and that an operator be killed.
+ * Answers requests about the tasks on this node: it reads their log files and metrics, and kills an operator
+ * process to test recovery.
  *
  * Invariants
- *   M1  Only a process that is an operator of a task of this node is ever signalled: with its group,
- *       and without a word to anybody, as if it had crashed.
+ *   M1  Only an operator of one of this node's tasks is ever signalled. Its process group is killed without
+ *       notifying the task, as if it had crashed.
  *   M2  A log file is named by job, stage, index and part; no request can name a path.
  */
 import { createReadStream } from 'node:fs';
@@ -25,15 +26,16 @@ import type { KernelPool } from '../../kernels/index.ts';
 import { type DataDir, freeBytes } from '../../storage/index.ts';
 import type { Continuations, QueryFigures, Worker } from '../../worker/index.ts';
 
-const FILE_FORM = /^(\d+)-(\d+)\.log(\.1)?$/;
+/** `<stage>-<task>.log`, with `.1` for the older part after a rotation. */
+const LOG_FILE_NAME = /^(\d+)-(\d+)\.log(\.1)?$/;
 
 export interface NodeTasksOptions {
   readonly worker: Worker;
   readonly kernels: KernelPool;
   readonly dir: DataDir;
-  /** of a cluster node */
+  /** On a cluster node, the Python processes that are kept to run the code after `run()`. */
   readonly continuations?: Continuations;
-  /** what the node is called in lists */
+  /** The name of this node, as commands show it. */
   readonly vm: string;
 }
 
@@ -56,7 +58,7 @@ export class NodeTasks implements TaskHost {
     return this.#dir.root;
   }
 
-  /** Kills the operator with the process id `pid` (M1); says whose it was. @throws PID_UNKNOWN */
+  /** Kills the operator with the process id `pid` (M1), and returns the name of its task. @throws PID_UNKNOWN */
   async kill(pid: number): Promise<{ readonly task: string }> {
     const task = this.#worker.killOperator(pid);
     if (task === null) throw fault('PID_UNKNOWN', { vm: this.vm, pid });
@@ -109,13 +111,13 @@ export class NodeTasks implements TaskHost {
     });
     const files: LogFile[] = [];
     for (const name of names) {
-      const found = FILE_FORM.exec(name);
+      const found = LOG_FILE_NAME.exec(name);
       if (found === null) continue;
       const [, stage, task, older] = found;
       const id = { job, stage: Number(stage), index: Number(task), older: older !== undefined };
       const path = this.#path(id);
-      const size = await stat(path).catch(() => null); // rotated at this moment
-      if (size !== null) files.push({ ...id, vm: this.vm, path, bytes: size.size });
+      const stats = await stat(path).catch(() => null); // it may just have been rotated
+      if (stats !== null) files.push({ ...id, vm: this.vm, path, bytes: stats.size });
     }
     return files.sort(
       (a, b) => a.stage - b.stage || a.index - b.index || Number(b.older) - Number(a.older),

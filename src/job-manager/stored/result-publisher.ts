@@ -3,7 +3,8 @@
  * job has ended. The next leader continues the files that are not complete.
  *
  * 1. On one node, a file has one writer at a time, also across jobs and terms.
- * 2. Until every node can fence a removal, files are written only after their job has ended.
+ * 2. Replacing a file safely needs a *fenced* removal, which a former leader can no longer make. Until every node
+ *    supports that, files are written only after their job has ended.
  * 3. An error that the results cause fails the job. Any other is retried.
  */
 import { type ControlLog, isLive } from '../../control/index.ts';
@@ -24,7 +25,7 @@ import { publishedName } from '../results/hydfs-file.ts';
 import { isFollowed, openResults } from '../results/open-results.ts';
 import { readablePlan, removeFile } from './job-disk.ts';
 
-const AGAIN_MS = 1000;
+const RETRY_MS = 1000;
 
 export interface ResultPublisherOptions {
   readonly control: ControlLog;
@@ -38,16 +39,17 @@ export interface ResultPublisherOptions {
   readonly previous?: ResultPublisher | null;
 }
 
+/** `follow` keeps the files of a running job up to date. `complete` finishes those of an ended job. */
 type Work = 'follow' | 'complete';
 
 export class ResultPublisher {
   readonly #options: Omit<ResultPublisherOptions, 'previous'>;
   readonly #term: number;
-  readonly #over = new AbortController();
+  readonly #closed = new AbortController();
   readonly #unsubscribe: () => void;
   /** The newest publication of each file (1). */
   readonly #turns: Map<string, Promise<unknown>>;
-  /** Jobs that need no more work for as long as they need this kind. */
+  /** By job, the kind of work that is already done or unnecessary. */
   readonly #settled = new Map<string, Work>();
   readonly #running = new Map<string, Promise<void>>();
   /** Ended jobs whose results do not fit their file, and why. */
@@ -59,8 +61,8 @@ export class ResultPublisher {
     this.#options = options;
     this.#term = options.control.term;
     this.#turns = previous ? previous.#turns : new Map();
-    this.#unsubscribe = options.control.subscribe(() => this.#look());
-    this.#look();
+    this.#unsubscribe = options.control.subscribe(() => this.#onControlChange());
+    this.#onControlChange();
   }
 
   /**
@@ -77,7 +79,7 @@ export class ResultPublisher {
   }
 
   close(): void {
-    this.#over.abort();
+    this.#closed.abort();
     this.#changed.resolve();
     this.#unsubscribe();
   }
@@ -97,7 +99,8 @@ export class ResultPublisher {
     return work;
   }
 
-  #look(): void {
+  /** Wakes the running publications after a change in the control log, and starts those that are now due. */
+  #onControlChange(): void {
     this.#changed.resolve();
     this.#changed = Promise.withResolvers();
     for (const record of this.#options.control.state.jobs.values()) {
@@ -128,7 +131,7 @@ export class ResultPublisher {
     const { clock, log } = this.#options;
     const job = plan.id;
     for (let work = this.#dueFor(job); work !== null; work = this.#dueFor(job)) {
-      if (this.#over.signal.aborted) {
+      if (this.#closed.signal.aborted) {
         throw fault('CONTROL_UNAVAILABLE', { reason: 'another node has become the leader' });
       }
       try {
@@ -136,12 +139,13 @@ export class ResultPublisher {
       } catch (error) {
         const reason = reasonOf(error);
         log.warn('cannot write the output file of a job yet; retrying', { job, reason });
-        await sleep(clock, AGAIN_MS, this.#over.signal);
+        await sleep(clock, RETRY_MS, this.#closed.signal);
       }
     }
     this.#running.delete(job);
   }
 
+  /** Writes results for as long as the job runs, and completes the files if it has ended. */
   async #attempt(plan: JobPlan): Promise<void> {
     const { control, clock, kernels } = this.#options;
     const isUpgraded = this.#options.isUpgraded();
@@ -157,12 +161,12 @@ export class ResultPublisher {
     const write = async (): Promise<void> => {
       const broken = new AbortController();
       results.start((error) => broken.abort(error));
-      while (this.#workFor(plan.id) === 'follow' && !this.#over.signal.aborted) {
+      while (this.#workFor(plan.id) === 'follow' && !this.#closed.signal.aborted) {
         await orAborted(this.#changed.promise, broken.signal);
         broken.signal.throwIfAborted();
       }
       const state = control.state.jobs.get(plan.id)?.state ?? 'cancelled';
-      if (this.#over.signal.aborted || state === 'cancelling' || state === 'cancelled') return;
+      if (this.#closed.signal.aborted || state === 'cancelling' || state === 'cancelled') return;
       const isComplete = this.#workFor(plan.id) === 'complete';
       await results.finish(isComplete);
       if (isComplete) this.#settled.set(plan.id, 'complete');
@@ -170,7 +174,7 @@ export class ResultPublisher {
     await closingAfter(() => results.close(), write);
   }
 
-  /** 3. Throws any other error again. */
+  /** Fails the job if its results have caused `error`. Any other error is thrown again, to be retried (3). */
   async #failJob(job: string, error: unknown): Promise<void> {
     if (!(error instanceof Fault) || error.domain !== 'user') throw error;
     if (error.code === 'FILE_MISSING' || error.code === 'FILE_REMADE') throw error;
@@ -186,7 +190,7 @@ export class ResultPublisher {
   }
 }
 
-/** `fs` for a cluster with nodes that do not know a replacer (2). */
+/** Wraps `fs` so that removals are not fenced, for a cluster with older nodes (2). */
 function withPlainRemoval(fs: FileSystem): WritableFiles {
   return {
     create: (...args) => fs.create(...args),

@@ -1,4 +1,10 @@
-/** The sources and sinks that a Python file declares with paths of its own, as parts of a job spec. */
+/**
+ * Turns the sources and sinks that a Python file names itself, as in `csv('in.csv')` and `.to('out.csv')`,
+ * into entries of the job's spec. The file reports them in its `StreamDescription`.
+ *
+ * `--source NAME=PATH` overrides the path of a source. A source without a path reads the input of its
+ * stage.
+ */
 import { fault } from '../../core/index.ts';
 import {
   clusterName,
@@ -69,12 +75,15 @@ export function declaredSource(
   return { ...WRITTEN.source, ...named, file, follow, rate: 0, declaredBy: stage };
 }
 
-/** A pipe has no end to wait at. */
+/** Makes a source wait for more data at its end. Stdin is unchanged, because it waits anyway. */
 export function followed(source: SourceSpec): SourceSpec {
   return isPipe(source.file) ? source : { ...source, follow: true };
 }
 
-/** Like `--to`, it replaces the results of an earlier run. @throws LOCATION_INVALID, PATH_IN_CLUSTER, DESTINATION_FORMAT */
+/**
+ * The spec of a declared sink. Like `--to`, it replaces the results of an earlier run.
+ * @throws LOCATION_INVALID, PATH_IN_CLUSTER, DESTINATION_FORMAT
+ */
 export function declaredSink(spec: JobSpec, { options }: DescribedSink, file: string): SinkSpec {
   checkLocation(spec, file);
   return {
@@ -93,12 +102,14 @@ export function declaredSink(spec: JobSpec, { options }: DescribedSink, file: st
   };
 }
 
+/** The declared format, or the one that the columns or the file's extension imply. The default is JSON Lines. */
 function formatOf(file: string, { format, columns }: DescribedSink['options']): SinkFormat {
   if (typeof format !== 'string' && isParquetName(file)) return 'parquet';
   const extension = namesFiles(file) ? /\.(\w+)$/.exec(file)?.[1].toLowerCase() : undefined;
-  const wanted = format ?? (columns?.length && !namesTable(file) ? 'csv' : extension);
+  const impliesCsv = columns?.length && !namesTable(file);
+  const wanted = format ?? (impliesCsv ? 'csv' : extension);
   // The results of a Python file are JSON lines already; `json` and `kv` would wrap them.
-  const known = SINK_FORMATS.find((each) => each === wanted && each !== 'json' && each !== 'kv');
+  const known = SINK_FORMATS.find((name) => name === wanted && name !== 'json' && name !== 'kv');
   if (known !== undefined) return known;
   if (typeof format !== 'string') refuseForeignName(file, 'use a name that ends in .jsonl or .csv');
   return 'value';

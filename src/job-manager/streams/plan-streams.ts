@@ -1,4 +1,11 @@
-/** Has each Python file of a job planned, and decides how the sources are read for it. */
+/**
+ * Splits each Python file of a job into stages, and decides how its sources are read.
+ *
+ * A file that uses the Python package is a *stream*. The user writes it as one stage, but to run in
+ * parallel it is split into *parts*, such as a parser and a keyed aggregate, each of which becomes a
+ * stage. The file's own process proposes those parts. A *split* is a file or partition of a source that
+ * has its own event-time watermark.
+ */
 import { isExternal } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
 import {
@@ -40,7 +47,7 @@ export interface PlannedJob {
 export interface InputFacts {
   /** The sources of `DescribedJob.spec`, with `pattern` decided. */
   readonly sources: readonly SourceSpec[];
-  /** See `resolve-order.ts`. */
+  /** The input is short, so windows stay open until its end and accept any order (`resolve-order.ts`). */
   readonly anyOrder: boolean;
   /** False for a job that continues one which was stored without `PlanRequest.perFile`. */
   readonly perFile?: boolean;
@@ -50,7 +57,7 @@ export interface InputFacts {
   readonly ordersUpserts?: boolean;
   /** For a job that is only described: the data format that it has, or will get. */
   readonly dataFormat?: JobSpec['dataFormat'];
-  /** Those of the job that this one continues. */
+  /** The queries of the job that this one continues. */
   readonly queries?: JobSpec['queries'];
   /** The written stages whose query runs in several tasks (`partition-queries.ts`). */
   readonly partitioned?: readonly string[];
@@ -74,27 +81,13 @@ export async function planStreams(
 ): Promise<PlannedJob> {
   const job = facts.perFile === false ? withDirectRoutes(described) : described;
   const notes: string[] = [];
-  const limited = limitTasks(
-    job,
-    notes,
-    facts.ordersUpserts === false ? [] : statelessUpserting(job.spec),
-    facts.partitioned,
-  );
+  const upserting = facts.ordersUpserts === false ? [] : statelessUpserting(job.spec);
+  const limited = limitTasks(job, notes, upserting, facts.partitioned);
   const plans = await Promise.all(
     job.streams.map((_, i) => planOf({ ...job, written: limited }, i, facts, clock)),
   );
-  for (const [i, plan] of plans.entries()) {
-    const { name, tasks, tasksMax } = limited.stages[i];
-    if (plan === null || plan.request.replicated || Math.max(tasks, tasksMax) === 1) continue;
-    const pinned = keyedBeforeClock(plan);
-    if (pinned.length > 0) {
-      notes.push(
-        `${name} runs ${pinned.join(', ')} in one process, so that each file keeps its watermark; to use several tasks, call timed() before that`,
-      );
-    } else if (plan.parts.every(({ mode }) => mode === 'serial' || mode === 'ordered')) {
-      notes.push(noteOnOneTask(name, plan));
-    }
-  }
+  notes.push(...notesOnParallelism(limited, plans));
+
   const expanded = expandStreams(limited, plans);
   const stages = expanded.stages.map((stage) => {
     const isStateful = expanded.stages.some(
@@ -119,6 +112,25 @@ export async function planStreams(
   return { spec: { ...spec, sources }, notes, readers };
 }
 
+/** Explains why a file for which the user has asked for several tasks cannot use them everywhere. */
+function notesOnParallelism(written: JobSpec, plans: readonly (StreamPlan | null)[]): string[] {
+  const notes: string[] = [];
+  for (const [i, plan] of plans.entries()) {
+    const { name, tasks, tasksMax } = written.stages[i];
+    if (plan === null || plan.request.replicated || Math.max(tasks, tasksMax) === 1) continue;
+    const pinned = keyedBeforeClock(plan);
+    if (pinned.length > 0) {
+      notes.push(
+        `${name} runs ${pinned.join(', ')} in one process, so that each file keeps its watermark; to use several tasks, call timed() before that`,
+      );
+    } else if (plan.parts.every(({ mode }) => mode === 'serial' || mode === 'ordered')) {
+      notes.push(noteOnOneTask(name, plan));
+    }
+  }
+  return notes;
+}
+
+/** Gives each source the `direct` settings, with which a job that was stored without `perFile` has read it. */
 function withDirectRoutes(job: DescribedJob): DescribedJob {
   const direct = (source: DescribedSource): DescribedSource => ({
     ...source,
@@ -133,25 +145,38 @@ function withDirectRoutes(job: DescribedJob): DescribedJob {
 
 /** A total over a followed source has no result until the job is stopped. */
 function warningsOfTotals(spec: JobSpec, { written, streams }: DescribedJob): string[] {
-  return streams.flatMap((stream, i) => {
-    const followed = new Set<string>();
-    for (const [stage, { part }] of spec.stages.entries()) {
-      for (const input of part?.of === written.stages[i].name ? part.inputs : []) {
-        const read = input.stages.length > 0 ? sourcesReaching(spec, stage + 1) : input.numbers;
-        if (read.some((source) => spec.sources[source].follow)) followed.add(input.source);
+  const warnings: string[] = [];
+  for (const [i, stream] of streams.entries()) {
+    // The names of the sources and steps whose output never ends.
+    const endless = followedInputs(spec, written.stages[i].name);
+    for (const { name, inputs = [], total } of stream?.steps ?? []) {
+      if (!inputs.some((input) => endless.has(input))) continue;
+      if (total === true) {
+        warnings.push(
+          `warning: ${name} emits its totals only when its input ends, and a followed source ends only with \`rainstorm stop\`; for results while the job runs, use emit='each', emit='10s' or a window`,
+        );
+      } else {
+        endless.add(name);
       }
     }
-    const steps = stream?.steps ?? [];
-    return steps.flatMap(({ name, inputs = [], total }) => {
-      if (!inputs.some((input) => followed.has(input))) return [];
-      if (total !== true) followed.add(name);
-      return total === true
-        ? `warning: ${name} emits its totals only when its input ends, and a followed source ends only with \`rainstorm stop\`; for results while the job runs, use emit='each', emit='10s' or a window`
-        : [];
-    });
-  });
+  }
+  return warnings;
 }
 
+/** The names that a Python file gives to those of its inputs that come from followed sources. */
+function followedInputs(spec: JobSpec, writtenStage: string): Set<string> {
+  const followed = new Set<string>();
+  for (const [index, { part }] of spec.stages.entries()) {
+    if (part?.of !== writtenStage) continue;
+    for (const input of part.inputs) {
+      const read = input.stages.length > 0 ? sourcesReaching(spec, index + 1) : input.numbers;
+      if (read.some((source) => spec.sources[source].follow)) followed.add(input.source);
+    }
+  }
+  return followed;
+}
+
+/** Plans the parts of the written stage `i`. Returns null if it is not a stream. */
 async function planOf(
   job: DescribedJob,
   i: number,
@@ -159,20 +184,18 @@ async function planOf(
   clock: Clock,
 ): Promise<StreamPlan | null> {
   const { written, streams, commands, spec } = job;
-  const [stage, stream] = [written.stages[i], streams[i]];
+  const stage = written.stages[i];
+  const stream = streams[i];
   if (stream === null) return null;
   const isStateless = stream.plan.every(({ mode }) => mode === 'stateless');
-  const rule = facts.perFile === false ? {} : { perFile: true };
+  const perFile = facts.perFile === false ? {} : { perFile: true };
   const { replicated = [] } = facts;
   const wasReplicated = replicated !== 'preferred' && replicated.includes(stage.name);
-  if (
-    (isStateless && !wasReplicated) ||
-    ownStateOf(stream) !== null ||
-    hasMirror(stream) ||
-    !isParallel(stage, written)
-  ) {
+  const needsNoSplit = isStateless && !wasReplicated;
+  const cannotBeSplit = ownStateOf(stream) !== null || hasMirror(stream);
+  if (needsNoSplit || cannotBeSplit || !isParallel(stage, written)) {
     const single = singlePartPlan(stream);
-    return { ...single, request: { ...single.request, ...rule } };
+    return { ...single, request: { ...single.request, ...perFile } };
   }
   const inputs = spec.stages.find(({ part }) => part?.of === stage.name)?.part?.inputs ?? [];
   const splitSources = stream.sources
@@ -185,7 +208,7 @@ async function planOf(
   const dataFormat = spec.dataFormat ?? facts.dataFormat;
   const orderedSinks = dataFormat ? sinksOfOtherKeys({ ...spec, dataFormat }, stage, stream) : [];
   const order = orderedSinks.length > 0 ? { orderedSinks } : {};
-  const request = { parallel: true, splitSources, ...rule, ...order };
+  const request = { parallel: true, splitSources, ...perFile, ...order };
   const mayReplicate = replicated === 'preferred' && hasFixedTasks(stage, written);
   const parts = await planStream(commands[i], clock, {
     ...request,
@@ -218,6 +241,7 @@ function noteOnOneTask(stage: string, { parts }: StreamPlan): string {
     : `${stage} runs as one task, ${why}; only ${shared.join(', ')} can use several processes`;
 }
 
+/** Whether the stream tracks a watermark for each split of this source. */
 function isReadForTime({ splits }: DescribedSource, { anyOrder }: InputFacts): boolean {
   return splits === 'always' || (splits === 'unless-short' && !anyOrder);
 }
@@ -229,7 +253,7 @@ export function hasSeveralSplits({ numbers, stages }: PartInput, { sources }: In
   );
 }
 
-/** A single bounded file needs no notices, and so stays replayable. */
+/** Whether the source must report its splits. A single bounded file need not, and so stays replayable. */
 function splitsOf(
   source: SourceSpec,
   readers: readonly DescribedSource[],

@@ -1,4 +1,7 @@
-/** Whether new code can take over a job's state. The job may be running meanwhile. */
+/**
+ * Checks that new code can take over a job's state, by loading that state into a separate Python process
+ * which runs the new code. Nothing is changed, and the job may keep running meanwhile.
+ */
 import { type Clock, closingAfter, Fault, fault, isFault } from '../../core/index.ts';
 import {
   type JobPlan,
@@ -13,7 +16,7 @@ import { StateCheck } from '../../operator/index.ts';
 import { partOpening, recordsFormat, spillOf } from '../../worker/index.ts';
 import type { JobOperators } from '../package/operators.ts';
 
-/** A task takes a snapshot only after logging as much as its state, so reading soon wins the race. */
+/** A running task trims its log after a snapshot. Snapshots are far apart, so a repeated read soon succeeds. */
 const READ_ATTEMPTS = 5;
 const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join', 'timed', 'union'];
 
@@ -24,7 +27,7 @@ export interface CheckStateOptions {
 }
 
 export interface StateQuestion {
-  /** With the new code. */
+  /** The plan of the job with the new code. */
   readonly plan: JobPlan;
   readonly tasks: readonly TaskRef[];
   readonly stateOf: (task: TaskRef) => AsyncIterable<Uint8Array> | Uint8Array[];
@@ -41,30 +44,36 @@ export async function checkState(
   { plan, tasks, stateOf, reportsEdits }: StateQuestion,
 ): Promise<QueryEdit[]> {
   const edits: QueryEdit[] = [];
-  for (const stage of new Set(tasks.map((task) => task.stage).filter((each) => each > 0))) {
+  const stages = new Set(tasks.map((task) => task.stage).filter((stage) => stage > 0));
+  for (const stage of stages) {
     const command = await operators.of(plan, stage);
     if (command.protocol !== 'batch') continue;
-    const spec = stageSpecOf(plan, stage);
-    const records = stage === 1 ? recordsFormat(plan, 0) : { format: 'lines' };
-    const opening = partOpening(plan, stage) ?? { records, ...formerOpening(spec) };
-    const spill = spillOf(plan, stage, spillFolder);
-    const open = { ...opening, ...spill, anyOrder: spec.anyOrder, state: spec.logsState };
+    const { logsState } = stageSpecOf(plan, stage);
+    const open = openFrame(plan, stage, spillFolder);
     const process = new StateCheck(command, clock);
-    await closingAfter(
-      () => process.close(),
-      async () => {
-        for (const task of tasks.filter((each) => each.stage === stage)) {
-          const found = await untilUntrimmed(() =>
-            process.check(open, spec.logsState ? stateOf(task) : [], reportsEdits),
-          ).catch((error: unknown) => {
-            throw withoutOwnAdvice(error, plan.spec);
-          });
-          edits.push(...found);
+    const checkTasks = async (): Promise<void> => {
+      for (const task of tasks) {
+        if (task.stage !== stage) continue;
+        const check = () => process.check(open, logsState ? stateOf(task) : [], reportsEdits);
+        try {
+          edits.push(...(await retryIfTrimmed(check)));
+        } catch (error) {
+          throw withoutOwnAdvice(error, plan.spec);
         }
-      },
-    );
+      }
+    };
+    await closingAfter(() => process.close(), checkTasks);
   }
   return edits;
+}
+
+/** The `open` frame that a task of `stage` would send to its process. */
+function openFrame(plan: JobPlan, stage: number, spillFolder: string | undefined) {
+  const spec = stageSpecOf(plan, stage);
+  const records = stage === 1 ? recordsFormat(plan, 0) : { format: 'lines' };
+  const opening = partOpening(plan, stage) ?? { records, ...formerOpening(spec) };
+  const spill = spillOf(plan, stage, spillFolder);
+  return { ...opening, ...spill, anyOrder: spec.anyOrder, state: spec.logsState };
 }
 
 /**
@@ -86,7 +95,7 @@ function withoutOwnAdvice(error: unknown, { code }: JobSpec): unknown {
   return isDropped ? new Fault(error.code, { ...error.parameters, orDrop: '' }) : error;
 }
 
-async function untilUntrimmed<T>(check: () => Promise<T>): Promise<T> {
+async function retryIfTrimmed<T>(check: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await check();
@@ -97,7 +106,7 @@ async function untilUntrimmed<T>(check: () => Promise<T>): Promise<T> {
 }
 
 /**
- * Each name must be that of one stateful step, in the code `before` or `now`.
+ * Checks that each name after `--drop-state` is that of exactly one stateful step, in the old or the new code.
  * @throws USAGE
  */
 export function checkDropped(names: readonly string[], before: JobSpec, now: JobSpec): void {

@@ -1,7 +1,11 @@
 /**
- * Gives a job new code.
+ * Gives an existing job new code, while it keeps its positions and state. The caller takes three steps:
  *
- *   stage the files -> load and plan them -> load the state into them -> `job-update` in the control log
+ *   planUpdate    stores the files, loads them, and checks that they fit the stored stages
+ *   checkUpdate   loads the job's state into them
+ *   applyUpdate   writes `job-update` to the control log
+ *
+ * The *written* job is the spec as the user gave it. The *stored* one has everything resolved.
  *
  * U1  Only the last step changes the job. Until then the old code runs undisturbed, and a refusal or
  *     a crash leaves at most some unused files.
@@ -104,17 +108,22 @@ export async function checkUpdate(
   { planned, dropState = [] }: { readonly planned: PlannedCode } & Pick<CodeChange, 'dropState'>,
 ): Promise<CheckedCode> {
   const { fs } = options;
-  const ofTables = await checkTables(options, planJob(record.job, planned.spec), record);
+  const tableNotes = await checkTables(options, planJob(record.job, planned.spec), record);
   const spec = withNextGeneration(planned.spec);
   checkSpec(spec, options.specBytesMax);
   checkDropped(dropState, decodeJobSpec(record.spec), spec);
   const plan = planJob(record.job, spec);
-  const ofState = await notesOnState(fs, plan, dropState);
+  const stateNotes = await notesOnState(fs, plan, dropState);
   const tasks = plan.tasks.filter(
     ({ stage, index }) => !record.tasks.get(taskKey(stage, index))?.done,
   );
   await checkState(options, { plan, tasks, stateOf: (task) => storedState(fs, task) });
-  return { ...planned, spec, notes: [...ofState, ...planned.notes, ...ofTables], isChecked: true };
+  return {
+    ...planned,
+    spec,
+    notes: [...stateNotes, ...planned.notes, ...tableNotes],
+    isChecked: true,
+  };
 }
 
 /** @param judged the digests of the scripts that were checked; null if the job must be rebuilt before it runs them */
@@ -150,10 +159,11 @@ export async function planCode(
     await load(stored);
     return { spec: withCode(stored), canLoadState: true, misfits: [], warnings: [] };
   }
-  const opened = await withDefaultArguments(written.spec, async (each) => {
+  const opened = await withDefaultArguments(written.spec, async (spec) => {
     const describe = async () =>
-      describeJob(each, await load(each), options.clock, { kind: 'job', spec: stored });
+      describeJob(spec, await load(spec), options.clock, { kind: 'job', spec: stored });
     const first = await describe();
+    // A file that was saved while it was being loaded is loaded again.
     return (await isStale(first, options.clock)) ? describe() : first;
   });
   const described = await withCompleteFiles(opened, options.fs, stored);
@@ -171,10 +181,9 @@ export async function planCode(
 }
 
 function hasOtherSettings(before: WrittenJob | null, now: WrittenJob | null): boolean {
-  const [was, is] = [before, now].map((written) =>
-    canonicalJson(written?.spec.stages.map(({ run, args, env }) => [run, args, env]) ?? null),
-  );
-  return was !== is;
+  const settingsOf = (written: WrittenJob | null): string =>
+    canonicalJson(written?.spec.stages.map(({ run, args, env }) => [run, args, env]) ?? null);
+  return settingsOf(before) !== settingsOf(now);
 }
 
 /** The written job after the change; `before` itself if no job file was given, or an unchanged one. */
@@ -195,15 +204,12 @@ export function nextWritten(
   return { ...before, spec: given };
 }
 
-/** A cluster runs uploaded files, so they may come from another folder each time. */
-function withoutCode({
-  files,
-  requirements,
-  envFrom,
-  retentionMs,
-  baseDir,
-  ...spec
-}: JobSpec): unknown {
+/**
+ * The settings that an update must not change. The folder counts only for a local job, because a cluster
+ * runs uploaded files, which may come from another folder each time.
+ */
+function withoutCode(job: JobSpec): unknown {
+  const { files, requirements, envFrom, retentionMs, baseDir, ...spec } = job;
   const stages = spec.stages.map((stage) =>
     Object.fromEntries(Object.entries(stage).filter(([key]) => !(key in codeOf(stage)))),
   );
@@ -222,7 +228,10 @@ async function loadOperators(
   return commands;
 }
 
-/** @throws USAGE if a replay would bring dropped state back */
+/**
+ * Tells the user which state is dropped, which is rebuilt by replaying input, and which cannot be checked.
+ * @throws USAGE if a replay would bring dropped state back
+ */
 async function notesOnState(
   fs: FileSystem,
   plan: JobPlan,
@@ -244,7 +253,7 @@ async function notesOnState(
       continue;
     }
     const why = `${name} keeps state in its own variables, which is rebuilt by replaying its input`;
-    const step = dropState.find((each) => part?.steps.includes(each));
+    const step = dropState.find((dropped) => part?.steps.includes(dropped));
     if (step !== undefined)
       throw fault('USAGE', { problem: `--drop-state ${step}: ${why}; use --restart` });
     notes.add(`${why} through the new code; that takes longer the more the job has read`);

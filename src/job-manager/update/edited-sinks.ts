@@ -1,4 +1,10 @@
-/** Whether the sinks of a job can take results with other columns beside those that they have been given. */
+/**
+ * Checks that the sinks of a job can take the results of a query that is edited with `update --from-now`.
+ *
+ * Such an edit keeps the old results, so rows with the new columns must fit beside them. That fails, for
+ * example, if a CSV header has already been written, or a removed column is NOT NULL. Each such *obstacle*
+ * has a remedy.
+ */
 import { type ConnectorHost, checkConnectors, type TableFindings } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -14,7 +20,8 @@ import {
   withSinks,
 } from '../../job/index.ts';
 
-type Columns = Pick<QueryEdit['outputs'][number], 'added' | 'removed' | 'retyped' | 'nulled'>;
+/** The columns that an edit changes. Those in `nulled` are null while the old query finishes its windows. */
+type ColumnChanges = Pick<QueryEdit['outputs'][number], 'added' | 'removed' | 'retyped' | 'nulled'>;
 
 interface Job {
   readonly id: string;
@@ -22,7 +29,7 @@ interface Job {
   readonly fs: FileSystem;
 }
 
-const UNCHANGED: Columns = { added: [], removed: [], retyped: [], nulled: [] };
+const UNCHANGED: ColumnChanges = { added: [], removed: [], retyped: [], nulled: [] };
 
 /** @throws what the check of a table throws */
 export async function obstaclesInSinks(
@@ -38,6 +45,8 @@ export async function obstaclesInSinks(
     return namesTable(sink.file) && added.length + removed.length > 0;
   });
   if (!isReshaped.includes(true)) return obstacles;
+
+  // Ask the database whether each table has the added columns, or can be given them.
   const asked = outputs.map(({ sink }, i) =>
     isReshaped[i] ? { ...sink, resultColumns: changes[i].added } : sink,
   );
@@ -50,7 +59,10 @@ export async function obstaclesInSinks(
 }
 
 /** @param sink has been checked as if the results had only the added columns */
-function obstaclesInTable(sink: SinkSpec, { added, removed, nulled }: Columns): EditObstacle[] {
+function obstaclesInTable(
+  sink: SinkSpec,
+  { added, removed, nulled }: ColumnChanges,
+): EditObstacle[] {
   const { misfit, notNull = [] } = (sink.connector?.checked ?? {}) as TableFindings;
   const obstacles: EditObstacle[] = [];
   if (added.length > 0 && misfit?.ofColumns !== undefined) {
@@ -77,15 +89,15 @@ function obstaclesInTable(sink: SinkSpec, { added, removed, nulled }: Columns): 
   return obstacles;
 }
 
-/** What changes for a sink. Python steps after a query make columns of their own. */
-function columnsOf(output: JobSink, edits: readonly QueryEdit[]): Columns {
+/** The changes to the columns that a sink writes. None are known if Python steps follow the query. */
+function columnsOf(output: JobSink, edits: readonly QueryEdit[]): ColumnChanges {
   const found = queryBefore(output);
   const edit = edits.find(({ step }) => step === found?.query.step);
   if (edit === undefined || !found?.isDirect) return UNCHANGED;
   const own = edit.outputs.filter(({ name }) => name === output.name);
   const candidates = own.length > 0 ? own : edit.outputs;
   const { columns } = output.sink;
-  const written = (change: keyof Columns): string[] =>
+  const written = (change: keyof ColumnChanges): string[] =>
     candidates
       .flatMap((candidate) => candidate[change])
       .filter((name) => columns.length === 0 || columns.includes(name));
@@ -97,7 +109,11 @@ function columnsOf(output: JobSink, edits: readonly QueryEdit[]): Columns {
   };
 }
 
-function obstaclesInFormat(sink: SinkSpec, { added, removed, retyped }: Columns): EditObstacle[] {
+/** The obstacles that need no connection to find: a registered schema, a written header, or stored types. */
+function obstaclesInFormat(
+  sink: SinkSpec,
+  { added, removed, retyped }: ColumnChanges,
+): EditObstacle[] {
   const { file, header, format, connector } = sink;
   const checked = connector?.checked as { schemaIds?: { value?: number } } | null | undefined;
   const changed = [...added, ...removed, ...retyped];
@@ -107,9 +123,9 @@ function obstaclesInFormat(sink: SinkSpec, { added, removed, retyped }: Columns)
   }
   const obstacles: EditObstacle[] = [];
   const hasFixedHeader = header !== undefined && (header.newFields === 'fail' || isPipe(file));
-  const isOfChanges = header?.columns.join() === 'op,before,after';
+  const hasChangeEvents = header?.columns.join() === 'op,before,after'; // these never get other columns
   const unknown = added.filter((name) => !header?.columns.includes(name));
-  if (hasFixedHeader && !isOfChanges && unknown.length > 0) {
+  if (hasFixedHeader && !hasChangeEvents && unknown.length > 0) {
     obstacles.push({
       problem: `the CSV header of ${isPipe(file) ? 'stdout' : file} has been written without ${unknown.join(', ')}`,
       remedy: 'keep the columns of the results, or write JSON Lines in a new job',

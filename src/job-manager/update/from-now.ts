@@ -1,5 +1,6 @@
 /**
- * Edits the queries of a followed job without reading its input again (`update --from-now`).
+ * Checks an edit that applies to a followed job's new input only (`update --from-now`). The result is either the
+ * checked code, or *obstacles*: problems that prevent the edit, each with a remedy.
  *
  * 1. It is an update in place, so the job keeps its id, its positions and the logs of its sinks.
  * 2. The Python package decides how each output continues, on a copy of the job's state (`runtime/query/edits.py`).
@@ -54,7 +55,10 @@ export interface FromNowEdit {
 
 type Change = Pick<CodeChange, 'id' | 'manifest' | 'dropState' | 'keepState' | 'spec' | 'settings'>;
 
-/** A name after --drop-state that stands for the rows from wrong clocks (`runtime/query/edits.py`). */
+/**
+ * `--drop-state future-rows` names no view, but the rows whose times are wrongly in the future
+ * (`runtime/query/edits.py`).
+ */
 const FUTURE_ROWS = 'future-rows';
 const AS_NEW_JOB = 'undo that part of the edit, or run the edited file as a job of its own';
 const WITHOUT_FLAG = 'run `rainstorm update` without --from-now';
@@ -75,9 +79,10 @@ export async function inspectFromNow(
   if (stored.code?.id === id) return { parts: [], obstacles: [], code: null };
   checkUpdatable(record);
   if (stored.names === 'hydfs') options.leader.requireFeature('edits-from-now', 'use --from-now');
-  const ofJob = await obstaclesInJob(fs, planJob(job, stored), change);
-  if (ofJob.length > 0) return { parts: [], obstacles: ofJob, code: null };
+  const jobObstacles = await obstaclesInJob(fs, planJob(job, stored), change);
+  if (jobObstacles.length > 0) return { parts: [], obstacles: jobObstacles, code: null };
 
+  // The engine drops the state of Python steps. The other names are views or outputs, which the query drops.
   const steps = statefulSteps(stored).map(({ name }) => name);
   const droppedSteps = dropState.filter((name) => steps.includes(name));
   const dropped = dropState.filter((name) => !steps.includes(name));
@@ -91,24 +96,23 @@ export async function inspectFromNow(
   const misfits = planned.misfits.map((problem) => ({ problem, remedy: AS_NEW_JOB }));
   if (!planned.canLoadState) return { parts: [], obstacles: misfits, code: null };
 
-  const ofTables = await checkTables(options, planJob(job, planned.spec), record);
+  const tableNotes = await checkTables(options, planJob(job, planned.spec), record);
   const spec = withNextGeneration(planned.spec);
   checkSpec(spec, options.specBytesMax);
   const edits = await loadState(options, planJob(job, spec), record);
   const parts = edits.flatMap(partsOf);
+  const droppedViews = dropped.filter((name) => name !== FUTURE_ROWS);
+  const knownNames = [...parts.map(({ name }) => name), ...steps];
   const obstacles = [
     ...misfits,
     ...edits.flatMap((query) => query.obstacles),
     ...(await obstaclesInSinks({ id: job, spec, fs }, host, edits)),
-    ...unknownNames(
-      dropped.filter((name) => name !== FUTURE_ROWS),
-      [...parts.map(({ name }) => name), ...steps],
-    ),
+    ...unknownNames(droppedViews, knownNames),
   ];
   const notes = [
     ...droppedSteps.map((step) => `the state of ${step} is dropped`),
     ...planned.warnings,
-    ...ofTables,
+    ...tableNotes,
     ...warningsOfSteps(spec),
   ];
   const rewritten = written === before ? null : written;
@@ -125,7 +129,7 @@ export async function inspectFromNow(
   return { parts, obstacles, independent, code: obstacles.length === 0 ? code : null };
 }
 
-/** Those that no edit of the files could avoid. */
+/** The obstacles in the job itself, which apply whatever the edit is. */
 async function obstaclesInJob(
   fs: FileSystem,
   plan: JobPlan,
@@ -163,6 +167,7 @@ async function obstaclesInJob(
   return obstacles;
 }
 
+/** Loads the state of the unfinished tasks into the new code, which reports how each query would continue. */
 function loadState(
   options: CodeUpdateOptions,
   plan: JobPlan,

@@ -1,6 +1,9 @@
 /**
- * Keeps a process from running an edit that `decide/old-rows.ts` has not judged. A local job runs its scripts where they are,
- * so each new process loads whatever was last saved there.
+ * Keeps a local job from running edited code by accident.
+ *
+ * Such a job runs its scripts where they are, so a process that restarts loads whatever was last saved. A stateful
+ * query would then mix rows from old and new code. So each process is checked against a *version*, which is a set
+ * of file digests. A command *admits* a version after it has judged the edit (`decide/old-rows.ts`).
  *
  *   jobs/<id>/admitted = *( version LF )     ; as in `runs/script-versions.ts`
  *
@@ -60,17 +63,23 @@ export async function describedVersion(
   if (spec.names !== 'local' || !hasQueries) return undefined;
   const startedAt = Math.min(...streams.flatMap((stream) => stream?.startedAt ?? []));
   const version = { ...(await versionOf({ spec })) };
-  for (const { name, savedAt } of await codeFiles(spec, version))
-    if (startedAt < savedAt && savedAt <= clock.wall()) version[name] = UNKNOWN;
+  for (const { name, savedAt } of await codeFiles(spec, version)) {
+    const wasSavedSinceStart = startedAt < savedAt && savedAt <= clock.wall();
+    if (wasSavedSinceStart) version[name] = UNKNOWN;
+  }
   return version;
 }
 
-/** Whether `job` may describe an earlier text of its files (2). */
+/** Whether a file was saved after the process that described `job` had started (2). */
 export async function isStale(job: DescribedJob, clock: Clock): Promise<boolean> {
   return Object.values((await describedVersion(job, clock)) ?? {}).includes(UNKNOWN);
 }
 
-/** What to await once a process has loaded its script, if the job needs that. It throws SCRIPT_EDITED. */
+/**
+ * The check to run once a process has loaded its script, if the job needs one. The check throws
+ * SCRIPT_EDITED.
+ * @param broken gets the errors from modules that the process reports later
+ */
 export function loadedCodeCheck(
   fs: FileSystem,
   plan: JobPlan,
@@ -99,6 +108,7 @@ async function addModules(fs: FileSystem, { id, spec }: JobPlan, byPath: Version
   if (edited.length > 0) throw fault('SCRIPT_EDITED', { scripts: edited.join(', ') });
 }
 
+/** Throws SCRIPT_EDITED unless the files are the recorded or the admitted ones (1). Returns those files. */
 async function checkCode(fs: FileSystem, { id, spec }: JobPlan): Promise<CodeFile[]> {
   const [now, recorded = {}] = await Promise.all([
     currentVersion(fs, id, { spec }),
@@ -117,7 +127,8 @@ async function checkCode(fs: FileSystem, { id, spec }: JobPlan): Promise<CodeFil
 
 async function codeFiles(spec: JobSpec, version: Version): Promise<CodeFile[]> {
   const files: CodeFile[] = [];
-  for (const name of Object.keys(version).filter((each) => isCode(spec, each))) {
+  for (const name of Object.keys(version)) {
+    if (!isCode(spec, name)) continue;
     const script = isScript(spec, name) ? await scriptOf(spec, name) : null;
     const path = script ?? resolve(spec.baseDir, name);
     const found = await stat(path).catch(() => null); // Python reports a file that has gone
@@ -127,7 +138,7 @@ async function codeFiles(spec: JobSpec, version: Version): Promise<CodeFile[]> {
   return files;
 }
 
-/** Other files may be tables that the job reloads. */
+/** Only code is checked, because other files may be lookup tables, which are allowed to change. */
 function isCode(spec: JobSpec, name: string): boolean {
   return name.endsWith('.py') || isScript(spec, name);
 }
@@ -136,7 +147,10 @@ function isScript({ stages }: JobSpec, name: string): boolean {
   return stages.some(({ run }) => run === name);
 }
 
-/** A Python file without steps counts too, because an edit may add the first. */
+/**
+ * Whether the job is local, and has a stateful query and Python code. Any Python file may gain a step by
+ * an edit.
+ */
 function isGuarded(spec: JobSpec): boolean {
   if (spec.names !== 'local' || spec.queries === undefined) return false;
   const hasPython = !isQueryJob(spec) || spec.queries.some((query) => query.callsFunctions);

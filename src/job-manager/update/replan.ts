@@ -1,5 +1,6 @@
 /**
- * The stored spec of a job for its changed Python files.
+ * Plans the edited Python files of a job, and fits the result into its stored spec. Each `changed...` function
+ * describes one kind of *misfit*, a change with which the job cannot continue, or returns null if there is none.
  *
  * Tasks, channels and logs are numbered by stage, and positions by source, so these must stay as
  * they are. Stages and parts keep their stored names, which logged records refer to.
@@ -53,7 +54,7 @@ export interface Replanning {
 }
 
 export interface Replanned {
-  /** The stored spec, if the new code has other sources, stages or queries, and so cannot even load its state. */
+  /** The spec with the new code. Unless `canLoadState`, it is the stored spec, unchanged. */
   readonly spec: JobSpec;
   readonly canLoadState: boolean;
   /** The changes with which the job cannot continue, each as a clause. */
@@ -75,22 +76,25 @@ export async function replan(
   });
   const moved = changedFiles(stored, job.spec);
   if (moved) return unfit(`${moved.setting} were ${moved.before} and are now ${moved.now}`);
-  const ofParsing = parsing && changedParsing(stored, parsing, writtenOf(job).parsing);
-  if (ofParsing) return unfit(ofParsing);
+  const parsingMisfit = parsing && changedParsing(stored, parsing, writtenOf(job).parsing);
+  if (parsingMisfit) return unfit(parsingMisfit);
   const facts = {
-    sources: job.spec.sources.map((each, i) => ({ ...each, pattern: stored.sources[i].pattern })),
+    sources: job.spec.sources.map((source, i) => ({
+      ...source,
+      pattern: stored.sources[i].pattern,
+    })),
     ...storedFacts(stored),
     ordersUpserts: stored.dataFormat !== undefined,
     dataFormat: stored.dataFormat,
   };
   const written = keepingOneTask(job.written, stored);
   const { spec: planned } = await runPasses({ job: { ...job, written }, facts, clock, edit });
-  const ofQueries = edit ? changedQueryNames(stored, planned) : changedQuery(stored, planned);
-  if (ofQueries !== null) return unfit(ofQueries);
+  const queryMisfit = edit ? changedQueryNames(stored, planned) : changedQuery(stored, planned);
+  if (queryMisfit !== null) return unfit(queryMisfit);
   const plannedSinks = sinkSpecs(planned);
-  const ofStages = changedStages(stored, planned);
-  if (ofStages !== null)
-    return { ...unfit(ofStages), queriesFit: sinkSpecs(stored).length === plannedSinks.length };
+  const stageMisfit = changedStages(stored, planned);
+  if (stageMisfit !== null)
+    return { ...unfit(stageMisfit), queriesFit: sinkSpecs(stored).length === plannedSinks.length };
   const spec = {
     ...stored,
     sources: stored.sources.map((source, i) => withReading(source, planned.sources[i])),
@@ -102,7 +106,7 @@ export async function replan(
   const misfits = [
     ...sinkSpecs(stored).map((sink, i) => changedSink(compared(sink), plannedSinks[i])),
     ...stored.sources.map((source, i) => changedReading(source, planned.sources[i])),
-    ...sinksOf({ id: '', spec }).map((output) => replacedColumn(output, job)),
+    ...sinksOf({ id: '', spec }).map((output) => changedPassThrough(output, job)),
   ];
   return { spec, canLoadState: true, misfits: misfits.filter((misfit) => misfit !== null) };
 }
@@ -114,16 +118,21 @@ function changedReading(before: SourceSpec, { splits, reload }: SourceSpec): str
   return gainsTime ? `${before.file} would now be read for event time` : null;
 }
 
+/** Takes over the two settings of a source that an edit may adjust: its reload interval and its splits. */
 function withReading(before: SourceSpec, { splits, reload }: SourceSpec): SourceSpec {
   const source = before.reload === undefined ? before : { ...before, reload: reload ?? {} };
   return splits === undefined ? source : { ...source, splits };
 }
 
-function replacedColumn(output: JobSink, { commands }: DescribedJob): string | null {
-  const { spec } = output;
-  const { file, sourceTypes, keepsRecords: kept } = output.sink;
-  const [column] =
-    kept && !spec.sources.every(({ typed }) => typed) ? ambiguousColumns(sourceTypes) : [];
+/**
+ * A sink that has had the source's records unchanged decodes their bytes and durations. A new step could
+ * break that.
+ */
+function changedPassThrough(output: JobSink, { commands }: DescribedJob): string | null {
+  const { spec, sink } = output;
+  const { file, sourceTypes } = sink;
+  if (!sink.keepsRecords || spec.sources.every(({ typed }) => typed)) return null;
+  const [column] = ambiguousColumns(sourceTypes);
   if (column === undefined || keepsRecords(output, bundledOf(spec, commands))) return null;
   return `a step could now replace '${column}', which ${file} takes for the source's bytes or duration`;
 }
@@ -131,7 +140,7 @@ function replacedColumn(output: JobSink, { commands }: DescribedJob): string | n
 /** A file that had to run in one process stays there, even if it could now use several. */
 function keepingOneTask(written: JobSpec, stored: JobSpec): JobSpec {
   const stages = written.stages.map((stage) => {
-    const part = stored.stages.find((each) => each.part?.of === stage.name)?.part;
+    const part = stored.stages.find((candidate) => candidate.part?.of === stage.name)?.part;
     const isSerial = part?.mode === 'serial' && !part.plan.parallel;
     return isSerial ? { ...stage, ...oneTask(written), processes: 1 } : stage;
   });
@@ -153,27 +162,24 @@ function changedParsing(
   return null;
 }
 
-/** A query that has no plan yet is known only by its text. */
-function changedQuery(
-  { queries: before = [] }: JobSpec,
-  { queries: now = [] }: JobSpec,
-): string | null {
-  const [was, is] = [before, now].map((queries) =>
-    queries.map(({ step, plan, digest }) => `${step} ${plan?.fingerprint ?? digest}`).join(),
-  );
-  return was === is ? null : CHANGED_QUERY;
+/** Compares the queries by their plans, or by their text if they have no plan yet. */
+function changedQuery(stored: JobSpec, planned: JobSpec): string | null {
+  const identify = ({ queries = [] }: JobSpec): string =>
+    queries.map(({ step, plan, digest }) => `${step} ${plan?.fingerprint ?? digest}`).join();
+  return identify(stored) === identify(planned) ? null : CHANGED_QUERY;
 }
 
 function changedQueryNames(stored: JobSpec, planned: JobSpec): string | null {
-  const [before, now] = [stored, planned].map(({ queries = [] }) =>
-    queries.map(({ step }) => step).join(', '),
-  );
+  const namesOf = ({ queries = [] }: JobSpec): string => queries.map(({ step }) => step).join(', ');
+  const before = namesOf(stored);
+  const now = namesOf(planned);
   return before === now ? null : `its queries were ${before} and would now be ${now || 'none'}`;
 }
 
 function changedStages(stored: JobSpec, planned: JobSpec): string | null {
-  const [before, now] = [stored, planned].map(({ stages }) => stages.map(partName).join(', '));
   if (stored.stages.length !== planned.stages.length) {
+    const before = stored.stages.map(partName).join(', ');
+    const now = planned.stages.map(partName).join(', ');
     return `its stages were ${before} and would now be ${now}`;
   }
   if (planned.exactlyOnce && !stored.exactlyOnce) return 'it runs at-least-once and now has state';
@@ -198,7 +204,7 @@ function scalingOf({ part, protocol, tasks, tasksMax, processes, keyBy }: StageS
   return [part?.mode, protocol, tasks, tasksMax, processes, keyBy];
 }
 
-/** By stage numbers, because names follow those of the steps. */
+/** The inputs and outputs of a stage, for comparison. They are numbers, because renaming a step renames stages. */
 function edgesOf({ stages }: JobSpec, index: number): unknown {
   const { part, sources } = stages[index];
   const numbers = (names: readonly string[]): number[] =>
@@ -229,6 +235,7 @@ function changedSink(stored: SinkSpec, planned: SinkSpec): string | null {
   return setting && `the sink ${stored.file} would change (${setting})`;
 }
 
+/** Gives a stored stage the new code and steps. It keeps its names and its links to other stages. */
 function withSteps(stored: StageSpec, planned: StageSpec): StageSpec {
   const stage = { ...stored, ...codeOf(planned) };
   const { part } = planned;
@@ -244,6 +251,6 @@ function withSteps(stored: StageSpec, planned: StageSpec): StageSpec {
   return { ...stage, part: { ...part, name, mode, inputs, outputs } };
 }
 
-function sameJson(one: unknown, other: unknown): boolean {
-  return canonicalJson(one) === canonicalJson(other);
+function sameJson(value: unknown, other: unknown): boolean {
+  return canonicalJson(value) === canonicalJson(other);
 }

@@ -1,18 +1,22 @@
 /**
- * Follows each new version until it has replaced its job, or has ended.
+ * Watches each new version of a job until it has replaced that job, or has ended.
+ *
+ * A *version* is a second job that recomputes the results with edited code, while the old job keeps running. It is
+ * *pending* until it *switches*: its first transaction takes over the output tables and replaces their rows.
  *
  * 1. The database decides the switch, by committing the version's first transaction. The keeper only draws the
  *    consequences from the version's logs, so any later leader or run can do the same.
- * 2. The job is cancelled as replaced once all results are switched, or once the version rests with some of them.
+ * 2. The old job is cancelled once all outputs have switched, or once the version has halted after switching some.
  * 3. A version that fails before that is never resumed, and one whose job has ended is cancelled.
- * 4. The replication slot of whichever has lost is dropped at once. Its record stays until the next edit or run.
+ * 4. The replication slot of a replaced job or an abandoned version is dropped at once. Its record stays until the
+ *    next edit or run.
  * 5. In a cluster, a followed query that needs wider types gets a new version of the same code.
  */
 
 import type { PackageManifest } from '../../api/index.ts';
 import { isLive } from '../../control/index.ts';
 import { failpoint, isFault, type Logger, reasonOf, type Timer } from '../../core/index.ts';
-import type { JobSpec } from '../../job/index.ts';
+import type { JobPlan, JobSpec } from '../../job/index.ts';
 import {
   discarded,
   type Ending,
@@ -35,8 +39,9 @@ import type { CodeUpdateOptions } from '../update/code-update.ts';
 import { readWritten } from '../update/written-job.ts';
 import { switchProgress } from './switch-progress.ts';
 
-/** Between two looks at a version that is being built, and before another try after an error. */
-const LOOK_MS = 100;
+/** How often a pending version is checked. */
+const POLL_MS = 100;
+/** The delay after a check has failed. */
 const RETRY_MS = 2000;
 
 type InTurn = <T>(work: () => Promise<T>) => Promise<T>;
@@ -59,6 +64,7 @@ export interface Widening {
 export class VersionKeeper {
   readonly #options: VersionKeeperOptions;
   readonly #inTurn: InTurn;
+  /** The jobs whose replication slots have been dropped (4). */
   readonly #released = new Set<string>();
   /** The failures that have been considered for a rebuild, by job and time. */
   readonly #considered = new Set<string>();
@@ -69,40 +75,42 @@ export class VersionKeeper {
     this.#inTurn = inTurn;
   }
 
-  /** Settles whenever that may be needed, until the returned function is called. */
+  /** Calls `settle` in the background whenever that may be needed, until the returned function is called. */
   begin(): () => Promise<void> {
     const { control, clock, log } = this.#options;
-    let [timer, isOver]: [Timer | null, boolean] = [null, false];
-    let looking: Promise<unknown> = Promise.resolve();
-    const lookIn = (ms: number): void => {
+    let timer: Timer | null = null;
+    let isOver = false;
+    let checking: Promise<unknown> = Promise.resolve();
+    const scheduleCheck = (ms: number): void => {
       if (timer !== null || isOver) return;
       timer = clock.timer(ms, () => {
         timer = null;
-        looking = this.#inTurn(look).catch((error: unknown) => {
+        checking = this.#inTurn(check).catch((error: unknown) => {
           log.warn('cannot complete the switch to a new version', { reason: reasonOf(error) });
-          lookIn(RETRY_MS);
+          scheduleCheck(RETRY_MS);
         });
       });
     };
-    const look = async (): Promise<void> => {
+    const check = async (): Promise<void> => {
       if (isOver) return;
       await this.settle();
       await this.#rebuildFailed();
-      if (this.#views().some((view) => view.isPending && !isResting(view.state))) lookIn(LOOK_MS);
+      if (this.#views().some((view) => view.isPending && !isResting(view.state)))
+        scheduleCheck(POLL_MS);
     };
-    const lookIfNeeded = (): void => {
+    const checkIfNeeded = (): void => {
       const jobs = [...control.state.jobs.values()];
-      if (jobs.some(({ spec, state }) => spec.replaces || state === 'failed')) lookIn(0);
+      if (jobs.some(({ spec, state }) => spec.replaces || state === 'failed')) scheduleCheck(0);
     };
     const unsubscribe = control.subscribe(({ command }) => {
-      if (command.kind === 'job-submit' || command.kind === 'job-state') lookIfNeeded();
+      if (command.kind === 'job-submit' || command.kind === 'job-state') checkIfNeeded();
     });
-    lookIfNeeded();
+    checkIfNeeded();
     return async () => {
       isOver = true;
       unsubscribe();
       timer?.cancel();
-      await looking;
+      await checking;
     };
   }
 
@@ -117,7 +125,7 @@ export class VersionKeeper {
   /** Forgets the jobs that a new version of `old` has made obsolete. Returns warnings. */
   async forgetObsolete(old: JobView): Promise<string[]> {
     const { known } = this.#options;
-    // A command may still be watching the last of those.
+    // The new version stays, and so does the one before it, which a command may still be watching.
     const obsolete = known.pending(old.job).slice(0, -2);
     const warnings: string[] = [];
     for (const view of [...obsolete, ...known.named(old.name).filter(wasReplaced)])
@@ -142,9 +150,9 @@ export class VersionKeeper {
     const { known } = this.#options;
     await this.discard(view.job, discarded('its job was removed'));
     const warnings: string[] = [];
-    for (const each of [...known.pending(view.job), view]) {
-      warnings.push(...(await forgetJob(this.#options, known.planOf(each.job), each)));
-      this.#released.delete(each.job);
+    for (const ended of [...known.pending(view.job), view]) {
+      warnings.push(...(await forgetJob(this.#options, known.planOf(ended.job), ended)));
+      this.#released.delete(ended.job);
     }
     return warnings;
   }
@@ -168,9 +176,11 @@ export class VersionKeeper {
   /** Suspends a job together with its new version. It needs no turn. */
   async suspend({ job }: JobView): Promise<JobView> {
     const { leader } = this.#options;
-    const versions = this.#views().filter((one) => one.replaces === job && !isResting(one.state));
-    const jobs = [job, ...versions.map((one) => one.job)];
-    const [view] = await Promise.all(jobs.map((each) => leader.suspend(each)));
+    const versions = this.#views().filter(
+      (version) => version.replaces === job && !isResting(version.state),
+    );
+    const jobs = [job, ...versions.map((version) => version.job)];
+    const [view] = await Promise.all(jobs.map((id) => leader.suspend(id)));
     return view;
   }
 
@@ -178,6 +188,7 @@ export class VersionKeeper {
     return this.#options.leader.jobs();
   }
 
+  /** Applies rules 2 to 4 to one pending version. */
   async #advance(version: JobView): Promise<void> {
     const { leader, fs, known } = this.#options;
     if (version.state === 'cancelling' || this.#released.has(version.job)) return;
@@ -208,30 +219,40 @@ export class VersionKeeper {
     for (const problem of problems) await this.#warn(name, problem);
   }
 
-  /** 5. A local job is rebuilt by its run. */
+  /** Considers each failure of a followed cluster job once for a rebuild (5). A local job is rebuilt by its run. */
   async #rebuildFailed(): Promise<void> {
-    const { fs, known, widen } = this.#options;
+    const { known } = this.#options;
     for (const view of this.#views().filter(({ state }) => state === 'failed')) {
       const failure = `${view.job} ${view.endedAt}`;
-      const plan = this.#considered.has(failure) ? null : readablePlan(known.record(view.job));
+      if (this.#considered.has(failure)) continue;
+      const plan = readablePlan(known.record(view.job));
       if (plan?.spec.names !== 'hydfs' || !isFollowed(plan)) continue;
-      const old = view.isPending ? known.find(view.replaces ?? '') : view;
-      const last = known.pending(old.job).at(-1);
-      const isDue =
-        last === undefined || (view.isPending ? last.job === view.job : last.state === 'failed');
-      const wider = isDue ? await typesToRebuildWith(fs, plan, view) : null;
-      const written = wider && (await readWritten(fs, view));
-      const manifest = written && (await readManifest(fs, view.job, plan.spec.code?.id));
-      if (written && manifest && known.find(view.name).job === old.job) {
-        const request = { job: old.job, spec: written.spec, manifest, filesOf: view.job };
-        const inheritsReplacing = await hasUnusedOverwrite(fs, plan);
-        await widen({ ...request, inheritsReplacing }).catch((error: unknown) => {
-          if (!isFault(error) || error.code === 'CONTROL_UNAVAILABLE') throw error;
-          return this.#warn(view.name, `the query was not rebuilt: ${error.message}`);
-        });
-      }
+      await this.#widenIfNeeded(view, plan);
       this.#considered.add(failure);
     }
+  }
+
+  /** Starts a version with wider types, if `failed` has asked for them and no later version supersedes it. */
+  async #widenIfNeeded(failed: JobView, plan: JobPlan): Promise<void> {
+    const { fs, known, widen } = this.#options;
+    const old = failed.isPending ? known.find(failed.replaces ?? '') : failed;
+    const last = known.pending(old.job).at(-1);
+    if (last !== undefined) {
+      const isSuperseded = failed.isPending ? last.job !== failed.job : last.state !== 'failed';
+      if (isSuperseded) return;
+    }
+    if ((await typesToRebuildWith(fs, plan, failed)) === null) return;
+    const written = await readWritten(fs, failed);
+    if (!written) return;
+    const manifest = await readManifest(fs, failed.job, plan.spec.code?.id);
+    if (!manifest || known.find(failed.name).job !== old.job) return;
+
+    const request = { job: old.job, spec: written.spec, manifest, filesOf: failed.job };
+    const inheritsReplacing = await hasUnusedOverwrite(fs, plan);
+    await widen({ ...request, inheritsReplacing }).catch((error: unknown) => {
+      if (!isFault(error) || error.code === 'CONTROL_UNAVAILABLE') throw error;
+      return this.#warn(failed.name, `the query was not rebuilt: ${error.message}`);
+    });
   }
 
   #warn(name: string, message: string): Promise<void> {

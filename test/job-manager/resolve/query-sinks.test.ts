@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { JobSpec, QueryResults, SinkSpec } from '../../../src/job/index.ts';
-import { sinkOfQuery } from '../../../src/job-manager/resolve/resolve-queries.ts';
+import { sinkOfQuery } from '../../../src/job-manager/resolve/query-sinks.ts';
 
 test('a topic takes an optional key only on request, and a table always', (t) => {
   const plan: QueryResults = { columns: ['k'], key: ['k'], appendOnly: false, isKeyOptional: true };

@@ -1,0 +1,118 @@
+/**
+ * Words the notes that tell the user how a source is read, and warns where that is probably not what was
+ * meant: for example, if an encoding was guessed, or a CSV file with semicolons is read as plain lines.
+ */
+import { truncate } from '../../core/index.ts';
+import { isPipe, type SourceSpec } from '../../job/index.ts';
+import { delimiterOf, isWholeUtf8, QuotedBreaks } from '../../records/index.ts';
+import type { SourceSample } from './source-sample.ts';
+
+/** How much of a file is searched for quoted line breaks. This takes about a second. */
+const QUOTES_BYTES_MAX = 1024 * 1024 * 1024;
+/** How many characters of a line a message shows. */
+const SHOWN_CHARS_MAX = 80;
+const CSV_FILE_NAME = /\.(?:csv|tsv)(?:\.(?:gz|gzip|zst))?$/i;
+export const LINE_ENDS = /[\r\n]/;
+const SEVERAL_WORDS = /\S\s+\S/;
+/** A character beyond ASCII, with up to 20 letters or digits on each side. */
+const NON_ASCII_WORD = /[\p{L}\p{N}]{0,20}[^\p{ASCII}][\p{L}\p{N}]{0,20}/u;
+
+export function nameOf({ file }: SourceSpec): string {
+  return isPipe(file) ? 'stdin' : file;
+}
+
+export function quotedLine(line: string): string {
+  return JSON.stringify(truncate(line, SHOWN_CHARS_MAX));
+}
+
+/** Warns of the Parquet columns `names`, which hold pandas periods. */
+export function aboutPeriods(source: SourceSpec, names: readonly string[]): string | null {
+  if (names.length === 0) return null;
+  const listed = names.map((name) => `'${name}'`).join(', ');
+  return `warning: the pandas periods in ${listed} of ${nameOf(source)} are read as integers that count from 1970; convert them with to_timestamp() or astype(str) before you write the file`;
+}
+
+/** Describes the encoding. If it was guessed, the note quotes a word by which the user can check it. */
+export function aboutEncoding(source: SourceSpec, encoding: string, text: Uint8Array): string[] {
+  if (encoding === 'utf-8') {
+    if (isWholeUtf8(text)) return [];
+    return ['invalid UTF-8 bytes are passed through unchanged, but a SQL query rejects their rows'];
+  }
+  if (!isGuessed(source, encoding)) return [`encoding ${encoding}`];
+  const word = NON_ASCII_WORD.exec(Buffer.from(text).toString())?.[0];
+  const check = word === undefined ? 'letters with accents are' : `'${word}' is`;
+  const other = encoding === 'macintosh' ? 'windows-1252' : 'macintosh';
+  return [
+    `encoding ${encoding} (guessed; check that ${check} spelled correctly, or set the file's \`encoding\`, such as ${other})`,
+  ];
+}
+
+/** A detected single-byte encoding is always a guess, because any bytes are valid in it. */
+export function isGuessed(source: SourceSpec, encoding: string): boolean {
+  return source.encoding === 'auto' && (encoding === 'windows-1252' || encoding === 'macintosh');
+}
+
+interface RawLines {
+  /** The encoding with which the source is read. */
+  readonly encoding: string;
+  /** The encoding that it seems to have, if one was detected. */
+  readonly found: string | null;
+  /** It is not UTF-8, but its bytes are passed on as they are. */
+  readonly isUndecoded: boolean;
+  /** A stage splits the lines at commas. */
+  readonly usesColumns: boolean;
+}
+
+/** Warns if a source that is read as plain lines seems to need `format: csv` or an `encoding`. */
+export async function noteOnRawLines(
+  source: SourceSpec,
+  sample: SourceSample,
+  lines: RawLines,
+): Promise<string | null> {
+  const { encoding, found, isUndecoded, usesColumns } = lines;
+  const doubts = await signsOfCsv(source, sample, lines);
+  const isCsv = doubts.length > 0 || CSV_FILE_NAME.test(source.file);
+  const guess = found === null ? '' : ` (it looks like ${found})`;
+  if (isUndecoded) doubts.push(`its text is not UTF-8${guess}`);
+  if (doubts.length === 0) return usesColumns ? noteOnWords(source, sample, encoding) : null;
+  const remedy = isCsv ? '`format: csv`' : `\`encoding: ${found ?? 'NAME'}\``;
+  return `${nameOf(source)} is read line by line, but ${doubts.join(' and ')}; set ${remedy} on the source to read it correctly`;
+}
+
+/** In lines without commas, column 0 is the whole line, although the user may expect the first word. */
+async function noteOnWords(
+  source: SourceSpec,
+  sample: SourceSample,
+  encoding: string,
+): Promise<string | null> {
+  const { text } = await sample.text(encoding);
+  const lines = Buffer.from(text).toString().split(LINE_ENDS);
+  const first = lines.find((line) => SEVERAL_WORDS.test(line));
+  if (first === undefined || lines.some((line) => line.includes(','))) return null;
+  return `the lines of ${nameOf(source)} have no commas, so column 0 is the whole line, such as ${quotedLine(first)}; to group by the first word, add an upstream stage that makes it the key`;
+}
+
+/** Describes the features of CSV in a source that splitting at newlines and commas would get wrong. */
+async function signsOfCsv(
+  { file }: SourceSpec,
+  sample: SourceSample,
+  { encoding, usesColumns }: RawLines,
+): Promise<string[]> {
+  const { text, isAll } = await sample.text(encoding);
+  const beginning = Buffer.from(text).toString();
+  const mayBeCsv = CSV_FILE_NAME.test(file) || (usesColumns && LINE_ENDS.test(beginning));
+  if (!mayBeCsv) return [];
+  const delimiter = delimiterOf(beginning, isAll)[0];
+  const doubts: string[] = [];
+  if (usesColumns && delimiter !== ',') {
+    const shown = delimiter === '\t' ? 'tabs' : `'${delimiter}'`;
+    doubts.push(`its columns are separated by ${shown}, not by commas`);
+  }
+  const breaks = new QuotedBreaks(delimiter);
+  for await (const piece of sample.pieces(encoding, QUOTES_BYTES_MAX)) {
+    if (!breaks.isIn(piece)) continue;
+    doubts.push('it has a line break inside quotes');
+    break;
+  }
+  return doubts;
+}
