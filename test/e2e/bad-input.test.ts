@@ -209,6 +209,16 @@ for (const [what, make, says] of pythons) {
   });
 }
 
+test.serial('a query refuses Python 3.8, which is enough for other operators', async (t) => {
+  const place = prepared(t);
+  const python = place.write('old-python', '#!/bin/sh\necho 3.8.18\n');
+  chmodSync(python, 0o755);
+  const options = { cwd: place.dir, env: { PYTHON: python } };
+  const ended = await rainstorm(t, ['sql', "FROM 'in.txt'"], options);
+  t.is(ended.code, 1);
+  t.regex(ended.stderr, /needs Python 3\.9 or newer but \S+ is 3\.8\.18; install/);
+});
+
 const faults: readonly (readonly [string, string, RegExp])[] = [
   [
     'writes something else',
