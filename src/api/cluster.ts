@@ -1,4 +1,10 @@
-/** What may be asked of a node about its cluster. */
+/**
+ * The requests that a node serves about its cluster: its members, its leader and the health of its
+ * storage.
+ *
+ * HyDFS hashes each file to one of 1024 *points* on a ring, and replicates each point to several *stores*,
+ * which are the data directories of nodes. The *voters* are the nodes that replicate the control log.
+ */
 import { z } from 'zod';
 import type { LoadFigures, Mode, Protocol } from '../membership/index.ts';
 import { answer, list, type Requests } from './request.ts';
@@ -20,7 +26,7 @@ export interface MemberRow {
   readonly version?: string | null;
 }
 
-/** Where decisions are made, as this node knows it. */
+/** The state of the control log, as this node knows it. */
 export interface ControlRow {
   readonly role: string;
   readonly term: number;
@@ -32,10 +38,10 @@ export interface ControlRow {
   readonly nodes: readonly string[];
 }
 
-/** One store, as the decisions that have taken effect here say. */
+/** One store, according to this node's copy of the control log. */
 export interface StoreRow {
   readonly store: string;
-  /** of the node that has it; null while no node does */
+  /** The address of the node that has the store, or null if no node does. */
   readonly address: string | null;
   /** points that it holds, those whose primary it is, and those that it is being filled with */
   readonly points: number;
@@ -45,9 +51,9 @@ export interface StoreRow {
   readonly awaited: number;
 }
 
-/** How a point is: what comes first is true of it. */
+/** The health of a point. The first that applies counts. */
 export type PointHealth =
-  /** nobody who holds it lives */
+  /** No live node holds it. */
   | 'lost'
   /** it lacks copies that the living nodes could hold */
   | 'short'
@@ -64,7 +70,7 @@ export interface PointsRow {
   readonly moving: number;
   /** all points that have replicas, by how they are */
   readonly health: Readonly<Record<PointHealth, number>>;
-  /** copies at living nodes of the point that has the fewest; older nodes do not say */
+  /** The fewest live copies that any point has. Older nodes omit this. */
   readonly least?: number;
   /** the sum of all versions: how often a point has got another configuration */
   readonly versions: number;
@@ -83,7 +89,7 @@ export interface NodeEvent {
 }
 
 export interface ClusterService {
-  /** Everybody, this node included, in ring order. */
+  /** All members, including this node, in ring order. */
   members(): Promise<readonly MemberRow[]>;
   protocol(): Promise<Mode>;
   /** Changes the failure detector of the whole cluster. */
@@ -100,7 +106,7 @@ export interface ClusterService {
   hasRunAfter(job: string, mayStart: boolean): Promise<boolean>;
   /** Takes the vote from the node at `address`. @throws VOTER_UNKNOWN, CONTROL_UNAVAILABLE */
   removeVoter(address: string): Promise<void>;
-  /** This node tells the others and ends. */
+  /** Makes this node notify the others and exit. */
   leave(): Promise<void>;
 }
 

@@ -1,4 +1,7 @@
-/** What may be asked about the copies of files, and about files on the disk of one machine. */
+/**
+ * The requests about the replicas of HyDFS files: where they are, and reading or repairing them. Two more
+ * requests append files from the local disks of nodes to a HyDFS file.
+ */
 import { z } from 'zod';
 import type { Share } from '../transport/index.ts';
 import { answer, bytes, list, type Requests, report } from './request.ts';
@@ -19,11 +22,11 @@ export interface FilePlaces {
   readonly version: number;
   /** The primary first. */
   readonly replicas: readonly NodePlace[];
-  /** How many replicas there should be, of as many nodes as live; older nodes do not say. */
+  /** How many replicas there should be, given the live nodes. Older nodes omit this. */
   readonly wanted?: number;
 }
 
-/** What `merge` came to. */
+/** The result of `merge`. */
 export interface Merged {
   /** Replicas that were compared with the primary. */
   readonly replicas: number;
@@ -32,7 +35,7 @@ export interface Merged {
   readonly repaired: readonly string[];
 }
 
-/** A copy that a node has, to the end of what it has. */
+/** One replica on a node, with the length that it has there. */
 export interface StoredCopy {
   readonly name: string;
   readonly fileId: number;
@@ -57,7 +60,7 @@ export type MultiAppended =
   | { readonly from: string; readonly path: string; readonly problem: string };
 
 export interface CopyService {
-  /** Null where files have one copy: without a cluster. */
+  /** Where the replicas of a file are. Null outside a cluster. */
   places(name: string): Promise<FilePlaces | null>;
   /** Waits until all replicas of a file are equal; repairs those that are not. */
   merge(name: string): Promise<Merged>;
@@ -66,13 +69,13 @@ export interface CopyService {
   /** The bytes that the replica at `address` has. @throws REPLICA_UNKNOWN */
   readFrom(address: string, name: string): AsyncIterable<Uint8Array>;
   /**
-   * Appends a file of the asked node's machine; gives the bytes, and meanwhile tells how many there are.
+   * Appends a local file of the node that is asked. Reports progress, and returns the number of bytes.
    * @throws SOURCE_UNREADABLE
    */
   appendFile(name: string, path: string, onProgress: (share: Share) => void): Promise<number>;
   /**
-   * Appends files of several nodes' machines, all at once; what fails is told in its place. Meanwhile
-   * `onProgress` is given the bytes of all of them.
+   * Appends local files of several nodes concurrently, and returns the outcome for each. `onProgress` gets the
+   * total for all of them.
    */
   multiAppend(
     name: string,
@@ -91,7 +94,7 @@ const sources = z.array(z.strictObject({ from: text, path })).max(SOURCES_MAX);
 export const copyRequests = {
   places: answer('fs.places', ['name', text]),
   merge: answer('fs.merge', ['name', text]),
-  /** the node, then its files */
+  /** Sent as a list whose first item is the node, and whose other items are its files. */
   stored: {
     ...list('fs.stored'),
     itemsOf: ({ files, ...place }: StoredCopies) => [place, ...files],

@@ -7,7 +7,7 @@ import { answer, type Requests } from './request.ts';
 export interface NodeFigures {
   /** What tasks did on this node, also those that have ended or moved away. */
   readonly stages: readonly StageTotals[];
-  /** Bytes that sources read here have and were not read, by the name of the job. */
+  /** The unread bytes of the sources on this node, by job name. */
   readonly unread: readonly { readonly job: string; readonly bytes: number }[];
   /** Of the tasks that run here; absent from earlier releases. */
   readonly watermarks?: readonly (TaskWatermark & Pick<StageTotals, 'job' | 'stage'>)[];

@@ -1,4 +1,4 @@
-/** What may be asked about files of HyDFS. */
+/** The requests that read and write HyDFS files. */
 import { z } from 'zod';
 import type { AppendData, FileInfo } from '../hydfs/index.ts';
 import { answer, append, bytes, list, promptBytes, type Requests } from './request.ts';
@@ -8,7 +8,7 @@ export const APPENDS_AHEAD = 8;
 
 export interface FileService {
   create(name: string): Promise<FileInfo>;
-  /** Gives the length after it. */
+  /** Returns the new length of the file. */
   append(name: string, data: AppendData): Promise<number>;
   stat(name: string): Promise<FileInfo>;
   list(prefix: string): Promise<readonly FileInfo[]>;

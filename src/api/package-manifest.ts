@@ -1,4 +1,4 @@
-/** What a job of a cluster brings along: the list of its files, which travels with the submission. */
+/** The list of the scripts and files that are uploaded with a cluster job. It is sent with the submission. */
 import { z } from 'zod';
 import { validateFileName } from '../job/index.ts';
 

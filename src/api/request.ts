@@ -1,6 +1,6 @@
 /**
- * Requests from one process to another, each written once: the row of a request gives the method that
- * answers it and the client that asks it.
+ * Declares remote procedure calls. Each method of a service has one *row* in a table, from which both the
+ * server's handler and the client's stub are derived.
  *
  *   interface Greeter { greet(name: string): Promise<string> }
  *   const greeter = { greet: answer('greet', ['name', z.string()]) } satisfies Requests<Greeter>;
@@ -9,10 +9,9 @@
  *   await remote<Greeter>(greeter, openRpc(connection)).greet('Ada');   // the other end
  *
  * 1. A row has the name of the request on the wire and its parameters in the order of the arguments.
- *    Both are released: they stay, whatever the method is called here.
- * 2. Parameters are checked at both ends. A schema may be a codec where a value is written in other words
- *    on the wire than in the program.
- * 3. A signal and a callback for progress are last arguments and do not travel.
+ *    Both must stay compatible with earlier releases, whatever the method is called here.
+ * 2. Parameters are validated at both ends. A schema may be a codec, if a value has another form on the wire.
+ * 3. An abort signal or a progress callback is the last argument, and is not sent.
  */
 import { z } from 'zod';
 import { assert, fault, isFault, PieceReader } from '../core/index.ts';
@@ -50,19 +49,19 @@ export interface Request<P = readonly Param[] | z.ZodType> {
   readonly kind: Kind;
   /** its name on the wire */
   readonly method: string;
-  /** of a `list`: the name under which released programs ask for all of it, and answer, in one message */
+  /** For a `list`, the wire name under which earlier releases get all of it in one message. */
   readonly whole?: string | undefined;
-  /** of an `answer`: the name under which released programs ask, and what they are sent */
+  /** For an `answer`, the wire name that earlier releases use, and how the result is converted for them. */
   readonly former?:
     | { readonly method: string; readonly write: (result: never) => unknown }
     | undefined;
-  /** one after the other; or what the only argument has to be, which travels as it is */
+  /** The named parameters in order, or the schema of a single argument that is sent as it is. */
   readonly params: P;
-  /** Makes of the answer what the client gives; the answer itself unless given. */
+  /** Converts the answer to what the client returns. By default it is returned as it is. */
   readonly read?: (answer: unknown) => unknown;
   /** Converts the result of an `answer` to what is sent; the result itself unless given. */
   readonly write?: (result: never) => unknown;
-  /** Makes of a result the items of a `list`; those of the array unless given. */
+  /** Splits a result into the items of a `list`. By default the result must be an array. */
   readonly itemsOf?: (result: never) => readonly unknown[];
 }
 
@@ -111,8 +110,8 @@ export function itemsTo<P extends z.ZodType>(method: string, params: P): Request
 type Rows = Readonly<Record<string, Request>>;
 
 /**
- * What `service` answers to `requests`.
- * @param service asked anew for each request; what it throws is the answer
+ * Makes the server's handlers for `requests`, by wire name.
+ * @param service called for each request; an error that it throws is sent to the client
  * @param prefix of all names on the wire, where one end serves several services of a kind
  */
 export function methodsOf<S extends object>(
@@ -122,13 +121,16 @@ export function methodsOf<S extends object>(
 ): RpcMethods {
   const methods = Object.entries(requests as Rows).flatMap(([name, request]) => {
     const run = (args: readonly unknown[]): unknown => callOn(service(), name, args);
-    const made = [[`${prefix}${request.method}`, methodOf(request, run)]] as [string, RpcMethod][];
+    const handlers = [[`${prefix}${request.method}`, methodOf(request, run)]] as [
+      string,
+      RpcMethod,
+    ][];
     const { former } = request;
     if (former !== undefined)
-      made.push([`${prefix}${former.method}`, methodOf({ ...request, ...former }, run)]);
-    if (request.whole === undefined) return made;
+      handlers.push([`${prefix}${former.method}`, methodOf({ ...request, ...former }, run)]);
+    if (request.whole === undefined) return handlers;
     const whole = methodOf({ ...request, kind: 'answer' }, run);
-    return [...made, [`${prefix}${request.whole}`, whole] as const];
+    return [...handlers, [`${prefix}${request.whole}`, whole] as const];
   });
   return Object.fromEntries(methods);
 }
@@ -166,7 +168,7 @@ function methodOf(request: Request, run: (args: readonly unknown[]) => unknown):
 
 /** The service of another process, asked over `rpc`. */
 export function remote<S extends object>(requests: Requests<S>, rpc: RpcClient, prefix = ''): S {
-  return made(requests, (_name, request) => {
+  return serviceFrom(requests, (_name, request) => {
     const method = `${prefix}${request.method}`;
     const whole = request.whole === undefined ? undefined : `${prefix}${request.whole}`;
     const former = request.former && {
@@ -177,12 +179,12 @@ export function remote<S extends object>(requests: Requests<S>, rpc: RpcClient, 
   });
 }
 
-/** A service that hands each of `requests` to the service that `call` gives the work. */
+/** A proxy for a service. For each request, `call` chooses the service on which to run `work`. */
 export function forwarding<S extends object>(
   requests: Requests<S>,
   call: (work: (service: S) => unknown) => unknown,
 ): S {
-  return made(requests, (name) => {
+  return serviceFrom(requests, (name) => {
     return (...args) => call((service) => callOn(service, name, args));
   });
 }
@@ -193,7 +195,7 @@ function callOn(service: object, name: string, args: readonly unknown[]): unknow
   return Reflect.apply(method, service, args);
 }
 
-function made<S>(
+function serviceFrom<S>(
   requests: Requests<S>,
   make: (name: string, request: Request) => (...args: readonly unknown[]) => unknown,
 ): S {
@@ -204,6 +206,7 @@ function made<S>(
   return Object.fromEntries(calls);
 }
 
+/** Sends one request. If the other end is too old to know it, it is sent again under its earlier name. */
 function ask(rpc: RpcClient, request: Request, args: readonly unknown[]): unknown {
   const { kind, method, params: names, read = (result: unknown) => result } = request;
   const params = paramsOf(request, args);
@@ -255,7 +258,7 @@ async function appendAll(
   return result;
 }
 
-/** By the parameters of a row: a schema is compiled when it is first used, which takes longer than its use. */
+/** Caches the schema of each row, because compiling a schema takes longer than using it. */
 const schemas = new WeakMap<Request['params'], z.ZodType>();
 
 function schemaOf({ params }: Request): z.ZodType {
@@ -270,7 +273,7 @@ function argumentsOf({ params: names }: Request, params: unknown): unknown[] {
   return names.map(([name]) => (params as Readonly<Record<string, unknown>>)[name]);
 }
 
-/** @throws REQUEST_INVALID */
+/** Validates the arguments of a call, and encodes them for the wire. @throws REQUEST_INVALID */
 function paramsOf(request: Request, args: readonly unknown[]): unknown {
   const { params, method } = request;
   const given =

@@ -4,7 +4,7 @@ import type { ContinuationEnd } from '../operator/index.ts';
 import type { OutputSample, QueryFigures } from '../worker/index.ts';
 import { answer, itemsTo, type Requests } from './request.ts';
 
-/** What a job is called in requests: hexadecimal digits, as its id, and nothing that leads elsewhere. */
+/** A job id in a request. It becomes part of a path, so it may contain no dot or slash. */
 const jobId = z.string().regex(/^[0-9A-Za-z][0-9A-Za-z-]{0,63}$/);
 const index = z.int().nonnegative();
 export const logId = z.strictObject({ job: jobId, stage: index, index, older: z.boolean() });

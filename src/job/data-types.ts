@@ -58,6 +58,7 @@ export const DECIMAL_DIGITS_MAX = 38;
 /** PostgreSQL's limit. */
 const PRECISION_MAX = 1000;
 const DEPTH_MAX = 64;
+/** A word, a JSON string, or any other single character. */
 const TOKEN = /\w+|"(?:[^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[\da-fA-F]{4}|[\x7f-\x9f])*"|\S/gu;
 const IDENTIFIER = /^\w+$/;
 
@@ -136,7 +137,8 @@ function readContainer(
   while (fields.size === 0 ? tokens.at(-1) !== '>' : skip(tokens, ',')) {
     const name = tokens.pop() ?? '';
     const type = skip(tokens, ':') ? readType(tokens, depth) : null;
-    if (type === null || !(IDENTIFIER.test(name) || name.length > 1)) return null;
+    const isName = IDENTIFIER.test(name) || name.length > 1; // any other long token is a JSON string
+    if (type === null || !isName) return null;
     fields.set(name[0] === '"' ? JSON.parse(name) : name, type);
   }
   return { kind, fields };
@@ -144,9 +146,10 @@ function readContainer(
 
 function readDecimal(tokens: string[]): DataType | null {
   if (!skip(tokens, '(')) return { kind: 'decimal', precision: null, scale: null };
-  const text = tokens.splice(-4).reverse().join('');
+  const text = tokens.splice(-4).reverse().join(''); // the next four tokens, such as `10,2)`
   const [match, digits, places] = /^(\*|[1-9]\d*),(\d+)\)$/.exec(text) ?? [];
-  const [precision, scale] = [digits === '*' ? null : Number(digits), Number(places)];
+  const precision = digits === '*' ? null : Number(digits);
+  const scale = Number(places);
   const most = precision ?? PRECISION_MAX;
   const isValid = match !== undefined && scale <= most && most <= PRECISION_MAX;
   return isValid ? { kind: 'decimal', precision, scale } : null;
@@ -157,6 +160,7 @@ function readChoice<T extends string>(tokens: string[], choices: readonly T[]): 
   return skip(tokens, ')') ? choices.find((choice) => choice === token) : undefined;
 }
 
+/** Consumes the next token if it is `token`, and returns whether it was. */
 function skip(tokens: string[], token: string): boolean {
   return tokens.at(-1) === token && tokens.pop() !== undefined;
 }

@@ -1,4 +1,7 @@
-/** Mistakes in the edges of a job file. Like `job-rules.ts`, this looks at raw values of any shape. */
+/**
+ * Checks the `from` keys of a job file: each must name a stage or a source, they must form no cycle, and
+ * every source and stage must be read. Like `job-rules.ts`, this takes unvalidated values of any shape.
+ */
 import { SOURCE_STAGE } from './job-graph.ts';
 import { formatKeyPath, type KeyPath, listAt, type Problem, valueAt } from './job-problems.ts';
 import { suggest } from './suggest.ts';
@@ -16,13 +19,13 @@ interface Input {
   readonly path: KeyPath;
 }
 
-/** Where the sinks of `job` are written. */
+/** The key paths of the job's sinks, such as `['sinks', 0]`. */
 export function sinkPaths(job: unknown): KeyPath[] {
   const only = valueAt(job, ['sink']) === undefined ? [] : [['sink']];
   return [...only, ...listAt(job, 'sinks').map((_, i) => ['sinks', i])];
 }
 
-/** Unknown inputs, or else cycles, or else output that goes nowhere: one causes the next. */
+/** Reports only the first kind of problem that it finds, because each kind tends to cause the later ones. */
 export function graphProblems(job: unknown): Problem[] {
   const readers = readersOf(job);
   if (readers === null) return [];
@@ -41,7 +44,8 @@ function readersOf(job: unknown): Reader[] | null {
   const stages = listAt(job, 'stages').map((stage) => valueAt(stage, ['name']));
   const names = [SOURCE_STAGE, ...stages.filter((name) => typeof name === 'string')];
   const sinks = sinkPaths(job);
-  if (new Set(names).size <= stages.length || stages.length * sinks.length === 0) return null;
+  const hasUniqueNames = new Set(names).size > stages.length;
+  if (!hasUniqueNames || stages.length === 0 || sinks.length === 0) return null;
   const reader = (path: KeyPath, stage: string | null, otherwise: string): Reader | null => {
     const at = [...path, 'from'];
     const from = valueAt(job, at) ?? otherwise;
@@ -57,7 +61,7 @@ function readersOf(job: unknown): Reader[] | null {
   return readers.every((each) => each !== null) ? readers : null;
 }
 
-/** `from` must tell a source from a stage. */
+/** A source cannot have the name of a stage, since `from` could mean either. */
 function takenNames(readers: readonly Reader[], sources: readonly unknown[]): Problem[] {
   return sources.flatMap((name, i) => {
     const isStage = name !== null && readers.some(({ stage }) => stage === name);

@@ -1,6 +1,6 @@
 /**
- * Turns what the schema refused into sentences: which key, what is allowed, what was found and,
- * where it can be guessed, what was meant. Knows values and key paths, not texts and lines.
+ * Turns the schema's complaints about a job file into messages: which key is wrong, what is allowed, what was found
+ * and, if possible, what was meant. It works with key paths such as `stages[1].type`; `job-file.ts` adds line numbers.
  */
 import { z } from 'zod';
 import { parseDuration } from './duration.ts';
@@ -19,7 +19,7 @@ export interface Problem {
 
 const PROTOCOLS_LATER = ['native', 'storm'];
 
-/** `stages[1].type`, as people point at a key. */
+/** Formats a path as in `stages[1].type`. */
 export function formatKeyPath(path: KeyPath): string {
   let text = '';
   for (const part of path) {
@@ -45,7 +45,9 @@ export function schemaProblems(
     .flatMap((issue) => problemsOf(value, issue, textOf))
     .filter((problem) => {
       const key = formatKeyPath([...problem.path, problem.unknownKey ?? '']);
-      return seen.size < seen.add(key).size;
+      if (seen.has(key)) return false;
+      seen.add(key);
+      return true;
     });
 }
 

@@ -1,5 +1,5 @@
 /**
- * Names of files, as a person writes them in a job or on the command line.
+ * Parses and validates the *location* of a source or sink, as the user writes it in a job or on the command line.
  *
  * L1. `hydfs:NAME` is a HyDFS name; `scheme://...` and `sqlite:...` are URLs of connectors; every
  *     other text is a local path.
@@ -19,10 +19,11 @@ export const LOCAL_PATH_BYTES_MAX = 4096;
 const HYDFS_PREFIX = 'hydfs:';
 const PIPE = '-';
 const URL_SCHEME = /^(?:(?!hydfs:)([a-z][a-z0-9+.-]*):\/\/|(sqlite):)/i;
-/** The host may be followed by a port, but a user by nothing. A password may contain slashes. */
+/** Matches `scheme://user:password@`, but not `host:port`. A password may contain slashes. */
 const USER_AND_PASSWORD = /^([^/]*\/\/[^/:?[]*:)(?:[^/]*|(?!\d+[,/?])[^@]*)@/;
 /** From the slashes of a URL to the end of its word, or of its string in SQL. */
 const URL_IN_TEXT = /(?<='\w+:)\/\/(?:[^'\n]|'')*|(?<=\w:)\/\/\S*/g;
+/** Matches a query parameter such as `?token=...` or `&sasl.password=...`, and captures all but its value. */
 const SECRET_PARAMETER =
   /([?&](?:[\w-]+\.)*[\w-]*(?:password|passwd|secret|token|api[_-]?key|signature)=)[^&]+/gi;
 
@@ -101,7 +102,7 @@ export function parseLocation(text: string): Location {
     : { kind: 'local', path: text };
 }
 
-/** The HyDFS name that `text` is where nothing else can be meant, with or without `hydfs:`. */
+/** Removes the prefix `hydfs:`, if `text` has it. */
 export function storedName(text: string): string {
   return text.startsWith(HYDFS_PREFIX) ? text.slice(HYDFS_PREFIX.length) : text;
 }

@@ -1,4 +1,4 @@
-/** Sinks that mirror a table (`apply`), and sinks that get the transactions of a source whole. */
+/** Traces a sink back to the sources and steps that feed it, and finds the sinks that take whole transactions. */
 
 import { inputsOf, sourcesReaching } from './job-graph.ts';
 import { type JobSink, sinksOf } from './job-sinks.ts';
@@ -60,7 +60,8 @@ export function originOf({ spec, stage: writer }: JobSink): SinkOrigin {
 
 /** The sources that a step of a Python file depends on; null if another stage or an unknown step precedes it. */
 function sourcesBefore({ inputs, details = [] }: StagePart, last: string): number[] | null {
-  const [names, sources] = [new Set([last]), new Set<number>()];
+  const names = new Set([last]); // the loop also visits the names that it adds
+  const sources = new Set<number>();
   for (const name of names) {
     const own = inputs.filter(({ source }) => source === name);
     const step = details.find((each) => each.name === name);
@@ -69,5 +70,5 @@ function sourcesBefore({ inputs, details = [] }: StagePart, last: string): numbe
     for (const number of own.flatMap(({ numbers }) => numbers)) sources.add(number);
     for (const input of step?.inputs ?? []) names.add(input);
   }
-  return [...sources].sort((one, other) => one - other);
+  return [...sources].sort((a, b) => a - b);
 }

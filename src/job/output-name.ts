@@ -1,4 +1,4 @@
-/** Output file names that promise a format which RainStorm does not write. */
+/** Classifies an output by its name: a table, a folder, Parquet, or a format that RainStorm does not write. */
 
 import { fault } from '../core/index.ts';
 import { storedName, urlScheme } from './location.ts';

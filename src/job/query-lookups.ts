@@ -38,7 +38,7 @@ export function isAwaitedTable(spec: JobSpec, source: number, stage: number): bo
   return (
     follow &&
     reload === undefined &&
-    queriesOf(spec, { part }).some(({ lookups }) => lookups?.some((one) => one === name)) &&
+    queriesOf(spec, { part }).some(({ lookups }) => lookups?.some((lookup) => lookup === name)) &&
     sourcesReaching(spec, stage).some(isSeparate)
   );
 }

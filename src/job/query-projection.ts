@@ -1,3 +1,4 @@
+/** Tells a source which columns and types its queries need, so that it reads only those. */
 import { sourceReaders } from './job-graph.ts';
 import type { JobSpec } from './job-spec.ts';
 import { queriesOf, type SourceTable } from './queries.ts';

@@ -1,4 +1,7 @@
-/** What a job knows of the one that it rebuilds. It is stored before the job is submitted. */
+/**
+ * What a rebuild, which computes an earlier job's results again, knows about that job. It is stored before
+ * it starts.
+ */
 import { isFault } from '../core/index.ts';
 import { jsonLines } from './dead-letter.ts';
 
@@ -48,7 +51,8 @@ export async function readRebuilt(
   job: string,
 ): Promise<RebuiltJob | null> {
   try {
-    for await (const one of jsonLines<RebuiltJob>(files.read(rebuiltFileName(job)))) return one;
+    for await (const rebuilt of jsonLines<RebuiltJob>(files.read(rebuiltFileName(job))))
+      return rebuilt;
   } catch (error) {
     if (!isFault(error, 'FILE_MISSING')) throw error;
   }

@@ -7,9 +7,9 @@ export interface ResolvedDelivery {
 }
 
 /**
- * An aggregate is rebuilt from its logged inputs when its process dies, and it can tell which inputs it
- * has had only while its producers number them for good. At-least-once does neither: it would allow
- * repeats and lose whole counts. So a job with an aggregate is exactly-once, which keeps both promises.
+ * Makes a job with an aggregate exactly-once, even if the user has asked for at-least-once. After a crash, an
+ * aggregate recovers its state from its log and relies on the sequence numbers of its input. At-least-once has
+ * neither, so whole counts would be lost.
  */
 export function resolveDelivery({
   exactlyOnce,

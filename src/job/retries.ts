@@ -1,26 +1,25 @@
 /**
- * Dead letters that are taken in again, and what that means to each task of the job. Pure.
+ * The record of a job's retries of *dead letters* (its failed records), and what each means for a task. Pure.
  *
  *   retries = *( entry LF )                         ; JSON, one for each `rainstorm dlq retry`
  *   entry   = { "letters": [+ [first, last]],       ; by their numbers in the dead letter file, from 1
- *               "of": n,                            ; dead letters that there were
+ *               "of": n,                            ; the number of all dead letters at that time
  *               "stages": [+ stage],
  *               ? "resent": { + "stage": n },                   ; results that the sink of the stage rejected
  *               "tasks": { * "stage/index": [epoch, n] } }      ; newest attempt, letters for the task
  *
  * Invariants
- *   R1  An entry is written while the job rests, and takes effect when the control log says so (`job-reopen`).
- *       Until then no attempt begins. So an entry concerns exactly the attempts with a higher epoch than it
- *       has, and all tasks of the job agree about it.
- *   R2  To a task its letters are one more producer, behind those that the plan has. They are numbered in the
- *       order of the entries, and within one in that of the file. Both only grow, so a letter keeps its number.
- *       The log of the task says how far it has consumed them, as for any other producer: that makes it once.
- *   R3  The stages of an entry are those at which its letters died, and all behind them. Their tasks had
- *       perhaps ended. To each of them those of its producers that are of these stages have not ended any
- *       more, nor has its own operator. Other producers have.
- *   R4  An attempt from before the entry, which may still live somewhere, is fenced by the consumers of its
- *       task: it would say once more that the task has ended.
- *   R5  A letter is in one entry at most. What fails again is another letter.
+ *   R1  An entry is written while no task runs, and takes effect with `job-reopen` in the control log. No attempt
+ *       (one start of a task) begins in between. So an entry applies to exactly the attempts with a higher epoch
+ *       than it records, and all tasks agree on that.
+ *   R2  A task treats its letters as one more producer, after those of the plan. They are numbered by entry, and
+ *       then in file order. Both only grow, so a letter keeps its number. The task logs how far it has consumed
+ *       them, as for any producer, so each is processed exactly once.
+ *   R3  The stages of an entry are those in which its letters failed, and all downstream ones. If their tasks had
+ *       ended, they are reopened, and so are the channels between them. Their other inputs stay ended.
+ *   R4  An attempt from before the entry may still be alive, and could report again that its task has ended. The
+ *       consumers of that task fence it.
+ *   R5  A letter is in at most one entry. A record that fails again becomes a new letter.
  *   R6  A result that a sink rejected goes to no operator. The leader appends it to the sink's output log
  *       before the entry takes effect, and the tasks of that stage start again to deliver it.
  */
@@ -66,17 +65,17 @@ export interface RetryQuestion {
   readonly plan: JobPlan;
   /** by rising numbers */
   readonly letters: readonly Pick<NumberedLetter, 'number' | 'letter'>[];
-  /** dead letters that there are */
+  /** The number of all dead letters, retried or not. */
   readonly of: number;
   /** the newest attempt of a task; 0 when there was none */
   readonly epochOf: (task: TaskRef) => number;
 }
 
-/** The entry by which `letters` are taken in again. */
+/** Builds the entry that retries `letters`. */
 export function makeRetry({ plan, letters, of, epochOf }: RetryQuestion): RetryEntry {
   const ranges: [number, number][] = [];
   const counts = new Map<string, number>();
-  const died = new Set<number>();
+  const failedStages = new Set<number>();
   const resent: Record<string, number> = {};
   for (const { number, letter } of letters) {
     addToRanges(ranges, number);
@@ -86,11 +85,11 @@ export function makeRetry({ plan, letters, of, epochOf }: RetryQuestion): RetryE
       continue;
     }
     const stage = stageNamed(plan, letter.stage);
-    died.add(stage);
+    failedStages.add(stage);
     const key = keyOf({ stage, index: letter.task });
     counts.set(key, (counts.get(key) ?? 0) + 1);
   }
-  const stages = stagesBehind(plan, died);
+  const stages = withDownstream(plan, failedStages);
   const tasks = plan.tasks
     .filter(({ stage }) => stages.includes(stage))
     .map((task): [string, readonly [number, number]] => {
@@ -122,8 +121,8 @@ export function stageNamed({ stages }: Pick<JobPlan, 'stages'>, name: string): n
   return stages.findIndex((stage) => stage.index > 0 && stage.name === name);
 }
 
-/** `stages` and all that get anything of theirs, rising. */
-function stagesBehind(plan: JobPlan, stages: Iterable<number>): number[] {
+/** `stages` and all stages downstream of them, in ascending order. */
+function withDownstream(plan: JobPlan, stages: Iterable<number>): number[] {
   const found = new Set(stages);
   for (const stage of found) for (const consumer of consumersOf(plan, stage)) found.add(consumer);
   return [...found].sort((a, b) => a - b);
@@ -152,7 +151,7 @@ export class TaskRetries {
       .map((entry, i) => ({ number: i + 1, entry }))
       .filter(({ entry }) => {
         const [epoch] = entry.tasks[this.#key] ?? [0];
-        return epoch > 0 && attempt.epoch > epoch; // R1; what never began has nothing to begin again
+        return epoch > 0 && attempt.epoch > epoch; // a task that never started needs no reopening (R1)
       });
   }
 
@@ -177,12 +176,12 @@ export class TaskRetries {
     });
   }
 
-  /** True when `stage` takes inputs in again by an entry behind number `since` (R3). */
+  /** Whether an entry after number `since` reopens `stage` (R3). */
   reopens(stage: number, since: number): boolean {
     return this.#own.some(({ number, entry }) => number > since && entry.stages.includes(stage));
   }
 
-  /** The least epoch of an attempt of `task` that may be heard (R4). */
+  /** The lowest epoch of `task` that is not fenced (R4). */
   leastEpoch(task: Pick<TaskRef, 'stage' | 'index'>): number {
     const epochs = this.#own.map(({ entry }) => entry.tasks[keyOf(task)]?.[0] ?? -1);
     return Math.max(-1, ...epochs) + 1;

@@ -38,7 +38,7 @@ export const fieldRef = field(
 );
 /** One field stands for a list of one. */
 export const keyBy = z
-  .union([fieldRef.transform((one) => [one]), z.array(fieldRef).max(KEY_FIELDS_MAX)])
+  .union([fieldRef.transform((single) => [single]), z.array(fieldRef).max(KEY_FIELDS_MAX)])
   .default([]);
 
 export const NAME_FORM = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;

@@ -51,7 +51,7 @@ export const STORED = {
   sink: { columns: [], keep: 'all', keyBy: [], again: 'fail' },
 } as const satisfies Defaults;
 
-/** The same where a person leaves them out. */
+/** The defaults of the same fields in a job file or on the command line. */
 export const WRITTEN = {
   ...STORED,
   source: { ...STORED.source, pattern: 'auto', encoding: 'auto', skip: 'auto' },
@@ -68,7 +68,7 @@ function withoutDefaults(spec: JobSpec, defaults: Defaults): Record<string, unkn
 }
 
 function without(from: object, defaults: Readonly<Record<string, unknown>>): object {
-  const says = ([key, value]: [string, unknown]): boolean =>
+  const differsFromDefault = ([key, value]: [string, unknown]): boolean =>
     !Object.hasOwn(defaults, key) || canonicalJson(value) !== canonicalJson(defaults[key]);
-  return Object.fromEntries(Object.entries(from).filter(says));
+  return Object.fromEntries(Object.entries(from).filter(differsFromDefault));
 }

@@ -35,8 +35,8 @@ export function widerTypesFileName(job: string): string {
 export async function readWiderTypes(files: Files, job: string): Promise<WiderTypes[]> {
   const requests: WiderTypes[] = [];
   try {
-    for await (const one of jsonLines<WiderTypes>(files.read(widerTypesFileName(job))))
-      requests.push(one);
+    for await (const request of jsonLines<WiderTypes>(files.read(widerTypesFileName(job))))
+      requests.push(request);
   } catch (error) {
     if (!isFault(error, 'FILE_MISSING')) throw error;
   }

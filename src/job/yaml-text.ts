@@ -1,6 +1,6 @@
 /**
- * The `yaml` library, used in this one place: a text becomes a plain value, and any key path of that
- * value can be found again in the text.
+ * Parses YAML into a plain value, and maps each key path of that value back to a line and column, for error
+ * messages. This is the only file that uses the `yaml` library.
  */
 import {
   type Document,
@@ -36,9 +36,9 @@ export interface YamlText {
   readonly broken: boolean;
   readonly mistakes: readonly YamlMistake[];
   readonly value: unknown;
-  /** A plain value as it is written: `1.10`, not 1.1; null for what is none. */
+  /** A scalar as it is spelled in the text, such as `1.10` for 1.1. Null if `path` has no scalar. */
   textOf(path: KeyPath): string | null;
-  /** Where `path` is written, or the nearest thing around it; with `key`, where that key of it is. */
+  /** The position of the value at `path`, or of its `key`. For a missing one, that of the nearest ancestor. */
   placeOf(path: KeyPath, key?: string): Place;
 }
 
@@ -59,7 +59,7 @@ export function openYaml(text: string): YamlText {
     if (errors.length > 0) {
       const all = errors.map((e) => ({ ...placeAt(e.pos[0]), says: plainWords(e) }));
       const found = all.filter(({ says }, i) => says !== all[i - 1]?.says);
-      const deep = found.find(({ says }) => says === TOO_DEEP); // what follows it comes of it
+      const deep = found.find(({ says }) => says === TOO_DEEP); // it causes the other errors
       return broken(deep === undefined ? found : [deep]);
     }
     const aliases = aliasMistakes(document, placeAt);
@@ -78,7 +78,7 @@ export function openYaml(text: string): YamlText {
   }
 }
 
-/** What the parser calls a key where there can be none. */
+/** The parser's error codes that usually mean wrong indentation. */
 const INDENTED: ReadonlySet<string> = new Set(['BLOCK_AS_IMPLICIT_KEY', 'MULTILINE_IMPLICIT_KEY']);
 const TOO_DEEP = 'the YAML is nested too deeply';
 const EMPTY = 'the file is empty; a job needs at least the keys sources, stages and sink';
@@ -107,7 +107,7 @@ function plainWords(error: { code: string; message: string }): string {
   return `invalid YAML: ${error.message}`;
 }
 
-/** Aliases of nothing, and too many of them. */
+/** Reports aliases without an anchor, and more aliases than `ALIASES_MAX`. */
 function aliasMistakes(document: Document.Parsed, placeAt: (at: number) => Place): YamlMistake[] {
   const mistakes: YamlMistake[] = [];
   let count = 0;

@@ -1,3 +1,4 @@
+/** Works out which files count as read after a run with `again: new-files`, so that the next run skips them. */
 import { filesRead, readSeen, type SeenFile } from '../../connectors/index.ts';
 import type { JobState } from '../../control/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
@@ -18,7 +19,7 @@ export async function recordsFiles(fs: FileSystem, { id, spec }: JobPlan): Promi
 
 /**
  * What a run and those before it have read.
- * @param state in which it ended; null: its own work does not count
+ * @param state the state in which the run ended, or null to count only the runs before it
  */
 export async function seenBy(
   fs: FileSystem,
@@ -28,6 +29,7 @@ export async function seenBy(
   const seen = [...(await readSeen(fs, plan.id))];
   if (state === null) return seen;
   for (const task of tasksOf(plan, 0)) {
+    // A finished run has read all of its files. A stopped one has read them only up to its logged position.
     const last = state === 'stopped' ? await lastState(fs, walFileName(task)) : null;
     const stoppedAt = last?.stopAt ?? last?.position ?? { line: 0 };
     const isMerged = last !== null && plan.spec.sources[task.index].splits !== undefined;

@@ -1,3 +1,4 @@
+/** Cleans up after a refused submission, without removing the files of a job that another leader has accepted. */
 import type { ControlLog, ControlState } from '../../control/index.ts';
 import { Fault, fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
@@ -20,7 +21,7 @@ export async function confirmLeadership({
   return state;
 }
 
-/** Does what leads to the job `id`; if it is refused, nothing stays of it. */
+/** Runs `work`, which prepares the job `id`. If that refuses the job, its files are removed. */
 export async function unlessRefused<T>(
   options: Options,
   id: string,
@@ -29,7 +30,7 @@ export async function unlessRefused<T>(
   try {
     return await work();
   } catch (error) {
-    // What was brought stays when the same request may come again, and is swept away otherwise.
+    // The client may repeat the request after such an error, so the uploaded files stay.
     if (error instanceof Fault && error.domain !== 'user') throw error;
     // Another leader may have accepted the same request meanwhile, and then these are its job's files.
     if ((await confirmLeadership(options)).jobs.has(id)) {

@@ -20,7 +20,7 @@ import {
 /** The parameters of a fault are limited in size; the other paths are asked for in the next round. */
 const PATHS_BYTES_MAX = 8000;
 
-/** @throws UPLOADS_WANTED; PATH_IN_CLUSTER to a client that cannot upload */
+/** Asks the client for missing sources by throwing UPLOADS_WANTED, or PATH_IN_CLUSTER if it cannot upload. */
 export async function requireInputs(
   fs: FileSystem,
   spec: JobSpec,
@@ -43,7 +43,8 @@ export async function requireInputs(
 }
 
 async function isStored(fs: FileSystem, spec: JobSpec, source: SourceSpec): Promise<boolean> {
-  if (validateFileName(source.file.replace(/(?<=[^/])\/$/, '')) !== null) return false;
+  const withoutFinalSlash = source.file.replace(/(?<=[^/])\/$/, '');
+  if (validateFileName(withoutFinalSlash) !== null) return false;
   try {
     return (
       (await listFiles(spec, source, fs)) !== null || (await lengthOf(fs, source.file)) !== null
@@ -72,11 +73,12 @@ export async function checkUploads(fs: FileSystem, spec: JobSpec): Promise<void>
   }
 }
 
-/** `spec` for the new job `job`, which gets copies of the uploads. */
+/** Copies the uploads of `spec` to the new job `job`, and returns a spec that refers to the copies. */
 export async function copyUploads(fs: FileSystem, spec: JobSpec, job: string): Promise<JobSpec> {
   if (spec.uploads === undefined) return spec;
   for (const upload of spec.uploads) {
-    const [from, to] = [uploadFolder(upload), uploadFolder({ ...upload, job })];
+    const from = uploadFolder(upload);
+    const to = uploadFolder({ ...upload, job });
     for (const name of await fs.list(from)) {
       const copy = to + name.slice(from.length);
       // a repeated request continues where the first one ended

@@ -24,7 +24,7 @@ export interface Command
   extends Permissions,
     Pick<SubmitRequest, 'manifest' | 'uploads' | 'client' | 'ownOnly' | 'dryRun'>,
     Pick<UpdateRequest, 'settings' | 'freshnessMs'> {
-  /** Of the new job, or of the new code. The files that the command brings are stored under it. */
+  /** The id of the new job or the new code. The command's uploaded files are stored under it. */
   readonly id: string;
   /** The id or name of the job. A `run` finds it by `spec` instead. */
   readonly job?: string;

@@ -26,7 +26,7 @@ export function refusedRebuild(cause: RebuildCause, job: Job, obstacles: readonl
   return fault('EDIT_KEEPS_ROWS', { name, change: cause.change, obstacle, needs });
 }
 
-/** `misfit`, with the `obstacle` to a new version. */
+/** The error for an edit that does not fit the job, with the `obstacle` that rules out a new version too. */
 export function refusedEdit(
   misfit: Fault,
   job: Job,
@@ -64,7 +64,7 @@ export function restartNeeds({ plan, written }: Job): string {
   return needs.length === 0 ? '' : ` (that also needs ${listed(needs)})`;
 }
 
-/** No process waits any more for a job that is being suspended or cancelled. */
+/** Whether a local process is running the job. One that is being suspended or cancelled no longer counts. */
 export function belongsToItsProcess({ state }: JobView, { sparesWorking }: Facts): boolean {
   return sparesWorking && !isResting(state) && state !== 'suspending' && state !== 'cancelling';
 }

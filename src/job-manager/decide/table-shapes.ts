@@ -50,7 +50,8 @@ export function obstaclesInRetypedKeys(spec: JobSpec, old: JobSpec = spec): Faul
     const oldTypes = new Map(findingsOf(before).declared);
     const newTypes = new Map(findingsOf(sink).declared);
     for (const key of sink.keyBy.map(String)) {
-      const [was, is] = [oldTypes.get(key), newTypes.get(key)];
+      const was = oldTypes.get(key);
+      const is = newTypes.get(key);
       if (was === undefined || was === is || /^u?int\d/.test(was)) continue;
       const problem = `the key ${key} would change from ${was} to ${is}, so the earlier rows could stay beside the new ones; empty the table, and run the same command again`;
       obstacles.push(fault('TABLE_MISFIT', { url: sink.file, problem }));

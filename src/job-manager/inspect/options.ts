@@ -6,6 +6,6 @@ export interface InspectOptions extends CodeUpdateOptions {
   readonly known: KnownJobs;
   /** Connectors then wait for no lock. */
   readonly isDryRun?: boolean;
-  /** Jobs at work belong to the processes that wait for them: none is ended for another one. */
+  /** True in a local run, where a running job belongs to its own process and no other command may end it. */
   readonly sparesWorking?: boolean;
 }

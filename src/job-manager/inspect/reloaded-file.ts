@@ -41,7 +41,10 @@ export async function reloadedFile(
   return null;
 }
 
-/** Those `names` of `source` that a run may have read which has not recorded the content of its files. */
+/**
+ * Selects the `names` that an earlier run may have read, if that run has not recorded the content of its
+ * files.
+ */
 async function namesReadBy(
   fs: FileSystem,
   plan: JobPlan,

@@ -1,6 +1,6 @@
 /**
- * Clients of other releases. A client reads the spec of its job after submitting it, and cannot if
- * the leader has added fields that it does not know. Such a job is refused before it starts.
+ * Keeps a node compatible with clients of earlier releases. A client reads the spec of its job after submitting it,
+ * and fails if that has a *feature* (a field or a value) which it does not know. Such a job is refused up front.
  */
 
 import type { JobService, SubmitClient, SubmitRequest } from '../../api/index.ts';
@@ -70,7 +70,7 @@ export function checkRetryClient({ spec: sent }: SubmitRequest, { name, stages }
   throw fault('CLIENT_TOO_OLD', { name, features: 'stages.part', version: releaseName() });
 }
 
-/** `jobs`, a plain object, as it is offered to other processes, which may be of any release. */
+/** Wraps a service for other processes, which may be of any release. `jobs` must be a plain object. */
 export function forAnyRelease<S extends JobService>(jobs: S): S {
   return {
     ...jobs,
@@ -79,7 +79,7 @@ export function forAnyRelease<S extends JobService>(jobs: S): S {
   };
 }
 
-/** Without what concerns only the nodes that run the tasks. */
+/** Removes the field that concerns only the nodes which run the tasks. */
 function forClient(spec: JobSpec): JobSpec {
   const { pythonApi: _, ...rest } = spec;
   return rest;

@@ -7,6 +7,7 @@ import { usualSecretVariables } from '../../connectors/index.ts';
 import { isFault } from '../../core/index.ts';
 import type { OperatorCommand, StreamDescription } from '../../operator/index.ts';
 
+/** Captures NAME in a URL option such as `?password.env=NAME`. */
 const REFERENCE = /[?&][\w.-]+\.env=(\w+)/g;
 
 interface Options {

@@ -28,8 +28,9 @@ import type { Share } from '../../transport/index.ts';
 
 /** Bytes of a package that are stored at once. */
 const PIECE_BYTES = 1024 * 1024;
-/** Of all manifests that a job ever had: one of the largest package is a fifth of a mebibyte. */
+/** The limit for all manifests of a job together. That of the largest package takes about 200 KiB. */
 const MANIFESTS_BYTES_MAX = 16 * 1024 * 1024;
+/** The code id before the manifest of an update (G7). */
 const TAG = /^([0-9a-f]{32}) /;
 
 /** A package as the client uploads it. */
@@ -37,7 +38,7 @@ export interface LocalPackage {
   readonly manifest: PackageManifest;
   /** by SHA-256 */
   readonly contents: ReadonlyMap<string, Uint8Array>;
-  /** what scripts name, and stays because it is large, hidden or cannot be read */
+  /** The files that scripts name, but that are not uploaded because they are large, hidden or unreadable. */
   readonly left?: readonly string[];
   /** why it has less than it should have */
   readonly warnings?: readonly string[];
@@ -88,7 +89,7 @@ export async function storePackage(
   }
 }
 
-/** Takes back what `storePackage` has put there, when the job did not come to be. */
+/** Removes the files of `storePackage` again, if the job did not start. */
 export async function unstorePackage(
   files: Pick<FileService, 'remove'>,
   job: string,
@@ -100,8 +101,8 @@ export async function unstorePackage(
 }
 
 /**
- * Makes `manifest` that of `job`; its bytes come from where `from` has put them, which is emptied when
- * that is another job (G3, G6).
+ * Makes `manifest` the current one of `job`. If its files were stored under another id, `from`, they are moved
+ * first (G3, G6).
  */
 export async function adoptPackage(
   fs: FileSystem,
@@ -138,7 +139,7 @@ async function copyBytes(fs: FileSystem, { file, from, job }: Transfer): Promise
   const name = packagedName(job, file.sha256);
   if (await isWhole(fs, job, file)) return;
   const bytes = await packagedBytes(fs, from, file);
-  await unlessMissing(fs.remove(name)); // what was broken off (G5)
+  await unlessMissing(fs.remove(name)); // an interrupted copy may have left part of it (G5)
   await fs.create(name);
   if (bytes.length > 0) await fs.append(name, bytes);
 }

@@ -42,13 +42,10 @@ export async function filesInArguments(args: readonly string[], home: string): P
 /** As many of `places` as a manifest has room for, those nearest to the top first. */
 export function fitting(places: readonly string[]): string[] {
   const depth = (place: string): number => place.split(sep).length;
+  const relevant = places.filter((place) => !OF_TOOLS.test(basename(place)));
+  const byFolder = Map.groupBy(relevant, dirname);
   let bytes = 0;
-  return [
-    ...Map.groupBy(
-      places.filter((place) => !OF_TOOLS.test(basename(place))),
-      dirname,
-    ).values(),
-  ]
+  return [...byFolder.values()]
     .flatMap((inside) => inside.slice(0, PER_FOLDER_MAX))
     .sort((a, b) => depth(a) - depth(b))
     .filter((place) => {
@@ -60,7 +57,9 @@ export function fitting(places: readonly string[]): string[] {
 /** Creates the folders of `omitted` under `top`, so that the job can list them and write into them. */
 export async function createFolders(top: string, omitted: readonly string[]): Promise<void> {
   const inside = omitted.filter((place) => !isAbsolute(place) && isInside(top, join(top, place)));
-  for (const folder of new Set(inside.map((one) => (one.endsWith(sep) ? one : dirname(one))))) {
+  for (const folder of new Set(
+    inside.map((place) => (place.endsWith(sep) ? place : dirname(place))),
+  )) {
     await mkdir(join(top, folder), { recursive: true, mode: 0o700 });
   }
 }

@@ -1,3 +1,11 @@
+/**
+ * Builds the commands that start the operators of a local job: it finds each script, chooses its Python
+ * environment, and keeps the secrets of connectors out of its variables. `packaged-operators.ts` does the
+ * same for a cluster.
+ *
+ * Python is slow to start, so the processes of *streams*, the scripts that use the Python package, are
+ * started ahead of the tasks that will take them over.
+ */
 import { readFile } from 'node:fs/promises';
 import { isAbsolute, join, resolve } from 'node:path';
 import { secretVariables } from '../../connectors/index.ts';
@@ -45,7 +53,7 @@ export interface JobOperators {
   of(plan: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand>;
   /** Starts the Python processes of an accepted job while its tasks open their logs, if all of them run here. */
   startProcesses?(plan: Pick<JobPlan, 'id' | 'spec'>): void;
-  /** Nothing is kept for `job` any more. */
+  /** Drops the cached commands of `job`, and ends its unused processes. */
   forget(job: string): Promise<void>;
   /** The environment of the process that submitted `job`, if that is another one on this machine. */
   environmentOf?(job: string): HostEnvironment | undefined;
@@ -53,15 +61,15 @@ export interface JobOperators {
   runIn?(job: string, host: HostEnvironment): Promise<void>;
 }
 
-/** Makes the operator commands of jobs; asks for each only once. */
+/** Builds the operator commands of local jobs, and caches them. */
 export class OperatorCommands implements JobOperators {
   readonly #bundled: BundledOperators;
   readonly #environments: PythonEnvironments;
   readonly #clock: Clock;
   readonly #made = new Map<string, Promise<OperatorCommand>>();
-  /** of jobs that other processes have submitted */
+  /** The environments of the jobs that other processes have submitted, by job id. */
   readonly #hosts = new Map<string, HostEnvironment>();
-  /** Whose processes this node has started ahead. Another node in the same process keeps its own. */
+  /** The commands whose processes this node has started ahead. Another node in the same process keeps its own. */
   readonly #ahead: OperatorCommand[] = [];
   /** by script and revision: whether it cannot be imported without its project's dependencies */
   readonly #lacking = new Map<string, Promise<boolean>>();
@@ -90,8 +98,8 @@ export class OperatorCommands implements JobOperators {
   }
 
   /**
-   * Starts the streams of a job that will come: that takes longer than the rest of what leads to it. What is wrong
-   * with them is reported when the job is submitted. A job with `requirements` waits until then.
+   * Starts the streams of a job that is about to be submitted, since that is the slowest step. Their errors are
+   * reported at submission. A job with `requirements` waits until then.
    */
   startAhead(spec: JobSpec, clock: Clock, groupsFile: string): void {
     if (spec.requirements !== '') return;
@@ -122,7 +130,7 @@ export class OperatorCommands implements JobOperators {
   }
 
   /**
-   * Whether the job `spec`, which will come, reads stdin. A Python file may have paths for all of its sources.
+   * Whether a job that is about to be submitted reads stdin. A Python file may have paths for all of its sources.
    * @throws as `of`, OPERATOR_START_FAILED, GRAPH_UNSUPPORTED
    */
   async readsStdin(spec: JobSpec, clock: Clock, host?: HostEnvironment): Promise<boolean> {
@@ -137,7 +145,7 @@ export class OperatorCommands implements JobOperators {
     return false;
   }
 
-  /** Ends what was started for a job that has not come. */
+  /** Ends the processes that were started ahead, and that no task has taken over. */
   close(): void {
     this.#isClosed = true;
     for (const command of this.#ahead.splice(0)) endAhead(command);
@@ -153,7 +161,7 @@ export class OperatorCommands implements JobOperators {
     }
   }
 
-  /** Operators of `job` are started from now on as in the environment `host`. */
+  /** From now on, the operators of `job` start with the environment `host`. */
   async runIn(job: string, host: HostEnvironment): Promise<void> {
     await this.forget(job);
     this.#hosts.set(job, host);
@@ -210,7 +218,7 @@ export class OperatorCommands implements JobOperators {
     return commandIn(await withDependencies(this.#environments, { script, root }, visible));
   }
 
-  /** Loads the file of `command` once. If that succeeds, the job takes over the process. */
+  /** Whether the script fails to import a module. It is loaded once, and on success the job reuses that process. */
   async #lacksModule(command: OperatorCommand, root: string, spec: JobSpec): Promise<boolean> {
     if (!(await readFile(join(root, PROJECT_FILE), 'utf8')).includes('dependencies')) return false;
     const key = JSON.stringify([command.argv[2], spec.code?.id]);
@@ -245,7 +253,7 @@ function hasNoArguments({ stages }: JobSpec, stage: number): boolean {
   return NO_ARGUMENTS_VARIABLE in stages[stage - 1].env;
 }
 
-/** What `python3 FILE.py` would be given to read. */
+/** The input files that a stage's script sees as its arguments, as in `python3 job.py data.csv`. */
 export function filesRead(spec: JobSpec, stage: number): readonly string[] {
   if (hasNoArguments(spec, stage)) return [];
   const { stages, sources } = spec;
@@ -259,7 +267,7 @@ export function filesRead(spec: JobSpec, stage: number): readonly string[] {
     .map(({ file }) => file);
 }
 
-/** Python packages of jobs, kept below `dir`; sentences call this machine `vm`. */
+/** The virtual environments of jobs, which are kept in `dir`. `vm` names this machine in messages. */
 export function pythonEnvironments({
   dir,
   ...rest
@@ -274,7 +282,7 @@ export function pythonEnvironments({
 }
 
 /**
- * What operators of `spec` may see of the host: with the packages of its requirements, if it has any.
+ * The environment for the operators of a job: `host`, with the job's requirements installed if it has any.
  * @throws REQUIREMENTS_FAILED, PYTHON_MISSING, PYTHON_TOO_OLD
  */
 export async function hostFor(
@@ -287,7 +295,7 @@ export async function hostFor(
   return environments.of({ ...where, name: requirements }, host);
 }
 
-/** What the operators of a job may see of this process when another one runs them. */
+/** The variables that this process passes on when another one starts the operators of its job. */
 export function environmentHere(): Readonly<Record<string, string>> {
   return lentEnvironment(process.env);
 }

@@ -31,9 +31,14 @@ const MEBIBYTE = 1024 * 1024;
 /** The literal paths of sources and sinks. The file is not imported here, where its dependencies may be missing. */
 const DECLARED_DATA =
   /(?:\brainstorm\.|(?<![\w.]))(?:csv|jsonl|lines)\(\s*(?:path\s*=\s*)?['"]([^'"\n]+)['"]|\.to\(\s*['"]([^'"\n]+)['"]/g;
+/**
+ * Captures the name in `open('x')`, `read_csv('x')`, `Path('x').read_text()` and the like, unless it is
+ * written.
+ */
 const OPENED =
   /\b(?:open|read_\w+|load\w*|connect)\(\s*['"]([^'"\n]+)['"](?!\s*,\s*(?:mode\s*=\s*)?['"][wax])|['"]([^'"\n]+)['"]\)\.read_(?:text|bytes)\(/g;
 const OPENED_BYTES_MAX = 16 * MEBIBYTE;
+/** Captures the path in a URL option such as `?password.file=secret.txt`. */
 const DECLARED_SECRET = /[?&][\w.-]+\.file=([^&'"\s]+)/g;
 
 export interface ProjectJob {
@@ -62,13 +67,17 @@ export async function projectFiles(job: ProjectJob): Promise<ProjectFiles> {
   const texts = await Promise.all(modules.map((path) => readFile(path, 'utf8')));
   const text = [...texts, ...spec.stages.flatMap(({ args }) => args)].join('\n');
   const found = (form: RegExp): string[] =>
-    [...text.matchAll(form)].map(([, one, other]) => one ?? other);
+    [...text.matchAll(form)].map(([, first, second]) => first ?? second);
   const isSecret = coverOf(spec, [...job.withheld, ...found(DECLARED_SECRET)], root);
   const data = [...spec.sources, ...sinkSpecs(spec)].map(({ file }) => file);
   const paths = [...data, ...Object.values(spec.sourcePaths ?? {}), ...found(DECLARED_DATA)];
   const isData = coverOf(spec, paths, root);
   const isWithheld = (path: string): boolean => isData(path) || isSecret(path);
+
+  // Rule 1: the source tree.
   const files = await sourceTree(root, { exclude, skips: isWithheld });
+
+  // Rule 3: small files that the code opens.
   const opened = [spec.baseDir, ...scripts.map(dirname)].flatMap((folder) =>
     found(OPENED).map((name) => resolve(folder, name)),
   );
@@ -76,6 +85,8 @@ export async function projectFiles(job: ProjectJob): Promise<ProjectFiles> {
     isWithheld(path) || !opened.some((each) => isInside(path, each));
   const named = await sourceTree(root, { exclude, usesGitignore: false, skips });
   files.push(...named.filter(({ bytes }) => bytes <= OPENED_BYTES_MAX));
+
+  // Rule 2: what the job cannot run without.
   const needed = [...include.map((name) => projectPath(root, root, name)), ...modules];
   for (const path of new Set([...needed, ...(await installedFrom(job))])) {
     if (!isSecret(path)) {
@@ -104,6 +115,7 @@ function coverOf(
   return (path) => tests.some((test) => test(path));
 }
 
+/** The project file, lock files and local packages from which the dependencies are installed. */
 async function installedFrom({ spec, root, scripts }: ProjectJob): Promise<string[]> {
   const paths = [PROJECT_FILE, 'uv.lock', 'poetry.lock']
     .map((name) => join(root, name))

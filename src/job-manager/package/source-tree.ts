@@ -40,6 +40,7 @@ export async function sourceTree(top: string, options: TreeOptions = {}): Promis
   const { exclude = [], usesGitignore = true, isSurvey = false, skips } = options;
   const excluded = [await rulesOf(top, exclude.join('\n'))];
   const files: TreeFile[] = [];
+  // `above` has the real paths of the enclosing folders, to detect links that form a loop.
   const visit = async (path: string, rules: readonly Rules[], above: readonly string[]) => {
     const found = await stat(path).catch(() => null); // a broken link
     if (found === null || files.length === LISTED_MAX) return;

@@ -1,4 +1,7 @@
-/** What a folder of parts cannot take. Its files never change, and its partitions are named by fields. */
+/**
+ * Checks a sink that writes a folder of files. Those never change, so results must be append-only, and its
+ * partition columns must be fields of the results.
+ */
 import { fault } from '../../core/index.ts';
 import { isFolderSink, type SinkSpec, suggest } from '../../job/index.ts';
 

@@ -14,7 +14,8 @@ export const CLUSTER_SPEC_BYTES_MAX = 760 * KIB;
 export function checkSpec(spec: JobSpec, bytesMax = SPEC_BYTES_MAX): void {
   checkStorable(spec);
   const stored = storedSpec(spec);
-  const [bytes, items] = [encodeCbor(stored).length, itemsIn(stored)];
+  const bytes = encodeCbor(stored).length;
+  const items = itemsIn(stored);
   if (bytes <= bytesMax && items <= SPEC_ITEMS_MAX) return;
   const excess =
     bytes > bytesMax

@@ -1,4 +1,7 @@
-/** What must hold before a job is accepted, so that a mistake leaves nothing behind. */
+/**
+ * Checks that the input files of a job can be read, that its output files (*destinations*) can be written,
+ * and that no file is both. This happens before the job is accepted, so a mistake leaves nothing behind.
+ */
 import { access, constants, lstat, open, realpath, stat, unlink } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { type FoundFile, listFiles, locate, locateSink } from '../../connectors/index.ts';
@@ -36,7 +39,7 @@ export async function checkSources(spec: JobSpec, fs: FileSystem): Promise<void>
   }
 }
 
-/** The job file shows only the repeats that are spelled alike. */
+/** Refuses two sinks that reach one file by different paths, which the check of the job file cannot see. */
 async function checkDistinct(spec: JobSpec, destinations: readonly Location[]): Promise<void> {
   const { sinks = [] } = spec;
   for (const [i, sink] of sinks.entries()) {
@@ -61,8 +64,8 @@ async function isSameFile(a: Location, b: Location): Promise<boolean> {
   const folders = [a, b].map(({ path }) => realpath(dirname(path)).catch(() => dirname(path)));
   const [here, there] = await Promise.all(folders);
   if (here === there && basename(a.path) === basename(b.path)) return true;
-  const [one, other] = await Promise.all([a, b].map(({ path }) => stat(path).catch(() => null)));
-  return one !== null && other !== null && one.ino === other.ino && one.dev === other.dev;
+  const [first, second] = await Promise.all([a, b].map(({ path }) => stat(path).catch(() => null)));
+  return first !== null && second !== null && first.ino === second.ino && first.dev === second.dev;
 }
 
 async function checkReadable(path: string): Promise<void> {
@@ -82,7 +85,7 @@ async function checkReadable(path: string): Promise<void> {
 type Destination = Parameters<typeof locateSink>[0];
 
 /**
- * What is at the destination; null when there is nothing, and a file can be made.
+ * Describes the existing output file. If there is none, checks that it can be created, and returns null.
  * @throws DESTINATION_UNWRITABLE
  */
 export async function findDestination(
@@ -128,7 +131,7 @@ async function findLocal(path: string): Promise<FoundFile | null> {
 }
 
 /**
- * A destination that exists can be written.
+ * Checks that an existing output file can be written.
  * @throws DESTINATION_UNWRITABLE
  */
 export async function checkWritable(output: Destination): Promise<void> {
@@ -143,9 +146,8 @@ export async function checkWritable(output: Destination): Promise<void> {
 }
 
 /**
- * Whether a file can be made there is known best by whoever makes one: a neighbour with a name as long
- * is made, and removed. Under the name itself, somebody who waits for the output would open a file
- * that never gets any.
+ * Checks that a file can be created, by creating and removing a neighbour whose name is at least as long. The real
+ * name is not used, because a program that waits for the output could open the probe instead.
  */
 async function tryToMake(path: string): Promise<void> {
   const neighbour = neighbourOf(path);

@@ -1,6 +1,6 @@
 /**
- * Refuses a source of JSON that was cut off. Half of a table or of lines cannot be told from a whole one; an array that
- * does not end can, and its records up to there would give totals that look right.
+ * Refuses a JSON source that was truncated, since its partial records would give plausible but wrong totals. An
+ * unclosed array shows that. A truncated file of CSV or lines cannot be detected.
  */
 import { hasUnclosedArray, listFiles, locate, openInput } from '../../connectors/index.ts';
 import { fault } from '../../core/index.ts';

@@ -54,7 +54,7 @@ export async function inheritDelivered(
   await writer.append({ seq: 1, parts: [Buffer.from(lines.join(''))] });
 }
 
-/** 2. Returns a warning for each failure. */
+/** Releases what a job holds in external systems (2). Returns a warning for each failure. */
 export async function releaseJob(
   job: Job,
   what: 'sources' | 'sinks' | 'all',

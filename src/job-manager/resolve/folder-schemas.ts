@@ -37,27 +37,28 @@ export function withLaterColumns(
   const columns = new Map(Object.entries(first).map((entry) => [entry[0].toLowerCase(), entry]));
   for (const [name, text] of schemas.flatMap((schema) => Object.entries(schema))) {
     const [known, before] = columns.get(name.toLowerCase()) ?? [name, text];
-    const [one, other] = [parseType(before), parseType(text)];
+    const earlier = parseType(before);
+    const later = parseType(text);
     if (Object.hasOwn(first, name) && known !== name) continue;
     const type =
-      one === null || other === null ? before : formatType(extended(one, other, refines));
+      earlier === null || later === null ? before : formatType(extended(earlier, later, refines));
     columns.set(name.toLowerCase(), [known, type]);
   }
   return { ...first, ...Object.fromEntries(columns.values()) };
 }
 
-function extended(one: DataType, other: DataType, refines: boolean): DataType {
-  if (one.kind === 'null') return other;
-  if (one.kind === 'duration' && other.kind === 'duration')
-    return refines && UNITS.indexOf(other.unit) > UNITS.indexOf(one.unit) ? other : one;
-  if (refines && one.kind === 'string' && other.kind === 'binary') return other;
-  if (one.kind === 'list' && other.kind === 'list')
-    return { ...one, item: extended(one.item, other.item, refines) };
-  if (one.kind === 'map' && other.kind === 'map')
-    return { ...one, value: extended(one.value, other.value, refines) };
-  if (one.kind !== 'struct' || other.kind !== 'struct') return one;
-  const fields = new Map(one.fields);
-  for (const [name, type] of other.fields)
+function extended(earlier: DataType, later: DataType, refines: boolean): DataType {
+  if (earlier.kind === 'null') return later;
+  if (earlier.kind === 'duration' && later.kind === 'duration')
+    return refines && UNITS.indexOf(later.unit) > UNITS.indexOf(earlier.unit) ? later : earlier;
+  if (refines && earlier.kind === 'string' && later.kind === 'binary') return later;
+  if (earlier.kind === 'list' && later.kind === 'list')
+    return { ...earlier, item: extended(earlier.item, later.item, refines) };
+  if (earlier.kind === 'map' && later.kind === 'map')
+    return { ...earlier, value: extended(earlier.value, later.value, refines) };
+  if (earlier.kind !== 'struct' || later.kind !== 'struct') return earlier;
+  const fields = new Map(earlier.fields);
+  for (const [name, type] of later.fields)
     fields.set(name, extended(fields.get(name) ?? type, type, refines));
-  return { ...one, fields };
+  return { ...earlier, fields };
 }

@@ -35,8 +35,8 @@ function* mixedColumns(
 ): Generator<{ column: string; units: string }> {
   for (const [i, { file, types = {} }] of sources.entries()) {
     for (const [column, type] of Object.entries(types)) {
-      const other = sources.slice(i + 1).find((one) => {
-        const found = Object.hasOwn(one.types ?? {}, column) ? one.types?.[column] : undefined;
+      const other = sources.slice(i + 1).find((later) => {
+        const found = Object.hasOwn(later.types ?? {}, column) ? later.types?.[column] : undefined;
         return found !== undefined && found !== type && unitsDiffer(type, found);
       });
       if (other === undefined) continue;

@@ -19,7 +19,8 @@ export async function withPartitionedQueries(
   const partitioned: string[] = [];
   const queries = (spec.queries ?? []).map((compiled): StoredQuery => {
     const index = job.written.stages.findIndex(({ name }) => name === compiled.of);
-    const [stage, stream] = [job.written.stages[index], job.streams[index]];
+    const stage = job.written.stages[index];
+    const stream = job.streams[index];
     const state = stream && ownStateOf(stream);
     const query = state ? { ...compiled, partitioning: { obstacle: state } } : compiled;
     if (!wantsTasks(stage, job.written)) return query;

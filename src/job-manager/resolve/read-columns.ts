@@ -20,7 +20,8 @@ export async function readColumns(
 ): Promise<readonly (readonly string[])[] | null> {
   const headers = new Map<string, readonly string[]>();
   for (const i of read) {
-    const [options, { header, pattern, follow, partitions = [] }] = [optionsOf(i), resolved[i]];
+    const options = optionsOf(i);
+    const { header, pattern, follow, partitions = [] } = resolved[i];
     if (typeof header !== 'object' || (pattern === true && follow)) return null;
     const add = (own: readonly string[]): void => {
       const all = [

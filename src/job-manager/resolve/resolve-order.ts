@@ -1,6 +1,7 @@
 /**
- * Measures the input of a job. The Python package decides from the sizes whether the input is short, so that windows
- * may wait for its end (`operators/rainstorm/graph/short_input.py`).
+ * Measures the input of a new job, which decides two things. If the input is short, windows wait for its end and
+ * accept records in any order (`operators/rainstorm/graph/short_input.py`). If it is large, a local Python file may
+ * run as one `replicated` stage instead of being split into several.
  */
 import {
   type ConnectorHost,
@@ -69,6 +70,7 @@ async function replicationOf(
   if (!isSole || !hasFiles || spec.names === 'hydfs') return [];
   let total = 0;
   for (const index of spec.sources.keys()) {
+    // Measuring stops once the source is known to be large, and `measured` then has its size so far.
     let measured: number | null = null;
     const fits = async (bytes: number): Promise<boolean> => {
       if (bytes >= LARGE_BYTES) measured = bytes;
@@ -81,7 +83,10 @@ async function replicationOf(
   return total >= LARGE_BYTES ? 'preferred' : [];
 }
 
-/** The stored bytes of a source; null if that is unknown, or if the source is read over time. */
+/**
+ * The size of a source in bytes. Null if it is unknown, if the source is followed or throttled, or as soon
+ * as `fits` rejects the size so far.
+ */
 async function sizeOf(
   spec: JobSpec,
   index: number,

@@ -1,6 +1,6 @@
 /**
- * Several tables that a Python file reads may have one header: a part without one has the columns of the first
- * table with names, if it has as many. So do the files of one folder.
+ * Lets several CSV files that a Python file reads share one header, as after `split`. A file without a header
+ * takes the column names of the first file that has one, if it has as many columns.
  */
 import { fault, truncate } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
@@ -49,7 +49,7 @@ function startsWithData({ header }: SourceSpec, known: readonly string[]): boole
   return header.some((name, place) => name !== String(place) && isNumeric(name));
 }
 
-/** A first row without a known name, above texts, may be a record: nobody would see that it is missing. */
+/** Refuses a first row of text that has no known column name. If it is a record, it would be lost unnoticed. */
 function refuseUnclear({ file, header, skipsHeaders }: SourceSpec, known: readonly string[]): void {
   const isCertain = skipsHeaders === true || !isNamed(header);
   if (isCertain || typeof header !== 'object' || header.length === 1) return;
@@ -60,7 +60,7 @@ function refuseUnclear({ file, header, skipsHeaders }: SourceSpec, known: readon
   throw fault('SOURCE_HEADER_UNCLEAR', { source: file, line, names });
 }
 
-/** Whether the names come from somebody, not from the places of the columns. */
+/** Whether the columns have real names, and not just their positions `0`, `1`, ... */
 function isNamed(header: SourceSpec['header']): boolean {
   return Array.isArray(header) && header.some((name, place) => name !== String(place));
 }

@@ -1,4 +1,9 @@
-/** Reads what a source begins with, to find out how it is written. */
+/**
+ * Reads the beginning of a source, so that its encoding, format and fields can be detected before the job
+ * starts.
+ *
+ *   const encoding = await SourceSample.with(job, 0, (sample) => sample.encoding());
+ */
 
 import { basename, dirname, join } from 'node:path';
 import {
@@ -38,7 +43,7 @@ import { beginsWithMark, compressionOf, encodingOf, type TextCheck } from '../..
 import { evenSlots } from '../../tuples/index.ts';
 import { firstValue } from './first-value.ts';
 
-/** Text that tells delimiter and columns: thousands of records, decoded and read in milliseconds. */
+/** Enough text to detect the delimiter and columns: thousands of records, which take milliseconds to read. */
 const SAMPLE_BYTES = 256 * 1024;
 
 /** Records that are looked at. */
@@ -82,7 +87,7 @@ export class SourceSample {
     this.#end = end;
   }
 
-  /** Lets `use` look at source number `index` of the job `id`. */
+  /** Opens the first file of the source `index`, passes it to `use`, and closes it. */
   static async with<T>(
     { id, spec, fs, host }: SampledJob,
     index: number,
@@ -135,11 +140,12 @@ export class SourceSample {
     return specOfFurtherFile(source, { input, extent, isCompressed: isArchive });
   }
 
+  /** The same file, read with the settings of `source`. */
   as(source: SourceSpec): SourceSample {
     return new SourceSample(this.#input, source, this.#end);
   }
 
-  /** Of the first file, if the source has several. A rotated log has the name of the live one. */
+  /** The name of the sampled file. A rotated log has the name of the live one. */
   get name(): string {
     const { name } = this.#input;
     return this.#source.began ? join(dirname(name), basename(this.#source.file)) : name;
@@ -168,7 +174,7 @@ export class SourceSample {
     return ParquetRows.open(file, { columns });
   }
 
-  /** Whether the file is text as it is: not packed, and without a byte order mark. */
+  /** Whether the file is uncompressed, and has no byte order mark. */
   async isPlain(): Promise<boolean> {
     const head = unsetBytes(16);
     const bytes = head.subarray(0, await this.#input.read(head, 0));
@@ -176,8 +182,8 @@ export class SourceSample {
   }
 
   /**
-   * The encoding that was given, or the one that the text shows; null when it shows none.
-   * @param ahead what `shownEncoding` has found or will find, when somebody has asked for it already
+   * The declared encoding, or else the detected one, or null. For UTF-16, the byte order is always detected.
+   * @param ahead the result of `shownEncoding`, if that has already been started
    */
   async encoding(ahead: Promise<string | null> | null = null): Promise<string | null> {
     const { encoding } = this.#source;
@@ -187,10 +193,10 @@ export class SourceSample {
     return isUtf16 && found !== 'utf-16be' ? encoding : found;
   }
 
-  /** The encoding that the text shows. */
+  /** Detects the encoding from the content. Returns null if it is unclear. */
   async shownEncoding(): Promise<string | null> {
     if (await isParquetInput(this.#input)) return 'utf-8';
-    const text = this.withDelimiter('auto').#textIn('utf-8', 0); // which is not rewritten
+    const text = this.withDelimiter('auto').#textIn('utf-8', 0); // without a delimiter, quotes are not rewritten
     try {
       const evidence = await encodingSample(text, SAMPLE_BYTES);
       return encodingOf(evidence, evidence.length < SAMPLE_BYTES && text.end !== null);
@@ -216,7 +222,7 @@ export class SourceSample {
     return Buffer.from(text).toString().trim() === '';
   }
 
-  /** The first records of a source that is settled; `keyBy`: fields that are looked for in them. */
+  /** Parses the first records of a resolved source, and counts those that lack each field of `keyBy`. */
   async records(keyBy: readonly FieldRef[]): Promise<FirstRecords> {
     const { encoding, file, skip } = this.#source;
     const parts: Uint8Array[] = [];

@@ -1,3 +1,4 @@
+/** Turns a failure to open or write a local output file into an error for the user. */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { fault, lacksOpenFiles, reasonOf } from '../../core/index.ts';

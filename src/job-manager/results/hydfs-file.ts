@@ -1,6 +1,6 @@
 /**
- * An output file in HyDFS that the tasks cannot append to themselves, because it is encoded, holds the latest
- * results, or replaces or follows earlier ones.
+ * Writes an output file in HyDFS from the job's output log. This is needed when the tasks cannot append to the file
+ * themselves: because it is encoded, holds only the latest results, or replaces or follows earlier ones.
  *
  * Invariants
  *   U1  Each use of the file has a new epoch. It is taken from the sink's lease, which the leader's term fences. So
@@ -9,7 +9,7 @@
  *       unless its header has changed, so a successor continues there.
  *   U3  HyDFS files only grow. A snapshot, and a file that gains a column, is replaced as a whole.
  *   U4  A file with results of earlier runs is never replaced, unless the job has a copy of them (`keepEarlierRows`).
- *   U5  The marker is made last. A client that waits for the results waits for it.
+ *   U5  The marker that says the file is complete is made last, because clients wait for it.
  */
 import {
   type Chunks,
@@ -55,7 +55,7 @@ export function publishedName(output: JobSink): string | null {
 export interface HydfsFileOptions {
   readonly fs: WritableFiles;
   readonly output: JobSink;
-  /** Of the leader that writes; 1 on one machine. */
+  /** The term of the leader that writes. It is 1 in a local run. */
   readonly term: number;
   /** The file is written while the job runs, rather than when it has ended. */
   readonly isLive: boolean;
@@ -65,8 +65,9 @@ export interface HydfsFileOptions {
 interface Opened {
   readonly writer: FileWriter;
   seq: number;
-  /** Bytes of the content that the file has, and that this process has derived. */
+  /** How many bytes of the content the file already has. */
   stored: number;
+  /** How many bytes of the content this process has produced. Those up to `stored` are skipped. */
   derived: number;
 }
 

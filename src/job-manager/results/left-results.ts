@@ -9,7 +9,7 @@ import { isFault } from '../../core/index.ts';
 import { lengthOf, type WritableFiles } from '../../hydfs/index.ts';
 import { formatLocation, type JobSink, leftFileName } from '../../job/index.ts';
 
-/** Of so many destinations a job knows what it has left there. */
+/** The most output files that the list remembers. */
 const DESTINATIONS_MAX = 1000;
 
 export interface LeftResults {
@@ -43,7 +43,7 @@ export async function storeLeft(
   await writer.append({ seq: 1, parts: [linesOf(kept)] });
 }
 
-/** Notes how the destination of `output` is, which is complete; does nothing for a job without a list. */
+/** Records the state of a completed output file. Does nothing for a job without a list. */
 export async function noteLeft(fs: WritableFiles, output: JobSink): Promise<void> {
   const { id } = output;
   if ((await lengthOf(fs, leftFileName(id))) === null) return;
@@ -53,7 +53,7 @@ export async function noteLeft(fs: WritableFiles, output: JobSink): Promise<void
   await writer.append({ seq: writer.position.seq + 1, parts: [linesOf([now])] });
 }
 
-/** Whether what is at the destination of `output` is what a run has left there, unchanged. */
+/** Whether the output file is exactly as an earlier run has left it. */
 export async function isAsLeft(
   fs: WritableFiles,
   output: JobSink,
@@ -64,7 +64,7 @@ export async function isAsLeft(
   return left.findLast((each) => each.destination === now.destination)?.state === now.state;
 }
 
-/** Null when nothing is there. */
+/** The present state of an output file, or null if it does not exist. */
 async function atDestination(fs: WritableFiles, output: JobSink): Promise<LeftResults | null> {
   const location = locateSink(output);
   const destination = formatLocation(location);

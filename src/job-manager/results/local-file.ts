@@ -1,5 +1,6 @@
 /**
- * A local output file that grows by rows.
+ * Writes a local output file to which rows are appended, such as CSV or JSON Lines. Its content is derived from the
+ * job's output log, so it can be repaired after any crash. A *marker* in HyDFS records that the file is complete.
  *
  * Invariants
  *   X1  What the file had before the job (`earlier-results.ts`) stays, and the job's bytes follow it.
@@ -39,7 +40,7 @@ export class LocalFile implements OutputFile {
   earlier: EarlierResults;
   readonly #options: LocalOptions;
   #handle: FileHandle;
-  /** Columns that the file has. */
+  /** The number of columns that the file has. */
   #width: number;
   /** Where the next row goes; null until the file has been compared (X2). */
   #end: number | null = null;
@@ -105,6 +106,7 @@ export class LocalFile implements OutputFile {
     return this.#handle.close();
   }
 
+  /** Prepares for the job's rows: claims a file that is to be replaced, or widens or terminates the earlier rows. */
   async #prepareEarlier(encoder: ResultEncoder): Promise<void> {
     const { fs, output } = this.#options;
     const { earlier } = this;
@@ -172,7 +174,7 @@ function checkRelated({ sink }: JobSink, { columns, fields }: ResultEncoder, wid
   throw fault('DESTINATION_COLUMNS', { destination: sink.file, ...names });
 }
 
-/** Makes the file unless it is there, with a name that a power cut does not take away; returns its size. */
+/** Creates the file durably unless it exists, and returns its size. */
 async function makeFile(path: string, disk: Pick<Disk, 'syncDir'>): Promise<number> {
   const handle = await open(path, 'a+');
   const { size } = await handle.stat().finally(() => handle.close());

@@ -1,4 +1,9 @@
-/** Chooses the file that each sink of a job is written to. */
+/**
+ * Opens the output files of a job as one `ResultWriter`.
+ *
+ * Tasks commit their results to a log for each sink. The writer turns those logs into local files, HyDFS
+ * files and stdout. When a file is complete it gets a *marker*, and is not opened again.
+ */
 import { locateSink, type OutputWarning } from '../../connectors/index.ts';
 import { type Clock, closingAfter } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
@@ -21,7 +26,7 @@ export interface ResultOptions {
   readonly kernels?: KernelPool | undefined;
   /** The caller is the one process that writes the HyDFS files of the job while it runs. */
   readonly isLive?: boolean;
-  /** Of the cluster's leader. Default: 1. */
+  /** The term of the cluster's leader. Default: 1. */
   readonly term?: number;
   /** Writes the sink on stdout, if there is one. */
   readonly printer?: ResultWriter | null;

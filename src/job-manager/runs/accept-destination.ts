@@ -1,6 +1,7 @@
 /**
- * Decides, when a job is accepted, what becomes of the results that are at its destination; nothing is
- * changed before `prepareDestination`.
+ * Decides what a new job does with the existing content of one output file, its *destination*: keep it and append,
+ * replace it, or refuse. The partial results of a *dropped* run, an unfinished one that the new job discards, are
+ * removed, but what the file had before that run may stay. Only `prepareDestination` changes anything.
  */
 import {
   currentEarlier,
@@ -122,7 +123,7 @@ export async function prepareDestination(
   await storeEarlier(fs, output, earlier);
 }
 
-/** What the run that is given up leaves at the destination; null when nothing there is known to it. */
+/** What remains in the file once the dropped run's results are removed. Null if that run did not write it. */
 async function leftAtDestination({
   fs,
   output,
@@ -149,7 +150,7 @@ async function copiedRows(question: DestinationQuestion): Promise<FoundFile | nu
   return length === null ? null : { length, endsLine: true };
 }
 
-/** A creation that is repeated with its token succeeds, another one does not. */
+/** Whether `job` created the file. Repeating a creation succeeds only with the original token, the job's id. */
 export async function isMadeBy(fs: FileSystem, name: string, job: string): Promise<boolean> {
   try {
     await fs.create(name, job);
@@ -160,7 +161,10 @@ export async function isMadeBy(fs: FileSystem, name: string, job: string): Promi
   }
 }
 
-/** @throws DESTINATION_UNKNOWN */
+/**
+ * For `keep: last`, loads the earlier run's results by key, which the new job updates. @throws
+ * DESTINATION_UNKNOWN
+ */
 async function tableToContinue(
   question: DestinationQuestion,
   isLeft: boolean,

@@ -1,3 +1,4 @@
+/** Reads the last logged positions of a job's sources, to tell the user where a resumed job continues. */
 import type { ResumePoint } from '../../api/index.ts';
 import { placeInList } from '../../connectors/index.ts';
 import { type JobRecord, taskKey } from '../../control/index.ts';

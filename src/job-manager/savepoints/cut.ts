@@ -105,6 +105,7 @@ export function isExhausted(plan: JobPlan, cut: Cut, index: number): boolean {
   );
 }
 
+/** The state of the channel between two tasks. It is empty if `to` has committed all that `from` has sent. */
 function channel(plan: JobPlan, cut: Cut, from: TaskRef, to: TaskRef): 'empty' | 'busy' | 'ended' {
   const { committedSeqs, ended } = cut.stages[to.stage][to.index];
   const producer = indexOf(producerTasks(plan, to.stage), from);

@@ -1,19 +1,20 @@
-/** The results of a query that miss the input before a savepoint. */
+/** Warns of the results of a restored job that will lack the input from before its savepoint. */
 import { type JobSpec, sinkSpecs } from '../../job/index.ts';
 
 const REMEDY = 'to include the earlier input, start over with --restart and without --from';
 
-/** For the queries that `saved` does not have, and for the tables that it does not maintain, unless a `given` warning has them. */
+/** Warns of each new query and each new maintained table, unless a `given` warning already names that table. */
 export function warningsOfEmptyQueries(
   saved: JobSpec,
   spec: JobSpec,
   given: readonly string[],
 ): string[] {
-  const [before, now] = [saved.queries ?? [], spec.queries ?? []];
-  const renamed = before.filter((one) => now.every(({ step }) => step !== one.step));
+  const before = saved.queries ?? [];
+  const now = spec.queries ?? [];
+  const renamed = before.filter((old) => now.every(({ step }) => step !== old.step));
   const added = now.filter(
     ({ step, digest }) =>
-      before.every((one) => one.step !== step) && renamed.every((one) => one.digest !== digest),
+      before.every((old) => old.step !== step) && renamed.every((old) => old.digest !== digest),
   );
   const tables = sinkSpecs(spec)
     .filter((sink) => sink.isMaintained && sinkSpecs(saved).every(({ file }) => file !== sink.file))

@@ -1,4 +1,7 @@
-/** Which saved source each source of a new job continues, and whether its position still fits. */
+/**
+ * Pairs the sources of a job that starts from a savepoint with those of the saved job, and checks that
+ * each saved position still fits. A source's *origin* is the number of the saved source that it continues.
+ */
 import {
   boundSource,
   locate,
@@ -30,18 +33,20 @@ type Job = Pick<JobPlan, 'id' | 'spec'>;
  */
 export function matchSources(saved: JobSpec, spec: JobSpec): number[] | null {
   if (spec.sources.some(({ file }) => isPipe(file))) return null;
-  const [before, now] = [saved, spec].map(pythonSources);
+  const before = pythonSources(saved);
+  const now = pythonSources(spec);
   if (before === null || now === null) {
     return saved.sources.length === spec.sources.length ? [...spec.sources.keys()] : null;
   }
   const without = (inputs: readonly PartInput[], others: readonly PartInput[]): PartInput[] =>
     inputs.filter(({ source }) => others.every((other) => other.source !== source));
-  const [removed, added] = [without(before, now), without(now, before)];
+  const removed = without(before, now);
+  const added = without(now, before);
   const origins = spec.sources.map(() => -1);
   for (const input of now) {
     const renamed = removed.length === added.length ? removed[added.indexOf(input)] : undefined;
     const origin = before.find(({ source }) => source === input.source) ?? renamed;
-    if (origin === undefined && removed.length > 0) return null; // it may be one of those
+    if (origin === undefined && removed.length > 0) return null; // it may be a renamed source
     if (origin === undefined) continue;
     if (origin.numbers.length !== input.numbers.length) return null;
     for (const [i, number] of input.numbers.entries()) origins[number] = origin.numbers[i];
@@ -92,7 +97,7 @@ export function withReload({ saved, origin }: SourcePair, source: SourceSpec): S
   return saved.spec.sources[origin].reload ? { ...source, reload: source.reload ?? {} } : source;
 }
 
-/** `sources`, in which saved tables are read together as they were, and new ones apart from them. */
+/** Groups the database tables that one task reads together. Saved groups stay, and new tables form their own. */
 export function withSavedGroups(
   sources: readonly SourceSpec[],
   origins: readonly number[],
@@ -143,7 +148,8 @@ export function continuedSource(
 
 /** Why the saved position does not fit the new source, with a remedy; null if it does. */
 export function sourceChange({ saved, origin, job, index }: SourcePair): string | null {
-  const [before, now] = [saved.spec.sources[origin], job.spec.sources[index]];
+  const before = saved.spec.sources[origin];
+  const now = job.spec.sources[index];
   if (now.reload !== undefined) return null; // it is read from its beginning
   if (before.connector?.kind !== now.connector?.kind || before.pattern !== now.pattern) {
     return 'which is another kind of source; read the same data';

@@ -1,4 +1,10 @@
-/** Converts the state in a savepoint for the plan of a new job, and stores it in the logs of its tasks. */
+/**
+ * Converts the state in a savepoint for the plan of a new job, and stores it in the logs of its tasks.
+ *
+ * The new job may have other tasks, so keys must be redistributed. For each Python file, one process of
+ * the new code loads the saved tasks in turn, and answers with chunks of state that each name their new
+ * task.
+ */
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobPlan, type JobSpec, nextCode, stageOf, stageSpecOf } from '../../job/index.ts';
 import { firstSlots, seedState } from '../../worker/index.ts';
@@ -27,13 +33,14 @@ export class StateRestore {
   readonly #writers = new Map<string, (changes: Uint8Array) => Promise<void>>();
   /** The written stage of the saved job that is being converted. */
   #file: { readonly name: string; readonly process: StateProcess } | null = null;
+  /** The saved task that is being loaded, as `stage/index`. */
   #task: string | null = null;
 
   constructor(options: StateRestoreOptions) {
     this.#options = options;
   }
 
-  /** The frames of a task follow each other, and so do the tasks of a written stage. */
+  /** Loads one frame of saved state. Frames arrive grouped by Python file, and within that by task. */
   async add(
     { stage, task }: { readonly stage: number; readonly task: number },
     data: Uint8Array,
@@ -50,6 +57,7 @@ export class StateRestore {
     await process.request({ action: 'load' }, data);
   }
 
+  /** Completes the conversion of the current Python file, and ends its process. */
   async finish(): Promise<void> {
     if (this.#file === null) return;
     const { process } = this.#file;
@@ -80,7 +88,7 @@ export class StateRestore {
       tasks: stageOf(plan, stage).tasks,
       table: [...firstSlots(plan, stage)],
     }));
-    // A source that is one split is named after its file.
+    // The watermark of a single file is stored under that file's name, which may have changed.
     const renamed = origins.flatMap((origin, i) =>
       origin < 0 ? [] : [[saved.spec.sources[origin].file, plan.spec.sources[i].file]],
     );

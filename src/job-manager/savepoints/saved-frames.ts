@@ -1,4 +1,8 @@
-/** What a savepoint holds of a job at a consistent cut, and which jobs cannot have one. */
+/**
+ * Collects the content of a savepoint: the positions of the sources, the state of the tasks, and a
+ * description or the results of each sink. It is read at a consistent *cut*, a moment when no record is
+ * between two tasks. `obstacle` says which jobs cannot be saved.
+ */
 import {
   type ConnectorHost,
   creationOf,

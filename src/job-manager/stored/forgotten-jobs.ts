@@ -1,6 +1,6 @@
 import { type ControlLog, isLive } from '../../control/index.ts';
 
-/** Calls `forgotten` with each job that disappears from `control`, whichever way. Gives the way to end it. */
+/** Calls `forgotten` for each job that leaves the control log. Returns a function that unsubscribes. */
 export function onForgotten(control: ControlLog, forgotten: (job: string) => void): () => void {
   let known: ReadonlySet<string> = new Set(control.state.jobs.keys());
   const look = (): void => {
@@ -19,7 +19,7 @@ export function onForgotten(control: ControlLog, forgotten: (job: string) => voi
   };
 }
 
-/** Calls `ended` with each job that ends for good. Gives the way to end it. */
+/** Calls `ended` for each job that ends and cannot resume. Returns a function that unsubscribes. */
 export function onEnded(control: ControlLog, ended: (job: string) => void): () => void {
   return control.subscribe(({ command, outcome }) => {
     if (command.kind !== 'job-state' || !outcome.ok) return;

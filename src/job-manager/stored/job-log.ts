@@ -13,7 +13,7 @@ import { isFault, type Logger, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { JobEvent } from '../../leader/index.ts';
 
-/** Lines of one job that may wait. */
+/** The most lines of one job that are queued. Further ones are dropped. */
 const WAITING_MAX = 1024;
 
 /** The HyDFS name of the log of `job`. */
@@ -30,7 +30,7 @@ interface Waiting {
 export interface JobLogOptions {
   readonly fs: FileSystem;
   readonly log: Logger;
-  /** whether a job is remembered */
+  /** Whether the job is still in the control log. */
   readonly isKnown: (job: string) => boolean;
 }
 

@@ -58,11 +58,8 @@ export function connectStreams(spec: JobSpec, streams: Streams): Connected {
         `${reader.name} reads the output of ${name}, but every sink of ${scriptName(run)} has its own path; call run() on the stream to pass on`,
       );
     }
-    if (
-      reader === undefined &&
-      hasOutput(streams[i]) &&
-      !sinks.some(({ stage }) => stage === i + 1)
-    ) {
+    const isUsed = reader !== undefined || sinks.some(({ stage }) => stage === i + 1);
+    if (hasOutput(streams[i]) && !isUsed) {
       throw unsupported(
         spec,
         `the output of ${name} goes nowhere, because every source of the Python file after it has its own path; remove the path from the source that should read it`,

@@ -1,6 +1,7 @@
 /**
- * Turns a written job into the graph that is stored. This is a pure function of the job and of what
- * its Python files say.
+ * Turns a job as the user has *written* it into the graph that is *stored*. A Python file is one written stage, but
+ * its plan may split it into several *parts*, and it may declare sources and sinks of its own. This is a pure
+ * function of the job and of those plans.
  *
  * 1. A Python stage becomes one stage for each part of its plan, in its place. The first keyed part
  *    keeps the written name, or else the first stateful part, or else the first.
@@ -100,7 +101,7 @@ class Expansion {
       const plan = this.#plans[i];
       if (plan !== null) return this.#partStages(i, plan);
       const { numbers, stages: from } = this.#connected.inputs[i];
-      return reading(
+      return withInputs(
         stage,
         numbers,
         from.flatMap((each) => this.#producers(each)),
@@ -207,7 +208,7 @@ class Expansion {
         name: this.#stageOf(planned),
         part,
       };
-      return reading(
+      return withInputs(
         stage,
         part.inputs.flatMap(({ numbers }) => numbers),
         from,
@@ -282,7 +283,8 @@ function asName(text: string): string {
   return plain.slice(0, NAME_MAX / 2) || 'part';
 }
 
-function reading(
+/** Makes `stage` read the sources with these `numbers`, and the named `stages`. */
+function withInputs(
   stage: StageSpec,
   numbers: readonly number[],
   stages: readonly string[],

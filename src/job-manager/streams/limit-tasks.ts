@@ -1,4 +1,10 @@
-/** Takes away the parallelism that would make the results of a written stage wrong, or vary between runs. */
+/**
+ * Reduces the tasks of a stage where parallelism would make its results wrong, or vary between runs.
+ *
+ * A stage gets one task if later windows, an upsert sink or a mirror need its records in order. It also
+ * gets only one process if a step keeps state in its own variables, or if it has a query that is not
+ * partitioned.
+ */
 import {
   inputsOf,
   isUpsert,
@@ -39,12 +45,12 @@ export function limitTasks(
       : undefined;
     const sinkNeeds = stream !== null && hasMirror(stream) ? 'apply=True needs' : upsertNeeds;
     const needs = windows === undefined ? sinkNeeds : `the windows of ${windows.name} need`;
-    const one = needs === undefined ? stage : inOrder(stage, written, needs, notes);
-    if (stream === null) return withFixedTasks(one, notes);
+    const limited = needs === undefined ? stage : inOrder(stage, written, needs, notes);
+    if (stream === null) return withFixedTasks(limited, notes);
     if (partitioned.includes(stage.name)) return stage;
     if (hasQuery(stream)) return { ...stage, ...oneTask(written), processes: 1, keyBy: [] };
     const state = ownStateOf(stream);
-    return state === null ? one : inOneProcess(one, written, state, notes);
+    return state === null ? limited : inOneProcess(limited, written, state, notes);
   });
   const exactlyOnce =
     written.exactlyOnce ||
@@ -147,7 +153,7 @@ function inOneProcess(stage: StageSpec, spec: JobSpec, state: string, notes: str
   return { ...stage, ...oneTask(spec), processes: 1, keyBy: [] };
 }
 
-/** The state of another script stays in its process. */
+/** An aggregate that does not use the Python package cannot move its state, so it cannot gain tasks. */
 function withFixedTasks(stage: StageSpec, notes: string[]): StageSpec {
   const { name, type, tasks, tasksMax } = stage;
   if (type !== 'aggregate' || tasksMax <= tasks) return stage;

@@ -1,4 +1,9 @@
-/** Finds the sources of a job that are the tables of lookup joins. */
+/**
+ * Finds the sources that Python files use as the tables of lookup joins, and decides how each is read.
+ *
+ * Unlike a stream, such a table must always be complete. So it is read whole even with `again: new-files`,
+ * and in a long-running job it is *reloaded*: read again on each update, or at the interval of `reload=`.
+ */
 import { canReread, readInputList } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -70,11 +75,8 @@ function nameOf({ sources }: JobSpec, table: Table): string {
 export function withLookupTables(spec: JobSpec, streams: Streams): JobSpec {
   const sources = [...spec.sources];
   for (const table of tablesOf(spec, streams)) {
-    const {
-      reloadMs,
-      isEndless,
-      sources: [first],
-    } = table;
+    const { reloadMs, isEndless } = table;
+    const [first] = table.sources;
     const obstacle = obstacleOf(spec, table);
     if (obstacle !== null && reloadMs !== null)
       throw unsupported(spec, `cannot reload the lookup table ${nameOf(spec, table)}: ${obstacle}`);

@@ -28,7 +28,8 @@ export function partSettings(
   { mode, stateful }: PlannedPart,
   job: Scaling,
 ): Partial<StageSpec> {
-  const type = stateful ? 'aggregate' : written.type === 'aggregate' ? 'transform' : written.type;
+  const statelessType = written.type === 'aggregate' ? 'transform' : written.type;
+  const type = stateful ? 'aggregate' : statelessType;
   const common = { protocol: 'batch', type, logsState: stateful } as const;
   switch (mode) {
     case 'stateless':

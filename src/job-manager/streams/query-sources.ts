@@ -37,8 +37,8 @@ export async function withTableClocks(
 }
 
 /**
- * `job`, in which a query that follows all that it can reads its Parquet files once. If it has no other source, they
- * stay followed, and the job is refused when they are opened.
+ * Stops following the single Parquet files of a query that follows whatever it can, since they never grow. If no
+ * followed source would be left, nothing changes, and the job is refused when it opens them.
  * @param stored the job that this one continues
  */
 export async function withCompleteFiles<Job extends DescribedJob>(

@@ -1,4 +1,8 @@
-/** What the Python files that read a source say about it. */
+/**
+ * Combines the settings of a source with the options of the Python calls that read it, such as
+ * `csv(delimiter=';')`. The job file takes precedence, and the call fills in what that leaves as `auto`. A
+ * *stream* is a script that uses the Python package.
+ */
 import { withEnvelope } from '../../connectors/index.ts';
 import {
   canonicalJson,
@@ -66,7 +70,7 @@ export function readingSources(spec: JobSpec, streams: Streams, source: number):
   return reading.map(({ described }) => described);
 }
 
-/** The results of a stage declare no types, and are not stored by column. @throws GRAPH_UNSUPPORTED */
+/** Refuses `typed=` and `columns=` for input from another stage, which has neither. @throws GRAPH_UNSUPPORTED */
 export function checkStageInputs(spec: JobSpec, streams: Streams): void {
   for (const [i, { name, part }] of spec.stages.entries()) {
     const sources = streams[writtenStage(spec.stages, i + 1) - 1]?.sources ?? [];
@@ -108,8 +112,8 @@ export function withoutPartitions(reader: SourceReader, { partitions }: SourceSp
 }
 
 /**
- * What the job file leaves open about a source, the stream may know. Where neither says anything about decimals,
- * a job file with a table gets what its other readers get; otherwise texts stay as Python alone reads them.
+ * Fills in the `auto` settings of a source from the options of its Python reader. If neither sets `decimal`, it is
+ * detected only if the job file says `format: csv`. Otherwise values stay as plain Python would read them.
  */
 export function readAs(
   source: SourceSpec,
@@ -118,8 +122,8 @@ export function readAs(
 ): SourceSpec {
   const format = source.format === 'lines' && wanted.format === 'csv' ? 'csv' : source.format;
   const isTable = format === 'csv' && wanted.format === 'csv';
-  const unsaid = source.format === 'csv' ? 'auto' : '.';
-  const open = <T>(value: T, own: T): T => (value === 'auto' ? own : value);
+  const defaultDecimal = source.format === 'csv' ? 'auto' : '.';
+  const ifAuto = <T>(value: T, own: T): T => (value === 'auto' ? own : value);
   return {
     ...(wanted.envelope === true ? withEnvelope(source) : source),
     ...(wanted.typed && { typed: true }),
@@ -127,13 +131,13 @@ export function readAs(
     ...(dataFormat &&
       wanted.format !== 'lines' && { readAs: wanted.format === 'csv' ? 'rows' : 'dicts' }),
     format,
-    encoding: open(source.encoding, wanted.encoding),
-    skip: wanted.skip === 0 ? source.skip : open(source.skip, wanted.skip),
+    encoding: ifAuto(source.encoding, wanted.encoding),
+    skip: wanted.skip === 0 ? source.skip : ifAuto(source.skip, wanted.skip),
     ...(isTable
       ? {
-          delimiter: open(source.delimiter, wanted.delimiter),
-          header: open(source.header, wanted.header),
-          decimal: open(source.decimal, decimalOf(wanted.decimal ?? unsaid)),
+          delimiter: ifAuto(source.delimiter, wanted.delimiter),
+          header: ifAuto(source.header, wanted.header),
+          decimal: ifAuto(source.decimal, decimalOf(wanted.decimal ?? defaultDecimal)),
           ...(wanted.quote !== undefined && { quote: wanted.quote }),
           ...(wanted.comment !== undefined && { comment: wanted.comment }),
         }
@@ -141,13 +145,13 @@ export function readAs(
   };
 }
 
-/** Only a followed file can be saved again. */
+/** Records how queries use a followed file, which matters if that file is later rewritten. */
 export function queriedAs(
   { follow, connector }: SourceSpec,
   reading: readonly DescribedSource[],
 ): Pick<SourceSpec, 'queriedAs'> {
-  const kinds = follow && connector === undefined ? reading.map((one) => one.queriedAs) : [];
-  const kind = kinds.includes('rows') ? 'rows' : kinds.find((one) => one !== undefined);
+  const kinds = follow && connector === undefined ? reading.map((reader) => reader.queriedAs) : [];
+  const kind = kinds.includes('rows') ? 'rows' : kinds.find((use) => use !== undefined);
   return kind === undefined ? {} : { queriedAs: kind };
 }
 

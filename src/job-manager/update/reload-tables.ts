@@ -37,7 +37,10 @@ export async function checkTables(
   return notes;
 }
 
-/** For a job that is about to resume. If a table cannot be read, the job keeps its logged tables. */
+/**
+ * Makes a job that is about to resume reload its tables if one has changed. If one is unreadable, none is
+ * reloaded.
+ */
 export async function reloadChangedTables(
   options: ResolveJobOptions & { readonly leader: Leader },
   plan: JobPlan,
@@ -61,12 +64,14 @@ export async function reloadChangedTables(
   return notes;
 }
 
+/** The numbers of the reloadable sources whose tasks have not finished. */
 function openTables({ spec }: JobPlan, { tasks }: JobRecord): number[] {
   return [...spec.sources.keys()].filter(
     (index) => spec.sources[index].reload !== undefined && !tasks.get(taskKey(0, index))?.done,
   );
 }
 
+/** The version of a table that its source has last sent to the join, or null. */
 async function sentVersion(
   { fs }: ResolveJobOptions,
   { id: job }: JobPlan,
@@ -82,7 +87,7 @@ async function sentVersion(
   }
 }
 
-/** Null for an external table: only its task may read it, so it is merely checked. */
+/** The digest of a table's present content. An external table gives null, since only its task may read it. */
 async function currentDigest(
   options: ResolveJobOptions,
   plan: JobPlan,

@@ -1,5 +1,5 @@
 /**
- * A job as the user wrote it. The control log has only the expanded spec, from which a changed
+ * Stores a job as the user wrote it. The control log has only the expanded spec, from which a changed
  * Python file could not be planned again.
  *
  *   jobs/<id>/written = *( JSON LF )     ; the last line with the job's fingerprint holds
@@ -67,7 +67,8 @@ export function differingSetting(before: unknown, now: unknown, path = ''): stri
     return `${path} was ${shown(before)} and is now ${shown(now)}`;
   }
   for (const key of new Set([...Object.keys(before), ...Object.keys(now)])) {
-    const inner = Array.isArray(now) ? `${path}[${key}]` : path === '' ? key : `${path}.${key}`;
+    const member = path === '' ? key : `${path}.${key}`;
+    const inner = Array.isArray(now) ? `${path}[${key}]` : member;
     const found = differingSetting(before[key], now[key], inner);
     if (found !== null) return found;
   }

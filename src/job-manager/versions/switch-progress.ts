@@ -1,3 +1,7 @@
+/**
+ * Reads from its delivery logs how far a new *version* of an edited job has *switched*: its first
+ * transaction in each output table takes that table from the old job, and replaces the rows.
+ */
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobPlan, sinksOf } from '../../job/index.ts';
 import { readDelivery, readDeliveryAsClient } from '../../worker/index.ts';
