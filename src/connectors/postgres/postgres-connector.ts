@@ -1,4 +1,7 @@
-/** PostgreSQL tables as sources and sinks: `postgres://USER@HOST/DATABASE/TABLE`. */
+/**
+ * The connector for PostgreSQL tables, `postgres://USER@HOST/DATABASE/TABLE`. It only connects the
+ * hooks that `connector.ts` describes to their implementations in `source/`, `sink/` and `verify/`.
+ */
 import type { Connector, SourceConnector } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { parseAddress, quoteTable, tableTarget } from './client/address.ts';
@@ -56,6 +59,7 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
       }
       const lock = await lastingLock(context, connection, table, 'read');
       if (lock !== null) throw failed(context, lock);
+      // This fails if the user may not read the table at all.
       await connection.query(`EXPLAIN SELECT FROM ${quoteTable(table)}`);
       const ungranted = await ungrantedColumns(connection, table.oid, context.spec.follow);
       const omissions = {
@@ -103,13 +107,14 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   retains: (context) => (context.spec.follow ? slotNote(context) : null),
 
   savepoint(context, position) {
-    if (position !== null && needsSnapshotFile(position as TablePosition)) {
+    const at = position as TablePosition | null;
+    if (at !== null && needsSnapshotFile(at)) {
       return {
         problem: `it is still reading the snapshot of ${context.url}; try again after that`,
       };
     }
     if (!context.spec.follow) return {};
-    const at = position as TablePosition | null;
+    // The job that restores the savepoint takes over the replication slot at this position.
     const lsn = at?.kind === 'start' ? at.changes?.lsn : at?.lsn;
     return { handsOver: { ...handedOverSlot(context), ...(lsn && { position: lsn }) } };
   },

@@ -1,4 +1,7 @@
-/** The URL of a PostgreSQL table. */
+/**
+ * Parses the URL of a PostgreSQL table, such as `postgres://app@db:5432/shop/sales.orders`, and
+ * quotes names and strings for SQL.
+ */
 import { invalid } from '../../external/errors.ts';
 import { quoteName } from '../../sql/statements.ts';
 import type { ConnectionOptions } from './connection-options.ts';
@@ -11,7 +14,7 @@ export interface TableName {
   readonly table: string;
 }
 
-/** What the URL leaves out is empty. */
+/** The parts of a URL. A part that the URL leaves out is the empty string. */
 export interface Address extends TableName {
   readonly user: string;
   /** One or more, separated by commas; so are the ports. */
@@ -21,10 +24,15 @@ export interface Address extends TableName {
 }
 
 const FORM = 'postgres://USER@HOST[:PORT]/DATABASE/[SCHEMA.]TABLE';
-const PARTS = /^\w+:\/\/(?:([^/]*)@)?([^/@]*)\/([^/]+)\/(?:([^/.]+)\.)?([^/.]+)$/;
-const HOST = /^(?:\[([\da-f:.]+)\]|([^:]*))(?::(\d{1,5}))?$/i;
+/** Captures the user, the list of servers, the database, the schema and the table. */
+const URL_PARTS = /^\w+:\/\/(?:([^/]*)@)?([^/@]*)\/([^/]+)\/(?:([^/.]+)\.)?([^/.]+)$/;
+/** Captures an IPv6 address in brackets or any other host, and then the port. */
+const SERVER_PARTS = /^(?:\[([\da-f:.]+)\]|([^:]*))(?::(\d{1,5}))?$/i;
 
-/** Applies the options `user`, `dbname` and `schema`. @throws CONNECTOR_INVALID */
+/**
+ * The options `user` and `dbname` override the URL. The option `schema` is only a default.
+ * @throws CONNECTOR_INVALID
+ */
 export function parseAddress(endpoint: {
   readonly url: string;
   readonly options?: Pick<ConnectionOptions, 'user' | 'dbname' | 'schema'>;
@@ -38,19 +46,22 @@ export function parseAddress(endpoint: {
       throw invalid(endpoint, `'${part}' is not valid percent-encoding; write % as %25`);
     }
   };
-  const parts = PARTS.exec(endpoint.url);
+  const parts = URL_PARTS.exec(endpoint.url);
   if (parts === null) throw malformed();
-  const servers = parts[2].split(',').map((server) => {
-    const found = HOST.exec(server);
-    if (found === null || Number(found[3]) > 65_535) throw malformed();
-    return { host: found[1] ?? decoded(found[2]), port: found[3] ?? '' };
+  const [, user, serverList, database, schema, table] = parts;
+  const servers = serverList.split(',').map((server) => {
+    const found = SERVER_PARTS.exec(server);
+    if (found === null) throw malformed();
+    const [, ipv6, host, port = ''] = found;
+    if (Number(port) > 65_535) throw malformed();
+    return { host: ipv6 ?? decoded(host), port };
   });
   const { options = {} } = endpoint;
   const names = {
-    user: options.user || decoded(parts[1]),
-    database: options.dbname || decoded(parts[3]),
-    schema: decoded(parts[4]) || (options.schema ?? ''),
-    table: decoded(parts[5]),
+    user: options.user || decoded(user),
+    database: options.dbname || decoded(database),
+    schema: decoded(schema) || (options.schema ?? ''),
+    table: decoded(table),
   };
   for (const name of Object.values(names)) {
     const problem = nameProblem(name);
@@ -60,7 +71,10 @@ export function parseAddress(endpoint: {
   return { ...names, host: list('host'), port: list('port') };
 }
 
-/** Equal for the URLs of one table that spell its host alike. The check has found its schema. */
+/**
+ * A key that is equal for two URLs of the same table. `checked` is what the server reported at
+ * submission. If it lacks the identity of the database, the URLs must spell the host alike.
+ */
 export function tableTarget(
   endpoint: Parameters<typeof parseAddress>[0] & {
     readonly checked: { readonly schema: string; readonly database?: string };
@@ -82,7 +96,10 @@ export function quoteTable({ schema, table }: TableName): string {
   return schema === '' ? quoteName(table) : `${quoteName(schema)}.${quoteName(table)}`;
 }
 
-/** A string constant, for a statement that cannot have parameters. */
+/**
+ * A string constant, for a statement that cannot have parameters. It means the same with either
+ * value of `standard_conforming_strings`.
+ */
 export function quoteText(text: string): string {
   return `E'${text.replace(/['\\]/g, '$&$&')}'`;
 }

@@ -5,6 +5,7 @@ import type { Connection } from './connection.ts';
 
 export interface TableColumn {
   readonly name: string;
+  /** The OID of its type. */
   readonly type: number;
   /** The type's name; for a domain, that of its base type. Arrays start with an underscore. */
   readonly typeName: string;
@@ -13,7 +14,10 @@ export interface TableColumn {
   readonly isArray: boolean;
   /** Its values can be the elements of an array, with commas between them. */
   readonly isElement?: boolean;
-  /** For an array: its type without a modifier or a domain, to which a cast truncates nothing. Null if it cannot be named. */
+  /**
+   * For an array: its type without a modifier or a domain, to which a cast truncates nothing. Null
+   * if it cannot be named.
+   */
   readonly arrayType?: string | null;
   /** False if the empty string is no value of its type. */
   readonly holdsEmpty: boolean;
@@ -82,8 +86,9 @@ export async function describeTable(
 }
 
 /**
- * Each column with the type that a mirror gives it. Only built-in types exist in every database, so a domain becomes its base
- * type, and any other type becomes text.
+ * The name of each column, with a type that a copy of the table can have in any database. Only
+ * built-in types exist everywhere, so a domain becomes its base type, and any other user-defined
+ * type becomes text.
  */
 export function portableTypes(
   connection: Connection,
@@ -94,7 +99,10 @@ export function portableTypes(
   return resolveTypes(connection, columns, oid);
 }
 
-/** The same for the columns of a change, which may be older than the catalog. */
+/**
+ * Like `portableTypes`, for the columns of a replicated change, which may be older than the
+ * catalog.
+ */
 export function portableTypesOf(
   connection: Connection,
   given: readonly { readonly name: string; readonly type: number; readonly modifier: number }[],
@@ -105,6 +113,10 @@ export function portableTypesOf(
   return resolveTypes(connection, columns, JSON.stringify(given));
 }
 
+/**
+ * Unwraps the domains and arrays around each column's type. `select` lists the columns, in the
+ * shape of `resolved`, and takes `parameter` as $1.
+ */
 async function resolveTypes(
   connection: Connection,
   select: string,
@@ -136,7 +148,10 @@ export async function holds(
   return holds === 't';
 }
 
-/** Equal for all addresses of a database, such as a pooler's, until its server restarts. */
+/**
+ * A string that identifies the database, whichever address or pooler leads to it. It changes when
+ * the server restarts.
+ */
 export async function databaseIdentity(connection: Connection): Promise<string> {
   const [{ identity }] = await connection.query(
     "SELECT extract(epoch FROM pg_postmaster_start_time()) || ' ' || current_database() AS identity",

@@ -1,4 +1,7 @@
-/** Turns a URL and its options into configurations for the client library, following libpq's conventions. */
+/**
+ * Turns a URL and its options into configurations for the client library, following libpq's
+ * conventions.
+ */
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { ClientConfig } from 'pg';
@@ -14,7 +17,7 @@ import { tlsChoices } from './tls.ts';
 /** Submission has a shorter limit of its own. */
 const CONNECT_TIMEOUT_S = 30;
 const KEEPALIVE_IDLE_S = 15;
-/** The server keeps 63 bytes of an application name, and the tag needs the rest. */
+/** The server keeps 63 bytes of an application name, and `applicationName` adds a tag. */
 const APPLICATION_CHARS_MAX = 40;
 
 export interface Server {
@@ -54,7 +57,7 @@ export function serversOf(context: PostgresContext): Server[] {
   });
 }
 
-/** The logins to try: the second one if the server does not allow the first one's encryption. */
+/** One or two logins. The second is tried if the server refuses the first one's encryption. */
 export async function loginsFor(
   context: PostgresContext,
   options: ConnectionOptions,
@@ -65,6 +68,7 @@ export async function loginsFor(
   const password = options.password ? await readSecret(context, options.password) : env.PGPASSWORD;
   const isSocket = server.address.startsWith('/');
   const choices = isSocket ? [false as const] : await tlsChoices(context, options, server.host);
+  // With sslsni=0, the TLS handshake must not reveal the host name.
   const sendsName = options.sslsni !== '0';
   const host = sendsName || isSocket ? server.address : await addressOf(context, server.address);
   const hasName = sendsName && isIP(server.host) === 0;
@@ -90,7 +94,7 @@ export async function loginsFor(
   });
 }
 
-/** The library sends the name of any host that it resolves itself. */
+/** Resolves a host name here, because the library sends any name that it gets in the handshake. */
 async function addressOf(context: PostgresContext, host: string): Promise<string> {
   const { lookup } = loadLibrary<typeof import('../library.ts')>('postgres');
   const { address } = await lookup(host).catch((error: unknown) => {
@@ -99,7 +103,10 @@ async function addressOf(context: PostgresContext, host: string): Promise<string
   return address;
 }
 
-/** Every session is tagged with its source or sink and its epoch, after the user's own name if there is one. */
+/**
+ * The `application_name` of a session: the user's own name if there is one, the id of the source or
+ * sink, and the epoch, which grows with each attempt. A new attempt finds the older sessions by it.
+ */
 export function applicationName({ id, options }: PostgresContext, epoch: number): string {
   const name = options.application_name || options.fallback_application_name;
   if (!name) return `rainstorm ${id} ${epoch}`;
@@ -107,7 +114,10 @@ export function applicationName({ id, options }: PostgresContext, epoch: number)
   return `${printable} ${shortId(id)} ${epoch}`;
 }
 
-/** Matches every `applicationName` of this source or sink, and captures the epoch. A pooler may append an address. */
+/**
+ * Matches every `applicationName` of this source or sink, and captures the epoch. A pooler may
+ * append an address.
+ */
 export function applicationPattern({ id }: PostgresContext): string {
   return ` (?:${id}|${shortId(id)}) ([0-9]+)(?: |$)`;
 }

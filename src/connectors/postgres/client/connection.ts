@@ -1,4 +1,10 @@
-/** One connection to PostgreSQL. Every value is text, and every error is a connector's fault. */
+/**
+ * One connection to PostgreSQL, wrapped around a client of the `pg` library.
+ *
+ * Values are returned as text. Errors become faults that tell the engine whether to retry. A
+ * statement may take any time, but the connection is closed if the server shows no sign of life
+ * (`silence-watch.ts`).
+ */
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
@@ -22,6 +28,8 @@ export { serverError } from './connection-errors.ts';
 /** Leaves time for a ping within the limit on silence, whatever `connect_timeout` is. */
 const PROBE_LOGIN_MS = SILENCE_MS_MAX / 2;
 const BUSY = 'the server is still running a statement';
+/** The protocol's Terminate message: the letter X and its own length. */
+const TERMINATE = Buffer.from([0x58, 0, 0, 0, 4]);
 /** The events with which pg reports a server's first answer. */
 const FIRST_ANSWERS = [
   'sslconnect',
@@ -38,7 +46,7 @@ interface Wire extends EventEmitter {
 }
 
 export interface ConnectOptions {
-  /** Of the attempt that connects; see `endOlderSessions`. */
+  /** The epoch of the task's attempt. A later attempt has a higher one; see `endOlderSessions`. */
   readonly epoch?: number;
   readonly isReplication?: boolean;
 }
@@ -61,7 +69,10 @@ export class Connection {
   readonly #isProbe: boolean;
   readonly #lose: (reason: Fault) => void;
   #loss: Fault | null = null;
-  /** Only an answered query shows that the server is up, since a pooler accepts connections without it. */
+  /**
+   * Only an answered query shows that the server is up, since a pooler accepts connections without
+   * it.
+   */
   #hasAnswered = false;
   /** Pieces of `copyIn` that the socket has taken. */
   #piecesSent = 0;
@@ -98,7 +109,8 @@ export class Connection {
   }
 
   /**
-   * Calls are run in order. Several statements are allowed without `values`, and return the rows of the last.
+   * Calls are run in order. Several statements are allowed without `values`, and return the rows of
+   * the last.
    * @param busyReason is shown if the statement takes long
    */
   query<Row = Record<string, string>>(
@@ -116,7 +128,9 @@ export class Connection {
     return result;
   }
 
-  /** Runs `COPY ... FROM STDIN`. It asks for the next piece of `data` once the last has been sent. */
+  /**
+   * Runs `COPY ... FROM STDIN`. It asks for the next piece of `data` once the last has been sent.
+   */
   copyIn(sql: string, data: string | AsyncIterable<Uint8Array>): Promise<void> {
     const run = async () => {
       const stream = this.#client.query(library().copyFrom(sql));
@@ -180,7 +194,7 @@ export class Connection {
     this.#context.signal.removeEventListener('abort', this.#onAbort);
     const { stream } = this.#wire;
     // Without the Terminate message, the server would log each disconnect as an error.
-    if (stream.writable) stream.write(Buffer.from([0x58, 0, 0, 0, 4]));
+    if (stream.writable) stream.write(TERMINATE);
     stream.destroy();
   }
 
@@ -248,9 +262,12 @@ export class Connection {
   }
 
   /**
-   * Asks on a second connection whether this session may be working. It may if anything answers, unless the server
-   * finds the session idle or gone. A full server or pooler refuses the login, or queues the login or the question,
-   * and is not lost. TCP's keepalive then has to find a broken connection, and a pooler a lost server.
+   * Asks on a second connection whether this session may still be working. The result is false only
+   * if the server reports the session as idle or gone, or if nothing answers at all.
+   *
+   * A full server or pooler refuses or queues the probe, which still shows that it is alive. In
+   * that case we rely on TCP keepalive to detect a broken connection, and on the pooler to detect a
+   * lost server.
    */
   async #probe(signal: AbortSignal): Promise<boolean> {
     // A name may have several addresses, and only this server knows the session.
@@ -274,7 +291,8 @@ export class Connection {
   }
 
   #giveUp(reason: string): void {
-    this.close((this.#hasAnswered ? timedOut : unavailable)(this.#context, reason));
+    const toFault = this.#hasAnswered ? timedOut : unavailable;
+    this.close(toFault(this.#context, reason));
   }
 
   #faultOf(error: unknown): Fault {

@@ -1,7 +1,9 @@
 /**
- * Chooses the encryption of a connection by libpq's rules ("SSL Support" in the PostgreSQL manual), with two differences.
+ * Chooses the encryption of a connection by libpq's rules ("SSL Support" in the PostgreSQL manual),
+ * with two differences.
  *
- * 1. Without a root certificate, libpq refuses to verify a server. Here the authorities of Node.js are used, and then
+ * 1. Without a root certificate, libpq refuses to verify a server. Here the authorities of Node.js
+ * are used, and then
  *    the host name is always checked, since anyone can get a certificate from a public authority.
  * 2. A root certificate that is named without an `sslmode` means `verify-full`.
  */
@@ -13,6 +15,9 @@ import { invalid } from '../../external/errors.ts';
 import { loadLibrary } from '../../external/library.ts';
 import { readSecret } from '../../external/secrets.ts';
 import type { ConnectionOptions, PostgresContext } from './connection-options.ts';
+
+/** The boundary between two certificate revocation lists in a PEM file. */
+const BETWEEN_LISTS = /(?<=-----END X509 CRL-----)\s*(?=\S)/;
 
 /** What to try, in order; false is no encryption. @throws CONNECTOR_INVALID, SECRET_MISSING */
 export async function tlsChoices(
@@ -56,14 +61,17 @@ async function verification(
   return {
     ca,
     // Node.js reads only the first list of a file.
-    crl: lists?.split(/(?<=-----END X509 CRL-----)\s*(?=\S)/),
+    crl: lists?.split(BETWEEN_LISTS),
     rejectUnauthorized: true,
     checkServerIdentity: (_, certificate) =>
       checksName ? checkName(host, certificate) : undefined,
   };
 }
 
-/** Unlike Node.js, libpq also finds an IP address among the DNS names, or in the common name if no address is listed. */
+/**
+ * Unlike Node.js, libpq also finds an IP address among the DNS names, or in the common name if no
+ * address is listed.
+ */
 function checkName(host: string, certificate: PeerCertificate): Error | undefined {
   const names = certificate.subjectaltname?.split(', ') ?? [];
   const listsAddress = names.some((name) => name.startsWith('IP Address:'));

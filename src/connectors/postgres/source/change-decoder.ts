@@ -1,4 +1,14 @@
-/** Picks the changes of the source's tables out of the replication messages, and tracks the position after them. */
+/**
+ * Passes each replication message to the tables that it concerns, and tracks the position in the
+ * server's log (an LSN) up to which they have been read. Two kinds of changes are skipped:
+ *
+ * - After a reconnect, the server repeats a partly read transaction from its start. The position
+ *   counts the changes that were read before.
+ * - After a migration, some tables may have been copied again. That *copy* was taken at a later
+ *   position, so it already includes their changes up to there.
+ *
+ * A *deferred* copy is emitted only once the stream has reached it (`migration-gap.ts`).
+ */
 import { present } from '../../../core/index.ts';
 import { failed } from '../../external/errors.ts';
 import type { ChangeRecords } from './change-records.ts';
@@ -10,7 +20,7 @@ export class ChangeDecoder {
   /** By OID. Several streams may name one table, each with its own options. */
   readonly #tables: ReadonlyMap<number, readonly ChangeRecords[]>;
   #lsn: Lsn;
-  /** The changes of the next transaction that have been decoded, also by earlier connections. */
+  /** The partly read transaction, and how many of its changes any connection has decoded. */
   #partial: { readonly commit: Lsn; readonly count: number } | null;
   readonly #copied: CopiedTables | undefined;
   /** The transaction that the server is sending, and how many of its changes have arrived. */
@@ -37,21 +47,23 @@ export class ChangeDecoder {
     return { kind: 'changes', lsn: formatLsn(this.#lsn), partial, ...copied };
   }
 
-  /** True if some changes of a transaction have been decoded, and its commit has not, or if a copy is still ahead. */
+  /**
+   * True inside a transaction. Everything up to the position of a copy counts as one transaction.
+   */
   get isInTransaction(): boolean {
     return this.#partial !== null || this.#isCopyAhead;
   }
 
   /** True if a deferred copy must be emitted before any further change. */
   get isCopyDue(): boolean {
-    return this.#isCopyAhead && !this.#isCopied(this.#lsn);
+    return this.#isCopyAhead && !this.#isBeforeCopy(this.#lsn);
   }
 
   get #isCopyAhead(): boolean {
-    return this.#copied?.deferred !== undefined || this.#isCopied(this.#lsn);
+    return this.#copied?.deferred !== undefined || this.#isBeforeCopy(this.#lsn);
   }
 
-  /** Passes `message` on to the tables that it concerns. */
+  /** @throws CONNECTOR_FAILED */
   async decode(message: WalMessage): Promise<void> {
     switch (message.kind) {
       case 'other':
@@ -61,14 +73,7 @@ export class ChangeDecoder {
         if (this.#open === null && message.sent > this.#lsn) this.#lsn = message.sent;
         return;
       case 'begin':
-        if (this.#partial !== null && this.#partial.commit !== message.commit) {
-          const problem = 'the server did not repeat a transaction that was partly read';
-          throw failed(this.#context, `${problem}; start over with --restart`);
-        }
-        if (this.#copied && this.#isCopied(this.#lsn) && !this.#isCopied(message.commit))
-          this.#lsn = parseLsn(this.#copied.lsn); // no commit before the copy is left
-        this.#open = { commit: message.commit, xid: message.xid, count: 0 };
-        return;
+        return this.#begin(message);
       case 'commit':
         this.#lsn = message.end;
         this.#partial = null;
@@ -84,31 +89,45 @@ export class ChangeDecoder {
         return;
       }
       case 'truncate':
-        for (const table of this.#changed(message.relations))
+        for (const table of this.#countChange(message.relations))
           await table.addTruncate(this.#transaction.commit);
         return;
       default:
-        for (const table of this.#changed([message.relation])) {
+        for (const table of this.#countChange([message.relation])) {
           await table.addRow(message, this.#transaction);
         }
     }
+  }
+
+  #begin({ commit, xid }: { readonly commit: Lsn; readonly xid: number }): void {
+    if (this.#partial !== null && this.#partial.commit !== commit) {
+      const problem = 'the server did not repeat a transaction that was partly read';
+      throw failed(this.#context, `${problem}; start over with --restart`);
+    }
+    // Transactions arrive in commit order, so the first one after the copy shows that it is
+    // reached.
+    const passesCopy = this.#isBeforeCopy(this.#lsn) && !this.#isBeforeCopy(commit);
+    if (this.#copied && passesCopy) this.#lsn = parseLsn(this.#copied.lsn);
+    this.#open = { commit, xid, count: 0 };
   }
 
   get #transaction() {
     return present(this.#open, 'a change belongs to a transaction');
   }
 
-  /** Counts a change. No table gets it if it was read before: the server always repeats a transaction from its start. */
-  #changed(oids: readonly number[]): readonly ChangeRecords[] {
+  /** Counts a change to the tables with these OIDs, and returns those that do not skip it. */
+  #countChange(oids: readonly number[]): readonly ChangeRecords[] {
     this.#justDescribed = [];
     const tables: ChangeRecords[] = [];
     for (const oid of oids) tables.push(...(this.#tables.get(oid) ?? []));
     if (tables.length === 0) return tables;
     const open = this.#transaction;
     open.count += 1;
-    if (open.count <= (this.#partial?.count ?? 0)) return [];
+    const wasReadBefore = open.count <= (this.#partial?.count ?? 0);
+    if (wasReadBefore) return [];
     this.#partial = { commit: open.commit, count: open.count };
-    if (!this.#isCopied(open.commit)) return tables;
+    if (!this.#isBeforeCopy(open.commit)) return tables;
+    // Until a deferred copy takes effect, lookup() still needs the changes of its tables.
     const isSkipped = ({ table }: ChangeRecords): boolean =>
       table.isAmong(this.#copied) &&
       (this.#copied?.deferred === undefined || table.downstream.lookedUpBy.length === 0);
@@ -116,8 +135,8 @@ export class ChangeDecoder {
     return tables.filter((records) => !isSkipped(records));
   }
 
-  /** Whether the tables that were copied again already have a commit at `lsn`. */
-  #isCopied(lsn: Lsn): boolean {
+  /** Whether there is a copy, and it includes the commit at `lsn`. */
+  #isBeforeCopy(lsn: Lsn): boolean {
     return this.#copied !== undefined && lsn < parseLsn(this.#copied.lsn);
   }
 }

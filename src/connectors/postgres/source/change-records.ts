@@ -1,4 +1,14 @@
-/** Turns the changes of a table into records: envelopes, or plain rows. */
+/**
+ * Turns the replicated changes of one table into JSON records.
+ *
+ *   plain row      {"id":1,"price":5}
+ *   with envelope  {"op":"update","before":{"id":1},"after":{"id":1,"price":5}}
+ *
+ * The server sends old values only for the table's *replica identity*, which is usually its primary
+ * key. It also leaves out large values that an update did not change. Both are `UNCHANGED` in a
+ * tuple here. If a query or a *mirror* (a sink that keeps a copy of the table) cannot do without
+ * what is missing, the job fails or warns.
+ */
 import type { FieldTypes } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
 import { portableTypesOf } from '../client/catalog.ts';
@@ -23,15 +33,20 @@ import { fieldTypes } from './source-types.ts';
 const LOST_VALUES =
   'an update left out large values that it did not change, and the row has since been deleted or given another key, or the column another name';
 const KEEP_VALUES = 'run ALTER TABLE ... REPLICA IDENTITY FULL to receive such values';
-/** A mirror sees from the type of a field when a column has ceased to have one of these types. */
+/**
+ * If a column is converted from one of these SQL types, a mirror can tell from the records' types.
+ */
 const EVIDENT_TYPE =
   /^(?:smallint|integer|bigint|numeric|real|double|boolean|date\b|timestamp|uuid|bytea|text|character varying)/;
 
 export class ChangeRecords {
   readonly table: SourceTable;
-  /** Of the columns that the table has in the next changes. */
+  /** The column types, as the server last described them. */
   #types: FieldTypes | undefined;
-  /** The new SQL types that a mirror could not notice otherwise, since the table is not copied again. */
+  /**
+   * The new SQL types that a mirror could not notice otherwise, since the table is not copied
+   * again.
+   */
   #sqlTypes: readonly (readonly [string, string])[] = [];
   readonly #context: CheckedSource;
   readonly #control: ControlSession;
@@ -43,7 +58,7 @@ export class ChangeRecords {
   #keys: readonly string[] = [];
   /** The OID of the partition that the next change is from, if it has just been described. */
   #partition: number | null = null;
-  /** The same for each partition whose identity lacks some of them, by OID. */
+  /** The identity columns of each partition that lacks some of the table's, by its OID. */
   readonly #partitionKeys = new Map<number, readonly string[]>();
 
   constructor(table: SourceTable, control: ControlSession, step: ChangeStep) {
@@ -56,6 +71,7 @@ export class ChangeRecords {
     this.#largeValues = new LargeValues(context, control, this.#encoders);
   }
 
+  /** The server describes a table before its first change, and again after it has been altered. */
   async describeTable(table: Relation): Promise<void> {
     this.#keys = keysOf(table);
     this.#partition = null;
@@ -65,22 +81,25 @@ export class ChangeRecords {
     this.#step.described(this.table);
     this.#types = await this.#control.run((connection) => fieldTypes(connection, table.columns));
     if (!this.table.downstream.needsSqlTypes || this.table.canCopyAgain) return;
-    const first = new Map(this.#context.checked.mirror?.columns);
+    const atSubmission = new Map(this.#context.checked.mirror?.columns);
     const now = await this.#control.run((connection) => portableTypesOf(connection, table.columns));
     this.#sqlTypes = now.filter(([name, type]) => {
-      const before = first.get(name) ?? type;
+      const before = atSubmission.get(name) ?? type;
       return before !== type && !EVIDENT_TYPE.test(before);
     });
   }
 
-  /** A partition's changes have the columns of the table, but the old values of its own identity. */
+  /**
+   * A partition's changes have the columns of the table, but the old values of its own identity.
+   */
   async describePartition(partition: Relation): Promise<void> {
     this.#partition = partition.relation;
     const names = partition.columns.map(({ name }) => name);
     if (!this.#columns.every(({ name }) => names.includes(name))) return;
     const keys = keysOf(partition);
     this.#partitionKeys.delete(partition.relation);
-    if (keys.length === 0 || this.#keys.every((name) => keys.includes(name))) return;
+    const coversTableKeys = this.#keys.every((name) => keys.includes(name));
+    if (keys.length === 0 || coversTableKeys) return;
     this.#partitionKeys.set(partition.relation, keys);
     if (!this.#context.options.envelope) return;
     await this.table.warn({
@@ -111,6 +130,9 @@ export class ChangeRecords {
     this.#step.add(this.table, { line, rejection: record.rejection }, this.#types);
   }
 
+  /**
+   * Looks for a partition, column or enum label that the change uses and the catalog no longer has.
+   */
   async #checkDefinitions({ after }: RowChange): Promise<void> {
     const { passed, canCopyAgain } = this.table;
     if (this.#partition !== null) passed.checkPartition(this.#partition);
@@ -131,10 +153,10 @@ export class ChangeRecords {
     if (change.kind !== 'insert') this.#checkOldRow(old);
     const before = old === null ? 'null' : rowJson(columns, old);
     const { hasKeylessMirror } = this.table.downstream;
-    const ofOld = old !== null && hasKeylessMirror ? lostInJson(columns, old) : undefined;
+    const oldNotes = old !== null && hasKeylessMirror ? lostInJson(columns, old) : undefined;
     if (change.after === null)
-      return { line: changeJson(change.kind, before, 'null', { old: ofOld }) };
-    // A value that the server leaves out is never null.
+      return { line: changeJson(change.kind, before, 'null', { old: oldNotes }) };
+    // The old row may have a large value that was left out. Such a value is never null.
     const values = change.after.map((value, i) =>
       value === UNCHANGED ? (old?.[i] ?? value) : value,
     );
@@ -148,24 +170,28 @@ export class ChangeRecords {
     const { jsonNulls = [], arrays = [] } = this.#context.isMirrored
       ? lostInJson(whole.columns, whole.values)
       : {};
-    const lists = { unchanged, jsonNulls, arrays, old: ofOld, sqlTypes: this.#sqlTypes };
+    const lists = { unchanged, jsonNulls, arrays, old: oldNotes, sqlTypes: this.#sqlTypes };
     const line = envelope ? changeJson(change.kind, before, after, lists) : after;
     return row === null ? this.#incomplete(line, unchanged) : { line };
   }
 
-  /** A query that cannot find the old row would keep it. An update has no old row if its identity stays the same. */
+  /**
+   * Fails unless each query and mirror can find the row that has changed, which it would otherwise
+   * keep. `old` is null for an update that has left the replica identity unchanged.
+   */
   #checkOldRow(old: Tuple | null): void {
     const { queriedKeys, queriedColumns, hasKeylessMirror } = this.table.downstream;
-    const isReported = (name: string): boolean =>
-      this.#columns.every(
-        (column, i) =>
-          column.name !== name || (old === null ? this.#keys.includes(name) : old[i] !== UNCHANGED),
-      );
-    const isFound = (key: readonly string[]): boolean =>
-      key.length > 0
-        ? key.every(isReported)
-        : old !== null && Object.keys(queriedColumns ?? {}).every(isReported);
     if (!hasKeylessMirror && queriedKeys.length === 0) return;
+    const isReported = (name: string): boolean => {
+      const index = this.#columns.findIndex((column) => column.name === name);
+      if (index === -1) return true; // `queried-columns.ts` reports a missing column
+      return old === null ? this.#keys.includes(name) : old[index] !== UNCHANGED;
+    };
+    const isFound = (key: readonly string[]): boolean => {
+      if (key.length > 0) return key.every(isReported);
+      // Without a key, a query finds the row by all the columns that it reads.
+      return old !== null && Object.keys(queriedColumns ?? {}).every(isReported);
+    };
     const problem = `the replica identity is now (${this.#keys.join(', ')})`;
     if (hasKeylessMirror && (old === null || old.includes(UNCHANGED))) {
       const remedy = `drop the mirror, and ${START_OVER}`;
@@ -175,24 +201,32 @@ export class ChangeRecords {
     throw rekeyed(this.#context, `${problem}, so the query cannot find the rows that change`);
   }
 
-  /** With a full identity, values are left out only by a partition that has a key instead. */
+  /** The columns by which a row is looked up to fetch its large values. */
   get #uniqueKeys(): readonly string[] {
-    const isFull = this.#keys.length === this.#columns.length;
-    return (isFull ? this.#partitionKeys.values().next().value : undefined) ?? this.#keys;
+    const hasFullIdentity = this.#keys.length === this.#columns.length;
+    if (!hasFullIdentity) return this.#keys;
+    // A full identity includes all values, so the row is from a partition that has a key instead.
+    return this.#partitionKeys.values().next().value ?? this.#keys;
   }
 
-  /** Outside the replica identity, the server sends null in place of the old value. */
+  /**
+   * Marks the columns outside the replica identity as `UNCHANGED`. The server sends null for them.
+   */
   #oldValues(before: Tuple): Tuple {
     const columns = this.#columns;
     const hasOnly = (keys: readonly string[]) =>
       columns.every(({ name }, i) => before[i] === null || keys.includes(name));
-    // A change does not say which partition it is from.
+    // A change does not name its partition, so take the first identity that fits its values.
     const keys = [...this.#partitionKeys.values()].find(hasOnly) ?? this.#keys;
     if (keys.length === 0) return before.map((value) => value ?? UNCHANGED);
     return before.map((value, i) => (keys.includes(columns[i].name) ? value : UNCHANGED));
   }
 
-  /** A later change supersedes this one. Until then a mirror keeps the missing values, and an upsert would store null. */
+  /**
+   * The record of a row whose large values could not be fetched. A mirror keeps the values that it
+   * has until a later change supersedes this one. An upsert would store null, so it gets a dead
+   * letter.
+   */
   async #incomplete(line: string, missing: readonly string[]): Promise<ChangeRecord> {
     const { mirrors, onlyUpserts } = this.table.downstream;
     if (mirrors === 'all') return { line };
@@ -211,7 +245,10 @@ export class ChangeRecords {
     });
   }
 
-  /** Plain rows do not say what they replace, so state that was built from them is wrong from here on. */
+  /**
+   * Plain rows do not say what they replace, so state that was built from them is wrong from here
+   * on.
+   */
   async #alertState(change: 'update' | 'deletion'): Promise<void> {
     const { statefulStep } = this.table.downstream;
     if (statefulStep === null) return;

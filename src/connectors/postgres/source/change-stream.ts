@@ -1,15 +1,24 @@
 /**
  * Streams the changes of a source's tables from its replication slot.
  *
+ * Messages (*frames*) arrive in an inbox, are accepted after a check of the catalog, and are
+ * decoded by `take`. Each call returns one *step*: a batch of records and the position after it. A
+ * position also has *marks*, fingerprints of the catalog that reveal migrations (`table-marks.ts`).
+ *
  * 1. The slot advances only to positions that the job has made durable.
- * 2. The slot and the tables are checked at the start and then periodically. A server that shuts down
+ * 2. The slot and the tables are checked at the start and then periodically. A server that shuts
+ * down
  *    waits for its replication clients; the failing check makes a backpressured job let go.
- * 3. A step that begins inside a transaction ends with its commit, so a busy table still has steps after which
+ * 3. A step that begins inside a transaction ends with its commit, so a busy table still has steps
+ * after which
  *    no transaction is open.
- * 4. For mirrors and queries, the tables are also checked before changes are decoded, if a migration may precede
+ * 4. For mirrors and queries, the tables are also checked before changes are decoded, if a
+ * migration may precede
  *    these. Otherwise a result could combine them with rows that the migration has rewritten.
- * 5. With followed views, `verify --source` may stop the stream at a commit (`commit-gate.ts`).
- * 6. A small transaction that is still arriving waits for the next step. Otherwise a query could not flush the whole
+ * 5. If the job follows views, `verify --source` may close a *gate*, which stops the stream at a
+ *    commit (`commit-gate.ts`).
+ * 6. A small transaction that is still arriving waits for the next step. Otherwise a query could
+ * not flush the whole
  *    ones before it until that step had been checked and logged too.
  */
 
@@ -42,8 +51,10 @@ import type { WatchedSessions } from './table-watch.ts';
 import { checkTimeline } from './timeline.ts';
 
 /**
- * The server sends only what it has flushed. With `synchronous_commit = off`, that may lack the commits of the last
- * three `wal_writer_delay`. Waiting for the rest of the log would not do: an open transaction need not be flushed.
+ * The server sends only what it has flushed. With `synchronous_commit = off`, that may lack the
+ * commits of the last
+ * three `wal_writer_delay`. Waiting for the rest of the log would not do: an open transaction need
+ * not be flushed.
  */
 const END_OF_LOG = `SELECT flushed,
     CASE WHEN flushed < pg_current_wal_insert_lsn() THEN 3 * setting::int ELSE 0 END AS behind_ms
@@ -51,12 +62,14 @@ const END_OF_LOG = `SELECT flushed,
 /** The SQLSTATEs of text that the server cannot convert to UTF-8. */
 const UNCONVERTIBLE = /^(?:22021|22P05)$/;
 
-/** Between status updates, and between positions that are logged without records. */
+/** The interval between status updates, and between positions that are logged without records. */
 const TICK_MS = 1000;
 const TICKS_PER_CHECK = 2;
 /** A quiet server sends nothing unless it is asked to, and its connection would count as lost. */
 const TICKS_PER_REPLY = 5;
-/** A transaction that is still arriving waits for the next step, if it is no larger than this (6). */
+/**
+ * A transaction that is still arriving waits for the next step, if it is no larger than this (6).
+ */
 const UNFINISHED_FRAMES_MAX = 64;
 
 interface Checked {
@@ -81,24 +94,31 @@ export class ChangeStream {
   readonly #decoder: ChangeDecoder;
   readonly #step: ChangeStep;
   readonly #tables: readonly SourceTable[];
-  /** That of the catalog when it was last checked for changes that had arrived (4). */
-  #version: string | null = null;
+  /** The version of the catalog when the tables were last checked for arriving changes (4). */
+  #catalogVersion: string | null = null;
   readonly #gate: GateWatch | null;
   readonly #inbox: Inbox<Buffer>;
   readonly #commitTimes: CommitTimes;
+  /** The accepted frames, and the index of the next one to decode. */
   #frames: Buffer[] = [];
   #next = 0;
   /** Frames that have left the inbox, while the tables are checked for them (4). */
   #unchecked: Buffer[] = [];
-  /** When the frames have waited as long as their check took. Until then, newer ones are not worth another check. */
+  /**
+   * The time at which the accepted frames will have waited as long as their check took. Until then,
+   * adding newer frames is not worth another check.
+   */
   #outdatedAt = 0;
   #decodedBytes = 0;
+  /** The position after the last step. */
   #taken: ChangePosition;
   #marks: CatalogMarks;
+  /** How far the job has logged the changes, and how much of that the server is told (1). */
   #durable: Lsn = 0n;
   #confirmed: Lsn = 0n;
   #timer: Timer;
   #ticks = 0;
+  /** Each tick allows one step that has no records and only moves the position. */
   #mayAdvance = true;
   #isChecking = false;
   #hasFailedCheck = false;
@@ -158,17 +178,19 @@ export class ChangeStream {
 
   /** About `most` records and the position after them; null if there is nothing to log. */
   async take(most: number): Promise<Taken | null> {
-    // After a rest, the first change has been waiting here and all later ones in the inbox. They make one step.
-    // Behind a closed gate they stay in the inbox, which limits their size.
+    // If the task was busy, one change has been waiting here and all later ones in the inbox. Join
+    // them into one step. While the gate is closed they stay in the inbox, which limits their size.
     const isFirstStep = this.#next === 0 && this.#frames.length > 0;
     const hasWaited = this.#context.clock.now() >= this.#outdatedAt;
     if (isFirstStep && hasWaited && !this.#isGated) await this.#accept(this.#inbox.takeWaiting());
     if (this.#hasFailedCheck) return null;
-    const [frames, step] = [this.#frames, this.#step];
-    const continues = !isBetweenTransactions(this.#taken);
+    const frames = this.#frames;
+    const step = this.#step;
+    const beganInTransaction = !isBetweenTransactions(this.#taken);
     let hasCommitted = false;
-    // The next changes of a table that must be copied again may have types that it no longer has.
-    const limit = this.#hasNewMarks && !continues ? 0 : most;
+    // New marks get a step without records. They may call for a new copy of a table, whose next
+    // changes could have types that it no longer has.
+    const limit = this.#hasNewMarks && !beganInTransaction ? 0 : most;
     while (step.count < limit && !step.isFull && !hasCommitted && this.#next < frames.length) {
       const frame = frames[this.#next];
       const message = parseWalMessage(frame);
@@ -181,27 +203,32 @@ export class ChangeStream {
       this.#decodedBytes += frame.length;
       this.#next += 1;
       // A step that began inside a transaction ends with its commit (3).
-      hasCommitted = continues && (!this.#decoder.isInTransaction || this.#decoder.isCopyDue);
+      hasCommitted =
+        beganInTransaction && (!this.#decoder.isInTransaction || this.#decoder.isCopyDue);
     }
     // `verify --source` may stop the stream at a commit (5).
     const stop = this.#gate?.stopAt(this.#decoder.position);
     const hasStopped = stop !== undefined && stop !== this.#taken.stop;
-    const isDue = limit === 0 || hasCommitted || hasStopped || (this.#mayAdvance && this.#hasMoved);
-    if (step.count === 0 && !isDue) {
-      // Not sooner: a task that waits for its query would find the first few changes in a step of their own.
+    const mustLogPosition =
+      limit === 0 || hasCommitted || hasStopped || (this.#mayAdvance && this.#hasMoved);
+    if (step.count === 0 && !mustLogPosition) {
+      // Ask for more only now. Otherwise a task that waits for its query would find the first few
+      // changes in a step of their own.
       if (frames.length > 0 && this.#next === frames.length) this.#receive();
       return null;
     }
     this.#mayAdvance = false;
-    this.#markPassed();
+    this.#markStaleTables();
     const { timeline } = this.#taken;
     this.#taken = { ...this.#decoder.position, timeline, ...this.#marks, ...(stop && { stop }) };
     return { shares: step.take(isBetweenTransactions(this.#taken)), position: this.#taken };
   }
 
   /**
-   * Looks up the end of the server's log. The result says whether all commits before it have been taken. Having
-   * nothing to take proves no such thing: the server may still be decoding a backlog, or a large transaction.
+   * Looks up the end of the server's log. The result says whether all commits before it have been
+   * taken. Having
+   * nothing to take proves no such thing: the server may still be decoding a backlog, or a large
+   * transaction.
    */
   async findEnd(wall: number): Promise<SourceEnd> {
     await this.#gate?.look();
@@ -242,13 +269,16 @@ export class ChangeStream {
   }
 
   get #hasNewMarks(): boolean {
-    const [before, now] = [this.#taken, this.#marks];
+    const before = this.#taken;
+    const now = this.#marks;
     if (before.marks === now.marks && before.otherMarks === now.otherMarks) return false;
     return !isDeepStrictEqual([before.marks, before.otherMarks], [now.marks, now.otherMarks]);
   }
 
+  /** Drops the decoded frames, and waits in the background for the next ones. */
   #receive(): void {
-    [this.#frames, this.#next] = [[], 0];
+    this.#frames = [];
+    this.#next = 0;
     this.#inbox.take().then(
       (frames) => {
         if (frames === null) {
@@ -264,7 +294,10 @@ export class ChangeStream {
     );
   }
 
-  /** Accepts frames for decoding, after checking the tables if a migration may precede the changes (4). */
+  /**
+   * Accepts frames for decoding, after checking the tables if a migration may precede the changes
+   * (4).
+   */
   async #accept(frames: Buffer[]): Promise<void> {
     if (frames.length === 0) return;
     const { control, watch } = this.#sessions;
@@ -278,11 +311,11 @@ export class ChangeStream {
     this.#unchecked = frames;
     if (hasChanges && this.#tables.some(({ isLoadedWhole }) => isLoadedWhole)) {
       const version = await control.run((connection) => watch.version(connection));
-      if (version !== this.#version) {
+      if (version !== this.#catalogVersion) {
         await this.#checking; // it may have begun before the migration
         if (!this.#isChecking) this.#check();
         await this.#checking;
-        this.#version = version;
+        this.#catalogVersion = version;
       }
       await this.#gate?.look();
     }
@@ -292,21 +325,24 @@ export class ChangeStream {
     this.#outdatedAt = clock.now() + tookMs;
   }
 
-  /** The position after a change says if that change has shown its table to be outdated. */
-  #markPassed(): void {
-    const outdated = this.#tables.filter((one) => one.canCopyAgain && one.passed.found);
+  /**
+   * Marks a table for a new copy if one of its changes has contradicted the catalog
+   * (`passed-definitions.ts`).
+   */
+  #markStaleTables(): void {
+    const outdated = this.#tables.filter((table) => table.canCopyAgain && table.passed.found);
     if (outdated.length === 0) return;
     const marks = this.#tables.map(({ oid }) => {
       const own = present(marksOfTable(this.#marks, oid), 'each table has been checked');
-      const stale = own.stale ?? outdated.find((one) => one.oid === oid)?.passed.found;
+      const stale = own.stale ?? outdated.find((table) => table.oid === oid)?.passed.found;
       return [oid, { ...own, ...(stale !== undefined && { stale }) }] as const;
     });
     this.#marks = catalogMarks(marks);
   }
 
   /**
-   * A check has the better reason: a running one may have ended the stream itself, and a new one
-   * explains an error such as a missing publication.
+   * Reports a failure of the stream, but lets a check fail first, because its error says more. A
+   * running check may have ended the stream itself, and a new one explains a missing publication.
    */
   #fail(error: unknown): void {
     if (!this.#isChecking && asRetryable(error) === null) this.#check();
@@ -318,7 +354,8 @@ export class ChangeStream {
     this.#timer = clock.timer(TICK_MS, () => this.#tick());
     // A running check would take an advancing slot for the work of another client.
     if (!this.#isChecking) this.#confirmed = this.#durable;
-    const [received, flushed] = [parseLsn(this.#taken.lsn), this.#confirmed];
+    const received = parseLsn(this.#taken.lsn);
+    const flushed = this.#confirmed;
     if (this.#isStreaming) {
       const wantsReply = this.#ticks % TICKS_PER_REPLY === 0;
       const status = { received, flushed, wallMs: clock.wall(), wantsReply };
@@ -365,7 +402,10 @@ function check(
   }));
 }
 
-/** Correcting a row does not remove its earlier change from the server's log. */
+/**
+ * Explains an encoding error. The job must start over, because correcting the row does not remove
+ * its earlier change from the server's log.
+ */
 function withRemedy(context: CheckedSource, error: unknown): unknown {
   const server = serverError(error);
   if (server === null || !UNCONVERTIBLE.test(server.code)) return error;

@@ -1,4 +1,8 @@
-/** What submission requires of a table that is to be followed, of its server and of the user. */
+/**
+ * Checks at submission that a table can be followed through logical replication: the server's
+ * settings, the kind of table, the user's privileges and the publication. The job creates its own
+ * publication unless the user names one.
+ */
 import { failed } from '../../external/errors.ts';
 import { holds, type TableDefinition } from '../client/catalog.ts';
 import { Connection, serverError } from '../client/connection.ts';
@@ -17,73 +21,45 @@ import {
 
 /** For `pg_copy_logical_replication_slot` and `publish_via_partition_root`. */
 const SERVER_VERSION_MIN = 13;
-/** How a pooler refuses a replication connection, and how an ordinary session refuses its commands. */
+/**
+ * The SQLSTATEs with which a pooler refuses a replication connection, and an ordinary session its
+ * commands.
+ */
 const NO_REPLICATION_STATES = ['08P01', '42601'];
 
 type Omissions = Pick<FoundTable, 'unpublished' | 'omittedChanges'>;
 
-/** Checks, without changing anything, that the table can be followed safely. Returns what its publication leaves out. */
+interface Requirement {
+  /** An SQL expression that must be true. */
+  readonly condition: string;
+  /** The error message if it is not. */
+  readonly problem: string;
+}
+
+/**
+ * Checks, without changing anything, that the table can be followed safely. Returns what its
+ * publication leaves out.
+ */
 export async function checkFollowing(
   context: SourceContext & { note(text: string): void },
   connection: Connection,
   table: TableDefinition,
 ): Promise<Omissions> {
-  const isOwn = context.options.publication === undefined;
+  const ownsPublication = context.options.publication === undefined;
   const version = await serverVersion(connection);
-  const ofTable = (condition: string) =>
-    `(SELECT ${condition} FROM pg_class WHERE oid = ${table.oid})`;
-  const requirements = [
-    [
-      String(version >= SERVER_VERSION_MIN),
-      `following needs PostgreSQL ${SERVER_VERSION_MIN} or later; upgrade the server`,
-    ],
-    ['NOT pg_is_in_recovery()', 'the server is a standby; connect to the primary'],
-    [
-      "current_setting('wal_level') = 'logical'",
-      'following needs logical replication; set wal_level = logical and restart the server',
-    ],
-    [
-      "current_setting('synchronous_standby_names') NOT LIKE '%*%'",
-      'synchronous_standby_names has a *, so every commit could wait for this job; list the standbys by name',
-    ],
-    [
-      "(SELECT count(*) FROM pg_replication_slots) + 2 <= current_setting('max_replication_slots')::int",
-      'following needs two free replication slots to start; drop unused slots, or raise max_replication_slots',
-    ],
-    [
-      ofTable(
-        "relpersistence = 'p' AND (relkind = 'p' OR relkind = 'r' AND NOT EXISTS (SELECT FROM pg_inherits WHERE inhparent = oid))",
-      ),
-      ['v', 'm'].includes(table.kind)
-        ? `only a query can follow a view; name it there, as in SELECT * FROM '${context.url}', or read it without \`follow\``
-        : 'foreign tables, unlogged tables and tables with inheritance children cannot be followed; read it without `follow`',
-    ],
-    [
-      String(!table.hasRowSecurity),
-      'row-level security hides rows from the snapshot, but not their changes; connect as a user with BYPASSRLS',
-    ],
-    [
-      isOwn
-        ? ofTable(
-            "pg_has_role(relowner, 'USAGE') AND has_database_privilege(current_database(), 'CREATE')",
-          )
-        : 'true',
-      'publishing the table needs its owner, with CREATE on the database; connect as that user, or name an existing publication with the option `publication`',
-    ],
-  ];
-  for (const [condition, problem] of requirements) {
+  for (const { condition, problem } of requirements(context, table, version)) {
     if (!(await holds(connection, condition))) throw failed(context, problem);
   }
   const watched = { table, publication: publicationName(context), version };
   const state = await readTableState(connection, watched);
   const unreported = unreportedRows(state, table);
   if (unreported !== null) throw failed(context, unreported);
-  if (isOwn) {
+  if (ownsPublication) {
     const found = await identityProblem(connection, table.oid, version);
     if (found !== null) throw failed(context, found.problem);
     if (table.kind === 'p') await checkNewPartitions(context, connection, table);
   }
-  const unpublished = isOwn ? [] : await unpublishedColumns(connection, watched);
+  const unpublished = ownsPublication ? [] : await unpublishedColumns(connection, watched);
   if (unpublished === null) {
     throw failed(
       context,
@@ -91,7 +67,65 @@ export async function checkFollowing(
     );
   }
   await checkReplication(context);
-  return omissionsOf(unpublished, isOwn ? null : state.publication);
+  return omissionsOf(unpublished, ownsPublication ? null : state.publication);
+}
+
+function requirements(
+  context: SourceContext,
+  table: TableDefinition,
+  version: number,
+): Requirement[] {
+  const ofTable = (condition: string) =>
+    `(SELECT ${condition} FROM pg_class WHERE oid = ${table.oid})`;
+  const isReplicable = ofTable(
+    "relpersistence = 'p' AND (relkind = 'p' OR relkind = 'r' AND NOT EXISTS (SELECT FROM pg_inherits WHERE inhparent = oid))",
+  );
+  const mayPublish = ofTable(
+    "pg_has_role(relowner, 'USAGE') AND has_database_privilege(current_database(), 'CREATE')",
+  );
+  const isView = ['v', 'm'].includes(table.kind);
+  return [
+    {
+      condition: String(version >= SERVER_VERSION_MIN),
+      problem: `following needs PostgreSQL ${SERVER_VERSION_MIN} or later; upgrade the server`,
+    },
+    {
+      condition: 'NOT pg_is_in_recovery()',
+      problem: 'the server is a standby; connect to the primary',
+    },
+    {
+      condition: "current_setting('wal_level') = 'logical'",
+      problem:
+        'following needs logical replication; set wal_level = logical and restart the server',
+    },
+    {
+      condition: "current_setting('synchronous_standby_names') NOT LIKE '%*%'",
+      problem:
+        'synchronous_standby_names has a *, so every commit could wait for this job; list the standbys by name',
+    },
+    {
+      condition:
+        "(SELECT count(*) FROM pg_replication_slots) + 2 <= current_setting('max_replication_slots')::int",
+      problem:
+        'following needs two free replication slots to start; drop unused slots, or raise max_replication_slots',
+    },
+    {
+      condition: isReplicable,
+      problem: isView
+        ? `only a query can follow a view; name it there, as in SELECT * FROM '${context.url}', or read it without \`follow\``
+        : 'foreign tables, unlogged tables and tables with inheritance children cannot be followed; read it without `follow`',
+    },
+    {
+      condition: String(!table.hasRowSecurity),
+      problem:
+        'row-level security hides rows from the snapshot, but not their changes; connect as a user with BYPASSRLS',
+    },
+    {
+      condition: context.options.publication === undefined ? mayPublish : 'true',
+      problem:
+        'publishing the table needs its owner, with CREATE on the database; connect as that user, or name an existing publication with the option `publication`',
+    },
+  ];
 }
 
 function omissionsOf(unpublished: readonly string[], named: PublicationState | null): Omissions {

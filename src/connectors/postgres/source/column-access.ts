@@ -1,4 +1,9 @@
-/** A source needs the SELECT privilege and a publication only for the columns that its job reads. */
+/**
+ * Checks that the user's privileges and the publication cover what a job reads from a table.
+ *
+ * They need not cover more: `SELECT id, name FROM users` works although `users.password` is neither
+ * granted nor published. A source is identified here by its index in the job.
+ */
 import { type JobPlan, projectionOf } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
 import type { Connection } from '../client/connection.ts';
@@ -12,6 +17,7 @@ type Job = Pick<JobPlan, 'id' | 'spec'>;
 export function neededColumns(job: Job, source: number): readonly string[] | undefined {
   const { isQueryTable, queriedColumns, queriedKeys } = downstreamOf(job, source);
   const { connector } = job.spec.sources[source];
+  // Without `envelope`, the job reads plain rows rather than changes.
   if (connector?.options.envelope !== true) {
     // The stored snapshot has all columns if it can, because an edited query may read more of it.
     const { ungranted } = (connector?.checked ?? {}) as Partial<FoundTable>;
@@ -22,7 +28,10 @@ export function neededColumns(job: Job, source: number): readonly string[] | und
   return needed.length > 0 ? needed : undefined;
 }
 
-/** @param isFollowed its generated columns are then never read */
+/**
+ * The columns that the user may not select. The generated columns of a followed table are never
+ * read, so they are not listed.
+ */
 export async function ungrantedColumns(
   connection: Connection,
   oid: number,
@@ -36,7 +45,7 @@ export async function ungrantedColumns(
   return found.map(({ attname }) => attname);
 }
 
-/** Those of `columns` that the job reads. */
+/** Filters `columns` by the result of `neededColumns`. */
 export function readAmong(
   columns: readonly string[],
   needed: readonly string[] | undefined,
@@ -44,7 +53,10 @@ export function readAmong(
   return columns.filter((name) => needed?.includes(name) ?? true);
 }
 
-/** Whether the job holds the table's current rows in a query, which would be wrong without all kinds of changes. */
+/**
+ * Whether the job holds the table's current rows in a query, which would be wrong without all kinds
+ * of changes.
+ */
 function needsAllChanges(job: Job, source: number): boolean {
   const { queriedColumns, hasOnlyInsertReaders } = downstreamOf(job, source);
   const isChanges = job.spec.sources[source].connector?.options.envelope === true;
@@ -66,7 +78,10 @@ export function omittedChangesProblem(publication: string, missed: readonly stri
   return `the publication ${publication} does not publish ${missed.join(', ')}, so the query would have wrong results; use a publication without the option \`publish\``;
 }
 
-/** Compares what the check of a table has found with what the compiled job reads. @throws CONNECTOR_FAILED */
+/**
+ * Compares what the check of a table has found with what the compiled job reads. @throws
+ * CONNECTOR_FAILED
+ */
 export function checkAccess(
   source: Pick<CheckedSource, 'url' | 'options'> & { readonly checked: FoundTable },
   job: Job,

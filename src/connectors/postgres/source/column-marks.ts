@@ -1,12 +1,23 @@
-/** Finds the migrations that change the values of existing rows, in the columns that a job reads. */
+/**
+ * Detects the migrations that change the values of existing rows, such as ALTER COLUMN ... TYPE or
+ * a renamed enum label, which PostgreSQL does not replicate.
+ *
+ * Each position of the source stores *marks*: short digests of the table's columns in the catalog.
+ * They are compared with the present catalog, but only for the columns that the job reads.
+ */
 import { createHash } from 'node:crypto';
 import type { JobWarning } from '../../../job/index.ts';
 import type { FieldState, TableState } from './table-state.ts';
 
-/** Short digests: of its name, type and enum labels; of its version; and for a `varchar`, the first one as if it were `text`. */
+/**
+ * The digests of one column, in their stored form.
+ * - `definition` covers its name, type and enum labels.
+ * - `version` changes whenever the column is altered.
+ * - `asText`, only for a `varchar`, is what `definition` would be if the column were `text`.
+ */
 type FieldMarks = readonly [definition: string, version: string, asText?: string];
 
-/** The OID and the modifier with which the definitions of these types begin. */
+/** A column's definition begins with the OID and the modifier of its type. */
 const VARCHAR = /^1043 \S+/;
 const TEXT = '25 -1';
 
@@ -24,15 +35,18 @@ export interface ColumnMarks {
 export type ReadColumns = readonly string[] | null;
 
 export function columnMarks({ fields }: TableState): ColumnMarks {
-  const newestLabel = fields.reduce(
-    (most, { labels }) => Math.max(most, labels.at(-1)?.[0] ?? 0),
-    0,
-  );
+  let newestLabel = 0;
+  for (const { labels } of fields) {
+    const [highestOid] = labels.at(-1) ?? [0];
+    newestLabel = Math.max(newestLabel, highestOid);
+  }
   const each = fields.map((field) => marksOfField(field, newestLabel));
   return { count: fields.length, digest: digestOfFields(fields), each, newestLabel };
 }
 
-/** What has changed the existing rows since `before` by changing their columns; null if nothing has. */
+/**
+ * Describes a migration of columns that has changed existing rows since `before`; null if none has.
+ */
 export function changedColumns(
   before: ColumnMarks | undefined,
   { fields }: TableState,
@@ -45,10 +59,11 @@ export function changedColumns(
     return { topic: 'columns', message };
   }
   const added = fields.slice(before.count);
-  const fills = read === null && added.some((field) => field.fills);
+  const hasFilledRows = read === null && added.some((field) => field.fills);
+  if (!hasFilledRows) return null;
   const message =
     'a column has been added, and PostgreSQL does not report its default in existing rows';
-  return fills ? { topic: 'default', message } : null;
+  return { topic: 'default', message };
 }
 
 /** Describes the first column whose definition has changed since `before`; null if none has. */
@@ -62,9 +77,10 @@ function redefinedColumn(
     const isUnchanged = digestOfFields(fields.slice(0, before.count)) === before.digest;
     return isUnchanged ? null : 'a column';
   }
-  // To a query, `varchar` is `text`. A conversion between them that changes values rewrites the table.
-  const typeOf = ([own, , asText]: FieldMarks) => (read === null ? own : (asText ?? own));
-  const isSame = (a: FieldMarks, b: FieldMarks) => a[0] === b[0] || typeOf(a) === typeOf(b);
+  // To a query, `varchar` is `text`. A conversion between them that changes values rewrites the
+  // table.
+  const isSame = ([old, , oldAsText = old]: FieldMarks, [now, , nowAsText = now]: FieldMarks) =>
+    old === now || (read !== null && oldAsText === nowAsText);
   const name = firstChanged(before, fields, read, isSame);
   if (name === undefined) return null;
   return name.includes('.pg.dropped.') ? 'a column' : `the column ${name}`;
@@ -81,14 +97,17 @@ export function areUntouched(
   return firstChanged(before, fields, read, hasSameVersion) === undefined;
 }
 
+/** The name of the first column that the job reads and whose marks differ, judged by `isSame`. */
 function firstChanged(
   { each = [], newestLabel = 0 }: ColumnMarks,
   fields: readonly FieldState[],
   read: ReadColumns,
   isSame: (before: FieldMarks, now: FieldMarks) => boolean,
 ): string | undefined {
-  const isChanged = (at: number): boolean =>
-    at < 0 || at >= each.length || !isSame(each[at], marksOfField(fields[at], newestLabel));
+  const isChanged = (at: number): boolean => {
+    const isMissingOrNew = at < 0 || at >= each.length;
+    return isMissingOrNew || !isSame(each[at], marksOfField(fields[at], newestLabel));
+  };
   if (read === null) return fields.find((_, at) => at < each.length && isChanged(at))?.name;
   return read.find((name) => isChanged(fields.findIndex((field) => field.name === name)));
 }

@@ -1,10 +1,17 @@
-/** Finds the columns whose values PostgreSQL compares or computes with in another way than their types suggest. */
+/**
+ * Finds the columns whose values behave differently in PostgreSQL than they would in a query, which
+ * runs in DuckDB.
+ *
+ * For example, an enum arrives as a string but sorts by its labels, and `citext` ignores case. Such
+ * a column gets a *meaning*, like `{ kind: 'enum', labels: ['low', 'high'] }`, which is passed to
+ * the query's compiler.
+ */
 import type { ColumnMeaning, ColumnMeanings } from '../../connector.ts';
 import type { Connection } from '../client/connection.ts';
 
 interface CatalogColumn {
   readonly name: string;
-  /** That of its values or elements, below all domains. */
+  /** The name of its type, after unwrapping all domains and arrays. */
   readonly type: string;
   /** `typtype`: `e` is an enum, `r` a range and `m` a multirange. */
   readonly category: string;
@@ -13,7 +20,9 @@ interface CatalogColumn {
   /** The number of array types around `type`. */
   readonly depth: number;
   readonly labels: readonly string[];
-  /** Of its collation, or of the database's. Null if the type has none. */
+  /**
+   * The locale of its collation, which may be the database's. Null if the type has no collation.
+   */
   readonly locale: string | null;
   readonly databaseLocale: string;
   readonly isDeterministic: boolean;
@@ -22,20 +31,22 @@ interface CatalogColumn {
 
 /** A type modifier includes the size of a length word. */
 const MODIFIER_BIAS = 4;
-/** A query has types that mean the same. */
+/** The types that behave the same in DuckDB. */
 const NATIVE = new Set(
   'bool bytea char date float4 float8 int2 int4 int8 oid time timestamp timestamptz uuid'.split(
     ' ',
   ),
 );
 const TEXTS = new Set(['name', 'text', 'varchar']);
-/** Two values are equal exactly if their text is. */
+/** The types in which two values are equal exactly if their text is. */
 const CANONICAL =
   /^(?:inet|cidr|macaddr8?|(?:var)?bit|timetz|tsvector|pg_lsn|tid|[cx]id8?|reg\w+|(?:int4|int8|date|ts|tstz)(?:multi)?range)$/;
-/** These sort by code point, as a query does. */
+/** The locales that sort by code point, as DuckDB does. */
 const BINARY_LOCALE = /^(?:C|POSIX|C\.UTF-?8|PG_UNICODE_FAST)$/i;
 
-/** Locales are read through JSON, because the names of their columns depend on the server's version. */
+/**
+ * Locales are read through JSON, because the names of their columns depend on the server's version.
+ */
 const COLUMNS = `
   WITH RECURSIVE found (attnum, type, modifier, depth) AS (
     SELECT attnum, atttypid, atttypmod, 0 FROM pg_attribute
@@ -77,21 +88,24 @@ export async function columnMeanings(
   return Object.fromEntries(meanings);
 }
 
+/** Null if the column needs no special treatment. */
 function meaningOf(column: CatalogColumn): Omit<ColumnMeaning, 'type'> | null {
   const { type, category, isBuiltIn, modifier, depth, labels, locale, isDeterministic } = column;
-  const collation = locale !== null && !BINARY_LOCALE.test(locale) && { collation: locale };
-  const text = { ...collation, ...(!isDeterministic && { isInexact: true }) };
-  const asText = !BINARY_LOCALE.test(column.databaseLocale) && {
-    textCollation: column.databaseLocale,
+  const hasCollation = locale !== null && !BINARY_LOCALE.test(locale);
+  const textRules = {
+    ...(hasCollation && { collation: locale }),
+    ...(!isDeterministic && { isInexact: true }),
   };
+  // A value that is cast to text gets the collation of the database.
+  const { databaseLocale } = column;
+  const asText = BINARY_LOCALE.test(databaseLocale) ? {} : { textCollation: databaseLocale };
   if (category === 'e') return { kind: 'enum', labels, ...asText };
-  if (type === 'citext') return { kind: 'citext', ...text };
+  if (type === 'citext') return { kind: 'citext', ...textRules };
   if (!isBuiltIn) return { kind: 'other', isInexact: true, ...asText };
-  const plain = depth > 0 ? ({ kind: 'plain' } as const) : null;
-  if (NATIVE.has(type)) return plain;
-  if (TEXTS.has(type)) return collation ? { kind: 'text', ...text } : plain;
+  if (TEXTS.has(type) && hasCollation) return { kind: 'text', ...textRules };
+  if (TEXTS.has(type) || NATIVE.has(type)) return depth > 0 ? { kind: 'plain' } : null;
   if (type === 'bpchar')
-    return { kind: 'char', size: Math.max(0, modifier - MODIFIER_BIAS), ...text };
+    return { kind: 'char', size: Math.max(0, modifier - MODIFIER_BIAS), ...textRules };
   if (type === 'interval') return { kind: 'interval' };
   if (type === 'numeric') return { kind: 'decimal' };
   if (type === 'money' && depth === 0) return { kind: 'money', size: column.moneyScale };

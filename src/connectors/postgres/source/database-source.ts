@@ -1,13 +1,17 @@
 /**
- * Reads the tables of one database: first a stored snapshot, then, if they are followed, the changes after it. They
- * share one slot and one publication, which are named after the first table's source.
+ * The source that reads the tables of one PostgreSQL database. It stores a snapshot of them in a
+ * file of the job, emits that, and then streams their changes if they are followed. All tables
+ * share one replication slot and one publication, which are named after the first table's source.
  *
- * After opening a connection, an attempt fences the snapshot file; it then terminates the sessions of
- * older attempts. So a zombie is either fenced or disconnected before it can touch the slot.
+ * An earlier attempt of the task may still be alive. So a new attempt first fences the snapshot
+ * file, which makes older writers fail, and then terminates their sessions. Only then does it use
+ * the slot.
  *
- * If a table that only mirrors and queries read has changed in a way that PostgreSQL does not report, it is truncated
- * and copied again. Other tables keep the slot, and continue where they were. The copy is ahead of them, so its changes
- * are skipped until they reach it, and all of that is one transaction. `migration-gap.ts` has the rule for `lookup()`.
+ * A table is *stale* if it has changed in a way that PostgreSQL does not report, as in a migration.
+ * If only queries and mirrors (sinks that keep a copy of it) read the table, the source emits a
+ * truncation and copies it again. The other tables continue where they were. The stretch of the log
+ * between their position and the copy is the *gap*. In it, the copied table's changes are skipped,
+ * and readers see all of it as one transaction. `migration-gap.ts` has the rule for `lookup()`.
  */
 import type { FileWriter } from '../../../hydfs/index.ts';
 import type { GroupMember } from '../../connector.ts';
@@ -70,7 +74,7 @@ export class DatabaseSource implements Source {
   bytesRead = 0;
   copying: number | undefined;
   readonly #tables: readonly SourceTable[];
-  /** Of the first table. */
+  /** The context and the task options of the first table, which stands for the whole source. */
   readonly #context: CheckedSource;
   readonly #task: SourceOptions;
   readonly #file: string;
@@ -90,7 +94,9 @@ export class DatabaseSource implements Source {
   private constructor(members: readonly Member[]) {
     const [{ context, task }] = members;
     const signal = AbortSignal.any([context.signal, this.#closed.signal]);
-    this.#tables = members.map((one) => new SourceTable({ ...one.context, signal }, one.task));
+    this.#tables = members.map(
+      (member) => new SourceTable({ ...member.context, signal }, member.task),
+    );
     this.#context = this.#tables[0].context;
     this.#task = task;
     this.#file = `jobs/${task.plan.id}/snapshot-${task.index}`;
@@ -117,6 +123,7 @@ export class DatabaseSource implements Source {
     if (at.kind === 'start') return false;
     if (at.copied !== undefined) return true;
     if (at.kind === 'changes') return at.partial !== null;
+    // A mirror gets the whole snapshot as one transaction.
     return at.offset < snapshotEnd(at) && this.#tables.some(({ context }) => context.isMirrored);
   }
 
@@ -125,7 +132,8 @@ export class DatabaseSource implements Source {
   }
 
   async unreadBytes(): Promise<number> {
-    const [phase, position] = [this.#phase, this.position];
+    const phase = this.#phase;
+    const { position } = this;
     if (phase.kind === 'snapshot') return snapshotEnd(phase.steps.at) - phase.steps.at.offset;
     if (phase.kind !== 'changes' || position.kind !== 'changes') return 0;
     return Math.max(0, Number(phase.stream.serverLsn - parseLsn(position.lsn)));
@@ -148,6 +156,7 @@ export class DatabaseSource implements Source {
     else if (phase.kind === 'changes') taken = await this.#takeChanges(phase.stream, most);
     else taken = await this.#takeRows(phase.steps, most);
     if (taken === null) return this.#phase === phase ? { kind: 'waiting' } : this.take(first, most);
+    // Each table has a share of the step. A step that only moves the position needs an empty one.
     const shares = taken.shares.length > 0 ? taken.shares : [{ table: this.#tables[0] }];
     const tables: TableRecords[] = [];
     let next = first;
@@ -168,7 +177,8 @@ export class DatabaseSource implements Source {
       this.#phase.stream.confirm(position);
     }
     if (position.kind !== 'snapshot') return;
-    if (position.offset < Math.min(snapshotEnd(position), this.#trimmedTo + TRIM_BYTES)) return;
+    const nextTrim = Math.min(snapshotEnd(position), this.#trimmedTo + TRIM_BYTES);
+    if (position.offset < nextTrim) return;
     this.#trimmedTo = position.offset;
     this.#task.fs.trim(this.#file, position.offset).catch((error: unknown) => this.#fail(error));
   }
@@ -183,6 +193,7 @@ export class DatabaseSource implements Source {
     if (phase.kind === 'snapshot') await phase.steps.close();
   }
 
+  /** Takes the next changes, unless it is time to emit a deferred copy or to copy stale tables. */
   async #takeChanges(stream: ChangeStream, most: number): Promise<Taken | null> {
     const { position } = this;
     if (position.kind === 'changes' && dueCopy(this.#tables, position))
@@ -199,7 +210,7 @@ export class DatabaseSource implements Source {
     return this.#reopenAt({ kind: 'start', isRepeated: true, ...kept });
   }
 
-  /** The source is opened again once `position` is durable. */
+  /** An empty step that moves to `position`. The source is opened again once that is durable. */
   #reopenAt(position: TablePosition): Taken {
     this.#fail(new OpenAgain());
     return { shares: [], position };
@@ -207,25 +218,31 @@ export class DatabaseSource implements Source {
 
   async #start(): Promise<void> {
     const { position } = this;
-    if (this.#task.until !== null) this.#enter({ kind: 'ended' });
-    else if (position.kind !== 'start') await this.#continueAt(position);
-    else if (position.changes && position.copy)
+    if (this.#task.until !== null) {
+      this.#enter({ kind: 'ended' });
+    } else if (position.kind !== 'start') {
+      await this.#continueAt(position);
+    } else if (position.changes && position.copy) {
       await this.#crossGap(position.changes, position.copy);
-    else {
+    } else {
       const { sessions, writer } = await this.#connect();
-      this.copying = 0;
-      const onRows = (count: number): void => {
-        this.copying = (this.copying ?? 0) + count;
-      };
-      this.#store(position, sessions, { fs: this.#task.fs, writer, onRows })
-        .finally(() => {
-          this.copying = undefined;
-          sessions.data.close();
-          sessions.control.close();
-        })
-        .then((stored) => this.#stored(position, stored))
-        .catch((error: unknown) => this.#fail(error));
+      this.#copyInBackground(position, sessions, writer);
     }
+  }
+
+  #copyInBackground(position: StartPosition, sessions: WatchedSessions, writer: FileWriter): void {
+    this.copying = 0;
+    const onRows = (count: number): void => {
+      this.copying = (this.copying ?? 0) + count;
+    };
+    this.#store(position, sessions, { fs: this.#task.fs, writer, onRows })
+      .finally(() => {
+        this.copying = undefined;
+        sessions.data.close();
+        sessions.control.close();
+      })
+      .then((stored) => this.#onStored(position, stored))
+      .catch((error: unknown) => this.#fail(error));
   }
 
   async #continueAt(at: SnapshotPosition | ChangePosition): Promise<void> {
@@ -236,12 +253,13 @@ export class DatabaseSource implements Source {
     else this.#readSnapshot(copy);
   }
 
-  #stored(from: StartPosition, copy: SnapshotPosition): void {
+  #onStored(from: StartPosition, copy: SnapshotPosition): void {
     if (from.changes && new MigrationGap(this.#tables, from.changes).mayHaveRows)
       this.#enter({ kind: 'copied', position: { ...from, copy } });
     else this.#readSnapshot(copy);
   }
 
+  /** Continues with the stored `copy` or with the changes before it, as `lookup()` requires. */
   async #crossGap(from: ChangePosition, copy: SnapshotPosition): Promise<void> {
     const gap = new MigrationGap(this.#tables, from);
     const { control, data } = (await this.#connect()).sessions;
@@ -257,19 +275,18 @@ export class DatabaseSource implements Source {
   ): Promise<SnapshotPosition> {
     if (changes !== undefined) return storeStaleTables(this.#tables, changes, sessions, file);
     const store = this.#context.spec.follow ? storeFollowedSnapshot : storeSnapshot;
-    return store(
-      this.#tables.map(({ context }) => context),
-      sessions,
-      file,
-    );
+    const contexts = this.#tables.map(({ context }) => context);
+    return store(contexts, sessions, file);
   }
 
   #readSnapshot(at: SnapshotPosition): void {
-    const [from, to] = [at.offset, snapshotEnd(at)];
+    const from = at.offset;
+    const to = snapshotEnd(at);
     const chunks = from === to ? [] : this.#task.fs.read(this.#file, { from, to });
     this.#enter({ kind: 'snapshot', steps: new SnapshotSteps(this.#tables, at, chunks) });
   }
 
+  /** Takes the next rows of the snapshot. After the last, the source ends or starts to follow. */
   async #takeRows(steps: SnapshotSteps, most: number): Promise<Taken | null> {
     const from = this.position;
     const isRepeated = from.kind !== 'start' || from.isRepeated === true;

@@ -1,4 +1,12 @@
-/** What the job does with the records of a source, as far as its graph declares it. */
+/**
+ * Works out from a job's graph what reads the records of a source. That decides what the source
+ * must send, and whether a new copy of its table can repair the results after a migration.
+ *
+ * A source is identified by its index in the job. A *query* is an SQL step, and a *mirror* is a
+ * sink that applies the changes to a copy of the table. A Python file is split into stages, and the
+ * `part` of each lists its inputs, steps (`details`) and outputs, and names the file's stage
+ * (`of`).
+ */
 import {
   type FieldTypes,
   isUpsert,
@@ -21,29 +29,39 @@ const STATELESS_KINDS = ['filter', 'transform', 'batch'];
 export interface Downstream {
   /** The name of the first stateful step that the records reach. */
   readonly statefulStep: string | null;
-  /** They reach no stateful step, and only sinks that keep the last result of each key. */
+  /** The records reach no stateful step, and only sinks that keep the last result of each key. */
   readonly onlyUpserts: boolean;
-  /** How many of the sinks that they reach mirror the table, with `apply`. A query keeps its own mirror. */
+  /**
+   * How many of the sinks that the records reach are mirrors. It is `all` if `isQueryTable`, since
+   * a query keeps its own copy.
+   */
   readonly mirrors: 'none' | 'some' | 'all';
-  /** Only queries read them, and hold the table's current rows. */
+  /** Only queries read the source, and they hold the table's current rows. */
   readonly isQueryTable: boolean;
-  /** A stage with a query reads them, so the snapshot is one transaction. */
+  /** A stage with a query reads the source, so the snapshot is one transaction. */
   readonly isQueried: boolean;
-  /** Those that queries read, with the types that they were compiled for; null if no query depends on the source. */
+  /**
+   * The columns that queries read, with the types that they were compiled for; null if no query
+   * depends on the source.
+   */
   readonly queriedColumns: FieldTypes | null;
-  /** For each query, those columns with the types in which it holds them. The user may have declared wider ones. */
+  /**
+   * For each query, those columns with the types in which it holds them. The user may have declared
+   * wider ones.
+   */
   readonly heldColumns: readonly FieldTypes[];
   /** The key by which each query finds an old row. It is empty if the query needs the whole row. */
   readonly queriedKeys: readonly (readonly string[])[];
-  /** A query with `lookup()` or `timed()` reads them, so each change needs the position of its commit. */
+  /** A query uses `lookup()` or `timed()`, so each change needs the position of its commit. */
   readonly needsCommits: boolean;
-  /** The queries that read them in `lookup()`, and the option `migration` that each has for the table. */
+  /** The queries that read the source in `lookup()`, and the option `migration` of each. */
   readonly lookedUpBy: readonly StoredQuery[];
   readonly migrations: readonly ('old' | 'new' | undefined)[];
+  /** The queries that take only the table's inserts. */
   readonly insertReaders: readonly StoredQuery[];
-  /** A query takes only the inserts, and would take the rows of a new copy for further ones. */
+  /** There is such a query. It would mistake the rows of a new copy for further inserts. */
   readonly hasInsertReader: boolean;
-  /** Nothing else reads them, so no result depends on the rows that the table has kept. */
+  /** There are only such queries, so no result depends on the rows that the table has kept. */
   readonly hasOnlyInsertReaders: boolean;
   /** A mirror without a key finds each row by all of its old values. */
   readonly hasKeylessMirror: boolean;
@@ -103,8 +121,8 @@ function useByQueries(spec: JobSpec, source: number) {
 }
 
 /**
- * Whether a new snapshot of the table gives all sinks what its earlier changes have given them. Those that only append
- * are not judged here.
+ * Whether a new snapshot of the table would leave all sinks as the history of its changes has left
+ * them. Sinks that only append are not judged here.
  */
 export function needsOnlyCurrentRows(job: Pick<JobPlan, 'id' | 'spec'>, source: number): boolean {
   const { mirrors, isQueryTable, statefulStep, hasInsertReader } = downstreamOf(job, source);
@@ -114,8 +132,9 @@ export function needsOnlyCurrentRows(job: Pick<JobPlan, 'id' | 'spec'>, source: 
 }
 
 /**
- * What needs the earlier changes of the table, so that a new version cannot start from a snapshot; null if nothing does.
- * Stateless steps may pass the changes on to a query. Only an edit assumes that those treat a snapshot like the changes.
+ * Says why an edited job cannot start from a new snapshot, because something needs the table's
+ * earlier changes; null if nothing does. Unlike `needsOnlyCurrentRows`, it allows stateless steps
+ * between the source and a query, and assumes that they treat a snapshot like the changes.
  */
 export function needOfHistory(job: Pick<JobPlan, 'id' | 'spec'>, source: number): string | null {
   if (needsOnlyCurrentRows(job, source)) return null;
@@ -126,6 +145,7 @@ export function needOfHistory(job: Pick<JobPlan, 'id' | 'spec'>, source: number)
   const reached = spec.stages.filter(
     ({ protocol }, i) => protocol !== 'none' && sourcesReaching(spec, i + 1).includes(source),
   );
+  // Only the steps of a single Python file can be examined.
   const of = reached[0].part?.of;
   const other = reached.find(({ part }) => part?.details === undefined || part.of !== of);
   if (of === undefined || other !== undefined)
@@ -134,7 +154,10 @@ export function needOfHistory(job: Pick<JobPlan, 'id' | 'spec'>, source: number)
   return stepWithHistory(spec, of, source) ?? (sink ? `${sink} keeps their results` : null);
 }
 
-/** Why the first such step in the written stage `of` needs it. */
+/**
+ * Follows the records through the stateless steps of the Python file `of`, and describes the first
+ * step that needs the earlier changes.
+ */
 function stepWithHistory(spec: JobSpec, of: string, source: number): string | null {
   const inputs = spec.stages.flatMap(({ part }) => (part?.of === of ? part.inputs : []));
   const sourceNames = inputs
@@ -175,7 +198,9 @@ function heldTypes({ reads, declaredNumbers = {} }: StoredQuery): Record<string,
   );
 }
 
-/** What each query has for the source, in one of its records by the names of sources. */
+/**
+ * Collects each query's entry for the source. `pick` chooses a record that is keyed by source name.
+ */
 function ofQueries<T>(
   spec: JobSpec,
   source: number,
@@ -194,7 +219,7 @@ function ofQueries<T>(
   return entries;
 }
 
-/** The queries that have the source in one of their lists, each with its name for the source. */
+/** The queries that have the source in their `list`, each with its name for the source. */
 function queriesListing(
   spec: JobSpec,
   source: number,
@@ -214,11 +239,9 @@ function isTableOfQuery(spec: JobSpec, source: number): boolean {
     const name = part?.inputs.find(({ numbers }) => numbers.includes(source))?.source ?? '';
     const readers = part?.details?.filter(({ inputs }) => inputs.includes(name)) ?? [];
     const clocks = queriesOf(spec, { part }).flatMap(({ tableClocks = [] }) => tableClocks);
-    return (
-      readers.length > 0 &&
-      readers.every((step) => step.kind === 'sql' || clocks.includes(step.name)) &&
-      part?.outputs.every(({ after }) => after !== name)
-    );
+    const areQueries = readers.every((step) => step.kind === 'sql' || clocks.includes(step.name));
+    const goesToSink = part?.outputs.some(({ after }) => after === name);
+    return readers.length > 0 && areQueries && !goesToSink;
   });
 }
 

@@ -1,4 +1,8 @@
-/** Reads the definition of a view that a query follows, and names the sources of its base tables. */
+/**
+ * Looks up a view that a query follows. PostgreSQL replicates no views, so the job follows the
+ * view's base tables and computes the view itself. This file gathers what it needs for that: the
+ * definition in DuckDB's SQL, the column types, and a source for each base table.
+ */
 import { createHash } from 'node:crypto';
 import { canonicalJson, type StoredView } from '../../../job/index.ts';
 import type { FoundView } from '../../connector.ts';
@@ -19,7 +23,10 @@ import type { SourceContext } from './source-options.ts';
 /** `relkind` of a view and of a materialized view. */
 const VIEW_KINDS = ['v', 'm'];
 
-/** Enums and arrays of them, whose order a column of text would lose. */
+/**
+ * Finds the columns of enums and of enum arrays. They keep their type, since text sorts
+ * differently.
+ */
 const ENUM_COLUMNS = `SELECT attname AS name,
     format('%s.%I', e.typnamespace::regnamespace, e.typname) || CASE WHEN e.oid <> t.oid THEN '[]' ELSE '' END AS type
   FROM pg_attribute JOIN pg_type t ON t.oid = atttypid JOIN pg_type e ON e.oid IN (t.oid, t.typelem)
@@ -28,7 +35,7 @@ const ENUM_COLUMNS = `SELECT attname AS name,
 export type ViewState =
   | { readonly kind: 'found'; readonly view: FoundView }
   | { readonly kind: 'refused'; readonly problem: string }
-  /** Nothing has the name, or a table has. */
+  /** The name does not exist, or belongs to a table. */
   | { readonly kind: 'missing' };
 
 /** The view that the URL of a source names; null for a table. @throws CONNECTOR_FAILED */
@@ -38,7 +45,10 @@ export async function findView(context: SourceContext): Promise<FoundView | null
   return state.kind === 'found' ? state.view : null;
 }
 
-/** It uses a new session, since only that has the present settings of the database, such as its time zone. */
+/**
+ * Translates the view in a new session, because only a new one has the present settings of the
+ * database, such as its time zone.
+ */
 export async function readView(context: SourceContext, name: TableName): Promise<ViewState> {
   const connection = await Connection.open(context);
   try {
@@ -98,17 +108,22 @@ async function sqlTypesOf(
 }
 
 /**
- * Its name has no scheme, so it differs from that of any source which the query names itself. Views share a table only
- * if they have the same connection options, because only then are all their tables read at the same commit.
+ * The source for a base table. The translated SQL refers to it by `name`, which is its URL without
+ * the scheme, so it cannot clash with a source that the user's query names.
+ *
+ * The name ends with a hash of any connection options. Two views thus share a source only if their
+ * options are equal, because only then are all their tables read at the same commit.
  */
 function baseTable(
   { url, options }: SourceContext,
   { schema, table }: TableName,
 ): FoundView['tables'][number] {
   const encoded = (name: string): string => encodeURIComponent(name).replaceAll('.', '%2E');
-  const own = `${url.slice(0, url.lastIndexOf('/'))}/${encoded(schema)}.${encoded(table)}`;
+  const databaseUrl = url.slice(0, url.lastIndexOf('/'));
+  const tableUrl = `${databaseUrl}/${encoded(schema)}.${encoded(table)}`;
   const { envelope: _, schema: __, ...connection } = options;
   const hash = createHash('sha256').update(canonicalJson(connection)).digest('hex').slice(0, 6);
   const suffix = Object.keys(connection).length > 0 ? `#${hash}` : '';
-  return { name: own.slice(own.indexOf('://') + 3) + suffix, table, url: own };
+  const withoutScheme = tableUrl.slice(tableUrl.indexOf('://') + '://'.length);
+  return { name: withoutScheme + suffix, table, url: tableUrl };
 }

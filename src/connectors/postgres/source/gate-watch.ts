@@ -1,4 +1,12 @@
-/** The source's side of `commit-gate.ts`. */
+/**
+ * Pauses a stream of changes for `verify --source`, which compares the job's results with a
+ * snapshot of the database at one commit. It signals through a *gate* of advisory locks
+ * (`commit-gate.ts`), which this class polls:
+ *
+ *   open    Changes flow as usual.
+ *   closed  The snapshot is being taken, so no further transaction may begin.
+ *   stop    The gate names the snapshot's LSN and time, and the stream reads exactly up to them.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { Timer } from '../../../core/index.ts';
 import type { SourceEnd } from '../../source.ts';
@@ -9,7 +17,9 @@ import type { ControlSession } from './source-sessions.ts';
 import type { SourceTable } from './source-table.ts';
 import { followedViews } from './view-watch.ts';
 
-/** How often a source without new changes looks at the gate, while that is open and while it is not. */
+/**
+ * How often a source without new changes looks at the gate, while that is open and while it is not.
+ */
 const OPEN_POLL_MS = 1000;
 const CLOSED_POLL_MS = 50;
 
@@ -25,6 +35,7 @@ export class GateWatch {
   /** A query with one of the views reads `now()`. */
   readonly #needsTime: boolean;
   #gate: Gate = { kind: 'open' };
+  /** The clock of the queries has been allowed to advance to the time of the stop. */
   #hasGivenTime = false;
   #timer: Timer | null = null;
   #isWatching = true;
@@ -60,7 +71,7 @@ export class GateWatch {
     return this.#gate.kind === 'open';
   }
 
-  /** Call it between the arrival of changes and their decoding. */
+  /** Reads the state of the gate. Call it between the arrival of changes and their decoding. */
   async look(): Promise<void> {
     const gate = await this.#control.run((connection) => readGate(this.#table.context, connection));
     const isNew = !isDeepStrictEqual(gate, this.#gate);
@@ -78,19 +89,25 @@ export class GateWatch {
     return gate.kind === 'closed' || message.commit >= gate.lsn;
   }
 
-  /** To decode in place of a blocked message, which shows that no commit before the stop is left. */
+  /**
+   * The message to decode in place of a blocked one. A blocked transaction shows that no commit
+   * before the stop is left, so a keepalive moves the position there.
+   */
   get substitute(): WalMessage {
     const gate = this.#gate;
     return gate.kind === 'stop' ? { kind: 'keepalive', sent: gate.lsn } : { kind: 'other' };
   }
 
-  /** The stop as the end of the source, so that the clock goes exactly to its time. Null if the gate is open. */
-  end(read: () => Lsn): SourceEnd | null {
+  /**
+   * Presents the stop as the end of the source, so that the clock of the queries advances exactly
+   * to its time. Null if the gate is open.
+   */
+  end(currentLsn: () => Lsn): SourceEnd | null {
     const gate = this.#gate;
     if (gate.kind === 'open') return null;
     if (gate.kind === 'closed') return { at: 0, isReached: () => false };
     const isReached = (): boolean => {
-      if (read() < gate.lsn) return false;
+      if (currentLsn() < gate.lsn) return false;
       if (!this.#hasGivenTime && isDeepStrictEqual(gate, this.#gate)) {
         this.#hasGivenTime = true;
         this.#events.arrived();
@@ -100,11 +117,15 @@ export class GateWatch {
     return { at: Number(gate.micros) / 1000, isExact: true, isReached };
   }
 
-  /** The `stop` of a position. */
+  /**
+   * The LSN of the stop, once this position has reached it. `verify` waits to see it in a position.
+   */
   stopAt({ lsn, partial, copied }: ChangePosition): string | undefined {
     const gate = this.#gate;
-    if (gate.kind !== 'stop' || parseLsn(lsn) < gate.lsn || partial || copied) return undefined;
-    return this.#needsTime && !this.#hasGivenTime ? undefined : formatLsn(gate.lsn);
+    if (gate.kind !== 'stop' || parseLsn(lsn) < gate.lsn) return undefined;
+    const isInTransaction = partial || copied;
+    const awaitsTime = this.#needsTime && !this.#hasGivenTime;
+    return isInTransaction || awaitsTime ? undefined : formatLsn(gate.lsn);
   }
 
   close(): void {

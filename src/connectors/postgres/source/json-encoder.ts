@@ -1,4 +1,12 @@
-/** Turns values in PostgreSQL's text format into JSON, for snapshots and changes alike. */
+/**
+ * Turns values in PostgreSQL's text format into JSON, for snapshots and changes alike. For example,
+ * `t` becomes `true`, and `{1,2}` becomes `[1,2]`.
+ *
+ * JSON loses some distinctions, such as between NULL and JSON's null, or the bounds of an array.
+ * Two kinds of readers need them. For a query, such a value is *marked* with white space
+ * (`marked`). For a mirror, which keeps a copy of the table, *notes* are added to the change
+ * (`lostInJson`).
+ */
 import {
   arrayJson,
   asBoolean,
@@ -25,14 +33,22 @@ const CHARACTER = 1042;
 /** By type OID. Other types are strings. */
 const BUILT_IN: ReadonlyMap<number, ValueEncoder> = new Map([
   [16, asBoolean],
-  ...[20, 21, 23, 26, 700, 701].map((oid) => [oid, asNumber] as const),
-  ...[114, 3802].map((oid) => [oid, asJson] as const),
-  ...[1114, 1184].map((oid) => [oid, asTimestamp] as const),
+  [20, asNumber], // bigint
+  [21, asNumber], // smallint
+  [23, asNumber], // integer
+  [26, asNumber], // oid
+  [700, asNumber], // real
+  [701, asNumber], // double precision
+  [114, asJson], // json
+  [3802, asJson], // jsonb
+  [1114, asTimestamp], // timestamp
+  [1184, asTimestamp], // timestamptz
 ]);
 
+/** Encoders are plain functions, so these sets remember which of them encode arrays. */
 const JSON_ARRAYS = new WeakSet<ValueEncoder>();
 const OTHER_ARRAYS = new WeakSet<ValueEncoder>();
-/** Of the arrays that have scalars between commas. */
+/** Maps the encoder of an array to that of its elements, if they are scalars between commas. */
 const ELEMENTS = new WeakMap<ValueEncoder, ValueEncoder>();
 const isArray = (encode: ValueEncoder) => JSON_ARRAYS.has(encode) || OTHER_ARRAYS.has(encode);
 
@@ -61,10 +77,12 @@ export class ValueEncoders {
       [type],
     );
     if (found === undefined) return asString;
-    if (found.base !== '0') return this.of(Number(found.base), connection);
+    const isDomain = found.base !== '0';
+    if (isDomain) return this.of(Number(found.base), connection);
     const element = await this.of(Number(found.element), connection);
     const encode: ValueEncoder = (text) => arrayJson(text, found.delimiter, element);
-    (element === asJson ? JSON_ARRAYS : OTHER_ARRAYS).add(encode);
+    if (element === asJson) JSON_ARRAYS.add(encode);
+    else OTHER_ARRAYS.add(encode);
     if (found.delimiter === ',' && !isArray(element)) ELEMENTS.set(encode, element);
     return encode;
   }
@@ -96,7 +114,10 @@ export function dropsPadding({ encode }: EncodedColumn): boolean {
   return encode === asUnpadded;
 }
 
-/** Whether its type in `FieldTypes` is enough to encode the column, once it has no padding. */
+/**
+ * Whether the column's encoder follows from its field type, such as `list<int32>`, without the
+ * catalog. Padding is no obstacle, because the snapshot has already removed it.
+ */
 export function isEncodedByType(column: EncodedColumn, type: string): boolean {
   const item = /^list<(.*)>$/.exec(type)?.[1];
   if (item === undefined)
@@ -104,7 +125,7 @@ export function isEncodedByType(column: EncodedColumn, type: string): boolean {
   return item !== 'json' && ELEMENTS.get(column.encode) === encoderOf(item, 'string');
 }
 
-/** For columns of which `isEncodedByType` holds. */
+/** Derives the encoders from the field types. `isEncodedByType` must hold for each column. */
 export function columnsByType(columns: CopyColumns, queried: object): EncodedColumn[] {
   return columns.map(([name, type]) => {
     const encode = encoderOf(type, 'string');
@@ -121,20 +142,24 @@ export function rowJson(columns: readonly EncodedColumn[], values: readonly unkn
     const { label, encode, isQueried } = columns[i];
     const value = values[i];
     if (value !== null && typeof value !== 'string') continue;
-    const json = value === null ? 'null' : isQueried ? marked(encode, value) : encode(value);
+    let json = 'null';
+    if (value !== null) json = isQueried ? marked(encode, value) : encode(value);
     members += `${members === '' ? '' : ','}${label}${json}`;
   }
   return `{${members}}`;
 }
 
-/** One with bounds, or with several dimensions. */
+/** An array with bounds, such as `[0:1]={1,2}`, or with several dimensions, such as `{{1},{2}}`. */
 const UNUSUAL_ARRAY = /^\[|^\{\{/;
+const SEVERAL_DIMENSIONS = /^[^{]*\{\{/;
+/** An array of JSON values that is unusual, or that may contain JSON's null. */
+const AMBIGUOUS_JSON_ARRAY = /^\[|^\{\{|null/;
 /** JSON's null, or JSON with a number that a double may spell in another way. */
 const FRAGILE_JSON = /^\s*null\s*$|(?:^|[:,[])\s*(?:-0|-?\d+[.eE])/;
 
 /**
- * Puts a value between tabs if a query would take it for another one. Other readers skip them as white space
- * (`sql/read/marked_values.py` in the Python package).
+ * Encodes a value, and puts it between tabs if a query would otherwise mistake it for another one.
+ * Other readers skip the tabs as white space. `sql/read/marked_values.py` reads the marks.
  */
 export function marked(encode: ValueEncoder, text: string): string {
   if (encode === asNumber && text === '-0') return '-0.0'; // as an integer, it would lose its sign
@@ -143,7 +168,10 @@ export function marked(encode: ValueEncoder, text: string): string {
   if (JSON_ARRAYS.has(encode)) {
     const list = arrayJson(text, ',', markedElement);
     // A further dimension looks like an element that is a JSON array, so spaces tell the two apart.
-    if (UNUSUAL_ARRAY.test(text)) return `\t${/^[^{]*\{\{/.test(text) ? ' ' : '  '}${list}\t`;
+    if (UNUSUAL_ARRAY.test(text)) {
+      const spaces = SEVERAL_DIMENSIONS.test(text) ? ' ' : '  ';
+      return `\t${spaces}${list}\t`;
+    }
     return list.includes('\t') ? `\t${list}\t` : list;
   }
   const json = encode(text).replaceAll('\t', ' ');
@@ -174,14 +202,17 @@ export function changeJson(
 }
 
 interface ColumnLists {
-  /** In the truncation before a new copy: the name and type of each column. In a row: of some that have been converted. */
+  /**
+   * Column names with their SQL types. The truncation before a new copy lists all columns, and a
+   * row lists some whose type has changed.
+   */
   readonly sqlTypes?: readonly (readonly [string, string])[] | undefined;
   /** The large values that the server left out. */
   readonly unchanged?: readonly string[];
   /** The columns that hold JSON's null, which a record shows as it shows NULL. */
   readonly jsonNulls?: readonly string[];
-  /** The arrays that a list cannot express, each as its column, that list in JSON, and PostgreSQL's text. */
-  readonly arrays?: readonly (readonly [string, string, string])[];
+  /** The arrays that a JSON list cannot express. */
+  readonly arrays?: readonly (readonly [column: string, json: string, postgresText: string])[];
   /** The same two lists for the old row. */
   readonly old?: Pick<ColumnLists, 'jsonNulls' | 'arrays'> | undefined;
 }
@@ -190,7 +221,7 @@ function listMember(name: string, items: readonly unknown[]): string {
   return items.length === 0 ? '' : `,"${name}":${JSON.stringify(items)}`;
 }
 
-/** What a mirror needs besides the JSON of a row. */
+/** The notes that a mirror needs besides the JSON of a row. */
 export function lostInJson(
   columns: readonly EncodedColumn[],
   values: readonly unknown[],
@@ -207,9 +238,12 @@ export function lostInJson(
   return { jsonNulls, arrays };
 }
 
-/** JSON's null looks like NULL. A list has no bounds, and in one of JSON values, a null or a nested list is ambiguous. */
+/**
+ * Whether JSON loses something of the value. JSON's null looks like NULL, and a list has no bounds.
+ * In a list of JSON values, a null or a nested list is ambiguous too.
+ */
 export function needsNote(encode: ValueEncoder, text: string): boolean {
   if (encode === asJson) return text.trim() === 'null';
-  if (JSON_ARRAYS.has(encode)) return /^\[|^\{\{|null/.test(text);
+  if (JSON_ARRAYS.has(encode)) return AMBIGUOUS_JSON_ARRAY.test(text);
   return text[0] === '[' && OTHER_ARRAYS.has(encode);
 }

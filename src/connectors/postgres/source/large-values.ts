@@ -1,6 +1,9 @@
 /**
- * Reads from the table the large (TOAST) values that an update did not change, and that the server
- * therefore left out. If a value has changed since, a later change has the same one.
+ * Completes a replicated update. The server leaves out the large (TOAST) values that an update did
+ * not change, so they are selected from the table by the row's key.
+ *
+ * The table may have changed since. A newer value only arrives early, because a later change will
+ * bring the same one. Columns may also have been renamed, dropped or given another type.
  */
 import { present, sleep } from '../../../core/index.ts';
 import { temporary, unavailable } from '../../external/errors.ts';
@@ -12,7 +15,9 @@ import type { CheckedSource } from './source-options.ts';
 import { type ControlSession, SET_OUTPUT_FORMATS } from './source-sessions.ts';
 
 const COMMIT_WAIT_MS_MAX = 2000;
-/** A table or column does not exist, or a key no longer has an operator. */
+/** The SQLSTATE class of invalid values. */
+const DATA_EXCEPTION = '22';
+/** The SQLSTATEs for an undefined table, column and operator. */
 const ALTERED_STATES = ['42P01', '42703', '42883'];
 
 export interface PartialRow {
@@ -29,10 +34,13 @@ type Row = Pick<PartialRow, 'columns' | 'values'>;
 /** The table as it is now, which may differ from how the change describes it. */
 interface CurrentTable {
   readonly name: string;
-  /** In their order, with the generated ones, which changes usually lack, at the end. */
+  /** The column names in order. Generated columns come last, since changes usually lack them. */
   readonly columns: readonly string[];
   readonly hasDroppedColumns: boolean;
-  /** By column, the schema with the `=` of its type, unless that is built in. It may be outside the search path. */
+  /**
+   * For each column of a user-defined type, the schema of its `=`, which may be outside the search
+   * path.
+   */
   readonly operators: ReadonlyMap<string, string>;
 }
 
@@ -40,6 +48,7 @@ export class LargeValues {
   readonly #context: CheckedSource;
   readonly #control: ControlSession;
   readonly #encoders: ValueEncoders;
+  /** The table is looked up once for each transaction. */
   #known: { readonly xid: number; readonly table: CurrentTable } | null = null;
 
   constructor(context: CheckedSource, control: ControlSession, encoders: ValueEncoders) {
@@ -48,7 +57,10 @@ export class LargeValues {
     this.#encoders = encoders;
   }
 
-  /** Columns that have been dropped, or that the job does not read, stay `UNCHANGED`. Null if the row, or what has become of a column, cannot be found. */
+  /**
+   * Fills in the `UNCHANGED` values, except in columns that have been dropped or that the job does
+   * not read. Null if the row is gone, or if a missing column may have been renamed.
+   */
   complete(row: PartialRow): Promise<Row | null> {
     return this.#control.run(async (connection) => {
       const { xid } = row;
@@ -58,7 +70,7 @@ export class LargeValues {
         return await this.#read(connection, this.#known.table, row);
       } catch (error) {
         const { code = '', message = '' } = serverError(error) ?? {};
-        if (code.startsWith('22')) return null; // the key does not fit its column's new type
+        if (code.startsWith(DATA_EXCEPTION)) return null; // the key does not fit its column's new type
         if (!ALTERED_STATES.includes(code)) throw error;
         throw temporary(this.#context, `the table is being altered: ${message}`, { cause: error });
       }
@@ -66,40 +78,53 @@ export class LargeValues {
   }
 
   async #read(connection: Connection, table: CurrentTable, row: PartialRow): Promise<Row | null> {
-    const [columns, values] = [[...row.columns], [...row.values]];
+    const columns = [...row.columns];
+    const values = [...row.values];
     const before = columns.map(({ name }) => name);
     const now = currentNames(before, table);
     // The user may have no privilege on the other columns.
     const isNeeded = (i: number) => this.#context.neededColumns?.includes(before[i]) ?? true;
     const unchanged = [...columns.keys()].filter((i) => values[i] === UNCHANGED && isNeeded(i));
     const wanted = unchanged.filter((i) => now.has(i));
+    // If the table has a column that the change lacks, a missing column may live on under that
+    // name.
     const mayBeRenamed = table.columns.some((name) => ![...now.values()].includes(name));
     if (wanted.length < unchanged.length && mayBeRenamed) return null;
     if (wanted.length === 0) return row;
-    const places = row.keys.map((name) => before.indexOf(name));
-    const key = places.map((i) => values[i]);
-    if (key.length === 0 || key.includes(UNCHANGED) || !places.every((i) => now.has(i)))
-      return null;
+
+    const keyIndexes = row.keys.map((name) => before.indexOf(name));
+    const key = keyIndexes.map((i) => values[i]);
+    const hasWholeKey =
+      key.length > 0 && !key.includes(UNCHANGED) && keyIndexes.every((i) => now.has(i));
+    if (!hasWholeKey) return null;
+
     const nameAt = (i: number): string => quoteName(present(now.get(i), 'the column exists'));
     const equals = (i: number): string =>
       `OPERATOR(${table.operators.get(now.get(i) ?? '') ?? 'pg_catalog'}.=)`;
     const selected = wanted.map(
       (i) => `${nameAt(i)} AS value${i}, pg_typeof(${nameAt(i)})::oid AS type${i}`,
     );
+    const conditions = keyIndexes.map(
+      (column, i) => `${nameAt(column)} ${equals(column)} $${i + 1}`,
+    );
     const [found] = await connection.query(
       `SELECT ${SET_OUTPUT_FORMATS}, ${selected.join(', ')} FROM ${table.name}
-       WHERE ${places.map((place, i) => `${nameAt(place)} ${equals(place)} $${i + 1}`).join(' AND ')} LIMIT 1`,
+       WHERE ${conditions.join(' AND ')} LIMIT 1`,
       key,
     );
     if (found === undefined) return null;
     for (const i of wanted) {
       const encode = await this.#encoders.of(Number(found[`type${i}`]), connection);
-      [columns[i], values[i]] = [{ ...columns[i], encode }, found[`value${i}`]];
+      columns[i] = { ...columns[i], encode };
+      values[i] = found[`value${i}`];
     }
     return { columns, values };
   }
 
-  /** A commit is replicated before other sessions can see it. Its transaction lock is released after. */
+  /**
+   * Describes the table once the transaction `xid` is visible. A commit is replicated before other
+   * sessions can see it, so the query returns no row while the transaction still holds its lock.
+   */
   async #tableAfter(connection: Connection, xid: number): Promise<CurrentTable> {
     const context = this.#context;
     for (let waitMs = 2; waitMs <= COMMIT_WAIT_MS_MAX; waitMs *= 2) {
@@ -132,12 +157,18 @@ export class LargeValues {
   }
 }
 
-/** By their index in a change, the present names of its columns. Until one is dropped, a renamed column keeps its place. */
+/** Maps the index of each column in a change to its present name, if that can be found. */
 function currentNames(before: readonly string[], table: CurrentTable): Map<number, string> {
-  const found = before.flatMap((name, i): [number, string][] => {
-    const isInPlace = !table.hasDroppedColumns && !before.includes(table.columns[i]);
-    const now = table.columns.includes(name) ? name : isInPlace ? table.columns.at(i) : undefined;
-    return now === undefined ? [] : [[i, now]];
-  });
-  return new Map(found);
+  const names = new Map<number, string>();
+  for (const [i, name] of before.entries()) {
+    if (table.columns.includes(name)) {
+      names.set(i, name);
+      continue;
+    }
+    // As long as no column has been dropped, a renamed column keeps its place.
+    const atSamePlace = table.columns.at(i);
+    if (atSamePlace === undefined || table.hasDroppedColumns) continue;
+    if (!before.includes(atSamePlace)) names.set(i, atSamePlace);
+  }
+  return names;
 }

@@ -1,5 +1,6 @@
 /**
- * Messages of PostgreSQL's streaming replication protocol and of version 1 of its `pgoutput` plugin.
+ * Messages of PostgreSQL's streaming replication protocol and of version 1 of its `pgoutput`
+ * plugin.
  * See "Logical Replication Message Formats" in the PostgreSQL manual. Values stay text.
  */
 import { assert } from '../../../core/index.ts';
@@ -46,6 +47,9 @@ export type WalMessage =
 
 /** The tag, two LSNs and a time precede each pgoutput message. */
 const DATA_HEADER_BYTES = 25;
+const LSN_BYTES = 8;
+const TIME_BYTES = 8;
+/** The tags `k`, `B` and `C`. */
 const KEEPALIVE = 0x6b;
 const BEGIN = 0x42;
 const COMMIT = 0x43;
@@ -72,7 +76,7 @@ export function statusUpdate(status: {
   frame.write('r');
   frame.writeBigUInt64BE(status.received, 1);
   frame.writeBigUInt64BE(status.flushed, 9);
-  frame.writeBigUInt64BE(status.flushed, 17);
+  frame.writeBigUInt64BE(status.flushed, 17); // the position that has been applied
   frame.writeBigInt64BE(BigInt(Math.round(status.wallMs - POSTGRES_EPOCH_MS)) * 1000n, 25);
   frame.writeUInt8(Number(status.wantsReply), 33);
   return frame;
@@ -85,17 +89,18 @@ export function isWalData(frame: Buffer): boolean {
 
 /** When the server sent `frame`, in milliseconds since 1970 by its clock. */
 export function sendTimeOf(frame: Buffer): number {
-  return timeAt(frame, isWalData(frame) ? DATA_HEADER_BYTES - 8 : 9);
+  return timeAt(frame, isWalData(frame) ? DATA_HEADER_BYTES - TIME_BYTES : 1 + LSN_BYTES);
 }
 
 /** If `frame` begins a transaction, the time of its commit; otherwise null. */
 export function commitTimeOf(frame: Buffer): number | null {
   const isBegin = isWalData(frame) && frame[DATA_HEADER_BYTES] === BEGIN;
-  return isBegin ? timeAt(frame, DATA_HEADER_BYTES + 9) : null;
+  return isBegin ? timeAt(frame, DATA_HEADER_BYTES + 1 + LSN_BYTES) : null;
 }
 
 /**
- * How many of the last frames belong to a transaction that has begun after a commit, and has not ended.
+ * How many of the last frames belong to a transaction that has begun after a commit, and has not
+ * ended.
  * 0 unless that commit is among the last `most` frames.
  */
 export function unfinishedFrames(frames: readonly Buffer[], most: number): number {
@@ -117,9 +122,10 @@ export function parseWalMessage(frame: Buffer): WalMessage {
   const tag = reader.tag();
   switch (tag) {
     case 'B':
-      return { kind: 'begin', commit: reader.lsn(), xid: reader.skip(8).uint(4) };
+      return { kind: 'begin', commit: reader.lsn(), xid: reader.skip(TIME_BYTES).uint(4) };
     case 'C':
-      return { kind: 'commit', end: reader.skip(9).lsn() };
+      reader.skip(1 + LSN_BYTES); // flags, and where the commit record starts
+      return { kind: 'commit', end: reader.lsn() };
     case 'R':
       return readRelation(reader);
     case 'I':
@@ -128,7 +134,7 @@ export function parseWalMessage(frame: Buffer): WalMessage {
       return readRowChange(ROW_CHANGES[tag], reader);
     case 'T': {
       const length = reader.uint(4);
-      reader.skip(1);
+      reader.skip(1); // options
       return { kind: 'truncate', relations: Array.from({ length }, () => reader.uint(4)) };
     }
     default:
@@ -141,13 +147,22 @@ function readRelation(reader: Reader): WalMessage {
   const relation = reader.uint(4);
   reader.name(); // schema
   const name = reader.name();
-  const columns = Array.from({ length: reader.skip(1).uint(2) }, () => {
-    const column = { isKey: (reader.uint(1) & 1) === 1, name: reader.name(), type: reader.uint(4) };
-    return { ...column, modifier: reader.uint(4) | 0 };
-  });
+  reader.skip(1); // the kind of replica identity
+  const columns = Array.from({ length: reader.uint(2) }, () => readColumn(reader));
   return { kind: 'relation', relation, name, columns };
 }
 
+function readColumn(reader: Reader): RelationColumn {
+  const isKey = (reader.uint(1) & 1) === 1;
+  const name = reader.name();
+  const type = reader.uint(4);
+  const modifier = reader.uint(4) | 0; // it is signed
+  return { isKey, name, type, modifier };
+}
+
+/**
+ * A change has the old row, the new row or both. Each follows a tag, which is N for the new row.
+ */
 function readRowChange(kind: RowChange['kind'], reader: Reader): RowChange {
   const relation = reader.uint(4);
   const isNew = reader.tag() === 'N';
@@ -161,7 +176,9 @@ function readTuple(reader: Reader): Tuple {
   const values: Tuple[number][] = [];
   for (let left = reader.uint(2); left > 0; left--) {
     const tag = reader.tag();
-    values.push(tag === 't' ? reader.text(reader.uint(4)) : tag === 'n' ? null : UNCHANGED);
+    if (tag === 't') values.push(reader.text(reader.uint(4)));
+    else if (tag === 'n') values.push(null);
+    else values.push(UNCHANGED);
   }
   return values;
 }
@@ -203,10 +220,12 @@ class Reader {
       return this.#latin1.slice(this.#at - length, this.#at);
     }
     const text = this.#bytes.toString('utf8', this.#at - length, this.#at);
+    // The replacement character may stand for bytes that are not UTF-8.
     if (!text.includes('\ufffd')) return text;
     return textOfBytes(this.#bytes.subarray(this.#at - length, this.#at));
   }
 
+  /** A string that ends with a zero byte. */
   name(): string {
     const name = this.text(this.#bytes.indexOf(0, this.#at) - this.#at);
     this.#at += 1;

@@ -1,6 +1,12 @@
 /**
- * A query keeps the columns that it was compiled for. It would read a missing one as null, and is rebuilt for another type.
- * A number may widen up to the type that the user has declared, so declaring it continues a query that cannot be rebuilt.
+ * Checks that a table still has the columns that a query was compiled for.
+ *
+ * A missing column fails the job, since the query would read it as null. A column with another type
+ * raises an error that asks for a *rebuild*: the query is compiled again and starts from a new
+ * snapshot.
+ *
+ * The exception is a number that has widened no further than the type that the user has declared,
+ * as with `--types orders.id=int64`. This lets a query continue that cannot be rebuilt.
  */
 import { fault } from '../../../core/index.ts';
 import { type FieldTypes, parseType } from '../../../job/index.ts';
@@ -9,9 +15,9 @@ import { failed } from '../../external/errors.ts';
 import { START_OVER } from './replication-slot.ts';
 import type { CheckedSource } from './source-options.ts';
 
-/** Narrowest first. DuckDB knows them by these names too. */
+/** The integer types, narrowest first. DuckDB knows them by these names too. */
 const INTEGERS = ['int16', 'int32', 'int64'];
-/** DuckDB's limit. */
+/** The highest precision of a decimal in DuckDB. */
 const DECLARED_DIGITS_MAX = 38;
 
 /**
@@ -29,18 +35,16 @@ export function checkQueriedColumns(
       failed(context, `the query reads the column ${name}, which ${cause}; ${remedy}`);
     if (!Object.hasOwn(types, name))
       throw refused('has been dropped or renamed', 'correct the query, and run the job again');
-    if (!isReadable(context, name, types[name]))
-      throw retyped(
-        context,
-        name,
-        { before: type, now: types[name] },
-        declarations(context, types),
-      );
+    if (!isReadable(context, name, types[name])) {
+      const change = { before: type, now: types[name] };
+      throw retyped(context, name, change, declarations(context, types));
+    }
     if (generated.includes(name))
       throw refused('is generated and therefore not replicated', 'compute it in the query instead');
   }
 }
 
+/** Whether the column's type is unchanged, or has widened and still fits what each query holds. */
 function isReadable(
   { queriedColumns, heldColumns = [] }: CheckedSource,
   name: string,
@@ -56,20 +60,31 @@ function isReadable(
   );
 }
 
-/** An integer may become any decimal: the migration fails, and so does the query's conversion, if a value does not fit. */
+/**
+ * An integer may become any decimal: the migration fails, and so does the query's conversion, if a
+ * value does not fit.
+ */
 function isWiderNumber(wide: string, narrow: string): boolean {
-  const [now, before] = [parseType(wide), parseType(narrow)];
-  const rank = INTEGERS.indexOf(narrow);
-  if (now?.kind !== 'decimal') return rank !== -1 && INTEGERS.indexOf(wide) > rank;
+  const now = parseType(wide);
+  const before = parseType(narrow);
+  const wasInteger = INTEGERS.includes(narrow);
+  if (now?.kind !== 'decimal')
+    return wasInteger && INTEGERS.indexOf(wide) > INTEGERS.indexOf(narrow);
   if (now.precision === null || now.precision > DECLARED_DIGITS_MAX) return false;
-  if (before?.kind !== 'decimal' || before.precision === null) return rank !== -1;
-  const places = (now.scale ?? 0) - (before.scale ?? 0);
-  return places >= 0 && now.precision - before.precision >= places;
+  if (before?.kind !== 'decimal' || before.precision === null) return wasInteger;
+  // It must lose no digits on either side of the decimal point.
+  const addedScale = (now.scale ?? 0) - (before.scale ?? 0);
+  return addedScale >= 0 && now.precision - before.precision >= addedScale;
 }
 
-/** The `--types` with which the query could read the table as it is now; undefined if a column has not just widened. */
+/**
+ * The `--types` with which the query could read the table as it is now. Undefined if a column has
+ * changed in any other way than by widening.
+ */
 function declarations(context: CheckedSource, types: FieldTypes): string | undefined {
-  const alias = context.url.split('?')[0].split('/').at(-1)?.split('.')[0];
+  const [path] = context.url.split('?');
+  const lastSegment = path.slice(path.lastIndexOf('/') + 1);
+  const [alias] = lastSegment.split('.');
   const entries: string[] = [];
   for (const [name, before] of Object.entries(context.queriedColumns ?? {})) {
     if (!Object.hasOwn(types, name)) return undefined;
@@ -81,23 +96,24 @@ function declarations(context: CheckedSource, types: FieldTypes): string | undef
 }
 
 /**
- * The same for a migration that keeps the type of the records, such as from text to an enum. New labels are left to
- * the query, which asks for a rebuild only if it has to sort one.
+ * Detects a new type that leaves the records as they were, as from text to an enum. New enum labels
+ * are left to the query, which asks for a rebuild only if it has to sort one.
  * @throws CONNECTOR_FAILED
  */
 export function checkQueriedMeanings(context: CheckedSource, current: ColumnMeanings): void {
   const known = context.checked.meanings;
   if (known === undefined) return;
   for (const name of Object.keys(context.queriedColumns ?? {})) {
-    const [before, now] = [
-      described(known[name], current[name]),
-      described(current[name], known[name]),
-    ];
+    const before = described(known[name], current[name]);
+    const now = described(current[name], known[name]);
     if (before !== now) throw retyped(context, name, { before, now });
   }
 }
 
-/** What a query is compiled for. It lists the labels that `other` has too. */
+/**
+ * Spells a type as far as it matters to a query. An enum lists only the labels that `other` has
+ * too.
+ */
 function described(meaning: ColumnMeaning | undefined, other: ColumnMeaning | undefined): string {
   const { kind, size, labels = [] } = meaning ?? {};
   if (kind === 'enum') {
@@ -118,7 +134,10 @@ function retyped(
   return needsRebuild(context, [[name, now]], problem, declaration);
 }
 
-/** For a table that no longer has the key by which a query finds its rows. The rebuilt query takes the new one. */
+/**
+ * The error for a table that no longer has the key by which a query finds its rows. The rebuilt
+ * query takes the new key.
+ */
 export function rekeyed(context: CheckedSource, problem: string): Error {
   return needsRebuild(context, Object.entries(context.queriedColumns ?? {}), problem);
 }

@@ -8,11 +8,12 @@
  * 3. A job that an earlier release restored uses the slot under its saved name. A slot that is in use, or has advanced
  *    beyond the savepoint, is therefore never taken.
  */
+
+import { quoteText } from '../client/address.ts';
 import { holds } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
 import { handoverOf, ownPublication, slotName } from './slot-names.ts';
 import type { SourceContext } from './source-options.ts';
-import { literal } from './table-state.ts';
 
 /** Renames the saved slot, if it is still there (1). It fails with `object_in_use` while that has a session (3). */
 export async function takeSavedSlot(context: SourceContext, connection: Connection): Promise<void> {
@@ -62,6 +63,7 @@ function hasSlot(context: SourceContext): string {
 
 function savedSlots(context: SourceContext): string {
   const { from = [], position } = handoverOf(context) ?? {};
-  const isUnread = position === undefined ? 'true' : `confirmed_flush_lsn <= ${literal(position)}`;
+  const isUnread =
+    position === undefined ? 'true' : `confirmed_flush_lsn <= ${quoteText(position)}`;
   return `pg_replication_slots WHERE slot_name = ANY ('{${from.map(slotName)}}') AND ${isUnread}`;
 }

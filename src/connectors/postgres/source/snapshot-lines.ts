@@ -1,6 +1,10 @@
 /**
- * The records of a snapshot. It stays in the text of COPY if a query or a mirror in PostgreSQL is its only reader, and
- * otherwise becomes JSON Lines. So do the rows that need the marks or notes of `json-encoder.ts`.
+ * Chooses the format of a snapshot's records, and converts them.
+ *
+ * PostgreSQL sends the rows as the tab-separated text of COPY. They stay in that text if their only
+ * reader is a query, or a mirror (a copy of the table) in PostgreSQL. Otherwise they become JSON
+ * Lines. So do rows with values that need extra care, such as JSON's null: `json-encoder.ts` gives
+ * those *marks* for a query, and *notes* for a mirror.
  */
 import { ENCODINGS_API, type JobSpec, sinkFeeds, sourceReaders } from '../../../job/index.ts';
 import {
@@ -26,11 +30,15 @@ import type { CheckedSource } from './source-options.ts';
 
 type Reading = Pick<CheckedSource, 'options' | 'isMirrored' | 'queriedColumns' | 'takesCopy'>;
 
+/** The field types whose values may need marks or notes. */
 const NESTED = /^(?:json|list)/;
 /** A cell that may be JSON's null, or an array with bounds. */
 const NEEDS_NOTE = /(?:^|[\t\n])(?:(?: |\\[tnr])*null|\[-?\d+:)/;
 
-/** Whether the reader of a source gains from the text of COPY. Any Python process could convert it, but slowly. */
+/**
+ * Whether the reader of a source gains from the text of COPY. Any Python process could convert it,
+ * but slowly.
+ */
 export function takesCopy(spec: JobSpec, source: number, downstream: Downstream): boolean {
   const { typed, splits, reload } = spec.sources[source];
   if ((spec.pythonApi ?? 0) < ENCODINGS_API || !isCutByStage(spec, source)) return false;

@@ -1,9 +1,11 @@
 /**
- * Emits a stored snapshot, one table after the other.
+ * Emits a stored snapshot in steps. The snapshot file has the rows of each table after those of the
+ * previous one. A step has the position after it, and a *share* for each table that it concerns.
  *
- * For mirrors and queries, the snapshot of all followed tables is one transaction. It begins with a step without rows, in
- * which a repeated snapshot truncates each copied table. A copy of only some tables ends later, in the stream of changes.
- * A bounded table ends with its own last row.
+ * For mirrors and queries, the snapshot of all followed tables is one transaction. Its first step
+ * has no rows, and truncates the tables if they are being copied again. If only some tables are,
+ * the transaction ends later, in the stream of changes. A table that is not followed (a *bounded*
+ * one) ends with its own last row.
  */
 import { skipLines } from '../../../tuples/index.ts';
 import { type Chunks, wholeLines } from '../../results/whole-lines.ts';
@@ -75,6 +77,7 @@ export class SnapshotSteps {
     await this.#chunks.return?.();
   }
 
+  /** The index of the table that is being read. */
   get #current(): number {
     return this.#tables.length - 1 - (this.at.rest?.length ?? 0);
   }
@@ -86,16 +89,8 @@ export class SnapshotSteps {
       const [{ end, types, cells }, ...rest] = this.at.rest;
       this.at = { ...this.at, end, types, cells, rest };
     }
-    const isOver = this.at.offset === this.at.end;
     const isFollowed = this.at.lsn !== null;
-    let ending: SourceTable[] = [];
-    if (!isFollowed) {
-      // Each bounded table ends as soon as it has been passed.
-      ending = this.#tables.slice(first, isOver ? this.#current + 1 : this.#current);
-    } else if (isOver && this.at.copied === undefined) {
-      // Followed tables end their transaction together.
-      ending = this.#tables.filter((table) => table.isLoadedWhole);
-    }
+    const ending = this.#endingTables(first);
     const ends = ending.map((table): Share => {
       const share = shares.find((taken) => taken.table === table) ?? { table };
       const transaction = table.isLoadedWhole
@@ -107,7 +102,18 @@ export class SnapshotSteps {
     return { shares: [...open, ...ends], position: this.at };
   }
 
-  /** `bytes` ends with a line. */
+  /** The tables that end with a step that began in the table with the index `first`. */
+  #endingTables(first: number): SourceTable[] {
+    const isOver = this.at.offset === this.at.end;
+    const isBounded = this.at.lsn === null;
+    // Each bounded table ends as soon as it has been passed.
+    if (isBounded) return this.#tables.slice(first, isOver ? this.#current + 1 : this.#current);
+    // Followed tables end their transaction together.
+    if (!isOver || this.at.copied !== undefined) return [];
+    return this.#tables.filter((table) => table.isLoadedWhole);
+  }
+
+  /** Reads at most `most` lines from the next `bytes` of the file, which end with a whole line. */
   async #lines(most: number, bytes: number): Promise<{ text: Buffer; lines: number }> {
     if (this.#buffer.length === 0 && bytes > 0) {
       const next = await this.#chunks.next();

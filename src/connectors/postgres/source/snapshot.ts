@@ -2,14 +2,19 @@
  * Copies tables into a HyDFS file of the job. A database snapshot ends with its connection, so the
  * whole copy is stored before any row is emitted, and an interrupted copy starts again.
  *
- * TRUNCATE and table rewrites are not MVCC-safe: to a snapshot that was taken before they committed,
+ * TRUNCATE and table rewrites are not MVCC-safe: to a snapshot that was taken before they
+ * committed,
  * the table looks empty ("Caveats" in the chapter on concurrency control of the PostgreSQL manual).
  *
- * 1. A source that is not followed takes its snapshot with the first lock. If any locked table, partition or table of
+ * 1. A source that is not followed takes its snapshot with the first lock. If any locked table,
+ * partition or table of
  *    a view has another file than the snapshot shows, it takes a new one.
  * 2. A followed source gets its snapshot from the slot, and locks the tables afterwards. The other
  *    order could deadlock with the application, since creating a slot waits for open transactions.
  *    If a table's files or columns have changed in between, the copy starts again.
+ *
+ * The snapshot belongs to the `data` session, while the `control` session sees the present catalog.
+ * The returned position has *marks*, which are fingerprints of that catalog (`table-marks.ts`).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { fault, present } from '../../../core/index.ts';
@@ -48,9 +53,9 @@ import { readTableState, type TableState } from './table-state.ts';
 import type { WatchedSessions } from './table-watch.ts';
 import { checkTimeline, currentTimeline } from './timeline.ts';
 
-/** A longer wait for other transactions is shown. */
+/** A wait for other transactions is shown to the user after this time. */
 const QUIET_WAIT_MS = 3000;
-/** Each piece costs a sync, and later a batch. */
+/** Rows are stored in pieces of this size. Each costs a sync, and later a batch. */
 const PIECE_BYTES = 1024 * 1024;
 const UNDEFINED_TABLE = '42P01';
 
@@ -61,7 +66,10 @@ export interface SnapshotFile {
   readonly onRows: (count: number) => void;
 }
 
-/** Whether a relation that this session has locked was created, truncated or rewritten after its snapshot. */
+/**
+ * Whether a relation that this session has locked was created, truncated or rewritten after its
+ * snapshot.
+ */
 const HAS_NEWER_FILES = `EXISTS (
   SELECT FROM pg_locks l LEFT JOIN pg_class c ON c.oid = l.relation
   WHERE l.pid = pg_backend_pid() AND l.locktype = 'relation'
@@ -75,7 +83,7 @@ interface CopiedTable extends Omit<StoredTable, 'end'> {
   readonly columns: readonly EncodedColumn[];
 }
 
-/** Stores the rows (1). */
+/** Stores the rows of tables that are not followed (1). */
 export async function storeSnapshot(
   tables: readonly CheckedSource[],
   { data, version }: Sessions,
@@ -91,7 +99,7 @@ export async function storeSnapshot(
     await data.query('ROLLBACK');
   }
   const copied: CopiedTable[] = [];
-  for (const context of tables) copied.push(await copiedTable(context, data));
+  for (const context of tables) copied.push(await planCopy(context, data));
   return { ...(await copyTables(copied, data, file)), lsn: null };
 }
 
@@ -102,10 +110,11 @@ export async function storeFollowedSnapshot(
   file: SnapshotFile,
 ): Promise<SnapshotPosition> {
   const { control, data, version } = sessions;
-  // This refuses to publish another table that has taken a name.
-  for (const context of tables) await control.run((connection) => copiedTable(context, connection));
+  // Before anything is published, fail if another table has taken one of the names.
+  for (const context of tables) await control.run((connection) => planCopy(context, connection));
   await prepareSlot(tables, data, version);
   const { slot, marks, ...position } = await copyWithSlot(tables, sessions, file);
+  // The slot becomes permanent only now, so an interrupted copy leaves none behind.
   await data.query(
     `SELECT pg_copy_logical_replication_slot('${slot}', '${slotName(tables[0])}', false)`,
   );
@@ -114,7 +123,10 @@ export async function storeFollowedSnapshot(
   return { ...position, timeline: await currentTimeline(data), ...catalogMarks(marks) };
 }
 
-/** Stores the rows of the tables that are stale at `from`, and none of the others. The slot stays at `from`. */
+/**
+ * Copies again the *stale* tables, whose rows a migration has changed without a report. The job's
+ * slot stays at `from`, where the changes of the other tables continue.
+ */
 export async function storeStaleTables(
   tables: readonly SourceTable[],
   from: ChangePosition,
@@ -206,7 +218,7 @@ async function followedTable(
     if (!isDeepStrictEqual(await readTableState(connection, watched), state)) {
       throw temporary(context, JUST_ALTERED);
     }
-    const table = await copiedTable(context, connection);
+    const table = await planCopy(context, connection);
     const { types } = await declaredFields(connection, context.checked.oid);
     const declared = context.spec.types;
     const isAltered = declared !== undefined && !isDeepStrictEqual(types, declared);
@@ -214,7 +226,10 @@ async function followedTable(
   });
 }
 
-/** Unlike LOCK TABLE, a query works for every kind of table and with privileges on columns. */
+/**
+ * Locks the table by querying it. Unlike LOCK TABLE, that works for every kind of table, and with
+ * privileges on only some columns.
+ */
 async function lockTable(context: CheckedSource, data: Connection): Promise<void> {
   const sql = `SELECT FROM ${quoteTable(context.checked)} LIMIT 0`;
   try {
@@ -224,6 +239,7 @@ async function lockTable(context: CheckedSource, data: Connection): Promise<void
   }
 }
 
+/** Runs `sql`, and shows `reason` to the user if it takes long. */
 async function showingWait(
   context: CheckedSource,
   data: Connection,
@@ -247,7 +263,8 @@ function tableGone(context: CheckedSource): Error {
   return failed(context, `the table has been dropped or renamed; ${START_OVER}`);
 }
 
-async function copiedTable(context: CheckedSource, connection: Connection): Promise<CopiedTable> {
+/** Checks the table against what the job expects, and chooses the columns and their format. */
+async function planCopy(context: CheckedSource, connection: Connection): Promise<CopiedTable> {
   const { checked, spec } = context;
   const table = await describeTable(connection, checked);
   if (table === null || (spec.follow && table.oid !== checked.oid)) throw tableGone(context);
@@ -264,10 +281,13 @@ async function copiedTable(context: CheckedSource, connection: Connection): Prom
   const columns = await encodedColumns(needed, new ValueEncoders(context), connection);
   const hasUsualTypes = columns.every((column) => isEncodedByType(column, types[column.name]));
   if (!context.takesCopy || !hasUsualTypes || columns.length === 0) return { context, columns };
+  // With `cells`, the rows are stored as the text of COPY instead of JSON.
   return { context, columns, cells: columns.map(({ name }) => [name, types[name]]) };
 }
 
-/** Ends the transaction of `data`. */
+/**
+ * Appends the rows to the file, in place of any earlier copy, and ends the transaction of `data`.
+ */
 async function copyTables(
   tables: readonly CopiedTable[],
   data: Connection,

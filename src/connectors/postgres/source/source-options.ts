@@ -1,4 +1,10 @@
-/** The options and positions of a PostgreSQL source. */
+/**
+ * The options of a PostgreSQL source, and the positions from which it can resume.
+ *
+ * A source goes from `start`, where it copies its tables into a file, to `snapshot`, where it emits
+ * that file, to `changes`, where it follows the server's log. It returns to `start` if a migration
+ * makes it copy a table again. Positions are stored with the job, so their fields keep their names.
+ */
 import { z } from 'zod';
 import type { FieldTypes, MirroredColumns, SourceSpec } from '../../../job/index.ts';
 import type { CopyColumns } from '../../../tuples/index.ts';
@@ -22,16 +28,17 @@ export const sourceOptions = connectionOptions.extend({
 export type PostgresSourceOptions = z.output<typeof sourceOptions>;
 
 export type SourceContext = ConnectorContext<PostgresSourceOptions, SourceSpec>;
+/** A source with what submission has found. `SourceTable` adds the optional fields when it runs. */
 export type CheckedSource = CheckedContext<PostgresSourceOptions, SourceSpec, FoundTable> & {
-  /** Set by the task if a sink applies the changes. */
+  /** A sink or a query applies the changes to its own copy of the table. */
   readonly isMirrored?: boolean;
-  /** Set by the task, as in `snapshot-lines.ts`. */
+  /** The reader accepts the snapshot as the text of COPY (`snapshot-lines.ts`). */
   readonly takesCopy?: boolean;
-  /** Set by the task: the columns that queries read. */
+  /** The columns that queries read. */
   readonly queriedColumns?: FieldTypes | null;
-  /** Set by the task, as in `Downstream`. */
+  /** For each query, the types in which it holds those columns. */
   readonly heldColumns?: readonly FieldTypes[];
-  /** Set by the task if only queries read the table: the columns of its snapshot. */
+  /** The columns that the snapshot must have; undefined for all. */
   readonly neededColumns?: readonly string[] | undefined;
 };
 
@@ -39,13 +46,15 @@ export type CheckedSource = CheckedContext<PostgresSourceOptions, SourceSpec, Fo
 export interface StoredTable {
   /** The offset in the file after its last row. */
   readonly end: number;
-  /** Of its columns, if they are no longer those of the submission. */
+  /** The types of its columns, if they have changed since submission. */
   readonly types?: FieldTypes | undefined;
   /** Set if the rows are in the text of COPY. Otherwise they are JSON Lines. */
   readonly cells?: CopyColumns | undefined;
 }
 
-/** Some tables have been copied again, and the changes of the others have not been read that far. */
+/**
+ * Some tables have been copied again, and the changes of the others have not been read that far.
+ */
 export interface CopiedTables {
   /** The copy has every transaction whose commit record starts before this LSN. */
   readonly lsn: string;
@@ -63,7 +72,10 @@ export interface SnapshotPosition extends StoredTable, CatalogMarks {
   readonly lsn: string | null;
   readonly timeline?: number;
   readonly copied?: CopiedTables;
-  /** The SQL types of the mirrored tables in this copy, by OID. Only the step before the rows needs them, so they are not stored. */
+  /**
+   * The SQL types of the mirrored tables in this copy, by OID. Only the step before the rows needs
+   * them, so they are not stored.
+   */
   readonly sqlTypes?: Readonly<Record<number, MirroredColumns['columns']>>;
 }
 
@@ -71,7 +83,7 @@ export interface ChangePosition extends CatalogMarks {
   readonly kind: 'changes';
   /** Every transaction whose commit record starts before this LSN has been read. */
   readonly lsn: string;
-  /** That of the server's log; earlier releases stored none. */
+  /** The timeline of the server's log, which a failover changes. Earlier releases stored none. */
   readonly timeline?: number | undefined;
   /** How many changes of the next transaction have been read. */
   readonly partial: { readonly commit: string; readonly count: number } | null;
@@ -84,9 +96,12 @@ export interface StartPosition {
   readonly kind: 'start';
   /** Tables are copied again, because a mirror or a query has missed a change. */
   readonly isRepeated?: true;
-  /** If only the stale ones are: where the changes of the others continue. */
+  /** Set if only some tables are copied again. The changes of the others continue here. */
   readonly changes?: ChangePosition;
-  /** Their stored copy, if a lookup may fail before it is emitted. Copying again on a resume would widen the gap. */
+  /**
+   * The finished copy, if a lookup may fail before it is emitted. A resumed job reuses it, since a
+   * later copy would leave more rows with unknown lookups (`migration-gap.ts`).
+   */
   readonly copy?: SnapshotPosition;
 }
 

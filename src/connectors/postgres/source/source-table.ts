@@ -1,4 +1,10 @@
-/** One of the tables that a task reads, and its share of each step. */
+/**
+ * One of the tables that a PostgreSQL source reads. It knows what the job does with the table's
+ * records (`downstream.ts`), stores its warnings, and turns its lines into records.
+ *
+ * The source reads in steps, each of which may have rows of several tables. The part that belongs
+ * to one table is its *share*. A *mirror* is a sink that keeps a copy of the table.
+ */
 import { type FieldTypes, type JobSpec, type JobWarning, recordTypes } from '../../../job/index.ts';
 import { LINE_BYTES_MAX } from '../../../tuples/index.ts';
 import { failed } from '../../external/errors.ts';
@@ -18,9 +24,10 @@ import { type CatalogMarks, marksOfTable } from './table-marks.ts';
 export interface Share
   extends Pick<TableRecords, 'transaction' | 'isUnordered' | 'snapshotBytes' | 'isComplete'> {
   readonly table: SourceTable;
+  /** The rows or changes, one on each line. */
   readonly joined?: JoinedLines;
   readonly rejected?: readonly Omit<RejectedRecord, 'id'>[];
-  /** Of the columns; by default, those that were declared at submission. */
+  /** The types of the columns; by default, those that were declared at submission. */
   readonly types?: FieldTypes | undefined;
 }
 
@@ -36,6 +43,7 @@ export class SourceTable {
   readonly isStrict: boolean;
   /** The columns whose migrations matter. */
   readonly read: ReadColumns;
+  /** Detects changes that use a column, enum label or partition which the catalog no longer has. */
   readonly passed: PassedDefinitions;
   readonly #task: SourceOptions;
   readonly #warned = new Set<string>();
@@ -84,7 +92,8 @@ export class SourceTable {
 
   /** Whether a query looks this table up, and takes the inserts of `stream`. */
   enriches(stream: SourceTable): boolean {
-    return this.downstream.lookedUpBy.some((one) => stream.downstream.insertReaders.includes(one));
+    const { insertReaders } = stream.downstream;
+    return this.downstream.lookedUpBy.some((query) => insertReaders.includes(query));
   }
 
   /** A change as JSON, with the position of its commit if a reader needs that. */
@@ -93,11 +102,14 @@ export class SourceTable {
     return isNeeded ? `${change.slice(0, -1)},"commit":${commit}}` : change;
   }
 
-  /** Why it must be copied again, as of these marks. */
+  /**
+   * Why the table must be copied again, according to the marks of a position; otherwise undefined.
+   */
   staleness(marks: CatalogMarks): string | undefined {
     return this.canCopyAgain ? marksOfTable(marks, this.oid)?.stale : undefined;
   }
 
+  /** Whether it is one of the tables that have been copied again. */
   isAmong(copied: CopiedTables | undefined): boolean {
     return this.canCopyAgain && copied?.oids.includes(this.oid) === true;
   }
@@ -109,20 +121,24 @@ export class SourceTable {
     await this.#task.warn?.({ topic: `${topic} ${url}`, message: `${url}: ${message}` });
   }
 
-  /** Routes its share of a step, numbered from `first`. @throws CONNECTOR_FAILED */
+  /**
+   * Turns a share into records for the next stage, numbered from `first`. Oversized lines are
+   * rejected.
+   * @throws CONNECTOR_FAILED
+   */
   async recordsOf(share: Share, first: number): Promise<TableRecords> {
     const { context } = this;
     const {
       table: _,
       joined = { text: Buffer.alloc(0), lines: 0 },
-      rejected: known = [],
-      types: present,
+      rejected: alreadyRejected = [],
+      types: currentTypes,
       transaction,
       ...rest
     } = share;
-    if (present !== undefined) checkQueriedColumns(context, present);
+    if (currentTypes !== undefined) checkQueriedColumns(context, currentTypes);
     const id = `${context.checked.table}@${first}`;
-    const types = present && recordTypes({ ...context.spec, types: present });
+    const types = currentTypes && recordTypes({ ...context.spec, types: currentTypes });
     const task = { ...this.#task, types };
     const records =
       joined.text.length <= LINE_BYTES_MAX
@@ -131,23 +147,30 @@ export class SourceTable {
             lines: split(joined),
             idOf: () => id,
           });
-    const rejected = [...known.map((letter) => ({ id, ...letter })), ...(records.rejected ?? [])];
+    const rejected = [
+      ...alreadyRejected.map((letter) => ({ id, ...letter })),
+      ...(records.rejected ?? []),
+    ];
     if (rejected.length > 0 && context.isMirrored) {
-      const problem = `a mirror cannot leave out a change, and ${rejected[0].reason.split(';')[0]}`;
+      const [cause] = rejected[0].reason.split(';'); // without the remedy
+      const problem = `a mirror cannot leave out a change, and ${cause}`;
       throw failed(context, `${problem}; make the row smaller, and ${START_OVER}`);
     }
-    const marked = transaction && { ...transaction, types: this.#addedTypes(present) };
+    const marked = transaction && { ...transaction, types: this.#addedTypes(currentTypes) };
     return { ...records, ...rest, source: this.#task.index, rejected, transaction: marked };
   }
 
-  #addedTypes(present: FieldTypes = {}): FieldTypes | undefined {
+  /** For a mirror, the columns that are new or have another type than at submission. */
+  #addedTypes(currentTypes: FieldTypes = {}): FieldTypes | undefined {
     const { spec, isMirrored } = this.context;
-    const added = Object.entries(present).filter(([name, type]) => spec.types?.[name] !== type);
+    const added = Object.entries(currentTypes).filter(
+      ([name, type]) => spec.types?.[name] !== type,
+    );
     return added.length > 0 && isMirrored ? Object.fromEntries(added) : undefined;
   }
 }
 
-/** Without their line feeds. */
+/** The separate lines, without their line feeds. */
 function split({ text, lines }: JoinedLines): Buffer[] {
   const bytes = Buffer.from(text.buffer, text.byteOffset, text.length);
   let end = -1;

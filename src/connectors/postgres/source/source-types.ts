@@ -1,4 +1,7 @@
-/** The types of a table's columns, for the JSON that `json-encoder.ts` writes, and its primary key. */
+/**
+ * Maps the column types of a table to the engine's field types, which describe the JSON that
+ * `json-encoder.ts` writes. For example, `numeric(9,2)[]` becomes `list<decimal(9,2)>`.
+ */
 import { type FieldTypes, parseType } from '../../../job/index.ts';
 import type { DeclaredFields } from '../../connector.ts';
 import type { Connection } from '../client/connection.ts';
@@ -37,7 +40,7 @@ export interface TypedColumn {
   readonly modifier: number;
 }
 
-/** @param table its OID */
+/** The field types and the key of the table with this OID. */
 export async function declaredFields(
   connection: Connection,
   table: number,
@@ -68,7 +71,10 @@ export async function fieldTypes(
   return Object.fromEntries(types);
 }
 
-/** Looks through domains. An array is one list, although PostgreSQL lets any value have more dimensions. */
+/**
+ * Looks through domains. An array is one list, although PostgreSQL lets any value have more
+ * dimensions.
+ */
 async function typeOf(connection: Connection, oid: number, modifier: number): Promise<string> {
   if (oid === NUMERIC) return decimalType(modifier);
   const known = BUILT_IN.get(oid);
@@ -79,14 +85,20 @@ async function typeOf(connection: Connection, oid: number, modifier: number): Pr
     [oid],
   );
   if (found === undefined) return 'string';
-  return found.typbasetype === '0'
-    ? `list<${await typeOf(connection, Number(found.typelem), modifier)}>`
-    : typeOf(connection, Number(found.typbasetype), Number(found.typtypmod));
+  const isDomain = found.typbasetype !== '0';
+  if (isDomain) return typeOf(connection, Number(found.typbasetype), Number(found.typtypmod));
+  return `list<${await typeOf(connection, Number(found.typelem), modifier)}>`;
 }
 
-/** Since PostgreSQL 15, a scale may be negative or exceed the precision. Such a column has any digits here. */
+/**
+ * Since PostgreSQL 15, a scale may be negative or exceed the precision. Such a column becomes an
+ * unconstrained `decimal`, like one without a modifier.
+ */
 function decimalType(modifier: number): string {
   const bits = modifier - MODIFIER_BIAS;
-  const type = `decimal(${bits >> 16},${bits & 0xffff})`;
-  return bits < 0 || parseType(type) === null ? 'decimal' : type;
+  if (bits < 0) return 'decimal';
+  const precision = bits >> 16;
+  const scale = bits & 0xffff;
+  const type = `decimal(${precision},${scale})`;
+  return parseType(type) === null ? 'decimal' : type;
 }

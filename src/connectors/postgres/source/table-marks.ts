@@ -1,6 +1,10 @@
 /**
- * PostgreSQL replicates no DDL. So each position of a followed source holds marks of the catalog, and
- * comparing them finds what happened since, even if it was undone while the job was suspended.
+ * Detects the DDL that changes a followed table's rows, such as a rewrite or a detached partition.
+ *
+ * PostgreSQL replicates no DDL. So each position of the source holds *marks*, which are
+ * fingerprints of the catalog. Comparing them with the present catalog finds what has happened
+ * since, even if it was undone while the job was suspended. The *members* of a table are itself and
+ * its partitions.
  */
 import type { JobWarning } from '../../../job/index.ts';
 import {
@@ -12,18 +16,25 @@ import {
 } from './column-marks.ts';
 import type { Member, PublicationState, TableState } from './table-state.ts';
 
-/** Their size does not depend on the number of partitions. */
+/** The entry of a publication that names the table itself, rather than its parent or its schema. */
+const NAMES_TABLE = /^table:\d+$/;
+
+/** The marks of one table. Their size does not depend on the number of partitions. */
 export interface TableMarks {
   readonly publication: PublicationState;
+  /** A digest that changes when a column is added, altered or dropped. */
   readonly columns: string;
   /** The highest OID of the table and its partitions. A partition with a higher one is new. */
   readonly newest: number;
-  /** Digests of their OIDs and of their files. */
+  /** Digests of the members' OIDs, and of the numbers of their files. */
   readonly members: string;
   readonly files: string;
-  /** Likewise, of when they were attached. A partition may be changed between DETACH and ATTACH. Earlier releases stored none. */
+  /**
+   * A digest of when the partitions were attached, since one may be changed between DETACH and
+   * ATTACH. Earlier releases stored none.
+   */
   readonly links?: string;
-  /** Earlier releases stored none. */
+  /** The marks of the single columns. Earlier releases stored none. */
   readonly fields?: ColumnMarks;
   /** Why the table must be copied again. It stays until that is done. */
   readonly stale?: string;
@@ -31,21 +42,24 @@ export interface TableMarks {
 
 /** The marks of all tables of a source, as of the last check. */
 export interface CatalogMarks {
-  /** Of the first table. Earlier releases stored none; the next check then sets them. */
+  /** The marks of the first table. Earlier releases stored none; the next check then sets them. */
   readonly marks?: TableMarks | undefined;
-  /** By OID. */
+  /** The marks of the other tables, by OID. */
   readonly otherMarks?: Readonly<Record<number, TableMarks>>;
 }
 
-/** A job that is restored from a savepoint may have fewer tables, and another order. */
+/**
+ * Looks a table up by its OID, because a job that is restored from a savepoint may have fewer
+ * tables, and another order.
+ */
 export function marksOfTable(all: CatalogMarks, oid: number): TableMarks | undefined {
   return all.otherMarks?.[oid] ?? all.marks;
 }
 
 /** @param tables the OID and the marks of each, in the order of the source */
 export function catalogMarks(tables: readonly (readonly [number, TableMarks])[]): CatalogMarks {
-  const [[first, marks]] = tables;
-  const others = tables.filter(([oid]) => oid !== first);
+  const [firstOid, marks] = tables[0];
+  const others = tables.filter(([oid]) => oid !== firstOid);
   return { marks, ...(others.length > 0 && { otherMarks: Object.fromEntries(others) }) };
 }
 
@@ -66,7 +80,10 @@ export function publicationGap(before: PublicationState, now: PublicationState):
   return lost.length > 0 ? `no longer publishes ${lost.join(', ')}` : null;
 }
 
-/** The catalog cannot tell a harmless `ALTER PUBLICATION ... SET` from a change that was undone. */
+/**
+ * Warns if the publication was altered but has its old settings. The catalog cannot tell a harmless
+ * `ALTER PUBLICATION ... SET` from a change that was undone.
+ */
 export function optionsSetAgain(
   before: PublicationState,
   now: PublicationState,
@@ -77,7 +94,10 @@ export function optionsSetAgain(
   return { topic: 'options', message };
 }
 
-/** What may have changed rows since `before` without producing changes. The stream itself is intact. */
+/**
+ * Describes DDL since `before` that may have changed rows without replicating them; null if there
+ * was none.
+ */
 export function unreportedChange(
   before: TableMarks,
   now: TableState,
@@ -105,7 +125,7 @@ export function unreportedChange(
     return { topic: 'partition files', message };
   }
   // PostgreSQL refuses SET UNLOGGED for a table that a publication names.
-  if (before.publication.entries.some((entry) => /^table:\d+$/.test(entry))) return null;
+  if (before.publication.entries.some((entry) => NAMES_TABLE.test(entry))) return null;
   const message =
     'the table has been truncated or rewritten; if it was unlogged for a while, the changes of that time are missing';
   return { topic: 'files', message };

@@ -1,14 +1,15 @@
 /**
- * Reads what decides whether the server reports a table's changes. The query takes no lock on the
- * table, so it never waits for a migration. It has no parameters, so a replication connection can run it.
+ * Reads the facts in the catalog that decide whether the server reports a table's changes: its
+ * partitions, columns, key and publication. `table-watch.ts` compares them from check to check.
+ *
+ * The `xmin` of a catalog row, the transaction that last wrote it, serves as the row's version.
  */
 import type { ColumnMeanings, MirrorFacts } from '../../connector.ts';
-import { quoteTable, type TableName } from '../client/address.ts';
+import { quoteTable, quoteText, type TableName } from '../client/address.ts';
 import type { Connection } from '../client/connection.ts';
+import { keyIndex } from './table-key.ts';
 
 const ACTIONS = ['insert', 'update', 'delete', 'truncate'];
-
-import { keyIndex } from './table-key.ts';
 
 /** The table that submission found. Changes are matched by its OID, so it may be renamed later. */
 export interface FoundTable extends TableName {
@@ -17,12 +18,15 @@ export interface FoundTable extends TableName {
   readonly database?: string;
   /** The OIDs of the tables of which it is a partition. Only if it is followed and has any. */
   readonly parents?: readonly number[];
-  /** Only if its changes are read. */
+  /** What a sink needs to create a copy of the table. Set only if its changes are read. */
   readonly mirror?: MirrorFacts;
-  /** Earlier releases stored none. */
+  /** How PostgreSQL compares its values (`column-meanings.ts`). Earlier releases stored none. */
   readonly meanings?: ColumnMeanings;
   readonly notNull?: readonly string[];
-  /** The columns that the user may not read, if any. The job must not need them (`column-access.ts`). */
+  /**
+   * The columns that the user may not read, if any. The job must not need them
+   * (`column-access.ts`).
+   */
   readonly ungranted?: readonly string[];
   /** Likewise, the columns and the kinds of changes that the named publication leaves out. */
   readonly unpublished?: readonly string[];
@@ -52,7 +56,8 @@ export interface PublicationState {
   /** Those of `insert`, `update`, `delete` and `truncate` that it publishes. */
   readonly actions: readonly string[];
   /**
-   * The catalog entries that put the table into the publication: by name (`table:`), by schema or as
+   * The catalog entries that put the table into the publication: by name (`table:`), by schema or
+   * as
    * one of all tables. An entry that is removed and added again is a different one.
    */
   readonly entries: readonly string[];
@@ -79,7 +84,7 @@ export interface TableState {
   readonly fields: readonly FieldState[];
   /** The columns of the primary key, sorted by name. */
   readonly key: readonly string[];
-  /** What has the name that the job was submitted with. */
+  /** The relation that now has the name with which the job was submitted. */
   readonly named: { readonly oid: number; readonly kind: string } | null;
   readonly publication: PublicationState | null;
 }
@@ -97,7 +102,10 @@ export function tableTree(oid: number): string {
     SELECT ${oid}::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = tree.oid)`;
 }
 
-/** `FieldState.labels` of the column `a`, through domains, arrays and composite types. Built-in types have low OIDs. */
+/**
+ * `FieldState.labels` of the column `a`, through domains, arrays and composite types. Built-in
+ * types have low OIDs.
+ */
 const LABELS = `CASE WHEN a.atttypid < 16384 THEN '{}' ELSE ARRAY(
   WITH RECURSIVE used (oid) AS (
     SELECT a.atttypid UNION
@@ -105,16 +113,16 @@ const LABELS = `CASE WHEN a.atttypid < 16384 THEN '{}' ELSE ARRAY(
     FROM used JOIN pg_type USING (oid))
   SELECT json_build_array(e.oid::bigint, enumlabel) FROM used JOIN pg_enum e ON enumtypid = used.oid ORDER BY e.oid) END`;
 
+/**
+ * The query takes no lock on the table, so it never waits for a migration. It has no parameters, so
+ * a replication connection can run it.
+ */
 export async function readTableState(
   connection: Connection,
   { table, publication, version }: WatchedTable,
 ): Promise<TableState> {
-  // A table that moves to another schema gets a new version of its dependency on the schema.
-  const bySchema = `UNION ALL
-    SELECT concat('schema:', s.oid, '/', d.xmin, links) FROM lineage
-      JOIN pg_depend d ON classid = 'pg_class'::regclass AND objid = lineage.oid
-        AND refclassid = 'pg_namespace'::regclass
-      JOIN pg_publication_namespace s ON pnnspid = refobjid AND pnpubid = p.oid`;
+  // `tree` is the table with its descendants. `lineage` is the table with the ancestors of which it
+  // is a partition, since publishing any of those publishes it too.
   const [{ json }] = await connection.query(
     `WITH RECURSIVE ${tableTree(table.oid)},
      lineage (oid, links) AS (
@@ -123,7 +131,25 @@ export async function readTableState(
          JOIN pg_inherits i ON inhrelid = lineage.oid
          JOIN pg_class c ON c.oid = inhrelid AND relispartition)
      SELECT json_build_object(
-       'members', ARRAY(
+       'members', ${membersSql(table)},
+       'columns', (SELECT encode(sha256(string_agg(concat(attnum, '/', xmin), ' ' ORDER BY attnum)::bytea), 'base64')
+                   FROM pg_attribute WHERE attrelid = ${table.oid} AND attnum > 0),
+       'fields', ${fieldsSql(table)},
+       'key', ARRAY(SELECT attname FROM pg_index JOIN pg_attribute ON attrelid = indrelid
+                      AND attnum = ANY (indkey[:indnkeyatts - 1])
+                    WHERE indexrelid = (${keyIndex(table.oid)}) ORDER BY attname),
+       'named', (SELECT json_build_object('oid', c.oid::bigint, 'kind', relkind)
+                 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+                 WHERE nspname = ${quoteText(table.schema)} AND relname = ${quoteText(table.table)}),
+       'publication', ${publicationSql(publication, version)}
+     ) AS json`,
+  );
+  return JSON.parse(json);
+}
+
+/** Selects a `Member` for each table in `tree`. */
+function membersSql(table: FoundTable): string {
+  return `ARRAY(
          SELECT json_build_object(
            'oid', c.oid::bigint, 'name', format('%I.%I', nspname, relname), 'kind', relkind,
            'isLogged', relpersistence = 'p', 'file', relfilenode::bigint,
@@ -131,21 +157,27 @@ export async function readTableState(
                                   WHERE inhrelid = c.oid AND NOT i.xmin = t.xmin),
            'attachedBy', (SELECT min(xmin::text) FROM pg_inherits WHERE inhrelid = c.oid AND c.oid <> ${table.oid}))
          FROM tree JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = relnamespace
-         ORDER BY c.oid),
-       'columns', (SELECT encode(sha256(string_agg(concat(attnum, '/', xmin), ' ' ORDER BY attnum)::bytea), 'base64')
-                   FROM pg_attribute WHERE attrelid = ${table.oid} AND attnum > 0),
-       'fields', ARRAY(SELECT json_build_object('definition', concat_ws(' ', atttypid, atttypmod, attgenerated, attname),
+         ORDER BY c.oid)`;
+}
+
+/** Selects a `FieldState` for each column. */
+function fieldsSql(table: FoundTable): string {
+  return `ARRAY(SELECT json_build_object('definition', concat_ws(' ', atttypid, atttypmod, attgenerated, attname),
                          'name', attname, 'version', a.xmin::text, 'labels', ${LABELS},
                          'fills', EXISTS (SELECT FROM tree JOIN pg_attribute m ON m.attrelid = tree.oid
                                           WHERE m.attname = a.attname AND m.atthasmissing))
-                       FROM pg_attribute a WHERE attrelid = ${table.oid} AND attnum > 0 ORDER BY attnum),
-       'key', ARRAY(SELECT attname FROM pg_index JOIN pg_attribute ON attrelid = indrelid
-                      AND attnum = ANY (indkey[:indnkeyatts - 1])
-                    WHERE indexrelid = (${keyIndex(table.oid)}) ORDER BY attname),
-       'named', (SELECT json_build_object('oid', c.oid::bigint, 'kind', relkind)
-                 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-                 WHERE nspname = ${literal(table.schema)} AND relname = ${literal(table.table)}),
-       'publication', (
+                       FROM pg_attribute a WHERE attrelid = ${table.oid} AND attnum > 0 ORDER BY attnum)`;
+}
+
+/** Selects the `PublicationState`. Whole schemas can be published since PostgreSQL 15. */
+function publicationSql(publication: string, version: number): string {
+  // A table that moves to another schema gets a new version of its dependency on the schema.
+  const bySchema = `UNION ALL
+    SELECT concat('schema:', s.oid, '/', d.xmin, links) FROM lineage
+      JOIN pg_depend d ON classid = 'pg_class'::regclass AND objid = lineage.oid
+        AND refclassid = 'pg_namespace'::regclass
+      JOIN pg_publication_namespace s ON pnnspid = refobjid AND pnpubid = p.oid`;
+  return `(
          SELECT json_build_object(
            'version', p.xmin::text,
            'settings', encode(sha256(convert_to(p::text, 'UTF8')), 'base64'),
@@ -157,10 +189,7 @@ export async function readTableState(
                JOIN pg_publication_rel r ON prrelid = lineage.oid AND prpubid = p.oid
              UNION ALL SELECT concat('all:', p.oid, links) FROM lineage WHERE puballtables
              ${version >= 15 ? bySchema : ''} ORDER BY 1))
-         FROM pg_publication p WHERE pubname = ${literal(publication)})
-     ) AS json`,
-  );
-  return JSON.parse(json);
+         FROM pg_publication p WHERE pubname = ${quoteText(publication)})`;
 }
 
 /** Why the server would not report the changes of some rows, with the remedy. */
@@ -185,7 +214,8 @@ export function omittedActions({ actions }: PublicationState): string[] {
 }
 
 /**
- * The columns that the publication's list leaves out; null unless it publishes every row under the table's own name. It may
+ * The columns that the publication's list leaves out; null unless it publishes every row under the
+ * table's own name. It may
  * wait for locks.
  */
 export async function unpublishedColumns(
@@ -206,9 +236,4 @@ export async function unpublishedColumns(
     [publication, table.oid],
   );
   return found === undefined ? null : JSON.parse(found.columns);
-}
-
-/** It means the same with either value of `standard_conforming_strings`. */
-export function literal(text: string): string {
-  return `E'${text.replace(/['\\]/g, '$&$&')}'`;
 }

@@ -1,13 +1,17 @@
 /**
- * Notices when a followed table stops reporting its changes.
+ * Notices when a followed table stops reporting its changes. Each check compares the catalog with
+ * the *marks*, or fingerprints, that the previous check returned (`table-marks.ts`).
  *
  * 1. If the stream has a gap or has gone silent, the job fails. It keeps its slot, so it resumes if
  *    the cause can be undone.
- * 2. If rows have changed in a way that PostgreSQL never reports, the job warns and continues. If only mirrors and
- *    queries read the table, it copies that again instead. Otherwise a query fails.
- * 3. If the job's own publication keeps making the application's writes fail, it is dropped. Only then
- *    is the slot dropped too, since it cannot be read without the publication. If they were
- *    failing before the job resumed, it keeps both and names the remedy, which loses nothing.
+ * 2. Rows may change in a way that PostgreSQL never reports. If only queries and mirrors (sinks
+ * that
+ *    keep a copy) read the table, it is marked as *stale* and copied again. Otherwise the job fails
+ *    if a query would keep wrong rows, and warns if not.
+ * 3. Publishing a table without a replica identity makes the application's updates fail. If the
+ *    job's own publication keeps doing that, it is dropped, and so is the slot, which needs it. A
+ *    job that finds this state when it resumes keeps both and names the remedy, which loses
+ *    nothing.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { JobWarning } from '../../../job/index.ts';
@@ -45,10 +49,12 @@ import {
 } from './table-state.ts';
 import { ViewWatch } from './view-watch.ts';
 
-/** How many checks in a row must find writes broken (3). A migration may replace a key in two steps. */
+/**
+ * How many checks in a row must find writes broken (3). A migration may replace a key in two steps.
+ */
 const BROKEN_CHECKS_MAX = 3;
 /** The topics of the unreported changes that are certain to leave a query with wrong rows. */
-const CERTAIN = ['columns', 'rewrite', 'partitions'];
+const HARMFUL_TOPICS = ['columns', 'rewrite', 'partitions'];
 
 type Warn = (warning: JobWarning) => Promise<void>;
 
@@ -60,7 +66,7 @@ interface WatchOptions {
 export type WatchedSessions = Sessions & { readonly watch: DatabaseWatch };
 
 export class DatabaseWatch {
-  readonly #watches: readonly (readonly [number, TableWatch])[];
+  readonly #watches: readonly (readonly [oid: number, watch: TableWatch])[];
   readonly #views: ViewWatch;
 
   constructor(tables: readonly SourceTable[], options: WatchOptions) {
@@ -69,24 +75,31 @@ export class DatabaseWatch {
   }
 
   /**
-   * Compares the catalog with the marks of an earlier check, if there was one, and returns new marks.
+   * Compares the catalog with the marks of an earlier check, if there was one, and returns new
+   * marks.
    * @throws CONNECTOR_FAILED
    */
   async check(connection: Connection, before: CatalogMarks): Promise<CatalogMarks> {
-    // The views come first: a rebuild for a new definition also covers what the migration has done to their tables.
+    // The views come first: a rebuild for a new definition also covers what the migration has done
+    // to their tables.
     if (this.#views.isNeeded) await this.#views.check(await this.version(connection));
     const tables = new Map<number, TableMarks>();
     for (const [oid, watch] of this.#watches) {
       const marks = await watch.check(connection, marksOfTable(before, oid));
-      // Each stream that names a table may read other columns. The earliest marks miss no migration.
+      // Each stream that names a table may read other columns. The earliest marks miss no
+      // migration.
       const { stale } = marks;
       tables.set(oid, { ...(tables.get(oid) ?? marks), ...(stale !== undefined && { stale }) });
     }
     return catalogMarks([...tables]);
   }
 
-  /** Changes with every migration of a table or view. It takes one short query, where `check` takes one for each table. */
+  /**
+   * A string that changes with every migration of a table or view. It takes one short query, where
+   * `check` takes one for each table.
+   */
   async version(connection: Connection): Promise<string> {
+    // `xmin` is the transaction that last wrote a row of the catalog.
     const versions = (rows: string): string =>
       `(SELECT count(*) || '/' || coalesce(sum(xmin::text::bigint), 0) FROM ${rows})`;
     const [{ version }] = await connection.query(
@@ -108,6 +121,7 @@ class TableWatch {
   readonly #isStrict: boolean;
   readonly #queriedKeys: readonly (readonly string[])[];
   readonly #canCopyAgain: boolean;
+  /** A query holds the table's rows in its state. */
   readonly #keepsRows: boolean;
   readonly #read: ReadColumns;
   readonly #passed: PassedDefinitions;
@@ -142,7 +156,7 @@ class TableWatch {
     this.#isResuming = false;
     const marks = marksOf(state, publication);
     this.#checkQueriedKey(state);
-    if (this.#context.isMirrored) this.#checkKey(state);
+    if (this.#context.isMirrored) this.#checkMirrorKey(state);
     if (before === undefined) return marks;
     if (this.#context.queriedColumns && state.columns !== before.columns) {
       const { types } = await declaredFields(connection, this.#watched.table.oid);
@@ -155,20 +169,29 @@ class TableWatch {
       setAgain;
     const stale = before.stale ?? change?.message;
     if (stale !== undefined && this.#canCopyAgain) return { ...marks, stale };
-    if (change !== null && this.#keepsRows && CERTAIN.includes(change.topic)) {
-      const problem = `${change.message}, so a query would keep outdated rows`;
-      throw failed(this.#context, `${problem}; ${START_OVER}`);
-    }
-    if (change !== null) {
-      const message = `${change.message}; if the results depend on those rows, ${START_OVER}`;
-      if (setAgain && this.#isStrict)
-        throw failed(this.#context, `the job is strict, and ${message}`);
-      await this.#warn({ ...change, message });
-    }
+    if (change !== null) await this.#warn(this.#warningOrFailure(change, setAgain !== null));
     return marks;
   }
 
-  /** Without the primary key that a query was compiled for, rows that share it would replace each other. */
+  /**
+   * The warning about an unreported change that no new copy can repair (2).
+   * @throws CONNECTOR_FAILED if the job must not continue
+   */
+  #warningOrFailure(change: JobWarning, wasPublicationAltered: boolean): JobWarning {
+    if (this.#keepsRows && HARMFUL_TOPICS.includes(change.topic)) {
+      const problem = `${change.message}, so a query would keep outdated rows`;
+      throw failed(this.#context, `${problem}; ${START_OVER}`);
+    }
+    const message = `${change.message}; if the results depend on those rows, ${START_OVER}`;
+    if (wasPublicationAltered && this.#isStrict)
+      throw failed(this.#context, `the job is strict, and ${message}`);
+    return { ...change, message };
+  }
+
+  /**
+   * Without the primary key that a query was compiled for, rows that share it would replace each
+   * other.
+   */
   #checkQueriedKey({ key }: TableState): void {
     const known = (this.#context.spec.key ?? []).toSorted();
     const isKnown = (other: readonly string[]) => isDeepStrictEqual(other.toSorted(), known);
@@ -178,7 +201,7 @@ class TableWatch {
   }
 
   /** Rows that differ only in a new part of the key would replace each other. */
-  #checkKey({ key }: TableState): void {
+  #checkMirrorKey({ key }: TableState): void {
     const known = this.#context.spec.key ?? [];
     const isKept = isDeepStrictEqual(key.toSorted(), known.toSorted());
     if (isKept || known.length === 0 || key.length === 0) return;
@@ -233,6 +256,7 @@ class TableWatch {
     return now;
   }
 
+  /** Stops following if the job's own publication keeps breaking the application's writes (3). */
   async #checkIdentity(connection: Connection): Promise<void> {
     const { table, version } = this.#watched;
     const found = await identityProblem(connection, table.oid, version);

@@ -1,10 +1,14 @@
 /**
  * Notices when a followed view gets another definition, which PostgreSQL does not report.
  *
- * 1. Whenever the catalog has changed, the view is translated again. So an inner view or a function counts too, and a
+ * 1. Whenever the catalog has changed, the view is translated again. So an inner view or a function
+ * counts too, and a
  *    statement that leaves the meaning as it was does not.
- * 2. Another definition asks for a rebuild. One that cannot be matched fails the job, until the user has corrected it.
- * 3. A missing view keeps its last definition, because a materialized view is changed by dropping and creating it.
+ * 2. A new definition asks for a rebuild, in which the query starts again from a new snapshot. If
+ * it
+ *    cannot be translated, the job fails until the user has corrected it.
+ * 3. A missing view keeps its last definition, because a materialized view is changed by dropping
+ * and creating it.
  */
 import { type JobWarning, type StoredView, viewsOf } from '../../../job/index.ts';
 import { quoteTable, quoteText } from '../client/address.ts';
@@ -56,7 +60,10 @@ export class ViewWatch {
     return this.#watched.length > 0;
   }
 
-  /** @param version changes with the `definitions` and the base tables @throws CONNECTOR_FAILED */
+  /**
+   * @param version changes whenever the `definitions` or the base tables do
+   * @throws CONNECTOR_FAILED
+   */
   async check(version: string): Promise<void> {
     if (version === this.#version) return;
     for (const watched of this.#watched) await checkView(watched, version);
@@ -70,7 +77,8 @@ async function checkView({ view, table }: Watched, version: string): Promise<voi
   if (state.kind === 'missing') return table.warn(missing(view), url);
   if (state.kind === 'refused')
     throw needsRebuild({ url }, [], `the view has a new definition: ${state.problem}`);
-  // The engine rebuilds only for a request that differs from the previous one, and a change may be undone and repeated.
+  // The engine rebuilds only for a request that differs from the previous one, and a change may be
+  // undone and repeated.
   if (state.view.digest !== view.digest)
     throw needsRebuild({ url }, [[view.name, version]], 'the view has a new definition');
 }

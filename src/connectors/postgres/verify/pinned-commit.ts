@@ -1,4 +1,10 @@
-/** Takes a snapshot of a source's database, and stops the running source at the same commit (`commit-gate.ts`). */
+/**
+ * Gives `verify --source` the rows that followed views have in PostgreSQL at one commit, and stops
+ * the running job at the same commit, so that the two can be compared.
+ *
+ * It closes the job's *gate* (`commit-gate.ts`), which pauses the source, takes a snapshot, and
+ * then lets the source read exactly up to that snapshot. `release` lets the job continue.
+ */
 import type { StoredView } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
 import type { CountedRow, PinnedCommit } from '../../pinned-rows.ts';
@@ -22,7 +28,7 @@ export async function pinCommit(
   context: SourceContext,
   views: readonly StoredView[],
 ): Promise<PinnedCommit> {
-  // It keeps the database's own settings, on which the result of a view may depend.
+  // This session keeps the database's own settings, on which the result of a view may depend.
   const connection = await Connection.open(context, { isReplication: true });
   await connection.query(withoutTimeouts('SESSION', await serverVersion(connection)));
   const { lsn, relations } = await takeSnapshot(context, connection, views).catch((error) => {
@@ -57,7 +63,7 @@ async function takeSnapshot(
 ): Promise<{ lsn: string; relations: string[] }> {
   await connection.query(`SET lock_timeout = '${LOCK_TIMEOUT_S}s'`);
   await closeGate(context, connection);
-  // The job's clock never goes back, so now() must be later than any time that it has had.
+  // The job's clock never goes back, so wait until the server's now() has caught up with it.
   const skew = `${context.clock.wall() / 1000} - extract(epoch FROM clock_timestamp())`;
   const [{ slot }] = await connection.query(
     `SELECT 'rainstorm_verify_' || pg_backend_pid() AS slot, pg_sleep(least(${skew}, ${SKEW_S_MAX}))`,
@@ -81,7 +87,10 @@ async function takeSnapshot(
   return { lsn: formatLsn(lsn), relations };
 }
 
-/** The rows of a materialized view are those of its last refresh, so its query takes its place. */
+/**
+ * What to select the view's rows from. A materialized view has only the rows of its last refresh,
+ * so its query takes its place.
+ */
 async function relationOf(
   context: SourceContext,
   connection: Connection,
