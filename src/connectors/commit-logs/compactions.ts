@@ -1,14 +1,18 @@
 /**
- * Follows a table whose rows are moved between files, as Delta Lake's OPTIMIZE does. The inputs and the outputs of such a
+ * Follows a table whose rows are moved between files, as Delta Lake's OPTIMIZE does. The inputs and
+ * the outputs of such a
  * compaction hold the same rows, so a source must read one side of it, and all of that side.
  *
- * 1. A source that has any row of the inputs *skips* the compaction: it reads the remaining inputs, and no output.
+ * 1. A source that has any row of the inputs *skips* the compaction: it reads the remaining inputs,
+ * and no output.
  * 2. Any other source reads the outputs.
- * 3. The choice follows from the files that the source has listed, and reading the chosen files never changes it. So
+ * 3. The choice follows from the files that the source has listed, and reading the chosen files
+ * never changes it. So
  *    a source that recovers chooses the same.
  * 4. A compaction no longer counts once an input has returned to the table, as by RESTORE.
  *
- * For {a, b} -> {c} and then {c, d} -> {e}, a source that has listed `a` reads b and d, one that has listed `d` reads c,
+ * For {a, b} -> {c} and then {c, d} -> {e}, a source that has listed `a` reads b and d, one that
+ * has listed `d` reads c,
  * and a new one reads e.
  */
 import { dirname } from 'node:path';
@@ -16,7 +20,10 @@ import type { Compaction, FileState } from './commit-log.ts';
 
 /** The files of a table as a followed source sees them. */
 export interface FollowedFiles {
-  /** The source keeps to the original files of the rows that it has begun to read, so their copies are `absent`. */
+  /**
+   * The source keeps to the original files of the rows that it has begun to read, so their copies
+   * are `absent`.
+   */
   stateOf(path: string): FileState;
   /** Copies whose rows have been deleted or updated since. */
   readonly changedCopies: readonly string[];
@@ -35,6 +42,8 @@ export function followCompactions(
   currentState: (path: string) => FileState,
   listed: ReadonlySet<string>,
 ): FollowedFiles {
+  // `copies` are the outputs of skipped compactions, and `compacted` are their inputs. `originals`
+  // are the inputs that are not copies themselves.
   const originals = new Map<string, FileState>();
   const copies = new Set<string>();
   const compacted = new Map<string, FileState>();
@@ -50,6 +59,7 @@ export function followCompactions(
     }
     for (const path of outputs) copies.add(path);
   }
+  // A file's state is a number as long as the table has all of its rows.
   const isIntact = (path: string): boolean =>
     typeof (compacted.get(path) ?? currentState(path)) === 'number';
   return {
@@ -60,7 +70,10 @@ export function followCompactions(
   };
 }
 
-/** An input that has returned is in the table, or was compacted again (4). Of repeats, this keeps the last. */
+/**
+ * Drops each compaction with an input that has returned (4). Such an input is in the table now, or
+ * is the input of a later compaction.
+ */
 function withoutUndone(
   compactions: readonly Compaction[],
   currentState: (path: string) => FileState,
@@ -77,8 +90,10 @@ function withoutUndone(
 }
 
 /**
- * One commit compacts many partitions, but no row leaves its own, so a source can choose a side in each. If the two
- * sides have different folders, as when writers escape a value differently, the compaction stays whole.
+ * One commit compacts many partitions, but no row leaves its own, so a source can choose a side in
+ * each. If the two
+ * sides have different folders, as when writers escape a value differently, the compaction stays
+ * whole.
  */
 export function byPartition(compaction: Compaction): Compaction[] {
   const inputsIn = Map.groupBy(compaction.inputs, ({ path }) => dirname(path));

@@ -1,4 +1,10 @@
-/** Applies the rule of a function, an operator or a cast, or expands a function that is written in SQL. */
+/**
+ * Translates the calls in a PostgreSQL view into DuckDB's SQL: functions, operators and casts.
+ *
+ * A built-in is looked up by its *signature*, such as `+(int4,int4)`, in the tables of
+ * `signatures/`. The *rule* found there builds the SQL. A user's function that is written in SQL is
+ * inlined. Anything else is refused.
+ */
 
 import { present } from '../../../core/index.ts';
 import { nullOf } from './constants.ts';
@@ -14,12 +20,18 @@ import { BOOLEAN, heldIn, TEXT, type Value } from './values.ts';
 export type CallSite = Pick<Call, 'collation' | 'type'> & { readonly scope: Scope };
 type Translate = (node: TreeNode, scope: Scope) => Value;
 
+/** The signature of `/` or `%`. */
+const DIVISION = /^[/%]\(/;
+/** The types that are held like `text`. The group captures the underscore of an array type. */
+const TEXT_ALIAS = /^(_?)(?:varchar|unknown)$/;
+
+/** The result type and the collation with which the node's function or operator is called. */
 export function callSite(node: TreeNode, scope: Scope): CallSite {
   const { translation } = scope;
   const oid = node.has('inputcollid') ? node.number('inputcollid') : 0;
-  const type = ['NULLIFEXPR', 'DISTINCTEXPR'].includes(node.tag)
-    ? BOOLEAN
-    : translation.typeOf(node);
+  // NULLIF and IS DISTINCT FROM call `=`, whatever the type of their own result.
+  const callsEquality = ['NULLIFEXPR', 'DISTINCTEXPR'].includes(node.tag);
+  const type = callsEquality ? BOOLEAN : translation.typeOf(node);
   return { scope, type, collation: translation.definitions.collations.get(oid) };
 }
 
@@ -46,11 +58,12 @@ function applyRule(
   if (args.some((value) => value.isRefused)) return { ...nullOf(type), isRefused: true };
   const result = resultOf(rule, { args, collation, type, translation: scope.translation });
   if (result.comparison?.hasClock) scope.translation.clockPlace ??= placeOf(scope);
+  // now() may only lead into a comparison. As a value, it would change the results all the time.
   const dropsClock = args.some((value) => value.isClock) && !result.isClock && !result.comparison;
   return dropsClock ? refuse(CLOCK_AS_VALUE) : result;
 }
 
-/** For a refused signature that has an accepted relative. */
+/** A hint to append to a refusal, if the same call is accepted with other types. */
 function adviceFor(signature: string): string {
   if (SCALARS.has(signature.replaceAll('numeric', 'float8')))
     return '; cast its argument to float8';
@@ -60,20 +73,19 @@ function adviceFor(signature: string): string {
 
 export function applyOperator(signature: string, args: readonly Value[], site: CallSite): Value {
   // PostgreSQL computes constants first, so this fails there even in a branch that no row takes.
-  const dividesConstant = /^[/%]\(/.test(signature) && typeof args[0].constant === 'string';
+  const dividesConstant = DIVISION.test(signature) && typeof args[0].constant === 'string';
   if (dividesConstant && Number(args[1].constant ?? 1) === 0) refuse('a constant divided by zero');
-  return applyRule(
-    SCALARS.get(signature) ?? refuse(`the operator ${signature}${adviceFor(signature)}`),
-    args,
-    site,
-  );
+  const rule = SCALARS.get(signature) ?? refuse(`the operator ${signature}${adviceFor(signature)}`);
+  return applyRule(rule, args, site);
 }
 
 export function operatorCall(node: TreeNode, scope: Scope, args: readonly Value[]): Value {
   return applyOperator(signatureOf(node, scope), args, callSite(node, scope));
 }
 
-/** A cast without a function of its own, for which PostgreSQL prints the value and parses the text. */
+/**
+ * A cast without a function of its own, for which PostgreSQL prints the value and parses the text.
+ */
 export function castThroughText(node: TreeNode, scope: Scope, value: Value): Value {
   const site = callSite(node, scope);
   const [from, to] = [value.type, site.type].map(({ name, labels }) => {
@@ -82,11 +94,8 @@ export function castThroughText(node: TreeNode, scope: Scope, value: Value): Val
   });
   if (from === 'text' && to === 'text') return { ...value, type: site.type };
   if (to === 'bpchar') {
-    const text = applyRule(
-      SCALARS.get(`${from}::text`) ?? refuse(`the cast from ${from} to char`),
-      [value],
-      { ...site, type: TEXT },
-    );
+    const toText = SCALARS.get(`${from}::text`) ?? refuse(`the cast from ${from} to char`);
+    const text = applyRule(toText, [value], { ...site, type: TEXT });
     return implicitCast(text, site.type, scope);
   }
   const rule =
@@ -95,11 +104,10 @@ export function castThroughText(node: TreeNode, scope: Scope, value: Value): Val
   return applyRule(rule, [value], site);
 }
 
-/** For a column of a set operation or the result of a function, whose cast is not in the tree. */
+/** A cast that has no node in the tree, as for a column of a UNION or the result of a function. */
 export function implicitCast(value: Value, type: PgType, scope: Scope): Value {
-  const [from, to] = [value.type, type].map(({ name }) =>
-    name.replace(/^(_?)(?:varchar|unknown)$/, '$1text'),
-  );
+  const from = value.type.name.replace(TEXT_ALIAS, '$1text');
+  const to = type.name.replace(TEXT_ALIAS, '$1text');
   if (value.isRefused) return { ...nullOf(type), isRefused: true };
   if (from === to) return { ...value, type };
   if (from === 'text' && to === 'bpchar') return { sql: `rtrim(${value.sql}, ' ')`, type };
@@ -108,7 +116,9 @@ export function implicitCast(value: Value, type: PgType, scope: Scope): Value {
   return applyRule(rule, [value], { scope, type, collation: undefined });
 }
 
-/** In the order of the parameters, with defaults for those that the call leaves out. */
+/**
+ * The arguments in the order of the parameters, with defaults for those that the call leaves out.
+ */
 function argumentsOf(node: TreeNode, scope: Scope, operand: Translate): Value[] {
   const { defaults, argumentCount } = routineOf(node, scope);
   const given: TreeNode[] = [];
@@ -123,6 +133,7 @@ function argumentsOf(node: TreeNode, scope: Scope, operand: Translate): Value[] 
   return given.map((child) => operand(child, scope));
 }
 
+/** A call of a function that returns one value. */
 export function routineCall(node: TreeNode, scope: Scope, operand: Translate): Value {
   const routine = routineOf(node, scope);
   const args = argumentsOf(node, scope, operand);
@@ -131,16 +142,27 @@ export function routineCall(node: TreeNode, scope: Scope, operand: Translate): V
   if (node.flag('funcvariadic') && routine.signature.endsWith('any)')) refuse('VARIADIC');
   const rule = SCALARS.get(routine.signature);
   if (rule !== undefined) return applyRule(rule, args, callSite(node, scope));
+  return inlinedCall(node, args, scope, operand);
+}
 
-  const [query, inner] = bodyOf(routine, args, scope);
+/** Puts the body of a function that is written in SQL in the place of its call. */
+function inlinedCall(
+  node: TreeNode,
+  args: readonly Value[],
+  scope: Scope,
+  operand: Translate,
+): Value {
+  const routine = routineOf(node, scope);
+  const { query, inner } = bodyOf(routine, args, scope);
   const targets = query.nodes('targetList').filter((target) => !target.flag('resjunk'));
   const type = scope.translation.typeOf(node);
   if (targets.length !== 1) refuse(`the function ${routine.signature}, which returns a row`);
-  const returned =
-    isPlainSelect(query) && !query.flag('hasTargetSRFs')
-      ? operand(targets[0].node('expr'), inner)
-      : firstRow(query, inner);
+  const isOneExpression = isPlainSelect(query) && !query.flag('hasTargetSRFs');
+  const returned = isOneExpression
+    ? operand(targets[0].node('expr'), inner)
+    : firstRow(query, inner);
   const result = implicitCast(returned, type, scope);
+  // A strict function returns null if any argument is null.
   const nullable = args.filter(({ constant }) => constant === undefined || constant === null);
   if (!routine.isStrict || nullable.length === 0) return result;
   if (result.isClock || args.some((value) => value.isClock)) refuse(CLOCK_AS_VALUE);
@@ -161,7 +183,12 @@ function firstRow(query: TreeNode, scope: Scope): Value {
   return heldIn(`(${rows.sql})`, rows.columns[0]);
 }
 
-function bodyOf(routine: Routine, parameters: readonly Value[], scope: Scope): [TreeNode, Scope] {
+/** The only statement of a function, and the scope in which it sees its parameters. */
+function bodyOf(
+  routine: Routine,
+  parameters: readonly Value[],
+  scope: Scope,
+): { query: TreeNode; inner: Scope } {
   const name = `function ${routine.signature}`;
   if (routine.isBuiltIn) refuse(`the ${name}${adviceFor(routine.signature)}`);
   if (routine.language !== 'sql') refuse(`the ${name}, which is written in ${routine.language}`);
@@ -180,10 +207,12 @@ function bodyOf(routine: Routine, parameters: readonly Value[], scope: Scope): [
     expanding: [...expanding, name],
     parameters,
   };
-  return [statements[0], inner];
+  return { query: statements[0], inner };
 }
 
-/** A built-in function that returns a set, as a list of its rows. Undefined for any other function. */
+/**
+ * A built-in function that returns a set, as a list of its rows. Undefined for any other function.
+ */
 export function listCall(node: TreeNode, scope: Scope, expression: Translate): Value | undefined {
   const rule = SET_RETURNING.get(routineOf(node, scope).signature);
   if (rule === undefined) return undefined;
@@ -192,11 +221,12 @@ export function listCall(node: TreeNode, scope: Scope, expression: Translate): V
   return applyRule(rule, argumentsOf(node, scope, expression), { ...site, type });
 }
 
-/** A function in SQL that returns a set. */
+/** Inlines a set-returning function that is written in SQL. */
 export function tableCall(node: TreeNode, scope: Scope, expression: Translate): Rows {
   const routine = routineOf(node, scope);
   const args = argumentsOf(node, scope, expression);
-  const { sql, columns } = scope.translation.query(...bodyOf(routine, args, scope));
+  const { query, inner } = bodyOf(routine, args, scope);
+  const { sql, columns } = scope.translation.query(query, inner);
   if (!routine.isStrict || args.length === 0) return { sql, columns };
   const isGiven = args.map((value) => `${value.sql} IS NOT NULL`).join(' AND ');
   return {

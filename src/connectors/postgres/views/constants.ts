@@ -1,4 +1,8 @@
-/** Writes PostgreSQL's constants in DuckDB's SQL. */
+/**
+ * Writes the constants of a PostgreSQL view in DuckDB's SQL. It takes the values that `datums.ts`
+ * has decoded, in which dates count days and timestamps count microseconds from the year 2000. So
+ * the date 31 becomes `'2000-02-01'::DATE`.
+ */
 
 import { type Datum, type Interval, type Jsonb, jsonbText } from './datums.ts';
 import { fixedForm, SCALE_MAX, TEXT_FORM, TEXT_PLACES } from './decimals.ts';
@@ -9,6 +13,7 @@ import { DIGITS_MAX, duckType, isNumeric, literal, type Value } from './values.t
 
 const MICROS_PER_DAY = 86_400_000_000n;
 const EPOCH_MS = Date.UTC(2000, 0, 1);
+/** PostgreSQL stores infinity as the largest or smallest integer. */
 const INFINITIES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   date: { '2147483647': 'infinity', '-2147483648': '-infinity' },
   timestamp: { '9223372036854775807': 'infinity', '-9223372036854775808': '-infinity' },
@@ -36,16 +41,18 @@ export function constantOf(datum: Datum, type: PgType): Value {
   return { sql, type, constant: datum, width };
 }
 
+/** A DECIMAL if the number fits into one, and otherwise text, as `decimals.ts` describes. */
 function numericConstant(text: string): Value {
   const type = { name: 'numeric' };
   const [whole, fraction = ''] = text.split('.');
   const fits = fraction.length <= SCALE_MAX && whole.length + fraction.length < DIGITS_MAX;
-  if (fits && /\d/.test(text)) {
+  const hasDigits = /\d/.test(text); // NaN and Infinity have none
+  if (fits && hasDigits) {
     const form = fixedForm(fraction.length);
     return { sql: `'${text}'::${duckType(type, form)}`, type, form, constant: text };
   }
   const places = fraction.replace(/0+$/, '').padEnd(TEXT_PLACES, '0');
-  const spelling = /\d/.test(text) ? `${whole}.${places}` : text;
+  const spelling = hasDigits ? `${whole}.${places}` : text;
   return { sql: `'${spelling}'::VARCHAR`, type, form: TEXT_FORM, constant: text };
 }
 
@@ -54,6 +61,7 @@ export function intervalText({ months, days, micros }: Interval): string {
   return parts.filter((part) => !part.startsWith('0 ')).join(' ') || '0 days';
 }
 
+/** The text that DuckDB casts to this value. */
 function spelled(datum: Datum, { name }: PgType): string {
   if (name === 'jsonb') return jsonbText(datum as Jsonb);
   if (name === 'interval') {
@@ -63,7 +71,7 @@ function spelled(datum: Datum, { name }: PgType): string {
   }
   const text = String(datum);
   if (name === 'bpchar') return text.replace(/ +$/, '');
-  if (name === 'bytea') return text.replace(/../g, '\\x$&');
+  if (name === 'bytea') return text.replace(/../g, '\\x$&'); // `\x` before each pair of hex digits
   if (name === 'time') return clockText(BigInt(text));
   if (name === 'date') return INFINITIES.date[text] ?? dateText(Number(text));
   if (!name.startsWith('timestamp')) return text;
@@ -85,6 +93,7 @@ function clockText(micros: bigint): string {
 }
 
 function timestampText(micros: bigint, hasZone: boolean): string {
+  // Before the year 2000, the first remainder is negative.
   const ofDay = ((micros % MICROS_PER_DAY) + MICROS_PER_DAY) % MICROS_PER_DAY;
   const days = Number((micros - ofDay) / MICROS_PER_DAY);
   return `${dateText(days)} ${clockText(ofDay)}${hasZone ? '+00' : ''}`;

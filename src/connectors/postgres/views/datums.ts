@@ -1,4 +1,8 @@
-/** Decodes the constants of a node tree, which are in the server's memory format. Only little-endian servers are read. */
+/**
+ * Decodes the constants in a view's stored query. PostgreSQL keeps each as a *datum*: the raw bytes
+ * that the value has in the server's memory. For example, the `int4` with the bytes `42 0 0 0`
+ * becomes the string "42". Only little-endian servers are supported.
+ */
 import type { PgType } from './pg-type.ts';
 import { refuse } from './refusal.ts';
 
@@ -18,6 +22,22 @@ export type Jsonb =
 export type Datum = string | null | Interval | Jsonb | readonly Datum[];
 
 const LENGTH_BYTES = 4;
+
+/** The byte offsets in an array of one dimension. */
+const ARRAY_AT = { dimensions: 4, dataOffset: 8, count: 16, lowerBound: 20, nullBitmap: 24 };
+
+/** The highest two bits in the header of a `numeric` choose its format. */
+const NUMERIC_SHORT = 0x8000;
+const NUMERIC_SPECIAL = 0xc000;
+const NUMERIC_INFINITY = 0xd000;
+const NUMERIC_MINUS_INFINITY = 0xf000;
+
+/** A header or an entry of a `jsonb` has a number in its low 28 bits, and flags above that. */
+const JSONB_NUMBER_MASK = 0x0fffffff;
+const JSONB_IS_SCALAR = 0x10000000;
+const JSONB_IS_OBJECT = 0x20000000;
+/** Indexed by the three type bits of an entry. */
+const JSONB_KINDS = ['string', 'number', 'false', 'true', 'null', 'container'];
 
 interface FixedType {
   readonly size: number;
@@ -57,6 +77,7 @@ function readInterval(bytes: Buffer): Interval {
 
 function fixedType({ name, labels }: PgType): FixedType | undefined {
   if (labels === undefined) return FIXED[name];
+  // The value of an enum is the OID of its label.
   return fixed(4, (bytes) => labels.get(bytes.readUInt32LE()) ?? refuse(`a label of ${name}`));
 }
 
@@ -66,6 +87,7 @@ function aligned(offset: number, alignment: number): number {
 
 /** The bytes of a value of variable length, after its header. */
 function contents(bytes: Buffer): Buffer {
+  // The header has the total length, shifted left by two bits that are zero in the plain format.
   const header = bytes.readUInt32LE();
   if (header % 4 !== 0 || header / 4 > bytes.length) refuse("a constant in this server's format");
   return bytes.subarray(LENGTH_BYTES, header / 4);
@@ -85,18 +107,24 @@ export function decodeDatum(bytes: Buffer, type: PgType): Datum {
 
 /** `ArrayType` in `array.h`. */
 function readArray(bytes: Buffer, element: PgType): Datum[] {
-  const dimensions = bytes.readInt32LE(4);
+  const dimensions = bytes.readInt32LE(ARRAY_AT.dimensions);
   if (dimensions === 0) return [];
-  if (dimensions > 1 || bytes.readInt32LE(20) !== 1)
+  if (dimensions > 1 || bytes.readInt32LE(ARRAY_AT.lowerBound) !== 1)
     refuse('an array with several dimensions, or with bounds');
-  const [dataOffset, count, nullsOffset] = [bytes.readInt32LE(8), bytes.readInt32LE(16), 24];
+  const dataOffset = bytes.readInt32LE(ARRAY_AT.dataOffset);
+  const count = bytes.readInt32LE(ARRAY_AT.count);
+  const hasBitmap = dataOffset !== 0;
+  const isPresent = (index: number) =>
+    bytes[ARRAY_AT.nullBitmap + (index >> 3)] & (1 << (index % 8));
   const known = fixedType(element);
   const items: Datum[] = [];
-  let offset = dataOffset || nullsOffset;
+  let offset = hasBitmap ? dataOffset : ARRAY_AT.nullBitmap;
   for (let index = 0; index < count; index++) {
-    const isNull = dataOffset !== 0 && !(bytes[nullsOffset + (index >> 3)] & (1 << (index % 8)));
-    items.push(isNull ? null : decodeDatum(bytes.subarray(offset), element));
-    if (isNull) continue;
+    if (hasBitmap && !isPresent(index)) {
+      items.push(null);
+      continue;
+    }
+    items.push(decodeDatum(bytes.subarray(offset), element));
     const size = known?.size ?? bytes.readUInt32LE(offset) / 4;
     offset = aligned(offset + size, known?.alignment ?? LENGTH_BYTES);
   }
@@ -106,8 +134,12 @@ function readArray(bytes: Buffer, element: PgType): Datum[] {
 /** `NumericChoice` in `numeric.c`: a header, and digits in base 10,000. */
 function readNumeric(bytes: Buffer): string {
   const header = bytes.readUInt16LE();
-  if (header >= 0xc000) return { 53248: 'Infinity', 61440: '-Infinity' }[header] ?? 'NaN';
-  const isShort = header >= 0x8000;
+  if (header === NUMERIC_INFINITY) return 'Infinity';
+  if (header === NUMERIC_MINUS_INFINITY) return '-Infinity';
+  if (header >= NUMERIC_SPECIAL) return 'NaN';
+  // The short format packs a sign bit, 6 bits of scale and 7 of signed weight into the header. The
+  // long one has the weight in a second word. The first digit is worth 10,000 ** weight.
+  const isShort = header >= NUMERIC_SHORT;
   const isNegative = (header & (isShort ? 0x2000 : 0x4000)) !== 0;
   const scale = isShort ? (header & 0x1f80) >> 7 : header & 0x3fff;
   const weight = isShort ? (header & 0x3f) - (header & 0x40) : bytes.readInt16LE(2);
@@ -116,7 +148,8 @@ function readNumeric(bytes: Buffer): string {
     digits += String(bytes.readInt16LE(offset)).padStart(4, '0');
   }
   const point = Math.max(0, (weight + 1) * 4);
-  digits = ('0000'.repeat(Math.max(0, -weight - 1)) + digits).padEnd(point + scale, '0');
+  const leadingZeros = '0000'.repeat(Math.max(0, -weight - 1));
+  digits = (leadingZeros + digits).padEnd(point + scale, '0');
   const whole = digits.slice(0, point).replace(/^0+/, '') || '0';
   const fraction = scale > 0 ? `.${digits.slice(point, point + scale)}` : '';
   return `${isNegative ? '-' : ''}${whole}${fraction}`;
@@ -125,21 +158,22 @@ function readNumeric(bytes: Buffer): string {
 /** `JsonbContainer` in `jsonb.h`: a header, an entry for each key and value, and their data. */
 function readJsonb(bytes: Buffer): Jsonb {
   const header = bytes.readUInt32LE();
-  const [count, isScalar, isObject] = [
-    header & 0x0fffffff,
-    header & 0x10000000,
-    header & 0x20000000,
-  ];
+  const count = header & JSONB_NUMBER_MASK;
+  const isScalar = header & JSONB_IS_SCALAR;
+  const isObject = header & JSONB_IS_OBJECT;
+  // An object has all its keys first, and then all its values.
   const entries = isObject ? count * 2 : count;
   const data = bytes.subarray(4 + entries * 4);
   const items: Jsonb[] = [];
   let start = 0;
   for (let index = 0; index < entries; index++) {
     const entry = bytes.readUInt32LE(4 + index * 4);
+    // The highest bit says whether the entry has the item's end or its length.
     const hasOffset = entry >>> 31 === 1;
-    const end = (entry & 0x0fffffff) + (hasOffset ? 0 : start);
-    const kind = (entry >>> 28) & 7;
-    items.push(readJsonbItem(kind, data.subarray(kind === 0 ? start : aligned(start, 4), end)));
+    const end = (entry & JSONB_NUMBER_MASK) + (hasOffset ? 0 : start);
+    const kind = JSONB_KINDS[(entry >>> 28) & 7];
+    const afterPadding = kind === 'string' ? start : aligned(start, 4);
+    items.push(readJsonbItem(kind, data.subarray(afterPadding, end)));
     start = end;
   }
   if (isScalar) return items[0];
@@ -148,12 +182,11 @@ function readJsonb(bytes: Buffer): Jsonb {
   return { kind: 'object', members: keys.map((key, index) => [key, items[count + index]]) };
 }
 
-function readJsonbItem(kind: number, bytes: Buffer): Jsonb {
-  if (kind === 0) return { kind: 'scalar', json: JSON.stringify(bytes.toString()) };
-  if (kind === 1) return { kind: 'scalar', json: readNumeric(contents(bytes)) };
-  return kind === 5
-    ? readJsonb(bytes)
-    : { kind: 'scalar', json: ['false', 'true', 'null'][kind - 2] };
+function readJsonbItem(kind: string, bytes: Buffer): Jsonb {
+  if (kind === 'string') return { kind: 'scalar', json: JSON.stringify(bytes.toString()) };
+  if (kind === 'number') return { kind: 'scalar', json: readNumeric(contents(bytes)) };
+  if (kind === 'container') return readJsonb(bytes);
+  return { kind: 'scalar', json: kind }; // false, true or null
 }
 
 export function jsonbText(value: Jsonb): string {

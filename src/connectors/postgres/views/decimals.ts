@@ -1,10 +1,17 @@
 /**
- * PostgreSQL's `numeric` in DuckDB's decimals of 38 digits.
+ * Builds the DuckDB SQL for arithmetic on PostgreSQL's `numeric`. That type has any number of
+ * digits, and DuckDB's DECIMAL has 38. The *form* of a value says how it is held:
  *
- * 1. A number with a declared scale is a DECIMAL with that scale. Sums and products derive theirs as PostgreSQL does.
- * 2. A number without one is text, so it can be copied, compared and grouped whatever its size. Arithmetic gives it 20 places.
- * 3. A value that does not fit fails the query. Only a number that `isCut` loses its places beyond the 20th instead. It is
- *    truncated, and not rounded, so that rounding it later gives what PostgreSQL gives.
+ * 1. A number with a declared scale is a DECIMAL with that scale. Sums and products derive theirs
+ * as PostgreSQL does.
+ * 2. A number without one is text, so it can be copied, compared and grouped whatever its size.
+ * Arithmetic gives it 20 places.
+ * 3. A value that does not fit fails the query. The exception is a *cut* number, which comes from a
+ *    quotient or a float, and loses its places beyond the 20th. It is truncated, and not rounded,
+ *    so
+ *    that rounding it later gives what PostgreSQL gives.
+ *
+ * In the SQL, `//` is integer division, and `fill` replaces `$1`, `$2` and so on by operands.
  */
 import { present } from '../../../core/index.ts';
 import {
@@ -53,7 +60,7 @@ export function declaredDigits(modifier: number): { precision: number; scale: nu
   return { precision, scale };
 }
 
-/** A column of a table, as the source gives it to a query. */
+/** Gives a table's `numeric` column the form that its type modifier calls for. */
 export function storedNumeric(column: Value, modifier: number): Value {
   if (modifier < 0) return { ...column, form: TEXT_FORM };
   const { precision, scale } = declaredDigits(modifier);
@@ -65,7 +72,7 @@ export function storedNumeric(column: Value, modifier: number): Value {
     const sql = column.type.element ? mapList(column.sql, respelled) : respelled(column.sql);
     return { ...column, sql, form: TEXT_FORM };
   }
-  // After a NaN the column is text, and this cast fails.
+  // Once the table has had a NaN, the query stores the column as text. This cast fails for a NaN.
   const held = `DECIMAL(${precision},${scale})${column.type.element ? '[]' : ''}`;
   return { ...column, sql: `${column.sql}::${held}`, form: fixedForm(scale) };
 }
@@ -85,7 +92,10 @@ export function inForm(value: Value, form: NumericForm): Value {
   return { sql, type: value.type, form };
 }
 
-/** A number without an exponent, as a query holds a column without a scale (`sql/read/postgres_values.py`). */
+/**
+ * Pads or trims trailing zeros so that equal numbers have equal text: `1.5` and `1.50` both become
+ * `1.500000000`. `sql/read/postgres_values.py` stores columns in the same spelling.
+ */
 export function inOneSpelling(text: string): string {
   const fraction = "rtrim(split_part($1, '.', 2), '0')";
   const padded = `split_part($1, '.', 1) || '.' || ${fraction} || repeat('0', ${TEXT_PLACES} - strlen(${fraction}))`;
@@ -117,7 +127,10 @@ export function commonForm(values: readonly Value[]): NumericForm {
   };
 }
 
-/** Text that sorts as the number does: its sign, the count of its digits before the point, and all its digits. */
+/**
+ * Text that sorts as the number does: its sign, the count of its digits before the point, and all
+ * its digits.
+ */
 export function sortKey(text: string): string {
   const whole = "ltrim(split_part($1, '.', 1), '-0')";
   const digits = `lpad(strlen(${whole})::VARCHAR, 6, '0') || ${whole} || rtrim(split_part($1, '.', 2), '0')`;
@@ -166,7 +179,8 @@ export function multiply(left: Value, right: Value): Value {
 }
 
 /**
- * A product with more than 20 places, computed from the unscaled integers $1 and $2. The whole parts
+ * A product with more than 20 places, computed from the unscaled integers $1 and $2. The whole
+ * parts
  * and the fractions are multiplied apart, so that no term overflows before the product does.
  */
 function longProduct(left: Value, right: Value, isCut: boolean): Value {
@@ -186,9 +200,13 @@ function longProduct(left: Value, right: Value, isCut: boolean): Value {
   return numeric(scaled(integer), { ...CUT_FORM, isCut });
 }
 
-/** The first 21 digits of `remainder / divisor`, by long division if the remainder cannot take that many zeros. */
+/**
+ * The first 21 digits of `remainder / divisor`, by long division if the remainder cannot take that
+ * many zeros.
+ */
 function fractionDigits(remainder: string, divisor: string): string {
   const state = newVariable();
+  // `list_reduce` is the loop. Each round appends a zero to the rest, and yields one more digit.
   const first = `struct_pack(digits := 0::HUGEINT, rest := ${remainder}, divisor := ${divisor})`;
   const next =
     `struct_pack(digits := ${state}.digits * 10 + ${state}.rest * 10 // ${state}.divisor, ` +
@@ -200,8 +218,11 @@ function fractionDigits(remainder: string, divisor: string): string {
 }
 
 /**
- * `select_div_scale` in PostgreSQL's `numeric.c`: enough places for 16 significant digits, as estimated from the first digits
- * in base 10,000, and at least those of the operands. These are integers whose `scale` is a multiple of 4.
+ * The number of places that PostgreSQL gives a quotient (`select_div_scale` in `numeric.c`): enough
+ * for 16 significant digits, estimated from the leading digits in base 10,000, and at least as many
+ * as either operand has.
+ * @param integers the dividend and the divisor, both multiplied by `10 ** scale`
+ * @param scale a multiple of 4, so that the digits in base 10,000 stay aligned
  */
 function quotientScale(
   integers: readonly string[],
@@ -213,13 +234,17 @@ function quotientScale(
   const firsts = texts.map((text) => `left(${text}, (strlen(${text}) - 1) % 4 + 1)::INTEGER`);
   const weight = `${weights[0]} - ${weights[1]} - (${firsts[0]} <= ${firsts[1]})::INTEGER`;
   const places = forms.map((form, side) => {
-    const zeros = `strlen(${texts[side]}) + strlen(rtrim(${texts[side]}, '0'))`;
-    return form.hasFixedScale ? form.scale : `${scale} - ${zeros}`;
+    if (form.hasFixedScale) return form.scale;
+    // Count the places without the trailing zeros.
+    return `${scale} - strlen(${texts[side]}) + strlen(rtrim(${texts[side]}, '0'))`;
   });
   return `greatest(16 - 4 * (${weight}), ${places.join(', ')}, 0)`;
 }
 
-/** Divides as integers, since DuckDB would divide decimals as floats, and rounds where PostgreSQL does. */
+/**
+ * Divides as integers, since DuckDB would divide decimals as floats, and rounds where PostgreSQL
+ * does.
+ */
 export function divide(left: Value, right: Value): Value {
   const forms = [formOf(left), formOf(right)];
   const scale = Math.ceil(Math.max(forms[0].scale, forms[1].scale) / 4) * 4;
@@ -239,7 +264,7 @@ export function divide(left: Value, right: Value): Value {
   return numeric(scaled(integer), CUT_FORM);
 }
 
-/** With `round` or `trunc`. Negative places round to tens, hundreds and so on. */
+/** `how` is `round` or `trunc`. Negative places round to tens, hundreds and so on. */
 export function rounded(value: Value, places: number, how = 'round'): Value {
   const form = fixedForm(Math.max(0, places));
   // Further places cannot change the result, so a long number need not fail.
@@ -252,7 +277,7 @@ export function rounded(value: Value, places: number, how = 'round'): Value {
   return numeric(`${how}(${decimal}, ${places})::${duckType(NUMERIC, form)}`, form);
 }
 
-/** DuckDB's own cast of a decimal may be off in the last bit. */
+/** Converts through text, because DuckDB's own cast of a decimal may be off in the last bit. */
 export function toFloat(value: Value, type: string): string {
   if (!formOf(value).isText) return `${value.sql}::VARCHAR::${type}`;
   const float = `$1::${type}`;

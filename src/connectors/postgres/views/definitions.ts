@@ -1,4 +1,11 @@
-/** Reads everything that a view refers to from the catalogs, so that translating it needs no connection. */
+/**
+ * Reads everything that a view refers to from the catalogs, so that translating it needs no
+ * connection.
+ *
+ * PostgreSQL stores a view's query as a tree (`node-tree.ts`) that names tables, functions,
+ * operators, types and collations by OID. `readDefinitions` follows those references, also through
+ * inner views and function bodies. Each query below returns one of the interfaces as JSON.
+ */
 
 import type { Connection } from '../client/connection.ts';
 import { bindBody } from './function-bodies.ts';
@@ -43,9 +50,9 @@ export interface Routine {
   /** `proargdefaults` */
   readonly defaults: Item;
   readonly argumentCount: number;
-  /** The bound body of a function in SQL. */
+  /** The body of a function that is written in SQL, with all names resolved. */
   readonly tree: Item;
-  /** Why such a function has none. */
+  /** Why the body of such a function could not be resolved. */
   readonly obstacle?: string;
 }
 
@@ -53,6 +60,7 @@ export interface Collation {
   readonly name: string;
   /** `collprovider`: `c` is the C library, `i` ICU, and `b` built in. */
   readonly provider: string;
+  /** The locale that sorts text. */
   readonly order: string;
   /** The locale that classifies characters, and changes their case. */
   readonly characters: string;
@@ -71,7 +79,7 @@ export interface Definitions {
   readonly settings: Settings;
   readonly relations: Map<number, Relation>;
   readonly routines: Map<number, Routine>;
-  /** Their signatures, such as `+(int4,int4)`. */
+  /** The signature of each operator, such as `+(int4,int4)`. All these maps are keyed by OID. */
   readonly operators: Map<number, string>;
   readonly types: Map<number, PgType>;
   readonly collations: Map<number, Collation>;
@@ -111,7 +119,7 @@ const OPERATORS = `SELECT json_build_object('oid', o.oid::bigint,
     LEFT JOIN pg_type l ON l.oid = oprleft JOIN pg_type r ON r.oid = oprright
   WHERE o.oid = ANY ($1::oid[])`;
 
-/** With the types below each domain and array. */
+/** Also finds the base type of each domain, and the element type of each array. */
 const TYPES = `WITH RECURSIVE found (type) AS (
     SELECT unnest($1::oid[])
     UNION SELECT greatest(typbasetype, typelem) FROM found JOIN pg_type ON oid = type)
@@ -122,7 +130,9 @@ const TYPES = `WITH RECURSIVE found (type) AS (
       SELECT json_build_array(oid::bigint, enumlabel) FROM pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder) END) AS json
   FROM found JOIN pg_type t ON t.oid = type JOIN pg_namespace n ON n.oid = typnamespace`;
 
-/** Locales are read through JSON, because the names of their columns depend on the server's version. */
+/**
+ * Locales are read through JSON, because the names of their columns depend on the server's version.
+ */
 const COLLATIONS = `SELECT json_build_object('oid', o.oid::bigint, 'isDeterministic', collisdeterministic,
     'name', CASE WHEN collprovider = 'd' THEN coalesce(locale, datcollate::text) ELSE collname::text END,
     'provider', CASE WHEN collprovider = 'd' THEN coalesce(d ->> 'datlocprovider', 'c') ELSE collprovider::text END,
@@ -136,12 +146,16 @@ const COLLATIONS = `SELECT json_build_object('oid', o.oid::bigint, 'isDeterminis
       CASE WHEN collprovider = 'd' THEN coalesce(d ->> 'datlocale', d ->> 'daticulocale') END) AS locale
   WHERE datname = current_database()`;
 
-/** The fields of nodes that have the type of their result. */
+/** The names of the fields in which a node has the OID of a collation. */
+export const COLLATION_FIELD = /collid$|^collOid$/;
+/** The fields in which the various nodes have the type of their result. */
 export const TYPE_FIELDS = (
   'vartype consttype paramtype aggtype wintype funcresulttype opresulttype resulttype casetype typeId ' +
   'array_typeid coalescetype minmaxtype refrestype row_typeid type'
 ).split(' ');
-/** Those that the translator gives to values of its own: bool, int8, int4, text and numeric. */
+/**
+ * The types that the translator needs for values of its own: bool, int8, int4, text and numeric.
+ */
 const BASIC_TYPES = [16, 20, 23, 25, 1700];
 
 interface TypeRow {
@@ -192,7 +206,8 @@ async function readTypes(catalog: Catalog, oids: Iterable<number>): Promise<Map<
   const byOid = new Map(rows.map((row) => [row.oid, row]));
 
   function resolved({ name, base, element, modifier, labels }: TypeRow): PgType {
-    const [baseRow, elementRow] = [byOid.get(base), byOid.get(element)];
+    const baseRow = byOid.get(base);
+    const elementRow = byOid.get(element);
     if (baseRow !== undefined) return { ...resolved(baseRow), ...(modifier >= 0 && { modifier }) };
     if (elementRow !== undefined) return { name, element: resolved(elementRow) };
     return labels === null ? { name } : { name, labels: new Map(labels) };
@@ -201,15 +216,13 @@ async function readTypes(catalog: Catalog, oids: Iterable<number>): Promise<Map<
   return new Map(rows.map((row) => [row.oid, resolved(row)]));
 }
 
-export async function readDefinitions(
-  catalog: Catalog,
-  view: number,
-  settings: Settings,
-): Promise<Definitions> {
+/** Reads the view, and then each relation and function that the trees so far refer to. */
+async function readReachable(catalog: Catalog, view: number) {
   const relations = new Map<number, Relation>();
   const routines = new Map<number, Routine>();
   const trees: Item[] = [];
-  let [newRelations, newRoutines]: number[][] = [[view], []];
+  let newRelations = [view];
+  let newRoutines: number[] = [];
   while (newRelations.length + newRoutines.length > 0) {
     const found: Item[] = [];
     for (const row of await rowsOf<Relation>(catalog, RELATIONS, newRelations)) {
@@ -226,18 +239,27 @@ export async function readDefinitions(
     const called = oidsIn(found, ['funcid', 'aggfnoid', 'winfnoid']);
     newRoutines = [...called].filter((oid) => !routines.has(oid));
   }
+  return { relations, routines, trees };
+}
 
+export async function readDefinitions(
+  catalog: Catalog,
+  view: number,
+  settings: Settings,
+): Promise<Definitions> {
+  const { relations, routines, trees } = await readReachable(catalog, view);
   const typeOids = new Set([...BASIC_TYPES, ...oidsIn(trees, TYPE_FIELDS)]);
   for (const { columns } of relations.values()) for (const { type } of columns) typeOids.add(type);
   const operatorOids = oidsIn(trees, ['opno', 'sortop']);
   const collationOids = new Set<number>();
   for (const node of walk(trees)) {
-    if (node.has('opnos')) for (const oid of node.numbers('opnos')) operatorOids.add(oid);
-    for (const name of ['inputcollids', 'colCollations']) {
-      if (node.has(name)) for (const oid of node.numbers(name)) collationOids.add(oid);
-    }
-    if (node.has('colTypes')) for (const oid of node.numbers('colTypes')) typeOids.add(oid);
-    const names = [...node.fields.keys()].filter((name) => /collid$|^collOid$/.test(name));
+    // Row comparisons and set operations have lists of OIDs, with one for each column.
+    const listed = (field: string): number[] => (node.has(field) ? node.numbers(field) : []);
+    for (const oid of listed('opnos')) operatorOids.add(oid);
+    for (const oid of listed('inputcollids')) collationOids.add(oid);
+    for (const oid of listed('colCollations')) collationOids.add(oid);
+    for (const oid of listed('colTypes')) typeOids.add(oid);
+    const names = [...node.fields.keys()].filter((name) => COLLATION_FIELD.test(name));
     for (const name of names) collationOids.add(node.number(name));
   }
   type WithOid<Row> = Row & { readonly oid: number };

@@ -1,4 +1,10 @@
-/** Translates an expression of a bound query. Every result can be an operand without further parentheses. */
+/**
+ * Translates an expression of a PostgreSQL view into DuckDB's SQL. `RULES` has a function for each
+ * kind of node in the stored tree; the tags and fields are those of PostgreSQL's `primnodes.h`.
+ *
+ * Every result can be an operand without further parentheses. An unsupported expression is recorded
+ * as a problem and replaced by a null, so that the rest of the view is still checked.
+ */
 import { present } from '../../../core/index.ts';
 import {
   applyOperator,
@@ -21,10 +27,17 @@ import { BOOLEAN, elementOf, fill, heldIn, mapList, type Value } from './values.
 
 type Translate = (node: TreeNode, scope: Scope) => Value;
 
+/** Indexed by `BoolTestType`. */
 const BOOLEAN_TESTS = ['TRUE', 'NOT TRUE', 'FALSE', 'NOT FALSE', 'NULL', 'NOT NULL'];
-/** By `SQLValueFunctionOp`. */
-const [CURRENT_DATE, CURRENT_TIMESTAMP, LOCALTIMESTAMP] = [0, 3, 7];
-const NAMES: Readonly<Record<string, string>> = {
+// The values of `SQLValueFunctionOp`.
+const CURRENT_DATE = 0;
+const CURRENT_TIMESTAMP = 3;
+const LOCALTIMESTAMP = 7;
+// The values of `ParamKind`.
+const FUNCTION_ARGUMENT = 0;
+const SUBQUERY_COLUMN = 2;
+/** What a refusal calls the nodes that have no rule. */
+const UNSUPPORTED: Readonly<Record<string, string>> = {
   COERCETODOMAIN: 'a cast to a domain',
   FIELDSELECT: 'a field of a composite value',
   ROWEXPR: 'a row as a value',
@@ -60,17 +73,18 @@ const RULES: Readonly<Record<string, Translate>> = {
     condition(`${argument(node, scope).sql} IS ${BOOLEAN_TESTS[node.number('booltesttype')]}`),
 };
 
-/** An operand of a call, which may be the current time. */
+/** Translates an operand of a call. It may be the current time, which a comparison can use. */
 export function operand(node: TreeNode, scope: Scope): Value {
   const translate = (): Value => {
     const computed = scope.computed?.(node, scope);
     if (computed !== undefined) return computed;
-    const rule = RULES[node.tag] ?? refuse(NAMES[node.tag] ?? `the expression ${node.tag}`);
+    const rule = RULES[node.tag] ?? refuse(UNSUPPORTED[node.tag] ?? `the expression ${node.tag}`);
     return rule(node, scope);
   };
   return attempt(scope, translate, () => standIn(node, scope));
 }
 
+/** Translates an expression in any other place, where the current time is refused. */
 export function expression(node: TreeNode, scope: Scope): Value {
   const value = operand(node, scope);
   const checked = (): Value => (value.isClock ? refuse(CLOCK_AS_VALUE) : value);
@@ -97,6 +111,7 @@ function condition(sql: string): Value {
   return { sql: `(${sql})`, type: BOOLEAN };
 }
 
+/** A column. `varlevelsup` says how many queries further out its table is. */
 function variable(node: TreeNode, scope: Scope): Value {
   const level = scopeAbove(scope, node.number('varlevelsup'));
   if (node.number('varattno') === 0) refuse('a whole row as a value');
@@ -106,12 +121,16 @@ function variable(node: TreeNode, scope: Scope): Value {
 }
 
 function constant(node: TreeNode, { translation }: Scope): Value {
-  const [bytes, type] = [node.fields.get('constvalue'), translation.typeOf(node)];
+  const bytes = node.fields.get('constvalue');
+  const type = translation.typeOf(node);
   return constantOf(Buffer.isBuffer(bytes) ? decodeDatum(bytes, type) : null, type);
 }
 
 function parameter(node: TreeNode, scope: Scope): Value {
-  const given = [scope.parameters, undefined, scope.subqueryColumns][node.number('paramkind')];
+  const kind = node.number('paramkind');
+  let given: readonly Value[] | undefined;
+  if (kind === FUNCTION_ARGUMENT) given = scope.parameters;
+  if (kind === SUBQUERY_COLUMN) given = scope.subqueryColumns;
   return given?.[node.number('paramid') - 1] ?? refuse('this kind of parameter');
 }
 
@@ -129,18 +148,22 @@ function nullIf(node: TreeNode, scope: Scope): Value {
 
 /** `(a, b) < (c, d)`: the first pair that is not equal decides. */
 function rowComparison(node: TreeNode, scope: Scope): Value {
-  const [lefts, rights] = [values(node, scope, 'largs'), values(node, scope, 'rargs')];
+  const lefts = values(node, scope, 'largs');
+  const rights = values(node, scope, 'rargs');
   const { operators, collations } = scope.translation.definitions;
+  // Start with the last pair, and wrap a CASE around it for each earlier one.
   let sql = '';
   for (const [place, oid] of [...node.numbers('opnos').entries()].reverse()) {
     const signature = present(operators.get(oid), 'an operator of a view');
     const collation = collations.get(node.numbers('inputcollids')[place]);
     const compare = (name: string): string =>
       applyOperator(name, [lefts[place], rights[place]], { scope, collation, type: BOOLEAN }).sql;
-    const isEqual = sql && compare(signature.replace(/^[<>]=?/, '='));
-    sql = sql
-      ? `CASE WHEN ${isEqual} THEN ${sql} ELSE ${compare(signature)} END`
-      : compare(signature);
+    if (sql === '') {
+      sql = compare(signature);
+      continue;
+    }
+    const isEqual = compare(signature.replace(/^[<>]=?/, '='));
+    sql = `CASE WHEN ${isEqual} THEN ${sql} ELSE ${compare(signature)} END`;
   }
   return condition(sql);
 }
@@ -153,22 +176,24 @@ function connective(node: TreeNode, scope: Scope): Value {
 
 /** A cast between types with the same bytes, or from a domain. */
 function relabel(node: TreeNode, scope: Scope): Value {
-  const [value, type] = [operand(node.node('arg'), scope), scope.translation.typeOf(node)];
+  const value = operand(node.node('arg'), scope);
+  const type = scope.translation.typeOf(node);
   if (value.type.name === type.name || value.isRefused) return { ...value, type };
-  if (
-    !['text', 'varchar'].includes(value.type.name) ||
-    !/^(?:text|varchar|bpchar)$/.test(type.name)
-  )
-    refuse(`the cast from ${value.type.name} to ${type.name}`);
+  const isFromText = ['text', 'varchar'].includes(value.type.name);
+  const isToText = ['text', 'varchar', 'bpchar'].includes(type.name);
+  if (!isFromText || !isToText) refuse(`the cast from ${value.type.name} to ${type.name}`);
   return implicitCast(value, type, scope);
 }
 
 function arrayCast(node: TreeNode, scope: Scope): Value {
-  const [list, type] = [argument(node, scope), scope.translation.typeOf(node)];
+  const list = argument(node, scope);
+  const type = scope.translation.typeOf(node);
   const cast = (tested: Value): Value => expression(node.node('elemexpr'), { ...scope, tested });
   if (list.elements) return listOf(list.elements.map(cast), type);
   const sql = mapList(list.sql, (item) => cast(elementOf(item, list)).sql);
-  return heldIn(sql, { ...cast(elementOf('NULL', list)), type });
+  // Casting a sample shows how the elements are held afterwards.
+  const sample = cast(elementOf('NULL', list));
+  return heldIn(sql, { ...sample, type });
 }
 
 function caseOf(node: TreeNode, scope: Scope): Value {
@@ -186,7 +211,9 @@ function array(node: TreeNode, scope: Scope): Value {
   return listOf(values(node, scope, 'elements'), scope.translation.typeOf(node));
 }
 
-/** DuckDB would count a negative index from the end. */
+/**
+ * `list[i]` or `list[i:j]`. The indexes are clamped, as DuckDB counts negative ones from the end.
+ */
 function subscript(node: TreeNode, scope: Scope): Value {
   const list = expression(node.node('refexpr'), scope);
   if (list.type.name === 'jsonb')
@@ -199,10 +226,9 @@ function subscript(node: TreeNode, scope: Scope): Value {
   const [lower] = values(node, scope, 'reflowerindexpr');
   const slice =
     'CASE WHEN $2 IS NOT NULL AND $3 IS NOT NULL THEN $1[greatest($2, 1):greatest($3, 0)] END';
-  return heldIn(
-    fill(slice, [`(${list.sql})`, lower?.sql ?? '1', upper?.sql ?? '2147483647']),
-    list,
-  );
+  const first = lower?.sql ?? '1';
+  const last = upper?.sql ?? '2147483647';
+  return heldIn(fill(slice, [`(${list.sql})`, first, last]), list);
 }
 
 function coalesce(node: TreeNode, scope: Scope): Value {
@@ -214,21 +240,18 @@ function greatestOrLeast(node: TreeNode, scope: Scope): Value {
   const choices = unify(values(node, scope));
   const collation = scope.translation.definitions.collations.get(node.number('inputcollid'));
   const name = node.number('op') === 0 ? 'greatest' : 'least';
-  return heldIn(
-    extreme(choices, collation, (keys) => `${name}(${keys.join(', ')})`),
-    choices[0],
-  );
+  const sql = extreme(choices, collation, (keys) => `${name}(${keys.join(', ')})`);
+  return heldIn(sql, choices[0]);
 }
 
 function currentTime(node: TreeNode, { translation }: Scope): Value {
-  const [kind, type] = [node.number('op'), translation.typeOf(node)];
+  const kind = node.number('op');
+  const type = translation.typeOf(node);
   if (kind === CURRENT_TIMESTAMP) return { sql: 'now()', type, isClock: true };
-  if (kind !== CURRENT_DATE && kind !== LOCALTIMESTAMP)
-    refuse(
-      type.name === 'name'
-        ? 'the current user, schema or database'
-        : 'this form of the current time',
-    );
+  if (kind !== CURRENT_DATE && kind !== LOCALTIMESTAMP) {
+    if (type.name === 'name') refuse('the current user, schema or database');
+    refuse('this form of the current time');
+  }
   const local = inZone('now()', translation.timeZone());
   return { sql: kind === CURRENT_DATE ? `${local}::DATE` : local, type, isClock: true };
 }

@@ -1,4 +1,11 @@
-/** Translates the FROM clause of one query level, and finds the value of each of its columns. */
+/**
+ * Translates the FROM and WHERE clauses of one query in a PostgreSQL view into DuckDB's SQL.
+ *
+ * PostgreSQL lists the tables, subqueries and functions of a query as the *entries* of its range
+ * table (`rtable`). A column is a VAR node with the number of its entry (`varno`) and its number in
+ * that entry (`varattno`), both from 1. Each entry gets an alias here, so a column becomes
+ * `__t1."price"` for a table, and `__t2.c3` for anything else.
+ */
 import { present } from '../../../core/index.ts';
 import { implicitCast, listCall, tableCall } from './calls.ts';
 import { nullOf } from './constants.ts';
@@ -20,11 +27,16 @@ import {
   type Value,
 } from './values.ts';
 
-/** `RTEKind` */
-const [RELATION, SUBQUERY, JOIN, FUNCTION, TABLE_FUNCTION, VALUES, CTE, GROUP] = [
-  0, 1, 2, 3, 4, 5, 6, 9,
-];
-/** By `JoinType`. */
+// The values of `RTEKind`.
+const RELATION = 0;
+const SUBQUERY = 1;
+const JOIN = 2;
+const FUNCTION = 3;
+const TABLE_FUNCTION = 4;
+const VALUES = 5;
+const CTE = 6;
+const GROUP = 9;
+/** Indexed by `JoinType`. */
 const JOINS = ['JOIN', 'LEFT JOIN', 'FULL JOIN', 'RIGHT JOIN'];
 
 interface Entry {
@@ -41,11 +53,14 @@ export class FromClause {
     this.#query = query;
   }
 
-  /** The expression that a column of a join, or since PostgreSQL 18 a grouped column, stands for. */
+  /**
+   * The expression that a column of a join, or since PostgreSQL 18 a grouped column, stands for.
+   */
   definitionOf(variable: TreeNode): TreeNode | undefined {
     const entry = this.#query.nodes('rtable')[variable.number('varno') - 1];
-    const field = { [JOIN]: 'joinaliasvars', [GROUP]: 'groupexprs' }[entry.number('rtekind')];
-    if (field === undefined) return undefined;
+    const kind = entry.number('rtekind');
+    if (kind !== JOIN && kind !== GROUP) return undefined;
+    const field = kind === JOIN ? 'joinaliasvars' : 'groupexprs';
     return nodesOf([entry.list(field)[variable.number('varattno') - 1]])[0];
   }
 
@@ -58,7 +73,7 @@ export class FromClause {
     return implicitCast(column ?? { ...nullOf(type), isRefused: true }, type, scope);
   }
 
-  /** With WHERE. */
+  /** `FROM ... WHERE ...`. Call it before `variable`, since it translates the entries. */
   sql(scope: Scope): string {
     const tree = this.#query.node('jointree');
     const items = tree
@@ -69,22 +84,18 @@ export class FromClause {
     return `${from} WHERE ${expression(tree.node('quals'), { ...scope, clause: 'WHERE' }).sql}`;
   }
 
+  /** A reference to one entry, or a join of two items. */
   #item(node: TreeNode, scope: Scope): string {
     if (node.tag === 'RANGETBLREF') {
       const index = node.number('rtindex');
       const refused = (): Entry => ({ sql: '', column: () => undefined });
-      const entry = attempt(
-        scope,
-        () => entryOf(this.#query.nodes('rtable')[index - 1], scope),
-        refused,
-      );
+      const translate = (): Entry => entryOf(this.#query.nodes('rtable')[index - 1], scope);
+      const entry = attempt(scope, translate, refused);
       this.#entries.set(index, entry);
       return entry.sql;
     }
-    const [left, right] = [
-      this.#item(node.node('larg'), scope),
-      this.#item(node.node('rarg'), scope),
-    ];
+    const left = this.#item(node.node('larg'), scope);
+    const right = this.#item(node.node('rarg'), scope);
     const join = JOINS[node.number('jointype')] ?? refuse('this kind of join');
     const on = node.has('quals')
       ? expression(node.node('quals'), { ...scope, clause: 'ON' }).sql
@@ -100,15 +111,15 @@ function entryOf(entry: TreeNode, scope: Scope): Entry {
     return rowsEntry(scope.translation.query(entry.node('subquery'), scope), scope);
   if (kind === FUNCTION) return rowsEntry(functionRows(entry, scope), scope);
   if (kind === VALUES) return rowsEntry(valuesRows(entry, scope), scope);
-  if (kind !== CTE)
-    refuse(kind === TABLE_FUNCTION ? 'XMLTABLE or JSON_TABLE' : 'this kind of table');
+  if (kind === TABLE_FUNCTION) refuse('XMLTABLE or JSON_TABLE');
+  if (kind !== CTE) refuse('this kind of table');
   const { ctes } = scopeAbove(scope, entry.number('ctelevelsup'));
   const { sql, columns } =
     ctes?.get(entry.text('ctename')) ?? refuse('a WITH query that reads a later one');
   return rowsEntry({ sql: `SELECT * FROM ${sql}`, columns }, scope);
 }
 
-/** DuckDB finds by itself whether a subquery is lateral. */
+/** A subquery as an entry. It needs no LATERAL, which DuckDB infers. */
 function rowsEntry({ sql, columns }: Rows, { translation }: Scope): Entry {
   const alias = translation.alias();
   const column = (number: number): Value | undefined =>
@@ -161,9 +172,8 @@ function relationEntry(entry: TreeNode, scope: Scope): Entry {
     const modifier = type.modifier ?? held.modifier ?? found.modifier;
     const value = { sql: `${alias}.${identifier(found.name)}`, type };
     if (isNumeric(type)) return storedNumeric(value, modifier);
-    return held.name === 'bpchar' && modifier >= 0
-      ? { ...value, width: modifier - MODIFIER_BIAS }
-      : value;
+    const hasWidth = held.name === 'bpchar' && modifier >= 0;
+    return hasWidth ? { ...value, width: modifier - MODIFIER_BIAS } : value;
   }
 
   return { sql: `${translation.tableSql(relation)} AS ${alias}`, column };
@@ -185,6 +195,7 @@ function checkTable(
   if (hasRowSecurity) refuse(`the table ${name}, which has row-level security`);
 }
 
+/** A function in FROM, or several side by side in `ROWS FROM (...)`. */
 function functionRows(entry: TreeNode, scope: Scope): Rows {
   const calls = entry.nodes('functions').map((item) => item.node('funcexpr'));
   const hasOrdinality = entry.flag('funcordinality');
@@ -195,6 +206,7 @@ function functionRows(entry: TreeNode, scope: Scope): Rows {
     const value = expression(first, scope);
     return { sql: `SELECT ${value.sql} AS c1`, columns: [value] };
   }
+  // A built-in function gives its rows as a list. One that is written in SQL becomes a subquery.
   const lists = calls.map((call) =>
     returnsSet(call) ? listCall(call, scope, expression) : undefined,
   );
@@ -213,6 +225,7 @@ function functionRows(entry: TreeNode, scope: Scope): Rows {
   return { sql: `SELECT ${selectList(columns)}`, columns };
 }
 
+/** The columns that turn a list into rows: one, or one for each field of its records. */
 function unnested(list: Value): Value[] {
   if (list.fields === undefined) return [elementOf(`unnest(${list.sql})`, list)];
   return Object.entries(list.fields).map(([name, type]) => ({
@@ -225,6 +238,7 @@ function valuesRows(entry: TreeNode, scope: Scope): Rows {
   const rows = entry
     .list('values_lists')
     .map((row) => nodesOf(row).map((cell) => expression(cell, scope)));
+  // All cells of a column must be held alike, for example with the same scale.
   const columns = rows[0].map((_, place) => unify(rows.map((row) => row[place])));
   const written = rows.map(
     (_, place) => `(${columns.map((cells) => cells[place].sql).join(', ')})`,
@@ -234,6 +248,7 @@ function valuesRows(entry: TreeNode, scope: Scope): Rows {
   return { sql, columns: columns.map((cells) => cells[0]) };
 }
 
+/** `x AS c1, y AS c2`. PostgreSQL allows an empty list, but DuckDB needs a column. */
 export function selectList(columns: readonly Pick<Value, 'sql'>[]): string {
   return columns.map(({ sql }, place) => `${sql} AS c${place + 1}`).join(', ') || '1 AS c1';
 }

@@ -1,6 +1,9 @@
 /**
- * GROUP BY, aggregates and window functions. Each becomes a `Layer`, so that the expressions around a call read a column,
- * and DuckDB need not recognize a grouped expression. In outline:
+ * Translates the GROUP BY, aggregates and window functions of a PostgreSQL view into DuckDB's SQL.
+ *
+ * They are computed in a *layer*, which is an inner SELECT. The expressions around them then read
+ * its columns, so DuckDB need not recognize a grouped expression. In outline, the first query
+ * becomes the second:
  *
  *     SELECT sum(n) + 1 FROM t GROUP BY k HAVING k > 0
  *     SELECT total + 1 FROM (SELECT k, sum(n) AS total FROM t GROUP BY k) WHERE k > 0
@@ -31,7 +34,7 @@ export interface Stage {
 
 /** Fields that PostgreSQL ignores when it compares expressions. */
 const IGNORED = /^(?:location|varnosyn|varattnosyn|varnullingrels|\w+format|list_start|list_end)$/;
-/** By `GroupingSetKind`. */
+/** Indexed by `GroupingSetKind`. The first two kinds are plain lists of keys. */
 const GROUPING_SETS = ['', '', 'ROLLUP', 'CUBE', 'GROUPING SETS'];
 
 /** A column of this query, and not of an outer one. */
@@ -39,7 +42,9 @@ function isOwnColumn(node: TreeNode): boolean {
   return node.tag === 'VAR' && node.number('varlevelsup') === 0;
 }
 
-/** Equal for equal expressions, however their columns are named. */
+/**
+ * A string that is equal for equal expressions, so that a key of GROUP BY is recognized elsewhere.
+ */
 function shapeOf(item: Item, from: FromClause): string {
   if (Array.isArray(item)) return `(${item.map((child) => shapeOf(child, from)).join(' ')})`;
   if (!(item instanceof TreeNode)) return JSON.stringify(item);
@@ -60,23 +65,30 @@ function shallowShape(node: TreeNode): unknown[] {
   ];
 }
 
-/** A key of GROUP BY, DISTINCT or PARTITION BY. */
+/**
+ * Returns a key of GROUP BY, DISTINCT or PARTITION BY, and records a problem if DuckDB would group
+ * its values differently.
+ */
 export function checkedKey(value: Value, node: TreeNode, scope: Scope): Value {
   const check = (): void => requireEquality(value, scope.translation.collationOf(node));
   if (!value.isRefused) attempt(scope, check, () => undefined);
   return value;
 }
 
-export function grouped(query: TreeNode, rows: Stage, from: FromClause): Stage {
-  const layer = new Layer(rows.scope.translation.alias());
-  const keyScope = { ...rows.scope, clause: 'GROUP BY' };
+/**
+ * Adds the keys of GROUP BY to `layer`. `keys` has what to group by, under the numbers by which the
+ * query refers to them. `byShape` has the columns from which later expressions read them.
+ */
+function groupKeys(query: TreeNode, scope: Scope, from: FromClause, layer: Layer) {
+  const keyScope = { ...scope, clause: 'GROUP BY' };
   const keys = new Map<number, Value>();
   const byShape = new Map<string, Value>();
   for (const clause of query.nodes('groupClause')) {
     const node = targetOf(clause, query.nodes('targetList')).node('expr');
     const key = expression(node, keyScope);
     if (key.type.name === 'jsonb' && !query.has('groupingSets')) {
-      // Equal values may be spelled differently, as 1.5 and 1.50 are. PostgreSQL shows any one of them.
+      // Equal values may be spelled differently, as 1.5 and 1.50 are. PostgreSQL shows any one of
+      // them.
       keys.set(clause.number('tleSortGroupRef'), heldIn(`${canonical(key.sql)}::VARCHAR`, key));
       byShape.set(shapeOf(node, from), heldIn(layer.add(`min(${key.sql}::VARCHAR)::JSON`), key));
       continue;
@@ -84,9 +96,19 @@ export function grouped(query: TreeNode, rows: Stage, from: FromClause): Stage {
     keys.set(clause.number('tleSortGroupRef'), checkedKey(key, node, keyScope));
     byShape.set(shapeOf(node, from), layer.pass(key));
   }
+  return { keys, byShape };
+}
+
+/** The stage after GROUP BY and HAVING. */
+export function grouped(query: TreeNode, rows: Stage, from: FromClause): Stage {
+  const layer = new Layer(rows.scope.translation.alias());
+  const { keys, byShape } = groupKeys(query, rows.scope, from, layer);
   const keyList = (references: readonly number[]): string =>
     references.map((reference) => present(keys.get(reference), 'a key of GROUP BY').sql).join(', ');
 
+  /**
+   * The layer's column for an aggregate or a key. Undefined for a node that is translated as usual.
+   */
   function computed(node: TreeNode, { clause }: Scope): Value | undefined {
     const rowScope = { ...rows.scope, clause };
     if (node.tag === 'AGGREF' && node.number('agglevelsup') === 0)
@@ -101,7 +123,8 @@ export function grouped(query: TreeNode, rows: Stage, from: FromClause): Stage {
     if (key !== undefined) return key;
     const isUngroupedColumn = isOwnColumn(node) && !from.definitionOf(node);
     if (!isUngroupedColumn) return undefined;
-    // PostgreSQL has checked that it depends on a grouped primary key. As a further key, it would hide that one.
+    // PostgreSQL allows such a column only if its table's primary key is grouped, so it has one
+    // value per group. Grouping by it too would hide that the primary key identifies the group.
     const column = expression(node, rowScope);
     return heldIn(layer.add(`min(${column.sql})`), column);
   }
@@ -127,7 +150,10 @@ export function grouped(query: TreeNode, rows: Stage, from: FromClause): Stage {
 
 interface Filter {
   readonly clause: string;
-  /** DuckDB computes an operand also for the rows that FILTER leaves out, where it may fail, as `1 / n` does. */
+  /**
+   * DuckDB computes an operand also for the rows that FILTER leaves out, where it may fail, as `1 /
+   * n` does.
+   */
   guard(sql: string): string;
 }
 
@@ -163,7 +189,10 @@ function readsInOrder(scope: Scope, isOrdered: boolean): void {
     refuse('a call that takes its order from a subquery; give it an ORDER BY of its own');
 }
 
-/** `count(DISTINCT (a, b))`. Such a row is never null, and its null fields count as equal, as in a struct. */
+/**
+ * `count(DISTINCT (a, b))`. Such a row is never null, and its null fields count as equal, as in a
+ * struct.
+ */
 function countOfRows(node: TreeNode, scope: Scope, layer: Layer): Value {
   const fields = node.nodes('args')[0].node('expr').nodes('args');
   if (fields.length === 0) refuse('a row without fields');
@@ -188,6 +217,7 @@ function aggregate(node: TreeNode, scope: Scope, layer: Layer): Value {
   if (isDistinct)
     for (const [place, value] of args.entries())
       checkedKey(value, targets[place].node('expr'), scope);
+  // A direct argument is not aggregated, such as the 0.5 of percentile_cont(0.5).
   const direct = node.nodes('aggdirectargs').map((child) => expression(child, scope));
   const filter = filterOf(node, scope);
 
@@ -222,7 +252,10 @@ function aggregate(node: TreeNode, scope: Scope, layer: Layer): Value {
   });
 }
 
-/** The stage after one that passes on all columns, and computes the calls for which `compute` has a value. */
+/**
+ * Adds a layer after `before`. It computes the nodes for which `compute` returns a value, and
+ * passes on every column that later expressions read.
+ */
 export function layered(
   before: Stage,
   compute: (node: TreeNode, scope: Scope, layer: Layer) => Value | undefined,
@@ -244,6 +277,7 @@ export function layered(
   };
 }
 
+/** The stage after the window functions. */
 export function windowed(query: TreeNode, before: Stage): Stage {
   // DuckDB refuses a key that may call error(), so the keys are computed first.
   const keyed = layered(before, () => undefined);
@@ -274,6 +308,7 @@ export function windowed(query: TreeNode, before: Stage): Stage {
   });
 }
 
+/** The text inside `OVER (...)`. Its keys are added to `layer`. */
 function windowSql(
   window: TreeNode,
   targets: readonly TreeNode[],

@@ -1,14 +1,17 @@
 /**
- * Parses `pg_node_tree`, the text in which PostgreSQL stores a bound query (`outfuncs.c` and `read.c`).
+ * Parses `pg_node_tree`, the text in which PostgreSQL stores a bound query (`outfuncs.c` and
+ * `read.c`).
  *
  *   item := '{' TAG (':' name item)* '}' | '(' item* ')' | '<>' | word
  *
  * A list of numbers begins with a letter for their kind, and a constant is `length [ byte* ]`.
+ * For example, `{VAR :varno 1 :varattno 2}` is a node with the tag VAR and two fields.
  */
 import { assert } from '../../../core/index.ts';
 
 export type Item = TreeNode | readonly Item[] | Buffer | string | null;
 
+/** A bracket, or a word in which a backslash escapes the next character. */
 const TOKEN = /[(){}]|(?:\\.|[^ \n\t(){}\\])+/gs;
 
 export class TreeNode {
@@ -98,7 +101,7 @@ export function parseNodeTree(text: string): Item {
     const name = next().slice(1);
     const item = readItem();
     if (name !== 'constvalue' || item === null) return [name, item];
-    next();
+    next(); // the `[` after the length
     return [name, Buffer.from(readUntil(']', () => Number(next())))];
   }
 

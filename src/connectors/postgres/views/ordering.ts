@@ -1,4 +1,7 @@
-/** How values are compared, sorted, and brought to one form where an expression chooses among them. */
+/**
+ * Makes DuckDB compare and sort the values of a view as PostgreSQL does, or refuses the view. For
+ * example, an enum is held as text, so it is sorted by its position in the list of its labels.
+ */
 
 import { requireCodePointOrder, requireExactEquality } from './collations.ts';
 import { commonForm, formOf, inForm, sortKey } from './decimals.ts';
@@ -24,7 +27,10 @@ const NATIVE = new Set(
   ),
 );
 
-/** The values of CASE, UNION and the like, which have one type, in one form. */
+/**
+ * Converts values of one type, such as the branches of a CASE, so that all are held alike. Numerics
+ * get a common scale, and a `char(n)` keeps its width only if all have the same.
+ */
 export function unify(values: readonly Value[]): Value[] {
   const isRefused = values.some((value) => value.isRefused);
   const widths = new Set(
@@ -37,6 +43,7 @@ export function unify(values: readonly Value[]): Value[] {
   return values.map((value) => ({ ...inForm(value, form), isRefused }));
 }
 
+/** An array of these items. `type` is the type of the array. */
 export function listOf(items: readonly Value[], type: PgType): Value {
   const unified = unify(items);
   const form = isNumeric(type) ? commonForm(items) : undefined;
@@ -56,7 +63,7 @@ export function labelList(labels: ReadonlyMap<number, string>): string {
   return `[${[...labels.values()].map(literal).join(', ')}]::VARCHAR[]`;
 }
 
-/** What DuckDB sorts as PostgreSQL sorts the value. */
+/** An expression that DuckDB sorts in the order in which PostgreSQL sorts the value. */
 export function orderKey(value: Value, collation: Collation | undefined): string {
   const { sql, type } = value;
   if (type.element) return mapList(sql, (item) => orderKey(elementOf(item, value), collation));
@@ -75,7 +82,9 @@ function labelPosition(sql: string, name: string, labels: ReadonlyMap<number, st
   });
 }
 
-/** `min` or `max` of a value that may not sort by itself. `choose` applies that function to its operands. */
+/**
+ * The least or greatest value in PostgreSQL's order. `choose` writes the call, such as `min(...)`.
+ */
 export function extreme(
   values: readonly Value[],
   collation: Collation | undefined,
@@ -83,6 +92,7 @@ export function extreme(
 ): string {
   const keys = values.map((value) => orderKey(value, collation));
   if (keys.every((key, place) => key === values[place].sql)) return choose(keys);
+  // Structs compare by their first field, so choose among pairs of sort key and value.
   const pairs = values.map(
     ({ sql }, place) =>
       `CASE WHEN ${sql} IS NOT NULL THEN struct_pack(k := ${keys[place]}, v := ${sql}) END`,

@@ -1,4 +1,11 @@
-/** Translates a QUERY node into a SELECT whose columns are named c1, c2 and so on. */
+/**
+ * Translates one query of a PostgreSQL view, a QUERY node of its stored tree, into a SELECT for
+ * DuckDB whose columns are named c1, c2 and so on.
+ *
+ * The SELECT is built in *stages*, each of which reads the previous one as a subquery: FROM and
+ * WHERE, grouping, windows, and set-returning functions. A set operation such as UNION is a single
+ * stage. `result-rows.ts` then adds the columns, DISTINCT, ORDER BY and LIMIT.
+ */
 import { implicitCast, listCall } from './calls.ts';
 import { nullOf } from './constants.ts';
 import { inForm, TEXT_FORM } from './decimals.ts';
@@ -12,7 +19,7 @@ import { finished } from './result-rows.ts';
 import { attempt, type QueryOptions, type Rows, type Scope } from './scope.ts';
 import { elementOf, type Value } from './values.ts';
 
-/** By `SetOperation`. */
+/** Indexed by `SetOperation`. */
 const SET_OPERATIONS = ['', 'UNION', 'INTERSECT', 'EXCEPT'];
 const SELECT_COMMAND = 1;
 
@@ -21,7 +28,13 @@ export function translateQuery(query: TreeNode, outer: Scope, options: QueryOpti
   const ctes = new Map<string, Rows>();
   const from = new FromClause(query);
   const scope: Scope = {
-    ...{ translation, owner, expanding, parameters, outer, ctes, clause: '' },
+    translation,
+    owner,
+    expanding,
+    parameters,
+    outer,
+    ctes,
+    clause: '',
     variable: (node, inner) => from.variable(node, inner),
     readsSortedRows: readsSortedRows(query, outer),
   };
@@ -35,6 +48,7 @@ export function translateQuery(query: TreeNode, outer: Scope, options: QueryOpti
     const rows = finished(query, stage, options);
     return { ...rows, sql: prefix + rows.sql };
   };
+  // A refused query still needs columns, so that the rest of the view can be checked.
   const refused = (): Rows => {
     const types = query
       .nodes('targetList')
@@ -53,15 +67,14 @@ function readsSortedRows(query: TreeNode, outer: Scope): boolean {
   return query.nodes('rtable').some((entry) => {
     if (entry.has('subquery')) return isSorted(entry.node('subquery'));
     if (entry.has('ctename')) return hasSortedCte || outer.readsSortedRows === true;
-    // Before PostgreSQL 16, a view lists itself too.
-    const view =
-      entry.has('relid') && entry.flag('inFromCl')
-        ? relations.get(entry.number('relid'))
-        : undefined;
+    // Before PostgreSQL 16, a view also lists itself here, outside its FROM clause.
+    if (!entry.has('relid') || !entry.flag('inFromCl')) return false;
+    const view = relations.get(entry.number('relid'));
     return nodesOf(view?.tree ?? null).some((inner) => inner.has('sortClause'));
   });
 }
 
+/** Translates the WITH queries that are used, and adds each to `ctes`. */
 function withClause(query: TreeNode, scope: Scope, ctes: Map<string, Rows>): string {
   const { translation } = scope;
   const definitions: string[] = [];
@@ -71,7 +84,8 @@ function withClause(query: TreeNode, scope: Scope, ctes: Map<string, Rows>): str
     // PostgreSQL stops such a recursion when it has enough rows, and a job would run out of memory.
     if (cte.flag('cterecursive') && query.has('limitCount') && !query.has('sortClause'))
       refuse('WITH RECURSIVE under a LIMIT without ORDER BY; end the recursion with a condition');
-    const [name, alias] = [cte.text('ctename'), translation.alias()];
+    const name = cte.text('ctename');
+    const alias = translation.alias();
     const declare = (columns: readonly Value[]): unknown => ctes.set(name, { sql: alias, columns });
     const body = cte.node('ctequery');
     const rows = cte.flag('cterecursive')
@@ -80,13 +94,15 @@ function withClause(query: TreeNode, scope: Scope, ctes: Map<string, Rows>): str
     declare(rows.columns);
     definitions.push(`${alias} AS (${rows.sql})`);
   }
+  if (definitions.length === 0) return '';
   const isRecursive = query.nodes('cteList').some((cte) => cte.flag('cterecursive'));
-  return definitions.length === 0
-    ? ''
-    : `WITH ${isRecursive ? 'RECURSIVE ' : ''}${definitions.join(', ')} `;
+  return `WITH ${isRecursive ? 'RECURSIVE ' : ''}${definitions.join(', ')} `;
 }
 
-/** The scale of a number may grow in each round, so all are held as text. */
+/**
+ * The UNION of a recursive WITH query. `declare` makes the columns of its first side known to the
+ * second. The scale of a numeric may grow in each round, so numerics are held as text.
+ */
 function recursion(
   query: TreeNode,
   outer: Scope,
@@ -111,12 +127,11 @@ function recursion(
   const first = side('larg');
   declare(first.columns);
   checkSetKeys(operation, first.columns, scope);
-  return {
-    ...first,
-    sql: `${first.sql} UNION ${operation.flag('all') ? 'ALL ' : ''}${side('rarg').sql}`,
-  };
+  const operator = operation.flag('all') ? 'UNION ALL' : 'UNION';
+  return { ...first, sql: `${first.sql} ${operator} ${side('rarg').sql}` };
 }
 
+/** Every set operation but UNION ALL compares rows, which DuckDB must do as PostgreSQL does. */
 function checkSetKeys(
   operation: TreeNode,
   columns: readonly Value[],
@@ -128,19 +143,20 @@ function checkSetKeys(
   }
 }
 
+/** A node in the tree of set operations: a subquery, or an operation on two further nodes. */
 function setOperand(node: TreeNode, query: TreeNode, scope: Scope): Rows {
   const { translation } = scope;
-  if (node.tag === 'RANGETBLREF')
-    return translateQuery(
-      query.nodes('rtable')[node.number('rtindex') - 1].node('subquery'),
-      scope,
-    );
+  if (node.tag === 'RANGETBLREF') {
+    const entry = query.nodes('rtable')[node.number('rtindex') - 1];
+    return translateQuery(entry.node('subquery'), scope);
+  }
   const sides = [
     setOperand(node.node('larg'), query, scope),
     setOperand(node.node('rarg'), query, scope),
   ];
   const aliases = sides.map(() => translation.alias());
   const given = sides.map(({ columns }, side) => columnsOf(aliases[side], columns));
+  // For each column, its left and right value, converted to the common type.
   const pairs = node.numbers('colTypes').map((oid, place) => {
     const type = translation.type(oid);
     return unify(given.map((columns) => implicitCast(columns[place], type, scope)));
@@ -155,7 +171,10 @@ function setOperand(node: TreeNode, query: TreeNode, scope: Scope): Rows {
   return { sql: selects.join(` ${operator} `), columns };
 }
 
-/** The columns of the result refer to the leftmost query, but stand for those of the whole operation. */
+/**
+ * The columns of the result refer to the leftmost query, but stand for those of the whole
+ * operation.
+ */
 function setStage(query: TreeNode, scope: Scope): Stage {
   const { sql, columns } = setOperand(query.node('setOperations'), query, scope);
   const alias = scope.translation.alias();
@@ -175,9 +194,11 @@ function selectStage(query: TreeNode, scope: Scope, from: FromClause): Stage {
   if (!query.flag('hasTargetSRFs')) return stage;
   if (query.flag('hasDistinctOn')) refuse('a set-returning function beside DISTINCT ON');
   return layered(stage, (node, earlier, layer) => {
-    const isSet = node.tag === 'FUNCEXPR' && node.flag('funcretset');
-    const key = isSet ? earlier.computed?.(node, earlier) : undefined;
-    const list = isSet && key === undefined ? listCall(node, earlier, expression) : undefined;
+    const returnsSet = node.tag === 'FUNCEXPR' && node.flag('funcretset');
+    if (!returnsSet) return undefined;
+    const isComputedEarlier = earlier.computed?.(node, earlier) !== undefined;
+    if (isComputedEarlier) return undefined;
+    const list = listCall(node, earlier, expression);
     if (list?.fields) refuse('a function that returns records, outside FROM');
     return list && elementOf(layer.add(`unnest(${list.sql})`), list);
   });

@@ -1,4 +1,11 @@
-/** The last step of a query: its columns, DISTINCT, ORDER BY and LIMIT. An order that nothing depends on is dropped. */
+/**
+ * Finishes the translation of a query in a PostgreSQL view: its columns, DISTINCT, ORDER BY and
+ * LIMIT. An order that nothing depends on is dropped. Otherwise an inner SELECT computes the sort
+ * keys as further columns. In outline, the first query becomes the second:
+ *
+ *     SELECT name FROM t ORDER BY price LIMIT 3
+ *     SELECT c1 FROM (SELECT name AS c1, price AS c2 FROM t) ORDER BY c2 LIMIT 3
+ */
 import { expression } from './expressions.ts';
 import { columnsOf, selectList } from './from-clause.ts';
 import { checkedKey, type Stage } from './grouping.ts';
@@ -8,7 +15,7 @@ import type { QueryOptions, Rows, Scope } from './scope.ts';
 import { orderBy, type SortKey, sortKeyOf, targetOf } from './sorting.ts';
 import type { Value } from './values.ts';
 
-/** `LimitOption` */
+/** A value of PostgreSQL's `LimitOption`. */
 const WITH_TIES = 1;
 
 interface Limits {
@@ -29,6 +36,7 @@ class Selection {
   constructor(query: TreeNode, scope: Scope) {
     this.#scope = scope;
     this.#targets = query.nodes('targetList');
+    // A junk target is only a key, and no column of the result.
     this.#shown = this.#targets.filter((target) => !target.flag('resjunk'));
     this.columns = this.#shown.map((target) => {
       const clause = target.has('resname') ? `column ${target.text('resname')}` : '';
@@ -41,7 +49,7 @@ class Selection {
   distinctKeys(clauses: readonly TreeNode[]): string[] {
     const scope = { ...this.#scope, clause: 'DISTINCT' };
     return clauses.map((clause) => {
-      const [node, value] = this.#keyOf(clause, scope);
+      const { node, value } = this.#keyOf(clause, scope);
       return this.#selected(checkedKey(value, node, scope).sql);
     });
   }
@@ -49,15 +57,17 @@ class Selection {
   sortKeys(clauses: readonly TreeNode[]): SortKey[] {
     const scope = { ...this.#scope, clause: 'ORDER BY' };
     return clauses.map((clause) => {
-      const key = sortKeyOf(clause, ...this.#keyOf(clause, scope), scope);
+      const { node, value } = this.#keyOf(clause, scope);
+      const key = sortKeyOf(clause, node, value, scope);
       return { ...key, sql: this.#selected(key.sql) };
     });
   }
 
-  #keyOf(clause: TreeNode, scope: Scope): [TreeNode, Value] {
+  #keyOf(clause: TreeNode, scope: Scope): { node: TreeNode; value: Value } {
     const target = targetOf(clause, this.#targets);
     const node = target.node('expr');
-    return [node, this.columns[this.#shown.indexOf(target)] ?? expression(node, scope)];
+    const column = this.columns[this.#shown.indexOf(target)];
+    return { node, value: column ?? expression(node, scope) };
   }
 
   /** The column in which the outer SELECT finds a key. */
@@ -94,6 +104,7 @@ function limitClause({ limit, offset, keepsTies }: Limits, order: readonly SortK
   return clause;
 }
 
+/** The whole SELECT, given the `stage` that has everything from FROM on. */
 export function finished(query: TreeNode, stage: Stage, options: QueryOptions): Rows {
   const { scope } = stage;
   const limits = limitsOf(query, scope, options.isFirstRow);
@@ -111,6 +122,7 @@ export function finished(query: TreeNode, stage: Stage, options: QueryOptions): 
   if (!isLimited && !isDistinctOn && order.length === 0) return { sql, columns };
 
   if (isLimited || isDistinctOn) {
+    // Among rows that tie, PostgreSQL may choose other ones.
     scope.translation.latitudes.add('order');
     if (order.length + preference.length === 0 && scope.readsSortedRows)
       refuse(
@@ -122,6 +134,7 @@ export function finished(query: TreeNode, stage: Stage, options: QueryOptions): 
     const window = `PARTITION BY ${keys.join(', ')}${preferred}`;
     sql = `SELECT * FROM (${sql}) AS ${alias} QUALIFY row_number() OVER (${window}) = 1`;
   }
+  // A caller that needs the order gets the sort keys as further columns.
   const kept = options.keepsOrder ? order : [];
   sql = `SELECT ${selectList([...columnsOf(alias, columns), ...kept])} FROM (${sql}) AS ${alias}`;
   if (isLimited) sql += limitClause(limits, order);

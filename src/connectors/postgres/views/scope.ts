@@ -1,7 +1,17 @@
-/** The state of one translation, and of each query level in it. */
+/**
+ * The state that is passed around while a PostgreSQL view is translated into DuckDB's SQL. One
+ * `Translation` collects what the whole view reads and why it may be refused. Each query or
+ * subquery has a `Scope`, which says what its expressions can refer to.
+ */
 
 import { present } from '../../../core/index.ts';
-import { type Collation, type Definitions, type Relation, TYPE_FIELDS } from './definitions.ts';
+import {
+  COLLATION_FIELD,
+  type Collation,
+  type Definitions,
+  type Relation,
+  TYPE_FIELDS,
+} from './definitions.ts';
 import type { TreeNode } from './node-tree.ts';
 import type { PgType } from './pg-type.ts';
 import { type Problem, refuse, Unsupported } from './refusal.ts';
@@ -18,14 +28,21 @@ export interface Rows {
 }
 
 export interface QueryOptions {
+  /** The caller needs the order of the rows, as `ARRAY(SELECT ...)` does. */
   readonly keepsOrder?: boolean;
-  /** As a function in SQL returns it. */
+  /** Only the first row is wanted, as from the body of a function that returns one value. */
   readonly isFirstRow?: boolean;
 }
 
-/** Why a result may differ from one that PostgreSQL returns, although both are right. */
+/**
+ * A way in which a result may differ from PostgreSQL's without being wrong: in the last places of a
+ * quotient, in the last bits of a float, or in the order of rows that tie.
+ */
 export type Latitude = 'quotient' | 'float' | 'order';
 
+/** A value of PostgreSQL's `SubLinkType`. */
+const SCALAR_SUBQUERY = 4;
+/** A name from the time zone database, such as `Europe/Berlin`. */
 const NAMED_ZONE = /^(?:UTC|GMT|Etc\/[\w+-]+|(?!posix|right)[A-Z][A-Za-z]+\/[A-Za-z_/-]+)$/;
 
 export class Translation {
@@ -64,20 +81,20 @@ export class Translation {
     const field = TYPE_FIELDS.find((name) => node.has(name));
     if (field !== undefined) return this.type(node.number(field));
     if (node.tag === 'COLLATEEXPR') return this.typeOf(node.node('arg'));
-    const isScalarSubquery = node.tag === 'SUBLINK' && node.number('subLinkType') === 4;
-    return isScalarSubquery
-      ? this.typeOf(node.node('subselect').nodes('targetList')[0].node('expr'))
-      : BOOLEAN;
+    if (node.tag === 'SUBLINK' && node.number('subLinkType') === SCALAR_SUBQUERY) {
+      const [target] = node.node('subselect').nodes('targetList');
+      return this.typeOf(target.node('expr'));
+    }
+    return BOOLEAN; // conditions, such as AND and IS NULL, have no field for their type
   }
 
-  /** That of the node's result. */
+  /** The collation of the node's result. */
   collationOf(node: TreeNode): Collation | undefined {
     if (node.tag === 'SUBLINK') {
       const [first] = node.node('subselect').nodes('targetList');
       return first && this.collationOf(first.node('expr'));
     }
-    const isOwn = (name: string): boolean =>
-      /collid$|^collOid$/.test(name) && name !== 'inputcollid';
+    const isOwn = (name: string): boolean => COLLATION_FIELD.test(name) && name !== 'inputcollid';
     const field = [...node.fields.keys()].find(isOwn);
     return field === undefined ? undefined : this.definitions.collations.get(node.number(field));
   }
@@ -88,7 +105,7 @@ export class Translation {
   }
 }
 
-/** PostgreSQL reads abbreviations and offsets by rules of its own. */
+/** Refuses abbreviations and offsets, which PostgreSQL reads by rules of its own. */
 export function checkedZone(name: string): string {
   if (name.toUpperCase() === 'UTC') return 'UTC';
   return NAMED_ZONE.test(name)
@@ -105,7 +122,7 @@ export class Layer {
     this.alias = alias;
   }
 
-  /** The column in which the next SELECT finds `sql`. */
+  /** Selects `sql`, once, and returns the column in which the next SELECT finds it. */
   add(sql: string): string {
     const name = this.#names.get(sql) ?? `c${this.#names.size + 1}`;
     this.#names.set(sql, name);
@@ -116,7 +133,7 @@ export class Layer {
     return heldIn(this.add(value.sql), value);
   }
 
-  /** @param rest from FROM on */
+  /** @param rest the text of the SELECT from FROM on */
   subquery(rest: string): string {
     const items = [...this.#names].map(([sql, name]) => `${sql} AS ${name}`);
     return `(SELECT ${items.join(', ') || '1 AS c1'} ${rest}) AS ${this.alias}`;
@@ -126,16 +143,16 @@ export class Layer {
 /** What the expressions of one query level can refer to. */
 export interface Scope {
   readonly translation: Translation;
-  /** Such as `view public.sales`. */
+  /** The view or function that a refusal names, such as `view public.sales`. */
   readonly owner: string;
-  /** Such as `column total` or `WHERE`. */
+  /** The place in it, such as `column total` or `WHERE`. */
   readonly clause: string;
   readonly outer?: Scope;
   /** The views and functions that are being expanded. */
   readonly expanding: readonly string[];
-  /** By their names in this level's WITH. Their `sql` is a name. */
+  /** This query's WITH queries, by name. The `sql` of each is only its alias. */
   readonly ctes?: ReadonlyMap<string, Rows>;
-  /** The value of a VAR of this level. */
+  /** Translates a VAR node, which refers to a column of this query's tables. */
   readonly variable?: (node: TreeNode, scope: Scope) => Value;
   /** The value of an expression that an earlier `Layer` computes. */
   readonly computed?: ((node: TreeNode, scope: Scope) => Value | undefined) | undefined;
@@ -145,7 +162,9 @@ export interface Scope {
   readonly subqueryColumns?: readonly Value[] | undefined;
   /** The `x` of `CASE x WHEN ...`, or an element of an array that is being cast. */
   readonly tested?: Value | undefined;
-  /** Whether a table of this level has an ORDER BY, which PostgreSQL passes on and a query does not. */
+  /**
+   * Whether it reads a subquery with an ORDER BY. PostgreSQL keeps that order, and a job does not.
+   */
   readonly readsSortedRows?: boolean;
 }
 
@@ -157,7 +176,10 @@ export function placeOf({ clause, owner }: Scope): string {
   return clause === '' ? owner : `${clause} of ${owner}`;
 }
 
-/** Notes a problem and goes on with `fallback`, so that one refusal lists all of them. */
+/**
+ * If `translate` refuses something, this records the problem and returns `fallback`, so that one
+ * error can list all problems.
+ */
 export function attempt<Result>(
   scope: Scope,
   translate: () => Result,

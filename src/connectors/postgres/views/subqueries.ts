@@ -1,6 +1,7 @@
 /**
- * Translates subqueries in expressions, which PostgreSQL calls sublinks, and comparisons with ANY or
- * ALL: `EXISTS (SELECT ...)`, `x IN (SELECT ...)`, `ARRAY(SELECT ...)` and `x = ANY (tags)`.
+ * Translates the subqueries in a view's expressions, which PostgreSQL calls sublinks, and
+ * comparisons with ANY or ALL into DuckDB's SQL: `EXISTS (SELECT ...)`, `x IN (SELECT ...)`,
+ * `ARRAY(SELECT ...)` and `x = ANY (tags)`.
  */
 import { applyOperator, callSite, isPlainSelect, listCall, signatureOf } from './calls.ts';
 import { nullOf } from './constants.ts';
@@ -63,7 +64,8 @@ function quantifiedOverRows(
     const quantifier = isAny ? 'ANY' : 'ALL';
     return { sql: `(${left} ${operator} ${quantifier} (SELECT ${right} ${from}))`, type: BOOLEAN };
   }
-  // One row decides, or else a null makes the result null.
+  // One true row decides ANY, and one false row decides ALL. Otherwise a null makes the result
+  // null.
   const decisive = isAny ? test.sql : `NOT ${test.sql}`;
   const sql =
     `CASE WHEN EXISTS (SELECT 1 ${from} WHERE ${decisive}) THEN ${isAny} ` +
@@ -87,7 +89,10 @@ function fitsLambda(test: TreeNode): boolean {
   return ![...walk(test)].some((node) => node.tag === 'SUBLINK' || isOuter(node));
 }
 
-/** `x IN (SELECT unnest(list))`. A subquery would also be computed for the rows that CASE or AND has ruled out. */
+/**
+ * Translates `x IN (SELECT unnest(list))` as a lambda over the list. DuckDB would compute a
+ * subquery even for the rows that CASE or AND has ruled out.
+ */
 function listComparison(node: TreeNode, list: Value, scope: Scope, expression: Translate): Value {
   if (list.isRefused) return { ...nullOf(BOOLEAN), isRefused: true };
   const test = (item: string): string =>

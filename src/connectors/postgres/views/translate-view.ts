@@ -1,4 +1,8 @@
-/** From a view or a materialized view to a query over its tables that has PostgreSQL's results. See README.md. */
+/**
+ * Translates a PostgreSQL view or materialized view into one SELECT over its base tables, in
+ * DuckDB's SQL, that gives PostgreSQL's results. If that is not possible, the view is refused with
+ * a list of all reasons. This is the entry point of the folder; see README.md.
+ */
 import { createHash } from 'node:crypto';
 import { present } from '../../../core/index.ts';
 import { formOf, inForm, SCALE_MAX, TEXT_FORM } from './decimals.ts';
@@ -17,10 +21,11 @@ import { type Latitude, type TableSql, Translation } from './scope.ts';
 import { fieldType, heldIn, identifier, type Value, withNumberedVariables } from './values.ts';
 
 /** The major versions whose node trees have been tested. */
-const [VERSION_MIN, VERSION_MAX] = [15, 18];
+const VERSION_MIN = 15;
+const VERSION_MAX = 18;
 
 export interface ViewColumn extends Omit<RelationColumn, 'number'> {
-  /** The query holds it as it would a table's column that is declared with this type. */
+  /** The engine's type for the column, such as `decimal(38,2)`. */
   readonly fieldType: string;
 }
 
@@ -28,12 +33,15 @@ export interface BaseTable {
   readonly oid: number;
   readonly schema: string;
   readonly table: string;
-  /** Those that the query reads. */
+  /** The columns that the view reads. */
   readonly columns: readonly string[];
 }
 
 export interface TranslatedView {
-  /** One SELECT. It expects the columns of its tables as a query stores them, and needs no further translation. */
+  /**
+   * One SELECT. It expects the columns of its tables as a query stores them, and needs no further
+   * translation.
+   */
   readonly sql: string;
   readonly columns: readonly ViewColumn[];
   readonly tables: readonly BaseTable[];
@@ -41,10 +49,11 @@ export interface TranslatedView {
   readonly views: readonly number[];
   /** The OIDs of the functions in SQL that it calls. */
   readonly functions: readonly number[];
-  /** The database's, if the result depends on it. `sql` names it, so the job's own does not matter. */
+  /** The database's time zone, if the result depends on it. `sql` names it explicitly. */
   readonly timeZone: string | null;
+  /** The ways in which a result may differ from PostgreSQL's without being wrong. */
   readonly latitudes: readonly Latitude[];
-  /** Changes whenever the result may, and does not depend on `tableSql`. */
+  /** A hash that changes whenever the result may. It does not depend on `tableSql`. */
   readonly digest: string;
 }
 
@@ -74,23 +83,21 @@ export async function translateView(
     );
   }
   const definitions = await readDefinitions(catalog, oid, settings);
-  const named = translated(
-    definitions,
-    oid,
-    ({ schema, table }) => `${identifier(schema)}.${identifier(table)}`,
-  );
+  // The digest comes from a separate translation, which spells the tables by their own names.
+  const ownName: TableSql = ({ schema, table }) => `${identifier(schema)}.${identifier(table)}`;
+  const named = translated(definitions, oid, ownName);
   const described = JSON.stringify([named.sql, named.columns.map(({ sqlType }) => sqlType)]);
   const digest = createHash('sha256').update(described).digest('hex');
   return { ...translated(definitions, oid, tableSql), digest };
 }
 
-/** A number with all the places that arithmetic can give it is shown without its trailing zeros. */
+/** Arithmetic pads a numeric without a fixed scale to 20 places. The result drops that padding. */
 function shown(value: Value): Value {
   const isPadded = value.form?.scale === SCALE_MAX && !formOf(value).hasFixedScale;
   return isPadded ? inForm(value, TEXT_FORM) : value;
 }
 
-/** Notes the problems that no single expression or clause has. */
+/** Records the problems of the view as a whole, which belong to no single expression or clause. */
 function checkWhole(view: Relation, translation: Translation): void {
   const name = `${view.schema}.${view.table}`;
   const names = new Set(view.columns.map((column) => column.name.toLowerCase()));
@@ -142,22 +149,13 @@ function translated(
   return {
     sql: `SELECT ${items.join(', ')} FROM (${sql}) AS __view`,
     columns: view.columns.map(({ name, type, modifier, sqlType }, place) => {
-      return {
-        name,
-        type,
-        modifier,
-        sqlType,
-        fieldType: fieldType(values[place].type, values[place].form),
-      };
+      const held = values[place];
+      return { name, type, modifier, sqlType, fieldType: fieldType(held.type, held.form) };
     }),
     tables: [...translation.tables].map(([relation, read]) => {
       const { schema, table, columns } = relationOf(relation);
-      return {
-        oid: relation,
-        schema,
-        table,
-        columns: columns.map((column) => column.name).filter((column) => read.has(column)),
-      };
+      const names = columns.map((column) => column.name).filter((column) => read.has(column));
+      return { oid: relation, schema, table, columns: names };
     }),
     views: [...translation.views],
     functions: [...translation.functions],

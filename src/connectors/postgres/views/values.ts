@@ -1,10 +1,14 @@
-/** A translated expression, and the pieces of SQL from which all are built. */
+/**
+ * Defines `Value`, an expression of a PostgreSQL view after its translation: the SQL for DuckDB,
+ * its type in PostgreSQL, and how it is *held*, that is, represented in DuckDB. The functions below
+ * are the building blocks of that SQL.
+ */
 import type { Datum } from './datums.ts';
 import type { PgType } from './pg-type.ts';
 
 /** How a `numeric`, or each one in an array, is held (`decimals.ts`). */
 export interface NumericForm {
-  /** Text in one spelling, which holds any value. Otherwise it is a DECIMAL with `scale` places. */
+  /** It is held as text, which fits any value. Otherwise it is a DECIMAL with `scale` places. */
   readonly isText: boolean;
   readonly scale: number;
   /** Whether PostgreSQL prints each value with `scale` places. */
@@ -19,9 +23,9 @@ export interface Value {
   readonly form?: NumericForm | undefined;
   /** The length of a `char(n)`, which is held without its padding. */
   readonly width?: number | undefined;
-  /** Only for a constant. */
+  /** The value of a constant, which may be null. Undefined for any other expression. */
   readonly constant?: Datum | undefined;
-  /** Those of `ARRAY[...]` or of a constant array. */
+  /** The elements of `ARRAY[...]` or of a constant array. */
   readonly elements?: readonly Value[] | undefined;
   /** The columns of a set of records, which is held as a list of structs. */
   readonly fields?: Readonly<Record<string, PgType>>;
@@ -32,9 +36,9 @@ export interface Value {
     readonly right: string;
     readonly hasClock: boolean;
   };
-  /** It is a rising function of the current time, which only a comparison may use. */
+  /** It is derived from `now()` and never decreases. Only a comparison may use such a value. */
   readonly isClock?: boolean;
-  /** Such a function that gives the start of a day, and therefore still rises when months are added. */
+  /** It is such a value and always the start of a day, so adding months cannot make it decrease. */
   readonly isMidnight?: boolean;
   /** It stands in for an expression that has been refused, so that the rest is still checked. */
   readonly isRefused?: boolean | undefined;
@@ -48,44 +52,44 @@ export const DIGITS_MAX = 38;
 /** A type modifier includes the size of a length word. */
 export const MODIFIER_BIAS = 4;
 
-/** DuckDB's type and RainStorm's. Other types are held as their text. */
-const HELD: Readonly<Record<string, readonly [string, string]>> = {
-  bool: ['BOOLEAN', 'boolean'],
-  bytea: ['BLOB', 'binary(hex)'],
-  date: ['DATE', 'date'],
-  float4: ['FLOAT', 'float'],
-  float8: ['DOUBLE', 'double'],
-  int2: ['SMALLINT', 'int16'],
-  int4: ['INTEGER', 'int32'],
-  int8: ['BIGINT', 'int64'],
-  interval: ['INTERVAL', 'interval'],
-  json: ['JSON', 'json'],
-  jsonb: ['JSON', 'json'],
-  oid: ['BIGINT', 'int64'],
-  time: ['TIME', 'time'],
-  timestamp: ['TIMESTAMP', 'timestamp'],
-  timestamptz: ['TIMESTAMPTZ', 'timestamptz'],
-  uuid: ['UUID', 'uuid'],
+/** For each of PostgreSQL's types, DuckDB's type and the engine's. Other types are held as text. */
+const HELD: Readonly<Record<string, { readonly duck: string; readonly field: string }>> = {
+  bool: { duck: 'BOOLEAN', field: 'boolean' },
+  bytea: { duck: 'BLOB', field: 'binary(hex)' },
+  date: { duck: 'DATE', field: 'date' },
+  float4: { duck: 'FLOAT', field: 'float' },
+  float8: { duck: 'DOUBLE', field: 'double' },
+  int2: { duck: 'SMALLINT', field: 'int16' },
+  int4: { duck: 'INTEGER', field: 'int32' },
+  int8: { duck: 'BIGINT', field: 'int64' },
+  interval: { duck: 'INTERVAL', field: 'interval' },
+  json: { duck: 'JSON', field: 'json' },
+  jsonb: { duck: 'JSON', field: 'json' },
+  oid: { duck: 'BIGINT', field: 'int64' },
+  time: { duck: 'TIME', field: 'time' },
+  timestamp: { duck: 'TIMESTAMP', field: 'timestamp' },
+  timestamptz: { duck: 'TIMESTAMPTZ', field: 'timestamptz' },
+  uuid: { duck: 'UUID', field: 'uuid' },
 };
 
 export function duckType(type: PgType, form?: NumericForm): string {
   if (type.element) return `${duckType(type.element, form)}[]`;
   if (form && !form.isText) return `DECIMAL(${DIGITS_MAX},${form.scale})`;
-  return HELD[type.name]?.[0] ?? 'VARCHAR';
+  return HELD[type.name]?.duck ?? 'VARCHAR';
 }
 
-/** As a source declares a column that is held in this way. */
+/** The engine's type for a column that is held in this way. */
 export function fieldType(type: PgType, form?: NumericForm): string {
   if (type.element) return `list<${fieldType(type.element, form)}>`;
   if (form) return form.isText ? 'decimal' : `decimal(${DIGITS_MAX},${form.scale})`;
-  return HELD[type.name]?.[1] ?? 'string';
+  return HELD[type.name]?.field ?? 'string';
 }
 
 export function isNumeric(type: PgType): boolean {
   return (type.element ?? type).name === 'numeric';
 }
 
-/** The same values, read from a column or a variable. */
+/** A value for `sql` that has the type and representation of another value. */
 export function heldIn(sql: string, { type, form, width, isRefused }: Value): Value {
   return { sql, type, form, width, isRefused };
 }
@@ -106,7 +110,9 @@ export function failIf(condition: string, message: string, otherwise: string): s
   return `CASE WHEN ${condition} THEN error(${literal(message)}) ELSE ${otherwise} END`;
 }
 
-/** A column, a variable or a short constant, perhaps with a cast. */
+/**
+ * SQL that costs nothing to repeat: a column, a variable or a short constant, perhaps with casts.
+ */
 const CHEAP = /^(?:[\w."]+|'[^']{0,40}'|\(-[\d.]+\))(?:::\w+(?:\(\d+,\d+\))?)*$/;
 let variables = 0;
 
@@ -120,12 +126,16 @@ export function newVariable(): string {
   return `__v${variables}`;
 }
 
+/** Restarts the numbering of variables, so that the same view always gives the same SQL. */
 export function withNumberedVariables<Result>(translate: () => Result): Result {
   variables = 0;
   return translate();
 }
 
-/** `body` of the operands, each of which is written and computed once, however often `body` uses it. */
+/**
+ * A `let` for SQL: `body` gets a name for each operand, which is computed once however often it is
+ * used. The operands become a struct in a list of one item, and `body` becomes a lambda over it.
+ */
 export function bind(operands: readonly string[], body: (...names: string[]) => string): string {
   if (operands.every(isCheap)) return body(...operands);
   const variable = newVariable();
@@ -135,7 +145,9 @@ export function bind(operands: readonly string[], body: (...names: string[]) => 
   return `list_transform([struct_pack(${members.join(', ')})], lambda ${variable}: ${body(...names)})[1]`;
 }
 
-/** Replaces `$1`, `$2` and so on. */
+/**
+ * Replaces `$1`, `$2` and so on by the operands. It uses `bind` if a costly one would be repeated.
+ */
 export function fill(template: string, operands: readonly string[]): string {
   const filled = (...names: string[]): string =>
     `(${template.replace(/\$(\d)/g, (_, number) => names[number - 1])})`;

@@ -1,4 +1,12 @@
-/** Aggregates, which are window functions too, and the functions that are only the latter. */
+/**
+ * Translates PostgreSQL's aggregates and window functions into DuckDB's SQL.
+ *
+ * Each signature, such as `avg(int4)`, has a *rule* that builds its result from DuckDB's
+ * aggregates, here a sum divided by a count. `call.aggregate` writes one of those, with the
+ * DISTINCT, FILTER and OVER of the original call. A rule adds a *latitude* if its last digits may
+ * differ from PostgreSQL's. `fill` and `bind` (`values.ts`) put operands into SQL without computing
+ * them twice.
+ */
 import {
   asDecimal,
   combine,
@@ -21,6 +29,7 @@ import {
   each,
   FLOATS,
   INTEGERS,
+  overloads,
   type Rule,
   type Rules,
 } from './rule.ts';
@@ -28,16 +37,13 @@ import { intervalParts, scaleInterval } from './times.ts';
 
 type AggregateRule = Rule<AggregateCall>;
 
+/** The number types that are not floats. */
 const EXACT = [...INTEGERS, 'numeric'];
 const ORDERED = [
   ...EXACT,
   ...FLOATS,
   ...'anyarray anyenum bpchar date interval text time timestamp timestamptz'.split(' '),
 ];
-
-function overloads(name: string, types: readonly string[]): string[] {
-  return types.map((type) => `${name}(${type})`);
-}
 
 function sqlOf(values: readonly Value[]): string[] {
   return values.map(({ sql }) => sql);
@@ -83,7 +89,10 @@ function exactDeviation(call: AggregateCall, isSample: boolean): Value {
   return fromFloat(`sqrt(${toFloat(exactVariance(call, isSample), 'DOUBLE')})`, 17);
 }
 
-/** The last digits depend on the order of the rows, in PostgreSQL too. So does whether a square overflows. */
+/**
+ * A variance or standard deviation of floats. Its last digits depend on the order of the rows, in
+ * PostgreSQL too, and so does whether a square overflows.
+ */
 function floatSpread(name: string): AggregateRule {
   return ({ aggregate, args: [{ sql }], translation, isWindow }) => {
     translation.latitudes.add('float');
@@ -91,7 +100,8 @@ function floatSpread(name: string): AggregateRule {
     const number = fill(checked, [`${sql}::DOUBLE`]);
     // A list for each row of a window would take quadratic time.
     if (isWindow) return aggregate(name, [number]);
-    // DuckDB's running mean loses more digits than PostgreSQL's sums do, unless the values are first moved close to zero.
+    // DuckDB's running mean loses more digits than PostgreSQL's sums do, unless the values are
+    // first moved close to zero.
     const moved = bind([aggregate('list', [number])], (all) =>
       bind([all, `list_min(${all})`], (values, least) =>
         mapList(values, (value) => `${value} - ${least}`),
@@ -101,7 +111,7 @@ function floatSpread(name: string): AggregateRule {
   };
 }
 
-/** A sum that is infinite without an infinite operand has overflowed. */
+/** `sum` or `avg` of floats. As in PostgreSQL, it fails if finite values have an infinite sum. */
 function floatTotal(name: string, cast = ''): AggregateRule {
   return ({ aggregate, args: [{ sql }], translation }) => {
     translation.latitudes.add('float');
@@ -121,11 +131,10 @@ function intervalSum({ aggregate, args: [{ sql }], isDistinct }: AggregateCall):
 }
 
 function minOrMax(name: string): AggregateRule {
-  return ({ aggregate, args, collation }) =>
-    heldIn(
-      extreme(args, collation, (keys) => aggregate(name, keys)),
-      args[0],
-    );
+  return ({ aggregate, args, collation }) => {
+    const sql = extreme(args, collation, (keys) => aggregate(name, keys));
+    return heldIn(sql, args[0]);
+  };
 }
 
 function stringAgg({ aggregate, args: [value, separator], sorted }: AggregateCall): string {
@@ -155,9 +164,8 @@ function percentileCont(call: AggregateCall): string {
   const fraction = fractionOf(call.args[0]);
   return bind([sortedValues(call)], (values) => {
     const position = `(${fraction} * (len(${values}) - 1))`;
-    const [low, high] = ['floor', 'ceil'].map(
-      (name) => `${values}[${name}(${position})::BIGINT + 1]`,
-    );
+    const low = `${values}[floor(${position})::BIGINT + 1]`;
+    const high = `${values}[ceil(${position})::BIGINT + 1]`;
     const between = `${low} + (${position} - floor(${position})) * (${high} - ${low})`;
     return `CASE WHEN ${position} = floor(${position}) THEN ${low} ELSE ${between} END`;
   });
@@ -168,7 +176,7 @@ function percentileDisc(call: AggregateCall): Value {
   return heldIn(fill(template, [sortedValues(call)]), call.args[1]);
 }
 
-/** Of the most frequent values, the first. Equal values are neighbours, so each run begins where its value is first found. */
+/** The most frequent value, which is the first longest run in the sorted values. */
 function mode(call: AggregateCall): Value {
   const sql = bind([sortedValues(call)], (values) => {
     const isFirst = `__place = 1 OR ${values}[__place] <> ${values}[__place - 1]`;
@@ -228,40 +236,44 @@ for (const suffix of ['', '_samp', '_pop']) {
   }
 }
 
-/** A function that tells peers apart, or reads another row. Further arguments must be constants. */
-function positional(name: string, cast = ''): AggregateRule {
-  return ({ aggregate, args, sorted, type }) => {
+/** Refuses the `n` of a call such as `ntile(n)` unless it is a constant of at least `least`. */
+function checkCount(name: string, number: Value, least: number): void {
+  const isInRange = Number(constantText(number, `the number in ${name}()`)) >= least;
+  if (!isInRange) refuse(`${name}() with a number below ${least}`);
+}
+
+/** `row_number()` or `ntile(n)`. */
+function numbering(name: string, cast = ''): AggregateRule {
+  return ({ aggregate, args, sorted }) => {
     sorted(); // records that the result depends on the order of the rows
-    // The n of ntile(n), nth_value(value, n), or lag and lead(value, n, fallback).
-    const numbers = name === 'ntile' ? args : args.slice(1, 2);
-    const least = name === 'ntile' || name === 'nth_value' ? 1 : 0;
-    for (const number of numbers) {
-      const isInRange = Number(constantText(number, `the number in ${name}()`)) >= least;
-      if (!isInRange) refuse(`${name}() with a number below ${least}`);
-    }
-    const numbersRows = name === 'ntile' || args.length === 0;
-    if (numbersRows) return { sql: aggregate(name, sqlOf(args)) + cast, type };
-    const [value, ...fallback] = unify([args[0], ...args.slice(2)]);
-    return heldIn(aggregate(name, sqlOf([value, ...numbers, ...fallback])), value);
+    if (args.length > 0) checkCount(name, args[0], 1);
+    return aggregate(name, sqlOf(args)) + cast;
   };
 }
 
+/** A function that reads another row of the window: `name(value [, n [, fallback]])`. */
+function otherRow(name: string): AggregateRule {
+  return ({ aggregate, args: [given, number, ...givenFallback], sorted }) => {
+    sorted(); // records that the result depends on the order of the rows
+    if (number !== undefined) checkCount(name, number, name === 'nth_value' ? 1 : 0);
+    const [value, ...fallback] = unify([given, ...givenFallback]);
+    const operands = number === undefined ? [value] : [value, number, ...fallback];
+    return heldIn(aggregate(name, sqlOf(operands)), value);
+  };
+}
+
+const LAG_ARGUMENTS = ['anyelement', 'anyelement,int4', 'anycompatible,int4,anycompatible'];
+
 export const WINDOW_RULES: Rules<AggregateCall> = {
-  'row_number()': positional('row_number'),
+  'row_number()': numbering('row_number'),
   'rank()': same('rank'),
   'dense_rank()': same('dense_rank'),
   'percent_rank()': same('percent_rank'),
   'cume_dist()': same('cume_dist'),
-  'ntile(int4)': positional('ntile', '::INTEGER'),
-  ...each(
-    overloads('lag', ['anyelement', 'anyelement,int4', 'anycompatible,int4,anycompatible']),
-    positional('lag'),
-  ),
-  ...each(
-    overloads('lead', ['anyelement', 'anyelement,int4', 'anycompatible,int4,anycompatible']),
-    positional('lead'),
-  ),
-  'first_value(anyelement)': positional('first_value'),
-  'last_value(anyelement)': positional('last_value'),
-  'nth_value(anyelement,int4)': positional('nth_value'),
+  'ntile(int4)': numbering('ntile', '::INTEGER'),
+  ...each(overloads('lag', LAG_ARGUMENTS), otherRow('lag')),
+  ...each(overloads('lead', LAG_ARGUMENTS), otherRow('lead')),
+  'first_value(anyelement)': otherRow('first_value'),
+  'last_value(anyelement)': otherRow('last_value'),
+  'nth_value(anyelement,int4)': otherRow('nth_value'),
 };

@@ -1,45 +1,45 @@
-/** Arrays with one dimension that begins at 1, which are lists, and the functions that return sets. */
+/**
+ * Translates PostgreSQL's array functions and set-returning functions into DuckDB's SQL.
+ *
+ * Only arrays with one dimension that starts at 1 are supported, and they are held as lists. Each
+ * signature has a *rule*: a template in which `$1` and `$2` are the operands, or a function that
+ * builds the SQL.
+ */
 import type { Interval } from '../datums.ts';
 import { listOf, requireEquality, unify } from '../ordering.ts';
 import { refuse } from '../refusal.ts';
 import { bind, duckType, elementOf, failIf, fill, heldIn, mapList, type Value } from '../values.ts';
 import { matchRows, splitByPattern } from './patterns.ts';
 import { printed } from './printing.ts';
-import { type Call, each, type Rule, type Rules } from './rule.ts';
+import { type Call, each, filled, overloads, type Rule, type Rules } from './rule.ts';
 import { joined, SPLIT } from './text.ts';
 import { inZone } from './times.ts';
 
+/** `$2` is the dimension. An empty array has none, so its length is null. */
 const LENGTH = 'CASE WHEN $2 = 1 THEN nullif(len($1), 0)::INTEGER END';
 
-/** A template over operands in one form, whose elements it compares. */
-function comparing(template: string, keepsForm = false): Rule {
+/** A rule that compares elements. It first converts the operands so that they are held alike. */
+function comparing(template: string, { returnsArray = false } = {}): Rule {
   return ({ args, collation }) => {
     requireEquality(args[0], collation);
     const operands = unify(args);
-    const sql = fill(
-      template,
-      operands.map((value) => value.sql),
-    );
-    return keepsForm ? heldIn(sql, operands[0]) : sql;
+    const sql = filled(template, { args: operands });
+    return returnsArray ? heldIn(sql, operands[0]) : sql;
   };
 }
 
-/** A null element is in no array. */
+/** `whole @> part`. It is false if `part` has a null element, which `list_count` does not count. */
 function containment(whole: string, part: string): string {
   return `CASE WHEN $1 IS NOT NULL AND $2 IS NOT NULL THEN list_has_all(${whole}, ${part}) AND list_count(${part}) = len(${part}) END`;
 }
 
-/** Of arrays and single elements. A null array counts as empty, unless both are null. */
+/**
+ * Joins two arrays, or an array and an element. A null array counts as empty, unless both are null.
+ */
 function concatenate({ args, type }: Call): Value {
   const lists = unify(args.map((value) => (value.type.element ? value : listOf([value], type))));
   const template = 'CASE WHEN $1 IS NOT NULL OR $2 IS NOT NULL THEN list_concat($1, $2) END';
-  return heldIn(
-    fill(
-      template,
-      lists.map(({ sql }) => sql),
-    ),
-    lists[0],
-  );
+  return heldIn(filled(template, { args: lists }), lists[0]);
 }
 
 export const ARRAYS: Rules = {
@@ -52,7 +52,7 @@ export const ARRAYS: Rules = {
   'array_position(anycompatiblearray,anycompatible)': comparing('list_position($1, $2)'),
   'array_remove(anycompatiblearray,anycompatible)': comparing(
     'list_filter($1, lambda __item: __item IS DISTINCT FROM $2)',
-    true,
+    { returnsArray: true },
   ),
   ...each(
     [
@@ -82,7 +82,10 @@ function integerSeries({ args, type }: Call): string {
   return `${fill(series, [first, last, step])}::${duckType(type)}`;
 }
 
-/** Both systems add the step to the previous value. Days and months are steps in local time. */
+/**
+ * `generate_series` of timestamps. Both systems add the step to the previous value. Days and months
+ * are added in local time, and shorter steps in UTC.
+ */
 function timeSeries({ args: [first, last, step], translation }: Call): string {
   const { months = 0, days = 0, micros = 0n } = (step.constant ?? {}) as Partial<Interval>;
   const parts = [months, days, Number(micros)].filter((part) => part !== 0);
@@ -93,23 +96,22 @@ function timeSeries({ args: [first, last, step], translation }: Call): string {
   const zone = micros === 0n ? translation.timeZone() : 'UTC';
   return bind([first.sql, last.sql], (start, end) => {
     const locals = `generate_series(${inZone(start, zone)}, ${inZone(end, zone)}, ${step.sql})`;
-    // After a time that the zone skips or repeats, PostgreSQL would go on from another one.
-    const isMoved = `${inZone(`${inZone('$1', zone)} - INTERVAL 3 HOUR`, zone)} + INTERVAL 3 HOUR <> $1`;
+    // After a time that the zone skips or repeats, PostgreSQL would continue from another one. So
+    // fail if the zone's offset has changed in the three hours before a value.
+    const instant = inZone('$1', zone);
+    const earlierLocal = inZone(`${instant} - INTERVAL 3 HOUR`, zone);
+    const hasOffsetChanged = `${earlierLocal} + INTERVAL 3 HOUR <> $1`;
     const message = 'generate_series() has met a change of daylight saving time';
-    const instant = /UTC$/.test(zone)
-      ? inZone('$1', zone)
-      : failIf(isMoved, message, inZone('$1', zone));
-    return mapList(locals, (local) => fill(instant, [local]));
+    const checked = zone.endsWith('UTC') ? instant : failIf(hasOffsetChanged, message, instant);
+    return mapList(locals, (local) => fill(checked, [local]));
   });
 }
 
-/** Each gives the list of its rows. */
+/** The set-returning functions. Each rule gives the rows as a list, which the caller unnests. */
 export const SETS: Rules = {
   'unnest(anyarray)': ({ args: [list] }) => heldIn(list.sql, list),
   ...each(
-    ['int4,int4', 'int4,int4,int4', 'int8,int8', 'int8,int8,int8'].map(
-      (types) => `generate_series(${types})`,
-    ),
+    overloads('generate_series', ['int4,int4', 'int4,int4,int4', 'int8,int8', 'int8,int8,int8']),
     integerSeries,
   ),
   ...each(

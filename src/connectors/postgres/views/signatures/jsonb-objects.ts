@@ -1,4 +1,11 @@
-/** The members of `jsonb` objects. The comment in `jsonb.ts` says what a wrapped value is. */
+/**
+ * Translates the PostgreSQL functions that build or take apart `jsonb` objects into DuckDB's SQL:
+ * `||`, `-`, `jsonb_object_agg` and `jsonb_each`.
+ *
+ * They all work on a list of members, each a struct of the key `k` and the value `v`. While DuckDB
+ * parses the JSON, its numbers are *wrapped* in strings, so that they keep their digits
+ * (`jsonb.ts`).
+ */
 import { refuse } from '../refusal.ts';
 import { bind, failIf, mapList, TEXT } from '../values.ts';
 import { asText, jsonOf, member, requiring, unwrapped, wrapped } from './jsonb.ts';
@@ -6,7 +13,10 @@ import { printed } from './printing.ts';
 import type { AggregateCall, Call, Rule, Rules } from './rule.ts';
 import { joined } from './text.ts';
 
-/** A list of `k` and `v`, which are a key and what `convert` makes of its wrapped value. */
+/** The types that may be the key of `jsonb_object_agg`, besides enums. */
+const KEY_TYPE = /^(?:text|varchar|uuid|int\d)$/;
+
+/** The list of an object's members. `convert` gets each wrapped value. */
 function members(json: string, convert: (value: string) => string): string {
   return requiring('OBJECT', wrapped(json), (whole) =>
     mapList(
@@ -20,7 +30,10 @@ function memberTexts(json: string): string {
   return members(json, (value) => `${unwrapped(value)}::VARCHAR`);
 }
 
-/** PostgreSQL keeps the last value of a key, and sorts the keys by their length and then by their bytes. */
+/**
+ * Builds an object from a list of members. Like PostgreSQL, it keeps the last value of a key, and
+ * sorts the keys by their length and then by their bytes.
+ */
 function objectOf(list: string): string {
   return bind([`list_reverse(${list})`], (lastFirst) =>
     bind([lastFirst, mapList(lastFirst, (found) => `${found}.k`)], (all, keys) => {
@@ -28,11 +41,10 @@ function objectOf(list: string): string {
         `list_distinct(${keys})`,
         (key) => `struct_pack(n := strlen(${key}), k := ${key})`,
       );
-      const texts = mapList(
-        `list_sort(${ranked})`,
-        (key) =>
-          `to_json(${key}.k)::VARCHAR || ':' || coalesce(${all}[list_position(${keys}, ${key}.k)].v, 'null')`,
-      );
+      const texts = mapList(`list_sort(${ranked})`, (key) => {
+        const lastValue = `${all}[list_position(${keys}, ${key}.k)].v`;
+        return `to_json(${key}.k)::VARCHAR || ':' || coalesce(${lastValue}, 'null')`;
+      });
       return `('{' || ${joined(texts, "','")} || '}')::JSON`;
     }),
   );
@@ -44,22 +56,20 @@ export function objectAgg({
   sorted,
   translation,
 }: AggregateCall): string {
-  if (!/^(?:text|varchar|uuid|int\d)$/.test(key.type.name) && !key.type.labels)
+  if (!KEY_TYPE.test(key.type.name) && !key.type.labels)
     refuse(`a key of jsonb_object_agg() of the type ${key.type.name}`);
   const name = bind([printed(key, translation)], (text) =>
     failIf(`${text} IS NULL`, 'field name must not be null', text),
   );
-  return objectOf(
-    aggregate('list', [`struct_pack(k := ${name}, v := ${jsonOf(value)})`], sorted()),
-  );
+  const pair = `struct_pack(k := ${name}, v := ${jsonOf(value)})`;
+  return objectOf(aggregate('list', [pair], sorted()));
 }
 
-function merged({ args }: Call): string {
-  return bind(
-    args.map(({ sql }) => sql),
-    (left, right) =>
-      `CASE WHEN ${left} IS NOT NULL AND ${right} IS NOT NULL THEN ${objectOf(`list_concat(${memberTexts(left)}, ${memberTexts(right)})`)} END`,
-  );
+function merged({ args: [first, second] }: Call): string {
+  return bind([first.sql, second.sql], (left, right) => {
+    const all = `list_concat(${memberTexts(left)}, ${memberTexts(right)})`;
+    return `CASE WHEN ${left} IS NOT NULL AND ${right} IS NOT NULL THEN ${objectOf(all)} END`;
+  });
 }
 
 function withoutKey({ args: [json, key] }: Call): string {

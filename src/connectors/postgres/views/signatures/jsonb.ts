@@ -1,8 +1,13 @@
 /**
- * `jsonb`, which is held as JSON with PostgreSQL's digits and its order of keys.
+ * Translates PostgreSQL's `jsonb` operators and functions into DuckDB's SQL. A `jsonb` is held as
+ * JSON text with PostgreSQL's digits and order of keys.
  *
- * DuckDB's functions would read 1.50 as a double. So each number is first *wrapped* in a string that begins with a null
- * character, which no `jsonb` contains, and is unwrapped afterwards.
+ * DuckDB's functions would read 1.50 as a double. So each number is first *wrapped* in a string
+ * that begins with a null
+ * character, which no `jsonb` contains, and is unwrapped afterwards: `[1.50]` becomes
+ * `["\u00001.50"]`.
+ *
+ * The functions here take and return SQL. `fill` and `bind` (`values.ts`) insert operands into it.
  */
 import { constantOf } from '../constants.ts';
 import { type Jsonb, jsonbText } from '../datums.ts';
@@ -32,12 +37,19 @@ import {
 import { type Call, constantText, each, INTEGERS, type Rule, type Rules } from './rule.ts';
 import { inCommonEra } from './times.ts';
 
+/** Regular expressions for a JSON string and a number. */
 const STRING = '"(?:[^"\\\\]|\\\\.)*"';
+const NUMBER = '-?[0-9][0-9.]*';
+/** The start of a wrapped number, as text and as a regular expression. */
 const MARK = '"\\u0000';
 const MARK_PATTERN = '"\\\\u0000';
+/** A step of a path that may be the index of an array. */
+const INTEGER_STEP = /^\s*[+-]?\d+$/;
 
 export function wrapped(json: string): string {
-  const marked = `regexp_replace(${json}::VARCHAR, '(${STRING})|(-?[0-9][0-9.]*)', '\\1${MARK_PATTERN}\\2"', 'g')`;
+  // Strings are matched too, to skip their digits. Each gets an empty wrapper, which is then
+  // removed.
+  const marked = `regexp_replace(${json}::VARCHAR, '(${STRING})|(${NUMBER})', '\\1${MARK_PATTERN}\\2"', 'g')`;
   return `replace(${marked}, '${MARK}"', '')::JSON`;
 }
 
@@ -45,15 +57,24 @@ export function unwrapped(json: string): string {
   return `regexp_replace(${json}::VARCHAR, '${MARK_PATTERN}([^"]*)"', '\\1', 'g')::JSON`;
 }
 
-/** Without white space, trailing zeros or needless escapes, so that equal values have equal text. */
+/**
+ * Wrapped JSON without white space, trailing zeros or needless escapes, so that equal values have
+ * equal text.
+ */
 export function canonical(json: string): string {
-  return `regexp_replace(json(${wrapped(json)})::VARCHAR, '(${MARK_PATTERN}-?\\d+)(?:\\.0*|(\\.\\d*[1-9])0*)"', '\\1\\2"', 'g')::JSON`;
+  const wholePart = `(${MARK_PATTERN}-?\\d+)`;
+  const fraction = '(?:\\.0*|(\\.\\d*[1-9])0*)'; // captured up to its last digit that is not zero
+  return `regexp_replace(json(${wrapped(json)})::VARCHAR, '${wholePart}${fraction}"', '\\1\\2"', 'g')::JSON`;
 }
 
-/** PostgreSQL puts a space after each comma and colon, and writes escapes in lower case. */
+/** Prints JSON as PostgreSQL does, with a space after each comma and colon. */
 function spaced(wrappedJson: string): string {
-  const marked = `regexp_replace(${unwrapped(`json(${wrappedJson})`)}::VARCHAR, '(${STRING})|([,:])', '\\1' || chr(1) || '\\2' || chr(2), 'g')`;
+  const compact = unwrapped(`json(${wrappedJson})`);
+  // Each separator is put between chr(1) and chr(2), and the latter becomes the space. A string
+  // gets an empty pair instead, which is removed.
+  const marked = `regexp_replace(${compact}::VARCHAR, '(${STRING})|([,:])', '\\1' || chr(1) || '\\2' || chr(2), 'g')`;
   const text = `replace(replace(replace(${marked}, chr(1) || chr(2), ''), chr(1), ''), chr(2), ' ')`;
+  // PostgreSQL would write an escape such as \u001F in lower case.
   const hasLetter = "regexp_matches(replace($1, '\\\\', ''), '\\\\u00[01][A-F]')";
   return fill(failIf(hasLetter, 'the text of a jsonb has a rare control character', '$1'), [text]);
 }
@@ -70,30 +91,34 @@ export function asText(json: string): string {
   });
 }
 
-/** A pointer would also take a number for an index. */
+/**
+ * The value of a key. The type is checked because a JSON pointer such as `/0` also indexes arrays.
+ */
 export function member(json: string, key: string): string {
   const pointer = `'/' || replace(replace(${key}, '~', '~0'), '/', '~1')`;
   return fill("CASE WHEN json_type($1) = 'OBJECT' THEN json_extract($1, $2) END", [json, pointer]);
 }
 
+/** An item of an array. A negative index counts from the end. */
 function item(json: string, index: string): string {
   const position = 'CASE WHEN $2 < 0 THEN $2 + json_array_length($1)::BIGINT ELSE $2 END';
-  return fill(`CASE WHEN json_type($1) = 'ARRAY' THEN json_extract($1, '/' || (${position})) END`, [
-    json,
-    index,
-  ]);
+  const template = `CASE WHEN json_type($1) = 'ARRAY' THEN json_extract($1, '/' || (${position})) END`;
+  return fill(template, [json, index]);
 }
 
 function atPath({ args: [json, path] }: Pick<Call, 'args'>): string {
   let sql = wrapped(json.sql);
   for (const step of path.elements ?? refuse('a path that is not a constant')) {
     const key = constantText(step, 'a step of a path');
-    if (!/^\s*[+-]?\d+$/.test(key)) sql = member(sql, step.sql);
-    else
+    if (INTEGER_STEP.test(key)) {
+      const index = `(${BigInt(key)})`;
       sql = bind(
         [sql],
-        (parent) => `coalesce(${member(parent, step.sql)}, ${item(parent, `(${BigInt(key)})`)})`,
+        (parent) => `coalesce(${member(parent, step.sql)}, ${item(parent, index)})`,
       );
+    } else {
+      sql = member(sql, step.sql);
+    }
   }
   return sql;
 }
@@ -103,13 +128,13 @@ export function jsonbSubscript(json: Value, subscripts: readonly Value[]): Value
   const elements = subscripts.map((step) =>
     constantOf(constantText(step, 'a subscript of a jsonb'), TEXT),
   );
-  return {
-    sql: unwrapped(atPath({ args: [json, listOf(elements, { name: '_text', element: TEXT })] })),
-    type: json.type,
-  };
+  const path = listOf(elements, { name: '_text', element: TEXT });
+  return { sql: unwrapped(atPath({ args: [json, path] })), type: json.type };
 }
 
-/** PostgreSQL holds a scalar as an array of one item, and its subscript shows that. */
+/**
+ * `json -> 0`. PostgreSQL stores a scalar as an array of one item, so 0 and -1 return the scalar.
+ */
 function atIndex({ args: [json, index] }: Call): string {
   return bind([wrapped(json.sql), index.sql], (parent, place) => {
     const isScalar = `json_type(${parent}) NOT IN ('OBJECT', 'ARRAY')`;
@@ -130,7 +155,7 @@ function anyItem(list: string, test: (item: string) => string): string {
   return `(len(list_filter(${list}, lambda ${variable}: ${test(variable)})) > 0)`;
 }
 
-/** `json @> wanted` for canonical JSON, which is false or null where that lacks a part. */
+/** `json @> wanted`, where `json` is canonical. The result may be null instead of false. */
 function contains(json: string, wanted: Jsonb): string {
   if (wanted.kind === 'scalar')
     return `(${json}::VARCHAR = ${canonical(literal(jsonbText(wanted)))}::VARCHAR)`;
@@ -139,7 +164,8 @@ function contains(json: string, wanted: Jsonb): string {
       wanted.kind === 'object'
         ? wanted.members.map(([key, value]) => contains(member(parent, literal(key)), value))
         : wanted.items.map((value) => anyItem(items(parent), (found) => contains(found, value)));
-    return `(${[`json_type(${parent}) = '${wanted.kind.toUpperCase()}'`, ...parts].join(' AND ')})`;
+    const hasSameKind = `json_type(${parent}) = '${wanted.kind.toUpperCase()}'`;
+    return `(${[hasSameKind, ...parts].join(' AND ')})`;
   });
 }
 
@@ -154,6 +180,7 @@ function containment(json: Value, { constant }: Value): string {
   });
 }
 
+/** `json ? key`, which also finds a string in an array, or the string itself. */
 function hasKey(json: string, key: string): string {
   return bind([`json(${wrapped(json)})`, key], (whole, name) => {
     const quoted = `to_json(${name})::VARCHAR`;
@@ -163,7 +190,7 @@ function hasKey(json: string, key: string): string {
   });
 }
 
-function hasKeys(word: string): Rule {
+function hasKeys(word: 'AND' | 'OR'): Rule {
   return ({ args: [json, keys] }) => {
     const names = (keys.elements ?? []).map((key) => literal(constantText(key, 'a key')));
     if (names.length === 0) refuse('a list of keys that is empty or not a constant');
@@ -171,17 +198,22 @@ function hasKeys(word: string): Rule {
   };
 }
 
-export function requiring(kind: string, json: string, result: (json: string) => string): string {
+/** Applies `result` to the JSON, and fails the query if that is of another kind. */
+export function requiring(
+  kind: 'ARRAY' | 'OBJECT',
+  json: string,
+  result: (json: string) => string,
+): string {
+  const message = `a jsonb is not an ${kind.toLowerCase()}`;
   return bind([json], (whole) =>
-    failIf(
-      `json_type(${whole}) <> '${kind}'`,
-      `a jsonb is not an ${kind.toLowerCase()}`,
-      result(whole),
-    ),
+    failIf(`json_type(${whole}) <> '${kind}'`, message, result(whole)),
   );
 }
 
-/** The operand of a cast to a number or a boolean. Since PostgreSQL 18, the null of JSON gives NULL and not an error. */
+/**
+ * The operand of a cast to a number or a boolean. Since PostgreSQL 18, the null of JSON gives NULL
+ * and not an error.
+ */
 function castOperand({ args: [{ sql }], translation }: Call): string {
   if (translation.definitions.settings.version < 18) return sql;
   return fill("CASE WHEN json_type($1) <> 'NULL' THEN $1 END", [sql]);
@@ -189,10 +221,15 @@ function castOperand({ args: [{ sql }], translation }: Call): string {
 
 function number(call: Call): Value {
   const isOther = "NOT regexp_matches($1::VARCHAR, '^ *-?\\d')";
-  const digits = fill(failIf(isOther, 'a jsonb is not a number', 'trim($1::VARCHAR)'), [
-    castOperand(call),
-  ]);
+  const template = failIf(isOther, 'a jsonb is not a number', 'trim($1::VARCHAR)');
+  const digits = fill(template, [castOperand(call)]);
   return numeric(inOneSpelling(digits), TEXT_FORM);
+}
+
+function toBoolean(call: Call): string {
+  const isOther = "json_type($1) <> 'BOOLEAN'";
+  const template = failIf(isOther, 'a jsonb is not a boolean', "trim($1::VARCHAR) = 'true'");
+  return fill(template, [castOperand(call)]);
 }
 
 /** `to_jsonb`, as text. NULL stays NULL. */
@@ -204,13 +241,13 @@ export function jsonOf(value: Value): string {
     return `to_json(${sql})::VARCHAR`;
   if (type.name === 'date' || type.name === 'timestamp')
     return `to_json(replace(${inCommonEra(sql)}::VARCHAR, ' ', 'T'))::VARCHAR`;
-  if (type.name === 'numeric' && formOf(value).hasFixedScale)
-    return `${asDecimal(value).sql}::VARCHAR`;
-  return refuse(
-    `a jsonb from ${type.name === 'numeric' ? 'a numeric without a fixed scale; round it' : `the type ${type.name}`}`,
-  );
+  if (type.name !== 'numeric') refuse(`a jsonb from the type ${type.name}`);
+  if (!formOf(value).hasFixedScale)
+    refuse('a jsonb from a numeric without a fixed scale; round it');
+  return `${asDecimal(value).sql}::VARCHAR`;
 }
 
+/** Joins a list of JSON texts into the text of an array. */
 export function jsonArray(texts: string): string {
   const filledIn = mapList(texts, (text) => `coalesce(${text}, 'null')`);
   return fill(
@@ -219,7 +256,10 @@ export function jsonArray(texts: string): string {
   );
 }
 
-/** PostgreSQL keeps the last value of a key, and sorts the keys by their length and then by their bytes. */
+/**
+ * PostgreSQL keeps the last value of a key, and sorts the keys by their length and then by their
+ * bytes.
+ */
 function buildObject({ args }: Call): string {
   if (args.length % 2 === 1) refuse('jsonb_build_object() with an odd number of arguments');
   const members = new Map<string, Value>();
@@ -231,12 +271,10 @@ function buildObject({ args }: Call): string {
   const inOrder = ([left]: [string, Value], [right]: [string, Value]): number =>
     Buffer.byteLength(left) - Buffer.byteLength(right) ||
     Buffer.compare(Buffer.from(left), Buffer.from(right));
-  const parts = [...members]
-    .sort(inOrder)
-    .map(
-      ([key, value]) =>
-        `${literal(`${JSON.stringify(key)}:`)} || coalesce(${jsonOf(value)}, 'null')`,
-    );
+  const parts = [...members].sort(inOrder).map(([key, value]) => {
+    const label = literal(`${JSON.stringify(key)}:`);
+    return `${label} || coalesce(${jsonOf(value)}, 'null')`;
+  });
   return `('{' || ${parts.join(" || ',' || ")} || '}')::JSON`;
 }
 
@@ -273,15 +311,7 @@ export const JSONB: Rules = {
     INTEGERS.map((type) => `${type}(jsonb)`),
     (call) => `${rounded(number(call), 0).sql}::${duckType(call.type)}`,
   ),
-  'bool(jsonb)': (call) =>
-    fill(
-      failIf(
-        "json_type($1) <> 'BOOLEAN'",
-        'a jsonb is not a boolean',
-        "trim($1::VARCHAR) = 'true'",
-      ),
-      [castOperand(call)],
-    ),
+  'bool(jsonb)': toBoolean,
   'to_jsonb(anyelement)': ({ args }) => `${jsonOf(args[0])}::JSON`,
   'jsonb_build_object(any)': buildObject,
   'jsonb_build_array(any)': ({ args }) => `${jsonArray(`[${args.map(jsonOf).join(', ')}]`)}::JSON`,

@@ -1,4 +1,13 @@
-/** Arithmetic, and casts between numbers. DuckDB fails on integer overflow and division by zero as PostgreSQL does. */
+/**
+ * Translates PostgreSQL's arithmetic and its casts between numbers into DuckDB's SQL.
+ *
+ * Each signature has a *rule*: a template in which `$1` and `$2` are the operands, or a function
+ * that builds the SQL. A cast is named after its result, so `int4(bool)` casts a boolean to an
+ * integer.
+ *
+ * For integers, DuckDB fails on overflow and division by zero as PostgreSQL does. Floats need
+ * explicit checks, and `numeric` is computed in `decimals.ts`.
+ */
 import { constantOf } from '../constants.ts';
 import {
   asDecimal,
@@ -24,6 +33,7 @@ import {
   FLOATS,
   filled,
   INTEGERS,
+  overloads,
   pairs,
   type Rule,
   type Rules,
@@ -32,41 +42,49 @@ import {
 import { rising } from './times.ts';
 
 const OUT_OF_RANGE = 'value out of range';
+const SAME_INTEGERS = INTEGERS.map((type) => `${type},${type}`);
 
-/** With both operands in the type of the result, which DuckDB might choose otherwise. */
+/** Casts both operands to PostgreSQL's result type first, since DuckDB might choose another one. */
 function inResultType(template: string): Rule {
-  return ({ args, type }) =>
-    fill(
-      template,
-      args.map((value) =>
-        value.type.name === type.name ? value.sql : `${value.sql}::${duckType(type)}`,
-      ),
-    );
+  return ({ args, type }) => {
+    const cast = (value: Value): string =>
+      value.type.name === type.name ? value.sql : `${value.sql}::${duckType(type)}`;
+    return fill(template, args.map(cast));
+  };
 }
 
-/** PostgreSQL fails where finite operands give infinity, or where `underflows` holds for a result of 0. */
+/**
+ * PostgreSQL fails where finite operands give infinity, or where `underflows` holds for a result of
+ * 0.
+ */
 function checkedFloat(result: string, underflows = 'false'): string {
   const overflows = `isinf(${result}) AND isfinite($1) AND isfinite($2)`;
   return failIf(`(${overflows}) OR (${result} = 0 AND ${underflows})`, OUT_OF_RANGE, result);
 }
 
+const FLOAT_QUOTIENT = failIf(
+  '$2 = 0 AND $1 IS NOT NULL',
+  'division by zero',
+  checkedFloat('$1 / $2', '$1 <> 0 AND isfinite($2)'),
+);
 const FLOAT_OPERATORS = {
   '+': checkedFloat('$1 + $2'),
   '-': checkedFloat('$1 - $2'),
   '*': checkedFloat('$1 * $2', '$1 <> 0 AND $2 <> 0'),
-  '/': `CASE WHEN isnan($1) AND $2 IS NOT NULL THEN $1 ELSE ${failIf(
-    '$2 = 0 AND $1 IS NOT NULL',
-    'division by zero',
-    checkedFloat('$1 / $2', '$1 <> 0 AND isfinite($2)'),
-  )} END`,
+  // NaN divided by zero is NaN, and no error.
+  '/': `CASE WHEN isnan($1) AND $2 IS NOT NULL THEN $1 ELSE ${FLOAT_QUOTIENT} END`,
 };
 /** The smallest integer modulo -1 would overflow. */
 const REMAINDER = '$1 % CASE WHEN $2 = -1 THEN 1 ELSE $2 END';
 
+/**
+ * A cast from an integer. A constant that is sure to fit stays a constant, which some rules need.
+ */
 function integerCast(call: Call): string | Value {
   const [{ constant, sql }] = call.args;
   const isSmallConstant = typeof constant === 'string' && Math.abs(Number(constant)) < 2 ** 15;
-  if (isSmallConstant || (constant !== undefined && /^(?:numeric|int8)$/.test(call.type.name)))
+  const holdsAnyInteger = call.type.name === 'numeric' || call.type.name === 'int8';
+  if (isSmallConstant || (constant !== undefined && holdsAnyInteger))
     return constantOf(constant, call.type);
   return call.type.name === 'numeric' ? fromInteger(sql) : `${sql}::${duckType(call.type)}`;
 }
@@ -81,14 +99,13 @@ function withDigits({ args: [value, modifier] }: Call): Value {
   const { precision, scale } = declaredDigits(Number(modifier.constant));
   if (Math.abs(scale) > SCALE_MAX) refuse(`more than ${SCALE_MAX} decimal places`);
   const result = rounded(value, scale);
-  if (precision >= DIGITS_MAX || scale < 0 || scale > precision) {
-    if (precision < DIGITS_MAX) refuse(`the type numeric(${precision},${scale})`);
-    return result;
-  }
+  if (precision >= DIGITS_MAX) return result;
+  if (scale < 0 || scale > precision) refuse(`the type numeric(${precision},${scale})`);
   const overflows = `abs($1) >= 1${'0'.repeat(precision - scale)}`;
   return { ...result, sql: fill(failIf(overflows, 'numeric field overflow', '$1'), [result.sql]) };
 }
 
+/** A function of a `numeric` whose result has the same scale. */
 function sameForm(template: string): Rule {
   return ({ args: [value] }) => {
     const decimal = asDecimal(value);
@@ -107,7 +124,7 @@ function floatToNumeric(digits: number): Rule {
   };
 }
 
-/** The last digit depends on the mathematical library, in PostgreSQL too. */
+/** Records that the last digit may differ. It depends on the math library, in PostgreSQL too. */
 function approximate(template: string): Rule {
   return (call) => {
     call.translation.latitudes.add('float');
@@ -128,7 +145,11 @@ const FLOAT_POWER = failIf(
   'pow($1, $2)',
 );
 
-/** Such as `extract(year FROM now()) - 1`, which `template` keeps simple enough for the compiler. */
+/**
+ * Lets an existing rule take a value of the current time, as in `extract(year FROM now()) - 1`.
+ * `template` is used then, which is simple enough for the query's compiler to see that the result
+ * never decreases.
+ */
 function keepingClock(signature: string, template: Rule): void {
   const usual = NUMBERS[signature];
   const ofClock = rising(template);
@@ -136,39 +157,19 @@ function keepingClock(signature: string, template: Rule): void {
 }
 
 export const NUMBERS: Rules = {
-  ...each(
-    INTEGERS.map((type) => `mod(${type},${type})`),
-    REMAINDER,
-  ),
-  ...each(
-    INTEGERS.map((type) => `%(${type},${type})`),
-    REMAINDER,
-  ),
-  ...each(
-    INTEGERS.map((type) => `&(${type},${type})`),
-    '$1 & $2',
-  ),
-  ...each(
-    INTEGERS.map((type) => `|(${type},${type})`),
-    '$1 | $2',
-  ),
-  ...each(
-    [...INTEGERS, ...FLOATS].map((type) => `-(${type})`),
-    '- $1',
-  ),
-  ...each(
-    [...INTEGERS, ...FLOATS].map((type) => `abs(${type})`),
-    'abs($1)',
-  ),
-  ...each(
-    INTEGERS.map((type) => `numeric(${type})`),
-    integerCast,
-  ),
+  ...each(overloads('mod', SAME_INTEGERS), REMAINDER),
+  ...each(overloads('%', SAME_INTEGERS), REMAINDER),
+  ...each(overloads('&', SAME_INTEGERS), '$1 & $2'),
+  ...each(overloads('|', SAME_INTEGERS), '$1 | $2'),
+  ...each(overloads('-', [...INTEGERS, ...FLOATS]), '- $1'),
+  ...each(overloads('abs', [...INTEGERS, ...FLOATS]), 'abs($1)'),
+  ...each(overloads('numeric', INTEGERS), integerCast),
   'int4(bool)': '$1::INTEGER',
   'bool(int4)': '$1 <> 0',
 
   'float8(float4)': '$1::DOUBLE',
   'float4(float8)': failIf('$1::FLOAT = 0 AND $1 <> 0', OUT_OF_RANGE, '$1::FLOAT'),
+  // PostgreSQL rounds a half to the even neighbour.
   'round(float8)': 'CASE WHEN abs($1 - trunc($1)) = 0.5 THEN 2 * round($1 / 2) ELSE round($1) END',
   'trunc(float8)': 'trunc($1)',
   'floor(float8)': 'floor($1)',
@@ -219,6 +220,7 @@ export const NUMBERS: Rules = {
   'numeric(numeric,int4)': withDigits,
 };
 
+// The four basic operators, for each pair of integer types and of float types.
 for (const operands of pairs(INTEGERS)) {
   for (const operator of ['+', '-', '*'])
     NUMBERS[`${operator}(${operands})`] = inResultType(`$1 ${operator} $2`);
@@ -228,6 +230,8 @@ for (const operands of pairs(FLOATS)) {
   for (const [operator, template] of Object.entries(FLOAT_OPERATORS))
     NUMBERS[`${operator}(${operands})`] = inResultType(template);
 }
+
+// The casts from and to integers.
 for (const integer of INTEGERS) {
   for (const other of INTEGERS)
     if (other !== integer) NUMBERS[`${integer}(${other})`] = integerCast;
@@ -241,6 +245,8 @@ for (const integer of INTEGERS) {
     NUMBERS[`${integer}(${float})`] = (call) => filled(`$1::${duckType(call.type)}`, call);
   }
 }
+
+// The operations that may be applied to a value of the current time.
 for (const operator of ['+', '-']) {
   keepingClock(`${operator}(numeric,numeric)`, NUMBERS[`${operator}(numeric,numeric)`]);
   for (const type of ['int4', 'float8'])

@@ -1,6 +1,7 @@
 /**
- * Translates LIKE, ILIKE, SIMILAR TO and the functions of regular expressions. For example,
- * `name ~ '^a'` becomes a call of `regexp_matches`, with a pattern from `regular-expressions.ts`.
+ * Translates PostgreSQL's LIKE, ILIKE, SIMILAR TO and regular expression functions into DuckDB's
+ * SQL. For example, `name ~ '^a'` becomes a call of `regexp_matches`, with a pattern that
+ * `regular-expressions.ts` has rewritten.
  */
 import { changeCase, requireExactEquality, withCommonLetters } from '../collations.ts';
 import { constantOf } from '../constants.ts';
@@ -21,7 +22,7 @@ const ONLY_GROUPS_AND_ANCHORS = /^(?:\(\?:|[()^$])*$/;
 /** A caret that does not negate a class. */
 const START_ANCHOR = /(?<!\[)\^/;
 
-/** A pattern sees the padding of `char(n)`. */
+/** The text to match. A `char(n)` is held without its padding, but a pattern must see that. */
 function subject(value: Value): string {
   return value.type.name === 'bpchar' ? padded(value) : value.sql;
 }
@@ -80,7 +81,11 @@ function flagsOf(value: Value | undefined, allowed: RegExp): string {
   return allowed.test(flags) ? flags : refuse(`the flags ${flags} of a regular expression`);
 }
 
-/** For a function whose result depends on where a match ends. */
+/**
+ * The pattern and the text for a function whose result depends on where a match ends. The two
+ * systems agree on that only for a *linear* pattern, without alternatives, repeated groups or lazy
+ * quantifiers.
+ */
 function linearPattern({ args, collation }: Call, flags = ''): Pattern & { readonly text: string } {
   const pattern = rewritePattern(constantText(args[1], ROLE), collation, flags.includes('i'));
   if (!pattern.isLinear)
@@ -89,7 +94,9 @@ function linearPattern({ args, collation }: Call, flags = ''): Pattern & { reado
   return { ...pattern, source: literal(pattern.source), text };
 }
 
-/** The systems continue differently after an empty match. */
+/**
+ * Refuses a pattern that can match empty text, after which the two systems continue differently.
+ */
 function requireProgress({ args }: Call): void {
   const required = String(args[1].constant).replace(OPTIONAL_ATOM, '');
   if (ONLY_GROUPS_AND_ANCHORS.test(required))
@@ -138,7 +145,10 @@ function replace(call: Call): string {
   return `regexp_replace(${text}, ${source}, ${replacement}${options})`;
 }
 
-/** In PostgreSQL, `\&` is the whole match, a missing group is empty, and an unknown escape is plain text. */
+/**
+ * In PostgreSQL, `\&` is the whole match, a missing group is empty, and an unknown escape is plain
+ * text.
+ */
 function rewriteReplacement(replacement: string, groups: number): string {
   return replacement.replace(/\\(.?)/gs, (sequence, escaped) => {
     if (escaped === '&') return '\\0';

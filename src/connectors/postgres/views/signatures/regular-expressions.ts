@@ -1,8 +1,11 @@
 /**
- * Rewrites a subset of PostgreSQL's regular expressions for RE2: `[a-c]+` becomes `(?s)[\x{61}-\x{63}]+`.
+ * Rewrites a subset of PostgreSQL's regular expressions for RE2: `[a-c]+` becomes
+ * `(?s)[\x{61}-\x{63}]+`.
  *
- * Both find the same texts that match. But PostgreSQL takes the longest match, and RE2 the first in the order of the
- * pattern. These agree if the pattern `isLinear`: a sequence of characters and classes, each perhaps repeated greedily.
+ * Both find the same texts that match. But PostgreSQL takes the longest match, and RE2 the first in
+ * the order of the
+ * pattern. These agree if the pattern `isLinear`: a sequence of characters and classes, each
+ * perhaps repeated greedily.
  */
 import { isAsciiOnly, requireExactEquality } from '../collations.ts';
 import type { Collation } from '../definitions.ts';
@@ -12,11 +15,14 @@ export interface Pattern {
   readonly source: string;
   readonly groups: number;
   readonly isLinear: boolean;
-  /** It is right only for a text `withCommonLetters`. */
+  /** It uses Unicode's class of letters, so the text must be checked by `withCommonLetters`. */
   readonly hasLetterClass: boolean;
 }
 
-/** A bracket expression, an escape, the start of a special group, a bound such as `{2,5}`, or a character. */
+/**
+ * A bracket expression, an escape, the start of a special group, a bound such as `{2,5}`, or a
+ * character.
+ */
 const TOKEN = /\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\]|\\.|\(\?.?|\{\d+(?:,\d*)?\}|./gsu;
 /** Inside brackets: a class such as `[:digit:]`, an escape, a range, or a character. */
 const MEMBER = /\[:\w+:\]|\\.|[^\\]-[^\\]|./gsu;
@@ -94,6 +100,7 @@ class Rewriter {
       : refuse(`${member} in a regular expression`);
   }
 
+  /** The characters of a class such as `[:alpha:]`. Outside ASCII, they depend on the collation. */
   #named(name: string): string {
     const isCased = this.#ignoresCase && (name === 'upper' || name === 'lower');
     const ascii =

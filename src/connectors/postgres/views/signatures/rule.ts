@@ -62,3 +62,8 @@ export function each<Given = Call>(signatures: readonly string[], rule: Rule<Giv
 export function pairs(types: readonly string[]): string[] {
   return types.flatMap((left) => types.map((right) => `${left},${right}`));
 }
+
+/** The signatures of one function or operator, such as `abs(int2)` and `abs(int4)`. */
+export function overloads(name: string, argumentLists: readonly string[]): string[] {
+  return argumentLists.map((types) => `${name}(${types})`);
+}

@@ -1,4 +1,10 @@
-/** Functions of text. Positions count code points in both systems. */
+/**
+ * Translates PostgreSQL's text functions into DuckDB's SQL. Both systems count positions in code
+ * points, so the differences are mostly about nulls, empty strings and negative numbers.
+ *
+ * Each signature has a *rule*: a template in which `$1`, `$2` and `$3` are the arguments, or a
+ * function that builds the SQL.
+ */
 import { changeCase, isAsciiOnly, requireExactEquality, withCommonLetters } from '../collations.ts';
 import { refuse } from '../refusal.ts';
 import { failIf, fill, literal, MODIFIER_BIAS, mapList, type Value } from '../values.ts';
@@ -6,16 +12,22 @@ import { printed } from './printing.ts';
 import { type Call, constantText, each, filled, type Rule, type Rules } from './rule.ts';
 
 const ALL_GIVEN = '$1 IS NOT NULL AND $2 IS NOT NULL AND $3 IS NOT NULL';
-/** DuckDB counts a negative start from the end. `0 * $2` restores the null that `greatest` ignores. */
+/**
+ * `substr(text, start)`. DuckDB would count a negative start from the end. `0 * $2` restores the
+ * null that `greatest` ignores.
+ */
 const FROM = 'substr($1, greatest($2, 1) + 0 * $2)';
-/** Positions before the first character count towards the length. */
+/** `substr(text, start, length)`. Positions before the first character count towards the length. */
 const FROM_FOR = failIf(
   `$3 < 0 AND ${ALL_GIVEN}`,
   'negative substring length not allowed',
   `CASE WHEN ${ALL_GIVEN} THEN substr($1, greatest($2, 1), greatest($3::BIGINT + least($2, 1) - 1, 0)) END`,
 );
 
-/** For a function that looks for one text in another. */
+/**
+ * The rule of a function that searches in text. It refuses a collation in which different strings
+ * can be equal.
+ */
 function searching(template: string): Rule {
   return (call) => {
     requireExactEquality(call.collation);
@@ -23,6 +35,7 @@ function searching(template: string): Rule {
   };
 }
 
+/** `lpad` or `rpad` of (text, length, filler). With an empty filler, PostgreSQL only truncates. */
 function pad(name: string): string {
   const length = 'greatest($2, 0)';
   return `CASE WHEN NOT (${ALL_GIVEN}) THEN NULL WHEN $3 = '' THEN left($1, ${length}) ELSE ${name}($1, ${length}, $3) END`;
@@ -32,7 +45,9 @@ function printedArguments({ args, translation }: Call): string[] {
   return args.map((value) => printed(value, translation));
 }
 
-/** `||` casts its other operand to text, which is not always how that is printed. */
+/**
+ * `||` casts its other operand to text. A boolean then becomes `true`, although it prints as `t`.
+ */
 function concatenate({ args, translation }: Call): string {
   const texts = args.map((value) => {
     if (value.type.name === 'bool') return `${value.sql}::VARCHAR`;
@@ -54,7 +69,7 @@ function format(call: Call): string {
   return `concat(${pieces.join(', ')})`;
 }
 
-/** The cast to `varchar(n)` or `char(n)`. Only one in an assignment would fail for a longer text. */
+/** An explicit cast to `varchar(n)` or `char(n)`, which truncates longer text. */
 function withLength({ args: [value, modifier, isExplicit], type }: Call): Value {
   if (isExplicit.constant !== 'true') refuse('an implicit cast to a length');
   const width = Number(modifier.constant) - MODIFIER_BIAS;
@@ -73,20 +88,16 @@ function initcap({ args: [{ sql }], collation }: Call): string {
   const first = changeCase('upper', 'left($1, 1)', collation);
   const rest = changeCase('lower', 'substr($1, 2)', collation);
   const capitalized = `CASE WHEN regexp_matches($1, '^[${word}]') THEN ${first} || ${rest} ELSE $1 END`;
-  return joined(
-    mapList(runs, (run) => fill(capitalized, [run])),
-    "''",
-  );
+  const words = mapList(runs, (run) => fill(capitalized, [run]));
+  return joined(words, "''");
 }
 
-/** Leaves out null items, and gives an empty text for no items. */
+/** Joins a list of strings. It leaves out nulls, and gives an empty string for no items. */
 export function joined(list: string, separator: string): string {
   const texts = 'list_filter($1, lambda __text: __text IS NOT NULL)';
   const whole = `list_reduce(${texts}, lambda __left, __right: __left || $2 || __right)`;
-  return fill(`CASE WHEN $2 IS NULL THEN NULL WHEN len(${texts}) = 0 THEN '' ELSE ${whole} END`, [
-    list,
-    separator,
-  ]);
+  const template = `CASE WHEN $2 IS NULL THEN NULL WHEN len(${texts}) = 0 THEN '' ELSE ${whole} END`;
+  return fill(template, [list, separator]);
 }
 
 /** PostgreSQL's `string_to_array`: an empty separator splits nowhere, and a null one everywhere. */

@@ -1,6 +1,13 @@
 /**
- * Dates, times and intervals. Each step through local time names its zone, so nothing depends on the job's.
- * A function of the current time stays in the forms that `sql/compile/clock_calls.py` knows to rise.
+ * Translates PostgreSQL's operators, casts and basic functions of dates, times and intervals into
+ * DuckDB's SQL. Each signature has a *rule*: a template in which `$1` and `$2` are the operands, or
+ * a function that builds the SQL.
+ *
+ * An *instant* is a `timestamptz`. Each conversion to local time names its zone, so nothing depends
+ * on the job's own.
+ *
+ * A *clock* value is derived from `now()`. It must *rise*, that is, never decrease as time passes,
+ * and be written in a form that `sql/compile/clock_calls.py` recognizes as rising.
  */
 import { intervalText } from '../constants.ts';
 import type { Interval } from '../datums.ts';
@@ -20,6 +27,7 @@ import {
 
 const DAY_UNITS = ['day', 'week', 'month', 'quarter', 'year'];
 const CLOCK_UNITS = ['second', 'minute', 'hour'];
+/** An instant in winter and one in summer. */
 const SEASONS = [Date.UTC(2026, 0, 1), Date.UTC(2026, 6, 1)];
 const MONTHS_FROM_NOW =
   "months added to the current time, which goes backwards at the end of a month; start from current_date, or write '30 days'";
@@ -39,13 +47,16 @@ export function localTime({ sql, type }: Value, translation: Translation): strin
   return type.name === 'timestamptz' ? inZone(sql, translation.timeZone()) : sql;
 }
 
-/** The systems number and print other years differently, and take infinity apart differently. */
+/**
+ * Fails for a date outside the years 1 to 9999. The two systems number and print other years
+ * differently, and disagree on the fields of infinity.
+ */
 export function inCommonEra(sql: string): string {
   const isOutside = "$1 < DATE '0001-01-01' OR $1 >= DATE '10000-01-01'";
   return fill(failIf(isOutside, 'a date is infinite, or outside the years 1 to 9999', '$1'), [sql]);
 }
 
-/** DuckDB has earlier and later dates than PostgreSQL. */
+/** Fails for a result outside PostgreSQL's range of dates, since DuckDB's is wider. */
 function inRange(sql: string, { args, type }: Call): string {
   if (args.some((value) => value.isClock)) return sql;
   const end = type.name === 'date' ? " OR $1 > DATE '5874897-12-31'" : '';
@@ -60,14 +71,17 @@ export function intervalParts(sql: string): [string, string, string] {
   return [`(${part('year')} * 12 + ${part('month')})`, part('day'), micros];
 }
 
-/** A rule that may get the current time, if its other arguments are constants. */
+/**
+ * Lets a rule take a clock value, if its other arguments are constants. The result is one too.
+ * @param isMidnight whether that result is always the start of a day
+ */
 export function rising(rule: Rule, isMidnight?: (call: Call) => boolean): Rule {
   return (call) => {
     const result = resultOf(rule, call);
     const clock = call.args.find((value) => value.isClock);
     if (clock === undefined) return result;
-    if (call.args.some((value) => value !== clock && (value.constant ?? null) === null))
-      refuse(CLOCK_AS_VALUE);
+    const isConstant = ({ constant }: Value) => constant !== undefined && constant !== null;
+    if (!call.args.every((value) => value === clock || isConstant(value))) refuse(CLOCK_AS_VALUE);
     return { ...result, isClock: true, isMidnight: isMidnight?.(call) ?? false };
   };
 }
@@ -76,34 +90,50 @@ function isMidnight(value: Value): boolean {
   return value.type.name === 'date' || value.isMidnight === true;
 }
 
-/** `time + length` or `time - length`. PostgreSQL adds months and days in local time, and converts back after each. */
+/**
+ * `time + length` or `time - length`. PostgreSQL adds months and days in local time, and converts
+ * back after each.
+ */
 function shift(operator: string, call: Call): string {
   const [time, length] = call.args;
   const known = length.constant as Interval | null | undefined;
   if (time.isClock && known?.months && !isMidnight(time)) refuse(MONTHS_FROM_NOW);
   if (time.type.name !== 'timestamptz')
     return inRange(`(${time.sql} ${operator} ${length.sql})`, call);
-  const step = (sql: string, by: string, zone: string): string =>
-    inZone(`(${inZone(sql, zone)} ${operator} ${by})`, zone);
-  if (known) {
-    const only = (part: Partial<Interval>): string =>
-      `'${intervalText({ months: 0, days: 0, micros: 0n, ...part })}'::INTERVAL`;
-    let { sql } = time;
-    if (known.months !== 0)
-      sql = step(sql, only({ months: known.months }), call.translation.timeZone());
-    if (known.days !== 0) sql = step(sql, only({ days: known.days }), call.translation.timeZone());
-    return known.micros === 0n ? sql : `(${sql} ${operator} ${only({ micros: known.micros })})`;
-  }
+  return known ? shiftByConstant(operator, known, call) : shiftByVariable(operator, call);
+}
+
+function shiftLocally(instant: string, operator: string, interval: string, zone: string): string {
+  return inZone(`(${inZone(instant, zone)} ${operator} ${interval})`, zone);
+}
+
+/** Shifts an instant by only those parts of the interval that are not zero. */
+function shiftByConstant(
+  operator: string,
+  { months, days, micros }: Interval,
+  { args: [time], translation }: Call,
+): string {
+  const only = (part: Partial<Interval>): string =>
+    `'${intervalText({ months: 0, days: 0, micros: 0n, ...part })}'::INTERVAL`;
+  let { sql } = time;
+  if (months !== 0) sql = shiftLocally(sql, operator, only({ months }), translation.timeZone());
+  if (days !== 0) sql = shiftLocally(sql, operator, only({ days }), translation.timeZone());
+  return micros === 0n ? sql : `(${sql} ${operator} ${only({ micros })})`;
+}
+
+function shiftByVariable(operator: string, call: Call): string {
+  const [time, length] = call.args;
   const zone = call.translation.timeZone();
-  const localStep = (unit: string): string =>
-    `CASE WHEN $2 = 0 THEN $1 ELSE ${step('$1', `to_${unit}($2::INTEGER)`, zone)} END`;
+  const localStep = (unit: string): string => {
+    const shifted = shiftLocally('$1', operator, `to_${unit}($2::INTEGER)`, zone);
+    return `CASE WHEN $2 = 0 THEN $1 ELSE ${shifted} END`;
+  };
   return bind([time.sql, length.sql], (start, interval) => {
     const [months, days, micros] = intervalParts(interval);
-    const moved = fill(localStep('days'), [fill(localStep('months'), [start, months]), days]);
-    return inZone(
-      inRange(`(${inZone(moved, 'UTC')} ${operator} to_microseconds(${micros}))`, call),
-      'UTC',
-    );
+    const afterMonths = fill(localStep('months'), [start, months]);
+    const afterDays = fill(localStep('days'), [afterMonths, days]);
+    const inUtc = `(${inZone(afterDays, 'UTC')} ${operator} to_microseconds(${micros}))`;
+    return inZone(inRange(inUtc, call), 'UTC');
   });
 }
 
@@ -114,7 +144,7 @@ function unitOf(value: Value): string {
     : refuse(`the unit ${unit} of date_trunc()`);
 }
 
-/** Whether the zone's hours now begin with those of UTC, in winter and in summer. */
+/** Whether the zone's offset from UTC is a whole number of hours, in winter and in summer. */
 function hasWholeHours(timeZone: string): boolean {
   const minutes = new Intl.DateTimeFormat('en', { timeZone, minute: 'numeric' });
   return SEASONS.every((instant) => Number(minutes.format(instant)) === 0);
@@ -127,22 +157,23 @@ function truncate({ args: [unitName, time, zoneName], translation }: Call): stri
   const zone = zoneName
     ? checkedZone(constantText(zoneName, 'a time zone'))
     : translation.timeZone();
-  if (DAY_UNITS.includes(unit) || /UTC$/.test(zone))
+  if (DAY_UNITS.includes(unit) || zone.endsWith('UTC'))
     return inZone(truncated(inZone(time.sql, zone)), zone);
   if (time.isClock && (unit !== 'hour' || hasWholeHours(zone)))
     return inZone(truncated(inZone(time.sql, 'UTC')), 'UTC');
-  // Within a day PostgreSQL keeps the offset, which tells the two passes through a repeated hour apart.
   if (time.isClock) refuse(`date_trunc('${unit}') of the current time in the zone ${zone}`);
+  // Within a day PostgreSQL keeps the offset, which tells the two passes through a repeated hour
+  // apart. So subtract the excess instead of converting back from local time.
   const local = inZone('$1', zone);
-  return fill(`CASE WHEN isinf($1) THEN $1 ELSE $1 - (${local} - ${truncated(local)}) END`, [
-    time.sql,
-  ]);
+  const excess = `${local} - ${truncated(local)}`;
+  return fill(`CASE WHEN isinf($1) THEN $1 ELSE $1 - (${excess}) END`, [time.sql]);
 }
 
 function atTimeZone({ args: [zone, time] }: Call): string {
   return inZone(time.sql, checkedZone(constantText(zone, 'a time zone')));
 }
 
+/** The difference of two times, which fails if either is infinite. */
 function between(template: string): string {
   const isInfinite = '(isinf($1) AND $2 IS NOT NULL) OR (isinf($2) AND $1 IS NOT NULL)';
   return failIf(isInfinite, 'cannot subtract infinite dates', template);
@@ -150,7 +181,9 @@ function between(template: string): string {
 
 const keepsMidnight = ({ args }: Call): boolean =>
   args.some((value) => value.isClock && isMidnight(value));
-/** Midnight in another zone is none in the database's. */
+/**
+ * Whether `date_trunc` gives midnight in the database's zone. A third argument names another zone.
+ */
 const startsDay = ({ args }: Call): boolean =>
   args.length === 2 && DAY_UNITS.includes(unitOf(args[0]));
 const toInstant = rising(
@@ -234,29 +267,41 @@ export const TIMES: Rules = {
   '/(interval,float8)': ({ args }) => scaleInterval(args[0].sql, '/', args[1].sql),
 };
 
-/** `interval_mul` and `interval_div` in PostgreSQL's `timestamp.c`: the fraction of each unit spills into the next. */
+/**
+ * `interval_mul` and `interval_div` in PostgreSQL's `timestamp.c`: the fraction of each unit spills
+ * into the next.
+ */
 export function scaleInterval(interval: string, operator: string, factor: string): string {
-  const toMicros = (sql: string): string => `((${sql}) * 1000000)::BIGINT::DOUBLE / 1000000`;
   return bind([interval, factor], (length, by) => {
-    const checked =
-      operator === '/'
-        ? `(${failIf(`${by} = 0 AND ${length} IS NOT NULL`, 'division by zero', by)})`
-        : by;
+    const nonZero = failIf(`${by} = 0 AND ${length} IS NOT NULL`, 'division by zero', by);
+    const checked = operator === '/' ? `(${nonZero})` : by;
     const scaled = intervalParts(length).map((part) => `(${part}::DOUBLE ${operator} ${checked})`);
-    return bind(scaled, (months, days, micros) =>
-      bind(
-        [months, days, micros, toMicros(`(${months} - trunc(${months})) * 30`)],
-        (wholeMonths, allDays, allMicros, spilled) => {
-          const seconds = toMicros(
-            `(${allDays} - trunc(${allDays}) + ${spilled} - trunc(${spilled})) * 86400`,
-          );
-          return fill(
-            'to_months(trunc($1)::INTEGER) + to_days((trunc($2) + trunc($4) + trunc($5 / 86400))::INTEGER) + ' +
-              'to_microseconds(($3 + ($5 - trunc($5 / 86400) * 86400) * 1000000)::BIGINT)',
-            [wholeMonths, allDays, allMicros, spilled, seconds],
-          );
-        },
-      ),
-    );
+    return bind(scaled, (months, days, micros) => {
+      const spilledDays = toSixPlaces(`(${months} - trunc(${months})) * 30`);
+      return bind([months, days, micros, spilledDays], intervalOfFloats);
+    });
   });
+}
+
+/** Builds an interval from parts with fractions. `spilledDays` is the fraction of the months. */
+function intervalOfFloats(
+  months: string,
+  days: string,
+  micros: string,
+  spilledDays: string,
+): string {
+  const dayFractions = `${days} - trunc(${days}) + ${spilledDays} - trunc(${spilledDays})`;
+  const spilledSeconds = toSixPlaces(`(${dayFractions}) * 86400`);
+  // The two fractions may add up to another whole day.
+  const extraDay = 'trunc($5 / 86400)';
+  const terms = [
+    'to_months(trunc($1)::INTEGER)',
+    `to_days((trunc($2) + trunc($4) + ${extraDay})::INTEGER)`,
+    `to_microseconds(($3 + ($5 - ${extraDay} * 86400) * 1000000)::BIGINT)`,
+  ];
+  return fill(terms.join(' + '), [months, days, micros, spilledDays, spilledSeconds]);
+}
+
+function toSixPlaces(float: string): string {
+  return `((${float}) * 1000000)::BIGINT::DOUBLE / 1000000`;
 }

@@ -43,7 +43,7 @@ const NAMES: Readonly<Record<string, { code: string; width: number }>> = {
 const KEYWORDS = [...Object.keys(NUMBERS), ...Object.keys(NAMES)].sort(
   (left, right) => right.length - left.length,
 );
-/** Keywords of PostgreSQL that begin with one of ours. */
+/** Unsupported keywords that begin with a supported one. They are matched whole, to be refused. */
 const LONGER = 'SSSS|YYY(?!Y)|IDDD|Y,YYY';
 /** Quoted text, the longest keyword, or a character. */
 const TIME_TOKEN = new RegExp(
@@ -112,7 +112,9 @@ function formatTime({ args: [time, pattern], translation }: Call): string {
   });
 }
 
-/** Only the parts below a day. As in PostgreSQL, the hours may exceed 23, and days are not shown. */
+/**
+ * Only the parts below a day. As in PostgreSQL, the hours may exceed 23, and days are not shown.
+ */
 function formatInterval({ args: [length, pattern] }: Call): string {
   const tokens = constantText(pattern, 'the pattern of to_char()').match(TIME_TOKEN) ?? [];
   if (tokens.length === 0 || !tokens.every((token) => INTERVAL_TOKEN.test(token)))
@@ -129,11 +131,15 @@ function formatInterval({ args: [length, pattern] }: Call): string {
   });
 }
 
-/** PostgreSQL rounds a float's exact binary value, shows at most 15 digits, and keeps the sign of a rounded zero. */
+/**
+ * PostgreSQL rounds a float's exact binary value, shows at most 15 digits, and keeps the sign of a
+ * rounded zero.
+ */
 function formatFloat(call: Call): string {
   const [float, pattern] = call.args;
-  const places =
-    /[.D]([09]*)/.exec(constantText(pattern, 'the pattern of to_char()'))?.[1].length ?? 0;
+  const text = constantText(pattern, 'the pattern of to_char()');
+  const [, digitsAfterPoint = ''] = /[.D]([09]*)/.exec(text) ?? [];
+  const places = digitsAfterPoint.length;
   if (places >= FLOAT_DIGITS) refuse(`to_char() of a float with ${places} decimal places`);
   const isLong = `NOT abs($1) < 1e${FLOAT_DIGITS - places} - 1`;
   const checked = failIf(isLong, `to_char() of a float has more than ${FLOAT_DIGITS} digits`, '$1');
@@ -144,7 +150,9 @@ function formatFloat(call: Call): string {
   });
 }
 
-/** In `whole` and `fraction`, a 0 is a digit that is always shown, and a 9 one that may be left out. */
+/**
+ * In `whole` and `fraction`, a 0 is a digit that is always shown, and a 9 one that may be left out.
+ */
 interface NumberPattern {
   readonly isPadded: boolean;
   readonly prefix: string;
@@ -185,6 +193,7 @@ function unsignedText(integer: string, pattern: NumberPattern): string {
   const places = pattern.fraction.length;
   const placesMin = pattern.fraction.replace(/9*$/, '').length;
   const unit = `1${'0'.repeat(places)}::HUGEINT`;
+  // Adding the unit keeps the fraction's leading zeros: 100 + 5 ends in `05`.
   let fraction = `right((${unit} + abs(${integer}) % ${unit})::VARCHAR, ${places})`;
   if (!isPadded)
     fraction = `left(${fraction}, greatest(${placesMin}, strlen(rtrim(${fraction}, '0'))))`;
