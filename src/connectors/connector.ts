@@ -1,12 +1,18 @@
 /**
- * What a connector folder exports, and `registry.ts` lists: the URLs and options of one external
- * system, and how to check, open and release its sources and sinks.
+ * The interface that each connector implements, and `registry.ts` lists: the URLs and options of
+ * one external system, and how to check, open and release its sources and sinks.
  *
- * 1. A connector classifies its errors (`external/errors.ts`) and has no retry loop of its own. It wraps a request
- *    in `retrying`, or throws; the engine then closes the source or destination, backs off and opens it again.
+ * *Submission* is when a job is first accepted. A *followed* source keeps reading new data. A
+ * *mirror* is a sink that applies a table's changes to a copy of it. A *rebuild* computes a query's
+ * results again in a new job.
+ *
+ * 1. A connector classifies its errors (`external/errors.ts`) and has no retry loop of its own. It
+ *    wraps a request in `retrying`, or throws; the engine then closes the source or destination,
+ *    backs off and opens it again.
  * 2. Options and the result of `check` are stored in the control log, so they are JSON and hold
  *    secrets only by reference (`external/secrets.ts`).
- * 3. These objects are part of every start. Client libraries are not: see `external/library.ts`.
+ * 3. Every command loads all connectors, so they load their client libraries only on demand
+ *    (`external/library.ts`).
  */
 import type { z } from 'zod';
 import type { Clock, Fault, Logger } from '../core/index.ts';
@@ -39,7 +45,9 @@ export interface Connector {
   readonly schemes: readonly string[];
   /** True if query parameters that are not among its options belong to the URL, as in HTTP. */
   readonly keepsQuery?: boolean;
-  /** Conventional variables that hold its secrets, such as `PGPASSWORD`. Operators do not get them. */
+  /**
+   * Conventional variables that hold its secrets, such as `PGPASSWORD`. Operators do not get them.
+   */
   readonly secretVariables?: readonly string[];
   /** Loads a large client library ahead of `check`, while the job's Python files are starting. */
   readonly preload?: () => unknown;
@@ -52,7 +60,9 @@ export interface Endpoint<Options, Spec> {
   /** Without options. It has no password, so it may be shown. */
   readonly url: string;
   readonly options: Options;
-  /** The settings that files have too, such as `follow`, `format`, `keep`, `keyBy` and `columns`. */
+  /**
+   * The settings that files have too, such as `follow`, `format`, `keep`, `keyBy` and `columns`.
+   */
   readonly spec: Spec;
 }
 
@@ -69,7 +79,10 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
   readonly isDryRun?: boolean | undefined;
   /** True for the sink of a SQL query, whose types may widen while it runs. */
   readonly isOfQuery?: boolean;
-  /** Like `isOfQuery`, but also for a sink that appends the unchanged results of a query in a Python file. */
+  /**
+   * Like `isOfQuery`, but also for a sink that appends the unchanged results of a query in a Python
+   * file.
+   */
   readonly takesQueryResults?: boolean;
   /** For a job with queries, the id of the savepoint that it has started from. */
   readonly restoredFrom?: string | undefined;
@@ -81,9 +94,14 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
   readonly log: Logger;
   /** Aborts when time is up or the attempt is over: destroy sockets, and fail pending calls. */
   readonly signal: AbortSignal;
-  /** Shows why a running task is waiting; null: it no longer is. `retrying` and `throttle` call it. */
+  /**
+   * Shows why a running task is waiting; null: it no longer is. `retrying` and `throttle` call it.
+   */
   readonly waitsFor?: ((reason: Fault | null) => void) | undefined;
-  /** Call it when the server answers. A call outside of a task then gets more time (`external/patience.ts`). */
+  /**
+   * Call it when the server answers. A call outside of a task then gets more time
+   * (`external/patience.ts`).
+   */
   readonly onAnswer?: (() => void) | undefined;
   /** Shows a warning to the user, once for each topic. Only a running sink has it. */
   readonly warn?: ((warning: JobWarning) => Promise<void>) | undefined;
@@ -103,12 +121,14 @@ export interface CheckedContext<Options, Spec, Checked> extends ConnectorContext
   readonly checked: Checked;
 }
 
+/** What the source and the sink of a connector have in common. */
 interface Side<Options, Spec, Checked> {
   /** A `z.strictObject`. Query parameters become numbers, booleans or lists where it needs them. */
   readonly options: z.ZodType<Options> & { readonly shape: object };
   /**
-   * The guarantee that `rainstorm plan` prints, such as `exactly-once for read_committed consumers`.
-   * It is called first and does no I/O, so it also refuses a bad URL or combination of settings.
+   * The guarantee that `rainstorm plan` prints, such as `exactly-once for read_committed
+   * consumers`. It is called first and does no I/O, so it also refuses a bad URL or combination of
+   * settings.
    * @throws CONNECTOR_INVALID
    */
   guarantee(endpoint: Endpoint<Options, Spec>): string;
@@ -117,12 +137,12 @@ interface Side<Options, Spec, Checked> {
    * and end offsets. It should leave nothing behind, since the job may still be refused.
    */
   check(context: CheckContext<Options, Spec>): Promise<Checked>;
-  /** Equal for the spellings of one table, in sources and sinks. Default: the URL. */
+  /** A key that is equal for all URLs of one table, in sources and sinks. Default: the URL. */
   target?(endpoint: { url: string; options: Options; checked: Checked }): string;
   /**
    * Removes what the job keeps in the external system for itself, such as a replication slot, but
-   * never results. A source is released when its stream has ended, a sink when the job is forgotten.
-   * It may be called more than once.
+   * never results. A source is released when its stream has ended, a sink when the job is
+   * forgotten. It may be called more than once.
    */
   release?(context: CheckedContext<Options, Spec, Checked>): Promise<void>;
 }
@@ -132,7 +152,10 @@ export type NamedSource<Options> = Endpoint<Options, SourceSpec> & { id: string;
 export interface SavepointTerms {
   /** Why no savepoint can be taken at this position, and what to do. */
   readonly problem?: string;
-  /** What the job keeps in the external system and can only hand over by stopping, and a note on its cost. */
+  /**
+   * What the job keeps in the external system and can only hand over by stopping, and a note on its
+   * cost.
+   */
   readonly handsOver?: { readonly what: string; readonly note: string; readonly position?: string };
 }
 
@@ -142,7 +165,10 @@ export interface MirrorFacts extends MirroredColumns {
   readonly omitted: readonly string[];
   /** The columns whose old values come with an update or a deletion; null: all. */
   readonly identity: readonly string[] | null;
-  /** The columns of its unique indexes. Two rows may share a deferrable key in the middle of a transaction. */
+  /**
+   * The columns of its unique indexes. Two rows may share a deferrable key in the middle of a
+   * transaction.
+   */
   readonly uniqueKeys: readonly UniqueKey[];
 }
 
@@ -153,7 +179,10 @@ interface UniqueKey {
 
 export interface Download {
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** After the last chunk: the encoding that the server declared, or null to keep the source's setting. */
+  /**
+   * After the last chunk: the encoding that the server declared, or null to keep the source's
+   * setting.
+   */
   encoding(): string | null;
 }
 
@@ -164,7 +193,10 @@ export interface DeclaredFields {
   readonly key?: readonly string[];
 }
 
-/** What the values of a column mean in their database, beyond their type (`sql/meaning.py` in the Python package). */
+/**
+ * What the values of a column mean in their database, beyond their type (`sql/meaning.py` in the
+ * Python package).
+ */
 export interface ColumnMeaning {
   readonly kind:
     | 'decimal'
@@ -181,13 +213,13 @@ export interface ColumnMeaning {
   readonly type: string;
   /** The number of lists around the values. */
   readonly depth?: number;
-  /** Of an enum, in their order. */
+  /** The labels of an enum, in their order. */
   readonly labels?: readonly string[];
   /** The length of a `char`, or the decimal places of `money`. */
   readonly size?: number;
-  /** Only if it does not sort by code point. */
+  /** Its collation, unless that sorts by code point. */
   readonly collation?: string;
-  /** The same for text that is made from a value that has no collation itself. */
+  /** For a type without a collation, the one that it gets when it is cast to text. */
   readonly textCollation?: string;
   /** Values with different text may be equal. */
   readonly isInexact?: boolean;
@@ -201,7 +233,7 @@ export interface RegisteredFields {
   readonly types: FieldTypes;
 }
 
-/** The URLs of its tables have no options, because they take those of the view. */
+/** A view and its base tables. Their URLs have no options, because they take those of the view. */
 export type FoundView = Omit<StoredView, 'path' | 'tables'> & {
   readonly tables: readonly {
     readonly name: string;
@@ -210,6 +242,7 @@ export type FoundView = Omit<StoredView, 'path' | 'tables'> & {
   }[];
 };
 
+/** One of the sources that a single task reads together; see `groups`. */
 export interface GroupMember<Options = unknown, Checked = unknown> {
   readonly context: CheckedContext<Options, SourceSpec, Checked>;
   readonly task: SourceOptions;
@@ -222,41 +255,67 @@ export interface SourceHistory extends Pick<SourceOptions, 'plan' | 'index' | 'f
 
 export interface SourceConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SourceSpec, Checked> {
-  /** Called after `check`, for a job that can store the answer. Null if its records have no declared types. */
+  /** The types and the key of its records, or null if it declares none. Called after `check`. */
   declare?(context: CheckedContext<Options, SourceSpec, Checked>): Promise<DeclaredFields | null>;
-  /** For a source whose types may be incomplete: about `bytes` of its oldest records as lines, from which a query infers types. */
+  /**
+   * For a source whose types may be incomplete: about `bytes` of its oldest records as lines, from
+   * which a query infers types.
+   */
   peek?(context: CheckedContext<Options, SourceSpec, Checked>, bytes: number): Promise<Uint8Array>;
-  /** Only for a query, which gets these types if `SourceTable` asks for them. Null without such a schema. */
+  /** The columns of its schema in a registry, for a query; null without such a schema. */
   describe?(
     context: CheckedContext<Options, SourceSpec, Checked>,
   ): Promise<RegisteredFields | null>;
-  /** For a source that a query follows, before `check`: its definition if it is a view, or else null. */
+  /**
+   * For a source that a query follows, before `check`: its definition if it is a view, or else
+   * null.
+   */
   view?(context: ConnectorContext<Options, SourceSpec>): Promise<FoundView | null>;
-  /** For `verify --source`, with the source that reads the tables of these views. */
+  /**
+   * For `verify --source`: takes a snapshot of these views, and stops the source at that commit.
+   */
   pinCommit?(
     context: ConnectorContext<Options, SourceSpec>,
     views: readonly StoredView[],
   ): Promise<PinnedCommit>;
   /** Whether its records are in order only within each of several partitions. */
   isPartitioned?(checked: Checked): boolean;
-  /** True if opening it without a position reads its present content, so that a lookup join can reload it. */
+  /**
+   * True if opening it without a position reads its present content, so that a lookup join can
+   * reload it.
+   */
   readonly canReread?: boolean;
-  /** True if a followed source has a present end, up to which a query can hold its results (`reread-source.ts`). */
+  /**
+   * True if a followed source has a present end, up to which a query can hold its results
+   * (`reread-source.ts`).
+   */
   readonly hasPresentEnd?: boolean;
-  /** For a followed source: whether its present content is all that a job needs to rebuild this one. */
+  /**
+   * For a followed source: whether its present content is all that a job needs to rebuild this one.
+   */
   canRebuildFrom?(job: Pick<JobPlan, 'id' | 'spec'>, source: number): boolean;
-  /** For a followed table: why a new version needs its earlier changes, and not only a snapshot; null if it does not. */
+  /**
+   * For a followed table: why a new version needs its earlier changes, and not only a snapshot;
+   * null if it does not.
+   */
   needOfHistory?(job: Pick<JobPlan, 'id' | 'spec'>, source: number): string | null;
-  /** For a followed source that keeps its records for some time: which of them a new job would miss; null if none. */
+  /**
+   * For a followed source that keeps its records for some time: which of them a new job would miss;
+   * null if none.
+   */
   lost?(
     context: CheckedContext<Options, SourceSpec, Checked>,
     history: SourceHistory,
   ): Promise<string | null>;
-  /** What `release` would remove, if keeping it costs the system something, and how to remove it. */
+  /**
+   * What `release` would remove, if keeping it costs the system something, and how to remove it.
+   */
   retains?(context: NamedSource<Options>): string | null;
-  /** Only for a source whose position is not enough for another job to continue from. */
+  /** What a savepoint involves, if the position alone is not enough for another job to continue. */
   savepoint?(context: NamedSource<Options>, position: SourcePosition | null): SavepointTerms;
-  /** Why a restored job cannot get what the savepoint hands over, and what to do; null if it can. */
+  /**
+   * Why a restored job cannot get what the savepoint hands over, and what to do; null if it can.
+   */
   handoverProblem?(context: CheckedContext<Options, SourceSpec, Checked>): Promise<string | null>;
   /**
    * For a source of files: the first one, from which submission detects the encoding, delimiter and
@@ -264,16 +323,23 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
    */
   sample?(context: CheckedContext<Options, SourceSpec, Checked>): Promise<SourceInput | null>;
   /**
-   * For a source of several files, which stores their list as a folder does: their total size. It is called before
-   * `check`, to find out whether the input is short, and may return null once the bytes so far no longer `fit`.
+   * For a source of several files, which stores their list as a folder does: their total size. It
+   * is called before `check`, to find out whether the input is short, and may return null once the
+   * bytes so far no longer `fit`.
    */
   size?(
     context: ConnectorContext<Options, SourceSpec>,
     fits: (bytes: number) => Promise<boolean>,
   ): Promise<number | null>;
-  /** True for a database table. Its rows have no order, so they never keep the input from being short. */
+  /**
+   * True for a database table. Its rows have no order, so they never keep the input from being
+   * short.
+   */
   readonly isTable?: boolean;
-  /** Compares what `check` has found with what the job reads, once its queries are compiled. @throws CONNECTOR_FAILED */
+  /**
+   * Compares what `check` has found with what the job reads, once its queries are compiled.
+   * @throws CONNECTOR_FAILED
+   */
   checkUse?(
     source: Endpoint<Options, SourceSpec> & { readonly checked: Checked },
     job: Pick<JobPlan, 'id' | 'spec'>,
@@ -281,18 +347,21 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
   ): void;
   /** For a source of changes: the facts about its table that mirrors need. */
   mirrorFacts?(checked: Checked): MirrorFacts | undefined;
-  /** For a query, by column name. */
+  /** The columns that a query must treat specially, such as enums. */
   meanings?(checked: Checked): ColumnMeanings | undefined;
   /** For a query: the columns that the table declared `NOT NULL` at submission. */
   notNull?(checked: Checked): readonly string[] | undefined;
   /** True for a source that never ends by itself; it is followed without being told to. */
   isEndless?(options: Options): boolean;
-  /** True for a source that is one file. Submission stores its `download`, and `open` is not used. */
+  /**
+   * True for a source that is one file. Submission stores its `download`, and `open` is not used.
+   */
   isDownload?(options: Options): boolean;
   download?(context: CheckContext<Options, SourceSpec>): Promise<Download>;
   /**
-   * For a database: a key for each of the job's checked sources of this connector. One task reads those with equal keys
-   * (`job/shared-sources.ts`), and only the first of them is opened, released and asked about savepoints.
+   * For a database: a key for each of the job's checked sources of this connector. One task reads
+   * those with equal keys (`job/shared-sources.ts`), and only the first of them is opened, released
+   * and asked about savepoints.
    */
   groups?(sources: readonly (Endpoint<Options, SourceSpec> & { checked: Checked })[]): string[];
   /** @param others the rest of its group */
@@ -307,11 +376,16 @@ export interface SinkConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SinkSpec, Checked> {
   /** True if it encodes files itself, and so can take `format: parquet`. */
   readonly writesFiles?: boolean;
-  /** Only for a sink that can be a mirror (`apply`): whether its check found rows that the snapshot would delete. */
+  /**
+   * Only for a sink that can be a mirror (`apply`): whether its check found rows that the snapshot
+   * would delete.
+   */
   hasRows?(checked: Checked): boolean;
-  /** For a sink that can be read back. Both give null if there is nothing that they can read. */
+  /**
+   * For a sink that can be read back. Each method gives null if there is nothing that it can read.
+   */
   readonly contents?: {
-    /** Its rows; null if the user may not read them. */
+    /** The number of its rows; null if the user may not read them. */
     count?(context: CheckedContext<Options, SinkSpec, Checked>): Promise<number | null>;
     fingerprint(
       context: CheckedContext<Options, SinkSpec, Checked>,
@@ -321,16 +395,22 @@ export interface SinkConnector<Options = unknown, Checked = unknown>
       saved: SavedContents,
     ): Promise<ContentsFound | null>;
   };
-  /** For `verify --source`, if it can hold a followed view. */
+  /** For `verify --source`: takes a snapshot of a table that holds the rows of a followed view. */
   pinTable?(context: CheckedContext<Options, SinkSpec, Checked>): Promise<PinnedTable>;
   /** Default: `DEFAULT_BATCH`. */
   batch?(endpoint: Endpoint<Options, SinkSpec>): BatchLimits;
-  /** Fences every lower epoch, then reads the progress. @throws FENCED if a higher epoch has opened */
+  /**
+   * Fences every lower epoch, then reads the progress.
+   * @throws FENCED if a higher epoch has opened
+   */
   open(
     context: CheckedContext<Options, SinkSpec, Checked>,
     writer: DestinationOptions,
   ): Promise<Destination>;
-  /** For a database, whose tables can commit together (`job/commit-groups.ts`). Its `batch` needs `heldBytes`. */
+  /**
+   * For a database, whose tables can commit together (`job/commit-groups.ts`). Its `batch` needs
+   * `heldBytes`.
+   */
   readonly group?: {
     /** Equal for the sinks that can share a connection. */
     database(sink: Endpoint<Options, SinkSpec> & { readonly checked: Checked }): string;

@@ -1,3 +1,10 @@
+/**
+ * Resolves the names of a job's sources and sinks to where their bytes are: a local path, a file in
+ * HyDFS (the engine's own file system), a pipe or a URL.
+ *
+ * On one machine, `orders.csv` is a path below the job's `baseDir`. On a cluster, where `names` is
+ * `hydfs`, it is a HyDFS file, or the copy that the client has uploaded.
+ */
 import { isAbsolute, join } from 'node:path';
 import { assert } from '../core/index.ts';
 import {
@@ -24,8 +31,8 @@ import { matcherOf } from './paths/file-pattern.ts';
 type Places = Pick<JobSpec, 'baseDir' | 'names' | 'uploads'>;
 
 /**
- * The HyDFS file that the writing stage of a sink appends to. It is the destination where that is a file of HyDFS that
- * only this run writes; everything else is made from it.
+ * The HyDFS file to which a sink's results are appended. Usually that is the job's output log, from
+ * which the real output is derived. A new HyDFS file that needs no conversion is written directly.
  */
 export function destinationFileName(output: JobSink): string {
   const location = locateSink(output);
@@ -40,7 +47,7 @@ export function destinationFileName(output: JobSink): string {
   return isDirect ? location.name : outputFileName(output);
 }
 
-/** The creation token of that file. */
+/** The token with which that file is created: the id of the job that first wrote it. */
 export function creationOf({ id, sink }: JobSink): string {
   return sink.createdBy ?? id;
 }
@@ -57,7 +64,9 @@ export function locateSink({
   return locate({ baseDir: spec.baseDir, names: spec.names }, sink.file); // never an upload
 }
 
-/** Where source number `source` is read: what comes through a pipe or is downloaded was stored before. */
+/**
+ * Where source number `source` is read. Piped or downloaded input has been stored in HyDFS before.
+ */
 export function sourceLocation(
   { id, spec }: Pick<JobPlan, 'id' | 'spec'>,
   source: number,
@@ -67,13 +76,16 @@ export function sourceLocation(
   return { kind: 'hydfs', name: pipedInputFileName(id, source) };
 }
 
-/** Whether a source is a local file, or several, that is followed: others may rotate it, so it cannot be read again. */
+/**
+ * Whether a source follows local log files. Other programs may rotate those, so they cannot be read
+ * again.
+ */
 export function isFollowedLog(plan: Pick<JobPlan, 'id' | 'spec'>, index: number): boolean {
   const { file, follow, hasCommitLog = false } = plan.spec.sources[index];
   return follow && !hasCommitLog && locate(plan.spec, file).kind === 'local';
 }
 
-/** Where one file of a source with several is. */
+/** Where one file of a folder or pattern is. */
 export function fileLocation(spec: Places, name: string): FileLocation {
   const location = locate(spec, name);
   assert(location.kind !== 'pipe' && location.kind !== 'url', 'a listed file has a name');
@@ -85,14 +97,17 @@ export function locate(spec: Places, text: string): Location {
   const location = parseLocation(text);
   if (location.kind === 'pipe' || location.kind === 'url') return location;
   if (spec.names === 'hydfs') {
-    const upload = uploadOf(spec, text) ?? spec.uploads?.find((each) => isInSet(each, text));
+    const upload = uploadOf(spec, text) ?? spec.uploads?.find((set) => isInSet(set, text));
     return { kind: 'hydfs', name: upload ? uploadedName(upload, text) : storedName(text) };
   }
   if (location.kind !== 'local' || isAbsolute(location.path)) return location;
   return { kind: 'local', path: join(spec.baseDir, location.path) };
 }
 
-/** A set is uploaded only if HyDFS has none of its files, so each path that it stands for is an upload. */
+/**
+ * Whether `text` is a file of an uploaded folder or pattern. Such a set is uploaded only if HyDFS
+ * has none of its files, so every path that matches is an upload.
+ */
 function isInSet({ path, root, isSet }: Upload, text: string): boolean {
   if (!isSet || !text.startsWith(root) || storedName(text) !== text) return false;
   const isFolder = root === path.replace(/\/?$/, '/');

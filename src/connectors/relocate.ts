@@ -1,6 +1,10 @@
 /**
- * Positions name files by inode and modification time, which a copy does not keep. These functions find the files of a
- * position again by their content, after a savepoint or a project folder has been moved.
+ * Finds the files of a source's position again after a savepoint or a project folder has been
+ * moved.
+ *
+ * A position has the *identity* of each file: its inode, modification time, size and checksums. A
+ * copy keeps only the content. So these functions compare checksums, and put the copy's identity
+ * into the position. A source is one file, a stored list of files (`pattern`), or followed logs.
  */
 import { closingAfter, fault, isFault } from '../core/index.ts';
 import { inputsFileName } from '../job/index.ts';
@@ -31,7 +35,8 @@ import {
 export type RelocateOptions = Pick<SourceOptions, 'plan' | 'index' | 'fs' | 'kernels' | 'routes'>;
 
 /**
- * The position of a savepoint, for the source of a new job. The source's list of files, if it has one, is updated.
+ * The position of a savepoint, for the source of a new job. The source's list of files, if it has
+ * one, is updated.
  * @throws SAVEPOINT_SOURCE_DIFFERS, SOURCE_MISSING
  */
 export async function restoredPosition(
@@ -49,8 +54,9 @@ export async function restoredPosition(
 }
 
 /**
- * A file that the source has read, and that a new job would miss or find changed. The source is not a followed log.
- * @param comparesAll also compares what lies beyond `position`, which trails the reading even at the end of a job
+ * The name of a file that the source has read, and that is now missing or changed; null if there is
+ * none. It does not apply to followed logs.
+ * @param comparesAll compares the whole file, since `position` lags behind even at the end of a job
  */
 export async function changedFile(
   options: RelocateOptions,
@@ -78,7 +84,7 @@ export async function changedFile(
   return null;
 }
 
-/** Closes `input`. */
+/** Whether the file still starts with the `known` content. Closes `input`. */
 function beginsWith(input: SourceInput, known: SourceIdentity): Promise<boolean> {
   return closingAfter(
     () => input.close(),
@@ -86,6 +92,7 @@ function beginsWith(input: SourceInput, known: SourceIdentity): Promise<boolean>
   );
 }
 
+/** Turns the errors that mean a missing or changed file into null. */
 function unlessLost<T>(found: Promise<T>): Promise<T | null> {
   const losses = [
     'SOURCE_MISSING',
@@ -108,6 +115,7 @@ async function relocateFile(
   try {
     const identity = await identify(input);
     if (offset > 0 && (await countsRows(source, input))) {
+      // The offset counts rows instead of bytes of text, so the whole file must be the same.
       if (identity.size !== known.size || !(await hasContent(input, known)))
         throw differs(source.file);
       return { identity, offset, crc };
@@ -122,7 +130,10 @@ async function relocateFile(
   }
 }
 
-/** A file that is missing or differs keeps its old identity, so the job fails if it still needs that file. */
+/**
+ * Rewrites the source's stored list of files with their new identities. A file that is missing or
+ * differs keeps its old one, so the job fails if it still needs that file.
+ */
 async function relocateList({ plan, index, fs }: RelocateOptions): Promise<ListedFile[]> {
   const files: ListedFile[] = [];
   for (const { number: _, ...file } of await readInputList(plan, index, fs)) {
@@ -142,6 +153,7 @@ async function relocateList({ plan, index, fs }: RelocateOptions): Promise<Liste
   return files;
 }
 
+/** Null if the file has not been moved, or has other content. */
 async function identityOfCopy(
   { plan, fs }: Pick<RelocateOptions, 'plan' | 'fs'>,
   { name, identity: known }: ListedFile,
@@ -149,21 +161,24 @@ async function identityOfCopy(
   const input = await openInput(fileLocation(plan.spec, name), fs);
   try {
     const { size, inode, modifiedMs } = await input.identity();
-    if (size < known.size || (inode === known.inode && modifiedMs === known.modifiedMs))
-      return null;
+    const isOriginal = inode === known.inode && modifiedMs === known.modifiedMs;
+    if (size < known.size || isOriginal) return null;
     return (await hasContent(input, known)) ? { ...known, inode, modifiedMs } : null;
   } finally {
     await input.close();
   }
 }
 
+/** Compares the checksum of the whole content, or if there is none, that of its two ends. */
 async function hasContent(input: SourceInput, known: SourceIdentity): Promise<boolean> {
   if (known.whole !== undefined) return (await crcOfContent(input, known.size)) === known.whole;
   return known.ends === undefined || (await crcOfEnds(input, known.size)) === known.ends;
 }
 
 interface Strictness {
-  /** A log that does not begin with what was read is refused, instead of being read as a new file. */
+  /**
+   * A log that does not begin with what was read is refused, instead of being read as a new file.
+   */
   readonly isStrict: boolean;
 }
 
@@ -178,8 +193,10 @@ export async function relocateLogs(
   if (pattern !== true) return relocateLog(options, file, position as FollowedPosition, strictness);
   const set = position as LogSetPosition;
   const open: LogSetPosition['open'][number][] = [];
-  for (const [number, { name, records, position }] of (await storedLogs(options, set)).entries()) {
-    const before = position as FollowedPosition | null;
+  // A place in `open` overrides the one in the stored list, so each moved log is added there.
+  const logs = await storedLogs(options, set);
+  for (const [number, { name, records, position: stored }] of logs.entries()) {
+    const before = stored as FollowedPosition | null;
     const place = before && (await relocateLog(options, name, before, strictness));
     const isMoved = place?.identity.inode !== before?.identity.inode;
     if (isMoved || set.open.some((log) => log.number === number))
@@ -200,7 +217,9 @@ async function relocateLog(
   const { former: _, bytesBefore: __, ...place } = position;
   return search.among(async (files) => {
     let file = (await search.find(place, files))?.file ?? null;
-    for (const at of [...(files.live === null ? [] : [files.live]), ...files.rotated]) {
+    // If the usual search finds nothing, compare the content of every file of the log.
+    const candidates = files.live === null ? files.rotated : [files.live, ...files.rotated];
+    for (const at of candidates) {
       file ??= await LogGeneration.openAt(search.optionsOf(at, files), place);
     }
     await file?.close();

@@ -1,8 +1,10 @@
 /**
- * A followed source of files, objects or messages in a job that rebuilds a query, or replaces the rows of a table.
+ * Wraps a followed source of files, objects or messages that is read again from its start, to
+ * rebuild a query or to replace the rows of a table. It has *caught up* when it reaches its goal,
+ * which is usually the end that it had when it was opened.
  *
- * 1. Until it has caught up, its records are one transaction. The query waits for the end of that transaction in each
- *    of its sources, so readers never see a partial result.
+ * 1. Until it has caught up, its records are one transaction. The query waits for the end of that
+ *    transaction in each of its sources, so readers never see a partial result.
  * 2. Where the transaction ends depends on timing, so the task logs the records.
  */
 import { routeLines } from './external/route-lines.ts';
@@ -22,21 +24,27 @@ export function isCatchingUp(position: SourcePosition | null): boolean {
   return position === null || 'isCatchingUp' in position;
 }
 
-/** As the source that is read again knows it. */
+/** The position of the wrapped source, without the flag that this wrapper adds. */
 function ownPosition(position: SourcePosition): SourcePosition {
   const { isCatchingUp: _, ...own }: { isCatchingUp?: true } = position;
   return own;
 }
 
-/** The source is drained, or has read more than it has now. */
+/**
+ * The goal of reading what the source has now. It is reached when the source has passed that end,
+ * or has nothing more to give.
+ */
 export async function presentEnd(source: Source): Promise<Goal> {
   if (source.isPastFirstEnd !== undefined) return async () => source.isPastFirstEnd === true;
   const end = source.bytesRead + (await source.unreadBytes());
-  return async ({ kind }) =>
-    kind === 'records' ? source.bytesRead > end : source.splits?.isBlocked !== true;
+  return async ({ kind }) => {
+    if (kind === 'records') return source.bytesRead > end;
+    // A source also waits while it is held back for event time, although it has more.
+    return source.splits?.isBlocked !== true;
+  };
 }
 
-/** The same for logs, whose files are known only after the first step. */
+/** Like `presentEnd`, for logs, whose files are known only after the first step. */
 export function presentEndOfLogs(source: Source): Goal {
   let goal: Goal | undefined;
   return async (step) => {
@@ -53,7 +61,10 @@ export class RereadSource implements Source {
   readonly #options: SourceOptions;
   /** Null once it is reached. */
   #goal: Goal | null;
-  /** The source has answered `waiting`, and the task got the end of the transaction instead. */
+  /**
+   * The source has answered `waiting`, but the task got the end of the transaction instead. The
+   * next `take` passes that answer on, unless more has arrived.
+   */
   #owesWaiting = false;
 
   private constructor(source: Source, options: SourceOptions, goal: Goal | null) {
@@ -145,7 +156,10 @@ export class RereadSource implements Source {
     return this.#source.close();
   }
 
-  /** Takes the next records as part of one transaction, which ends when the source has caught up (1). */
+  /**
+   * Takes the next records as part of one transaction, which ends when the source has caught up
+   * (1).
+   */
   async #catchUp(goal: Goal, first: number, most: number): Promise<SourceStep> {
     this.#owesWaiting = true; // unless more arrives meanwhile
     const step = await this.#source.take(first, most);
@@ -153,7 +167,8 @@ export class RereadSource implements Source {
     const hasEnded = await goal(step);
     if (hasEnded) this.#goal = null;
     if (step.kind === 'waiting' && !hasEnded) return step;
-    this.#owesWaiting &&= step.kind === 'waiting';
+    if (step.kind !== 'waiting') this.#owesWaiting = false;
+    // If there are no records, an empty step carries the end of the transaction.
     const records = step.kind === 'records' ? step : await routeLines(this.#options, first, []);
     return { ...records, transaction: { hasEnded } };
   }

@@ -1,3 +1,11 @@
+/**
+ * An index over a range of a sink's output log, so that the sink needs no object for each result.
+ *
+ * The log has one result on each line, which in a keyed log follows its key and a tab. An ordinary
+ * result is a *put*. A *control line* starts with a mark and a code (`kernels/control-lines.ts`).
+ * It is a deletion or a truncation, which count as results, or it declares the types of the
+ * following results or the bounds of a transaction.
+ */
 import { assert } from '../core/index.ts';
 import type { LogFormat, ResultEncoding } from '../job/index.ts';
 import {
@@ -23,7 +31,10 @@ const TAB = 9;
 
 export type ResultOperation = 'put' | 'delete' | 'truncate';
 
-/** The results from index `from` up to `to` have these field types; '' if they are plain JSON or text. */
+/**
+ * The results from index `from` up to `to` have these field types; '' if they are plain JSON or
+ * text.
+ */
 export interface TypeRun {
   readonly from: number;
   readonly to: number;
@@ -44,8 +55,8 @@ interface Columns {
 }
 
 /**
- * Consecutive results as they are in the output log, so that a destination needs no object for each. The value of a
- * deletion is a JSON object of the key fields, and that of a truncation is empty or lists columns.
+ * Consecutive results, addressed by index. The value of a deletion is a JSON object of the key
+ * fields. The value of a truncation is empty or lists columns.
  */
 export class ResultBlock {
   /** A range of the log, with its keys and control lines. */
@@ -53,7 +64,7 @@ export class ResultBlock {
   /** Where each value starts in `text`, and where its line feed is. */
   readonly starts: Int32Array;
   readonly ends: Int32Array;
-  /** They cover all results, and none is empty. */
+  /** The runs cover all results, and none is empty. */
   readonly typeRuns: readonly TypeRun[];
   readonly #keyStarts: Int32Array | null;
   readonly #codes: Uint8Array | null;
@@ -70,7 +81,7 @@ export class ResultBlock {
 
   /**
    * @param lineFeeds the index of each line feed in `bytes`; the block takes this array over
-   * @param types those in force before the first line
+   * @param types the declaration of types that is in force before the first line
    */
   static of(bytes: Buffer, lineFeeds: Int32Array, format: LogFormat, types = ''): ResultBlock {
     const isPlain = format === 'plain' || (format === 'controlled' && !bytes.includes(MARK));
@@ -125,7 +136,8 @@ export class ResultBlock {
   }
 
   #runAt(index: number): TypeRun {
-    let [low, high] = [0, this.typeRuns.length - 1];
+    let low = 0;
+    let high = this.typeRuns.length - 1;
     while (low < high) {
       const middle = (low + high) >> 1;
       if (this.typeRuns[middle].to <= index) low = middle + 1;
@@ -139,7 +151,7 @@ export class ResultBlock {
     return this.ends[index] - this.starts[index];
   }
 
-  /** A row of COPY is given as the JSON that it stands for. */
+  /** The value of a result. A row in the text of PostgreSQL's COPY is converted to JSON. */
   at(index: number, decimals: Decimals = 'number'): Buffer {
     const value = this.text.bytes.subarray(this.starts[index], this.ends[index]);
     const run = this.#runAt(index);
@@ -151,7 +163,8 @@ export class ResultBlock {
 
   /** What the dead letter of a result holds. */
   letterAt(index: number): { readonly value: string; readonly types?: string } {
-    const [operation, value] = [this.operationAt(index), textOfBytes(this.at(index))];
+    const operation = this.operationAt(index);
+    const value = textOfBytes(this.at(index));
     if (operation === 'truncate') return { value: SHOWN_TRUNCATION };
     if (operation === 'delete') return { value: shownDeletion(value) };
     const types = this.typesAt(index);
@@ -164,7 +177,10 @@ export class ResultBlock {
     return records;
   }
 
-  /** The values from index `from` up to `to`, each with its line feed. Adjacent values are not copied. */
+  /**
+   * The values from index `from` up to `to`, each with its line feed. Adjacent values are not
+   * copied.
+   */
   lines(from = 0, to = this.count): Uint8Array {
     const { text, starts, ends } = this;
     if (from === to) return new Uint8Array(0);
@@ -176,7 +192,10 @@ export class ResultBlock {
     return out.bytes.subarray(0, out.length);
   }
 
-  /** The results at other indexes. A move whose put is left out becomes a plain deletion. */
+  /**
+   * A block without the results at `indexes`. A move whose put is left out becomes a plain
+   * deletion.
+   */
   without(indexes: ReadonlySet<number>): ResultBlock {
     if (indexes.size === 0) return this;
     const isKept = (_: number, index: number): boolean => !indexes.has(index);
@@ -200,20 +219,25 @@ export class ResultBlock {
   }
 }
 
+/**
+ * Indexes a log that may have keys or control lines. It compacts `ends` in place to the results.
+ */
 function parse(bytes: Buffer, ends: Int32Array, format: LogFormat, initial: string): Columns {
-  const [mark, isKeyed] = [markOf(format), format === 'keyed'];
+  const mark = markOf(format);
+  const isKeyed = format === 'keyed';
   const starts = new Int32Array(ends.length);
   const keyStarts = isKeyed ? new Int32Array(ends.length) : null;
   const typeRuns: TypeRun[] = [];
   let codes: Uint8Array | null = null;
-  let [count, types] = [0, initial];
+  let count = 0;
+  let types = initial;
   for (let line = 0, next = 0; line < ends.length; line++) {
     const end = ends[line];
     let at = next;
     next = end + 1;
     const code = controlAt(bytes, at, mark);
     if (code !== PUT) {
-      at += 2;
+      at += 2; // the mark and the code
       if (code === CONTROL.types) {
         addRun(typeRuns, count, types);
         types = bytes.toString('utf8', at, end);
@@ -221,9 +245,12 @@ function parse(bytes: Buffer, ends: Int32Array, format: LogFormat, initial: stri
       if (!isResult(code)) continue;
       codes ??= new Uint8Array(ends.length);
       codes[count] = code;
-    } else if (!isKeyed && bytes[at] === MARK) at += 1;
+    } else if (!isKeyed && bytes[at] === MARK) {
+      at += 1; // a value that starts with the mark has it doubled
+    }
     if (keyStarts !== null) {
       keyStarts[count] = at;
+      // The value starts after the first tab.
       while (at < end && bytes[at++] !== TAB);
     }
     starts[count] = at;
@@ -240,7 +267,9 @@ function parse(bytes: Buffer, ends: Int32Array, format: LogFormat, initial: stri
   };
 }
 
-/** Extends `runs` up to the index `to`. */
+/**
+ * Extends `runs` up to the index `to`. A `declaration` is an optional encoding, followed by types.
+ */
 function addRun(runs: TypeRun[], to: number, declaration: string): void {
   const last = runs.at(-1);
   if (to === (last?.to ?? 0)) return;

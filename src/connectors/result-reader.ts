@@ -1,14 +1,21 @@
 /**
- * Turns the bytes of an output log into blocks of results.
+ * Buffers the bytes of a sink's output log, and cuts them into batches of results.
+ *
+ * The log has one result on each line. *Control lines*, which start with a mark byte, declare
+ * types, begin and end transactions, and delete or move rows (`kernels/control-lines.ts`). All
+ * offsets are byte positions in the whole log.
  *
  *   const reader = new ResultReader(logFormat(output), stored);
  *   reader.add(piece);
  *   const to = reader.cut(limits);
  *   if (to !== null) { await write(reader.before(to)); stored = reader.drop(to); }
  *
- * 1. The blocks depend on the offsets at which they are cut, not on the pieces in which the log was added.
- * 2. `cut` never returns an offset inside a transaction. A transaction that exceeds the limits is a batch of its own.
- * 3. A reader that starts at the position that `drop` returned gives the same results as the one that continues.
+ * 1. The blocks depend on the offsets at which they are cut, not on the pieces in which the log was
+ *    added.
+ * 2. `cut` never returns an offset inside a transaction. A transaction that exceeds the limits is a
+ *    batch of its own.
+ * 3. A reader that starts at the position that `drop` returned gives the same results as the one
+ *    that continues.
  * 4. A put with row groups counts as all its rows, and limits take its size as JSON, because it may have to be decoded.
  */
 import { assert } from '../core/index.ts';
@@ -39,7 +46,7 @@ type Limits = Pick<BatchLimits, 'bytes' | 'records'>;
 export interface LogPosition {
   readonly offset: number;
   readonly types?: string | undefined;
-  /** Only after `cutAnywhere`. */
+  /** It is inside a transaction, where only `cutAnywhere` cuts. */
   readonly inTransaction?: boolean | undefined;
 }
 
@@ -54,7 +61,7 @@ interface State {
   readonly offset: number;
   readonly types: string;
   readonly transaction: Transaction | null;
-  /** If the line before is a commit mark, the sinks that it names. */
+  /** If the line before is a commit mark, the sinks that commit together at it. */
   readonly sinks?: readonly number[];
 }
 
@@ -75,7 +82,9 @@ export class ResultReader {
   #states: State[];
   /** The start of an incomplete line that may be a control line, or that has row groups. */
   #partial: Buffer[] = [];
-  /** The offset after each line that moves a row. The put that follows belongs to it. */
+  /**
+   * The offset after each *move*, which deletes a row's old key. The next result has the new key.
+   */
   #moves: number[] = [];
   #packed: Packed[] = [];
   /** Whether the puts that come next have row groups, and are counted. */
@@ -84,7 +93,10 @@ export class ResultReader {
   #readTo: number;
   readonly #countsResults: boolean;
 
-  /** @param countsResults false: a piece without control lines counts as one result, and `before` must not be used */
+  /**
+   * @param countsResults false saves finding each line: a piece without control lines then counts
+   * as one result, and `before` must not be used
+   */
   constructor(
     format: LogFormat,
     { offset, types = '', inTransaction }: LogPosition,
@@ -95,14 +107,15 @@ export class ResultReader {
     this.#countsResults = countsResults;
     this.#states = [{ offset, types, transaction }];
     this.#isPacking = countsResults && encodingIn(types) === 'parquet';
-    this.#from = this.#readTo = offset;
+    this.#from = offset;
+    this.#readTo = offset;
   }
 
   get readTo(): number {
     return this.#readTo;
   }
 
-  /** The bytes that have been read of a transaction whose end has not; 0 if there is none. */
+  /** How many bytes are buffered of a transaction that has not ended; 0 if there is none. */
   get openBytes(): number {
     const { transaction } = this.#stateAt(this.#readTo);
     return transaction === null ? 0 : this.#readTo - Math.max(this.#from, transaction.start);
@@ -118,7 +131,10 @@ export class ResultReader {
     return this.#states[0].transaction?.end ?? null;
   }
 
-  /** The end of the first commit mark after the offset `after`, and the sinks that it names; null if none has been read. */
+  /**
+   * The end of the first commit mark after the offset `after`, and the sinks that it names; null if
+   * none has been read.
+   */
   markAfter(after: number): { readonly to: number; readonly sinks: readonly number[] } | null {
     for (let index = this.#statesUpTo(after); index < this.#states.length; index++) {
       const { offset, sinks } = this.#states[index];
@@ -129,7 +145,8 @@ export class ResultReader {
 
   /** Takes the next bytes of the log, and keeps a reference to them. */
   add(piece: Buffer): void {
-    const [ends, offset] = [this.#ends, this.#readTo];
+    const ends = this.#ends;
+    const offset = this.#readTo;
     const mark = markOf(this.#format);
     const startsLine = offset === (ends.at(-1) ?? this.#from);
     let isNoted = startsLine ? piece[0] === mark || this.#isPacking : this.#partial.length > 0;
@@ -156,12 +173,16 @@ export class ResultReader {
     return isEnough && this.cut(limits) !== null;
   }
 
-  /** The end of the largest batch within the limits (2); null if there is none yet. It may have no result. */
+  /**
+   * The end of the largest batch within the limits (2); null if there is none yet. It may have no
+   * result.
+   */
   cut(limits: Limits = UNLIMITED): number | null {
     const to = this.cutAnywhere(limits);
     if (to === null) return null;
     const { transaction } = this.#stateAt(to);
     if (transaction === null) return to;
+    // Stop before the transaction, or take all of it if nothing precedes it.
     return this.#resultsUpTo(transaction.start) > 0 ? transaction.start : transaction.end;
   }
 
@@ -174,18 +195,26 @@ export class ResultReader {
       return this.#resultsUpTo(end) <= records && this.#sizeUpTo(end) <= bytes;
     });
     if (lines === 0) return null;
-    const to = ends[lines - 1];
+    return this.#keepingMoveWhole(ends[lines - 1]);
+  }
+
+  /** Shifts the cut at `to` so that it does not separate a move from the put of the same row. */
+  #keepingMoveWhole(to: number): number | null {
+    const ends = this.#ends;
     const move = this.#moves.findLast((end) => end <= to);
     if (move === undefined) return to;
     // Control lines may come between a move and its put.
     const moved = this.#resultsUpTo(move);
     const put = ends.at(countWhile(ends.length, (line) => this.#resultsUpTo(ends[line]) <= moved));
-    return put === undefined ? (ends[this.#linesUpTo(move) - 2] ?? null) : Math.max(to, put);
+    if (put !== undefined) return Math.max(to, put);
+    // The put has not been read yet, so cut before the move.
+    const moveLine = this.#linesUpTo(move) - 1;
+    return ends[moveLine - 1] ?? null;
   }
 
   /** How many results are before `to`, the end of a line that has been read. */
   countBefore(to: number): number {
-    this.#linesBefore(to);
+    this.#linesBefore(to); // asserts that a line ends there
     return this.#resultsUpTo(to);
   }
 
@@ -195,7 +224,8 @@ export class ResultReader {
 
   /** The results before `to`. */
   before(to: number): ResultBlock {
-    const [ends, from] = [this.#ends, this.#from];
+    const ends = this.#ends;
+    const from = this.#from;
     const lineFeeds = new Int32Array(this.#linesBefore(to));
     for (let i = 0; i < lineFeeds.length; i++) lineFeeds[i] = ends[i] - from - 1;
     const [first] = this.#pieces;
@@ -231,8 +261,12 @@ export class ResultReader {
       { offset: to, types, transaction },
       ...this.#states.slice(this.#statesUpTo(to)),
     ];
-    let [left, whole] = [to - this.#from, 0];
-    while (left > 0 && this.#pieces[whole].length <= left) left -= this.#pieces[whole++].length;
+    let left = to - this.#from;
+    let whole = 0;
+    while (left > 0 && this.#pieces[whole].length <= left) {
+      left -= this.#pieces[whole].length;
+      whole += 1;
+    }
     this.#pieces.splice(0, whole);
     if (left > 0) this.#pieces[0] = this.#pieces[0].subarray(left);
     this.#from = to;
@@ -253,6 +287,7 @@ export class ResultReader {
     this.#packed.push({ offset, results: rows - 1, bytes: Math.max(0, jsonBytes - length) });
   }
 
+  /** Applies a control line, whose text follows the two bytes of its mark and code. */
   #control(line: Buffer, mark: number, offset: number): void {
     const code = controlAt(line, 0, mark);
     if (code === CONTROL.move) this.#moves.push(offset);
@@ -263,9 +298,14 @@ export class ResultReader {
       this.#states.push({ offset, types, transaction, sinks });
       return;
     }
-    if (code === CONTROL.types) types = line.toString('utf8', 2);
-    else if (code === CONTROL.begin) transaction ??= { start: offset - line.length - 1, end: null };
-    else if (transaction !== null) [transaction.end, transaction] = [offset, null];
+    if (code === CONTROL.types) {
+      types = line.toString('utf8', 2);
+    } else if (code === CONTROL.begin) {
+      transaction ??= { start: offset - line.length - 1, end: null };
+    } else if (transaction !== null) {
+      transaction.end = offset; // the earlier states share this object
+      transaction = null;
+    }
     this.#isPacking = this.#countsResults && encodingIn(types) === 'parquet';
     this.#states.push({ offset, types, transaction });
   }
@@ -290,6 +330,7 @@ export class ResultReader {
     return sum;
   }
 
+  /** Every state but the first stands for a line that is no result. */
   #resultLinesUpTo(offset: number): number {
     return this.#linesUpTo(offset) - Math.max(0, this.#statesUpTo(offset) - 1);
   }
@@ -308,8 +349,8 @@ export class ResultReader {
 }
 
 /**
- * The results in `chunks`, which start at the beginning of a log or table. Only the last block can end inside a
- * transaction, if the chunks do.
+ * The results in `chunks`, which start at the beginning of a log or table. Only the last block can
+ * end inside a transaction, if the chunks do.
  */
 export async function* resultBlocks(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
@@ -319,7 +360,8 @@ export async function* resultBlocks(
   for await (const chunk of chunks) {
     for (let at = 0, end = 0; at < chunk.length; at = end) {
       // A long line stays in one piece, which saves joining it.
-      end = bytesOf(chunk).bytes.indexOf(LINE_FEED, at + BLOCK_BYTES) + 1 || chunk.length;
+      const lineFeed = bytesOf(chunk).bytes.indexOf(LINE_FEED, at + BLOCK_BYTES);
+      end = lineFeed < 0 ? chunk.length : lineFeed + 1;
       // A copy, because the chunk may be a view of the file's cache.
       reader.add(Buffer.from(chunk.subarray(at, end)));
       const to = reader.cut();
@@ -334,7 +376,8 @@ export async function* resultBlocks(
 
 /** How many indexes from 0 satisfy `holds`, which is true for a prefix of them. */
 function countWhile(length: number, holds: (index: number) => boolean): number {
-  let [low, high] = [0, length];
+  let low = 0;
+  let high = length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (holds(middle)) low = middle + 1;

@@ -1,17 +1,18 @@
 /**
- * What a task reads from. A connector implements `Source` for one kind of place; the task knows
- * neither files nor offsets.
+ * The interface through which a task reads any source, without knowing about files or offsets. Each
+ * `take` returns one *step*. An *attempt* is one run of the task, and the next one resumes at a
+ * logged position. A *split* is a part with its own order, such as a file or a Kafka partition.
  *
  *   const source = await openSource({ plan, index: 0, from: null, ... });
  *   const step = await source.take(0, 1000);        // records, cut and routed to their consumers
  *   await log(source.position);                     // the next attempt opens the source there
  *
- * 1. Records are numbered by the task, from 0. The same position and number give the same records, so
- *    a consumer can drop what it has taken before.
- * 2. Where that cannot be promised, `isReplayable` is false, and the task logs the records themselves
- *    before it sends them.
- * 3. For event time, the task logs the records of every source. With `ticks`, it also calls `take` once a second
- *    after `waiting`, without waiting for `arrived`.
+ * 1. Records are numbered by the task, from 0. The same position and number give the same records,
+ *    so a consumer can drop what it has taken before.
+ * 2. Where that cannot be promised, `isReplayable` is false, and the task logs the records
+ *    themselves before it sends them.
+ * 3. For event time, the task logs the records of every source. With `ticks`, it also calls `take`
+ *    once a second after `waiting`, without waiting for `arrived`.
  */
 import type { Clock, Fault, Logger } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
@@ -22,9 +23,11 @@ import type { TableVersion } from '../tuples/index.ts';
 import type { Splits } from './splits.ts';
 
 /**
- * A place in a source, in the words of its connector: plain data that CBOR can carry. Only the
- * connector reads it, with one exception for a source that is not replayable: a position with `isPartial: true` lists
- * only some `places`. The next attempt gets it with the places of earlier positions in front, back to a whole one.
+ * A position in a source: plain data that CBOR can encode, in a shape that the connector chooses.
+ *
+ * The engine reads it in only one case. A source that is not replayable may set `isPartial: true`
+ * and list only some `places`. The next attempt then gets those of all positions since the last
+ * full one.
  */
 export type SourcePosition = object;
 
@@ -48,24 +51,27 @@ export interface TransactionState {
 export interface SourceRecords {
   readonly kind: 'records';
   readonly count: number;
-  /** what they took of the source, unpacked */
+  /** Their size in the source, after decompression. */
   readonly bytes: number;
   readonly blocks: readonly RoutedBlock[];
   /** for each field of each `keyBy`, how many records lacked it */
   readonly missing: readonly number[];
   /** the split that all of them are from, if the source has `splits` */
   readonly split?: string;
-  /** Of a lookup table that is reloaded: the version that they belong to. */
+  /** For a lookup table that is reloaded, the version that the records belong to. */
   readonly table?: TableVersion;
   /** True for rows of a table's snapshot. They have no order, so none of them is late. */
   readonly isUnordered?: boolean;
   /** With the last of those rows: the size of the whole snapshot. */
   readonly snapshotBytes?: number;
-  /** Present if the records belong to transactions. Only the last of these may continue in the next step. */
+  /**
+   * Present if the records belong to transactions. Only the last of these may continue in the next
+   * step.
+   */
   readonly transaction?: TransactionState | undefined;
-  /** Of a connector: what it has read but cannot turn into records. They become dead letters. */
+  /** What a connector has read but cannot turn into records. These become dead letters. */
   readonly rejected?: readonly RejectedRecord[];
-  /** Of a database: the same records by table, each with the state of its transaction. */
+  /** For a database, the same records by table, each with the state of its transaction. */
   readonly tables?: readonly TableRecords[];
 }
 
@@ -91,11 +97,11 @@ export function joinRecords(steps: readonly SourceRecords[]): SourceRecords {
 
 export type SourceStep =
   | SourceRecords
-  /** All that the source has was given; `arrived` is called when there may be more. */
+  /** The source has nothing more for now. It calls `arrived` when there may be more. */
   | { readonly kind: 'waiting' }
   /**
-   * What is left is a record that is still being written. The stream may end in front of it;
-   * otherwise the next `take` gives what there is of it.
+   * Only a record that is still being written is left. The task may end the stream before it.
+   * Otherwise the next `take` returns as much of it as there is.
    */
   | { readonly kind: 'unfinished' }
   | { readonly kind: 'end' };
@@ -104,11 +110,14 @@ export type SourceStep =
 export interface SourceEnd {
   readonly at: number;
   /**
-   * Asked between two steps: whether all records before it have been given.
-   * @param hasWaited a step that began after it was found has just answered `waiting`
+   * Whether all records before this end have been returned. It is called between two steps.
+   * @param hasWaited a step that began after the end was found has just answered `waiting`
    */
   isReached(hasWaited: boolean): boolean;
-  /** A query's clock must get `at` itself, which may have a fraction, and not the whole second before it. */
+  /**
+   * A query's clock must get `at` itself, which may have a fraction, and not the whole second
+   * before it.
+   */
   readonly isExact?: boolean | undefined;
 }
 
@@ -124,43 +133,61 @@ export interface SourceIntake {
 }
 
 export interface Source {
-  /** What people call it. */
+  /** Its name in messages. */
   readonly name: string;
-  /** Whether an attempt that opens the source at an earlier position gets the same records again. */
+  /**
+   * Whether an attempt that opens the source at an earlier position gets the same records again.
+   */
   readonly isReplayable: boolean;
   /**
-   * Only if its spec has `splits`, and it has several: their state, which `open` and `take` keep current. Any other
-   * source is a single split, which is drained while `take` returns `waiting`.
+   * The state of its splits, which `open` and `take` keep current. It is set only if the spec asks
+   * for `splits` and there are several. Any other source is a single split, which is *drained*, or
+   * read to its present end, while `take` returns `waiting`.
    */
   readonly splits?: Splits | undefined;
   /** False while its server cannot be reached: no split counts as idle then. */
   readonly isReachable?: boolean;
   /**
-   * The wall time at which it last asked for new splits and for more of the drained ones, and got an answer; 0 before
-   * that. Silence is measured only up to this time. Absent if each `take` looks.
+   * The wall time at which it last asked for new splits and for more of the drained ones, and got
+   * an answer; 0 before that. Silence is measured only up to this time. Absent if each `take`
+   * looks.
    */
   readonly checkedAt?: number | undefined;
-  /** Only of a source that can be left unread for a while, without any effect on its records or its server. */
+  /**
+   * Set only if the source can be left unread for a while, without any effect on its records or its
+   * server.
+   */
   readonly intake?: SourceIntake | undefined;
   /** False while the stream must not be ended, because its reader needs more. */
   readonly canEnd?: boolean;
-  /** A file has been read up to a last line without a line end. After `prepareStop`, a `take` decides on it. */
+  /**
+   * A file has been read up to a last line without a line end. After `prepareStop`, a `take`
+   * decides on it.
+   */
   readonly owesLastLine?: boolean;
   /** The stream is about to be ended for good. */
   prepareStop?(): void;
-  /** True if `position` is inside a transaction that the source has committed. The rest follows without delay. */
+  /**
+   * True if `position` is inside a transaction that the source has committed. The rest follows
+   * without delay.
+   */
   readonly isInTransaction?: boolean;
-  /** Whether it has given all that it had when it was opened. Absent if `unreadBytes` has to tell. */
+  /**
+   * Whether it has given all that it had when it was opened. Absent if `unreadBytes` has to tell.
+   */
   readonly isPastFirstEnd?: boolean;
   /** How many warnings it has raised in this attempt. */
   readonly warnings?: number;
-  /** Behind the last record that was given. */
+  /** The position after the last record that was returned. */
   readonly position: SourcePosition;
-  /** Bytes of the source in front of `position`; an estimate where they are packed. */
+  /** The bytes before `position`; an estimate for a compressed source. */
   readonly bytesRead: number;
-  /** Bytes that are there and are behind `position`; an estimate, like `bytesRead`. */
+  /** The bytes that are available after `position`; an estimate, like `bytesRead`. */
   unreadBytes(): Promise<number>;
-  /** Its end at `wall`, or at the latest earlier time that it knows; null if it cannot tell now (`source-end.ts`). */
+  /**
+   * Its end at `wall`, or at the latest earlier time that it knows; null if it cannot tell now
+   * (`source-end.ts`).
+   */
   findEnd?(wall: number): Promise<SourceEnd | null>;
   /** How many rows of a snapshot it has copied, while that copy keeps it from giving any. */
   readonly copying?: number | undefined;
@@ -170,12 +197,19 @@ export interface Source {
   unreadRecords?(): Promise<number | undefined>;
   /**
    * For a source that is not replayable: every record before `position` is durable, and no attempt
-   * will open the source before it. Called in order, with values that `position` had after a `take`.
+   * will open the source before it. Called in order, with values that `position` had after a
+   * `take`.
    */
   committed?(position: SourcePosition): void;
-  /** The next records, at most `most`, numbered from `first`. Not called again before it has answered. */
+  /**
+   * The next records, at most `most`, numbered from `first`. Not called again before it has
+   * answered.
+   */
   take(first: number, most: number): Promise<SourceStep>;
-  /** Resolves when all that was given is known to be the content of one source. @throws SOURCE_CHANGED */
+  /**
+   * Verifies that the source was not replaced or changed while its records were read.
+   * @throws SOURCE_CHANGED
+   */
   confirm(): Promise<void>;
   close(): Promise<void>;
 }
@@ -188,19 +222,24 @@ export interface SourceOptions {
   readonly kernels: KernelPool;
   readonly clock: Clock;
   readonly log: Logger;
-  /** which consumers get a record; without `keyBy` its key is the name of the source and its number */
+  /**
+   * which consumers get a record; without `keyBy` its key is the name of the source and its number
+   */
   readonly routes: TupleRoutes;
   /** The same for another source that this task reads. */
   readonly routesOf?: (source: number) => TupleRoutes;
-  /** Where an earlier attempt was; null: the source begins. */
+  /** The position of an earlier attempt; null to start at the beginning. */
   readonly from: SourcePosition | null;
-  /** Where an earlier attempt ended the stream; null: it goes on. */
+  /** Where an earlier attempt ended the stream; null if none has. */
   readonly until: SourcePosition | null;
-  /** of the attempt that reads; left out by who only looks */
+  /** The epoch of the attempt. A caller that only inspects the source leaves it out. */
   readonly epoch?: number;
-  /** After `waiting`: there may be more. */
+  /** The source calls this after `waiting`, when there may be more. */
   readonly arrived: () => void;
-  /** The rest is for external systems. The environment that holds their secrets; default: this process's. */
+
+  // The remaining options are for external systems.
+
+  /** The environment that holds their secrets; by default, that of this process. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
   readonly startScript?: ((stage: number) => Promise<FunctionProcess>) | undefined;
   /** Aborts when the attempt is over. */

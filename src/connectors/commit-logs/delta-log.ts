@@ -1,6 +1,10 @@
 /**
- * The log of Delta Lake: a file of JSON actions for each version. Once the first versions have been cleaned up, a
- * checkpoint stands for them. Without one, only the files that the remaining versions add can be read.
+ * Reads the log of a Delta Lake table to find out which data files are current.
+ *
+ * The log has a file of JSON actions for each version, such as `{"add":{"path":"part-0.parquet"}}`.
+ * Each `read` applies the versions that are new. Once the first versions have been cleaned up, a
+ * checkpoint stands for them. Without one, only the files that the remaining versions add can be
+ * read.
  */
 import { basename } from 'node:path';
 import { unescape as percentDecode } from 'node:querystring';
@@ -24,7 +28,15 @@ import { featureObstacle, type MetaData, mapsColumns, type Protocol } from './de
 import { LastCommit } from './last-commit.ts';
 
 export const DELTA_LOG = '_delta_log/';
+/**
+ * `10.checkpoint.parquet`, perhaps with a UUID or with `.PART.COUNT`, of which COUNT is captured.
+ */
 const CHECKPOINT = /^\d+\.checkpoint(?:\.\d+\.(\d+)|\.[\da-f-]{36})?\.(?:parquet|json)$/;
+/** A timestamp. It captures the date, the time, and the fraction without trailing zeros. */
+const TIMESTAMP = /^([\d-]{10})[T ]([\d:]{8})(?:\.0*|(\.\d*[1-9])0*)?Z?$/;
+/** NaN or an infinity as the value of a JSON member. */
+const NON_FINITE = /(?<=[^\\]":)(?:NaN|-?Infinity)/g;
+/** A path that starts with a slash, or with a scheme such as `s3:/`. */
 const ABSOLUTE = /^(?:[a-z][\w+.-]*:)?\//i;
 const HAS_ABSOLUTE_PATHS = 'names files by absolute paths, as a shallow clone does';
 const CHECKPOINT_READ = { rows: 4096, bytes: 1024 * 1024 };
@@ -72,9 +84,12 @@ interface DataFile {
 
 export class DeltaLog implements CommitLog {
   readonly #files = new Map<string, DataFile>();
-  /** Oldest first. A checkpoint does not record them, so these are the ones since the last that was restored. */
+  /**
+   * The commits that only moved rows between files, oldest first. A checkpoint does not record
+   * them, so restoring one empties this list.
+   */
   #compactions: Compaction[] = [];
-  /** The last one that was applied. */
+  /** The last version that was applied. */
   #version = -1;
   readonly #lastCommit = new LastCommit();
   /** Why `#files` cannot be trusted. */
@@ -88,12 +103,13 @@ export class DeltaLog implements CommitLog {
     const log = await open(DELTA_LOG);
     const commits = inVersionOrder(log.names, /^\d+\.json$/);
     const checkpoints = completeCheckpoints(log.names);
-    const newest = Math.max(
-      ...[commits.at(-1), checkpoints.at(-1)?.[0]].map((name) => versionOf(name ?? '-1')),
-    );
+    const newestCommit = versionOf(commits.at(-1) ?? '-1');
+    const newestCheckpoint = versionOf(checkpoints.at(-1)?.[0] ?? '-1');
+    const newest = Math.max(newestCommit, newestCheckpoint);
     if (newest < this.#version) return refused('has been replaced by another table');
     if (await this.#lastCommit.hasChanged(log, paths)) this.#reset();
     const readBefore = this.#version;
+    // Bridges missing commits up to `version` with a checkpoint, or notes that they are lost.
     const restore = async (version: number): Promise<void> => {
       const parts = checkpoints.find(([name]) => versionOf(name) >= version);
       if (parts !== undefined) await this.#restore(open, log, parts);
@@ -103,8 +119,9 @@ export class DeltaLog implements CommitLog {
     for (const name of commits) {
       const version = versionOf(name);
       if (version > this.#version + 1) await restore(version - 1);
-      // A checkpoint may stand for the newest commit, which is still needed to recognize the log.
-      if (version <= (version === newest ? readBefore : this.#version)) continue;
+      // The newest commit is read even if a checkpoint covers it, to recognize the log next time.
+      const skipUpTo = version === newest ? readBefore : this.#version;
+      if (version <= skipUpTo) continue;
       const content = await log.read(name);
       this.#lastCommit.note(name, content);
       if (version <= this.#version) continue;
@@ -119,7 +136,7 @@ export class DeltaLog implements CommitLog {
     return this.#snapshot();
   }
 
-  /** As of the last `read`. It has no fields if the files use other names for them. */
+  /** The schema as of the last `read`. It has no fields if the files use other names for them. */
   schema(): { readonly fields: readonly DeltaField[]; readonly partitions: readonly string[] } {
     const { schemaString, partitionColumns } = this.#metaData;
     const { fields = [] }: { fields?: DeltaField[] } = JSON.parse(schemaString ?? '{}');
@@ -155,7 +172,7 @@ export class DeltaLog implements CommitLog {
     this.#version = -1;
   }
 
-  /** Starts again from a checkpoint. One of version 2 may keep its files in sidecars. */
+  /** Starts again from a checkpoint. A V2 checkpoint may list the data files in sidecar files. */
   async #restore(open: OpenFolder, log: Folder, parts: readonly string[]): Promise<void> {
     this.#reset();
     this.#version = versionOf(parts[0]);
@@ -173,7 +190,10 @@ export class DeltaLog implements CommitLog {
     for (const path of sidecars) await load(folder, basename(percentDecode(path)));
   }
 
-  /** Before the commit is applied. One that also changes rows does not say which files have the moved ones. */
+  /**
+   * Records a commit that only moves rows; call it before `#apply`. A commit that also changes rows
+   * is ignored, since it does not say which files have the moved ones.
+   */
   #noteCompaction(actions: readonly Action[]): void {
     const added = actions.flatMap(({ add }) => add ?? []);
     const removed = actions.flatMap(({ remove }) => remove ?? []);
@@ -193,12 +213,16 @@ export class DeltaLog implements CommitLog {
     for (const compaction of byPartition({ inputs, outputs })) this.#compactions.push(compaction);
   }
 
-  /** A file that gets a deletion vector is removed and added by the same commit, in any order. */
+  /**
+   * Removals come first: a file that gets a deletion vector is removed and added by the same
+   * commit, in any order.
+   */
   #apply(actions: readonly Action[]): void {
     for (const { remove } of actions) {
-      if (!remove || this.#files.delete(percentDecode(remove.path))) continue;
+      if (!remove) continue;
+      const wasKnown = this.#files.delete(percentDecode(remove.path));
       // It may have been added by its relative path.
-      if (ABSOLUTE.test(remove.path)) this.#doubt = HAS_ABSOLUTE_PATHS;
+      if (!wasKnown && ABSOLUTE.test(remove.path)) this.#doubt = HAS_ABSOLUTE_PATHS;
     }
     for (const { add, metaData, protocol } of actions) {
       this.#metaData = metaData ?? this.#metaData;
@@ -217,7 +241,10 @@ export class DeltaLog implements CommitLog {
   }
 }
 
-/** The parts of each, oldest first. Several writers may have written one version, in different numbers of parts. */
+/**
+ * The file names of each checkpoint that has all its parts, oldest first. Several writers may have
+ * written one version, in different numbers of parts.
+ */
 function completeCheckpoints(names: readonly string[]): string[][] {
   const countOf = (name: string): number => Number(CHECKPOINT.exec(name)?.[1] ?? 1);
   const groups = Map.groupBy(inVersionOrder(names, CHECKPOINT), (name) =>
@@ -226,12 +253,15 @@ function completeCheckpoints(names: readonly string[]): string[][] {
   return [...groups.values()].filter((parts) => parts.length === countOf(parts[0]));
 }
 
-/** Only the log's values count, and there an empty one is null. Spark names folders by local time, but logs UTC. */
+/**
+ * Whether the folders in `path` have the partition values that the log has, where an empty one
+ * means null. They may differ: Spark names folders by local time, but logs UTC.
+ */
 function showsPartition(path: string, { partitionValues: logged }: Added): boolean {
   if (!logged) return true;
   const shown = partitionValues('.', `./${path}`);
   const plain = (value: string | null | undefined): string | null | undefined =>
-    value?.replace(/^([\d-]{10})[T ]([\d:]{8})(?:\.0*|(\.\d*[1-9])0*)?Z?$/, '$1 $2$3') ?? value;
+    value?.replace(TIMESTAMP, '$1 $2$3') ?? value;
   const values = Object.entries(logged);
   return (
     values.length === shown.size &&
@@ -248,6 +278,6 @@ async function* checkpointActions(name: string, content: Buffer): AsyncGenerator
   while (rows.row < rows.total) {
     // Parsed statistics may hold NaN and infinities, which JSON lacks.
     const text = Buffer.from(await rows.lines(CHECKPOINT_READ)).toString();
-    yield jsonLinesIn(text.replace(/(?<=[^\\]":)(?:NaN|-?Infinity)/g, 'null'));
+    yield jsonLinesIn(text.replace(NON_FINITE, 'null'));
   }
 }

@@ -1,8 +1,10 @@
 /**
- * The log of Spark Structured Streaming's file sink: a file for each committed batch, with a version line and a line of
- * JSON for each data file. `N.compact` holds all batches up to N, after which Spark deletes the older ones.
+ * Reads the log of Spark Structured Streaming's file sink to find out which data files are
+ * committed. The log has a file for each batch, with a version line and a line of JSON for each
+ * data file. `N.compact` holds all batches up to N, after which Spark deletes the older ones.
  *
- * Its paths are absolute and the folder may have moved, so files are matched by their names, which contain a UUID.
+ * Its paths are absolute and the folder may have moved, so files are matched by their names, which
+ * contain a UUID.
  */
 import { basename } from 'node:path';
 import { unescape as percentDecode } from 'node:querystring';
@@ -26,9 +28,12 @@ interface Entry {
 
 export class SparkLog implements CommitLog {
   #added = 0;
-  /** By name, in the order of their commits. */
+  /** The data files by name, numbered in the order of their commits. */
   readonly #files = new Map<string, { readonly number: number; readonly path: string }>();
-  /** Spark renames a finished batch into place, but a tool that copies the folder may be seen halfway. */
+  /**
+   * The size at which each batch was read. One that has grown is read again: Spark writes it
+   * atomically, but a tool that copies the folder may not.
+   */
   #sizesRead = new Map<string, number>();
   readonly #lastCommit = new LastCommit();
 
@@ -49,7 +54,9 @@ export class SparkLog implements CommitLog {
     }
     this.#sizesRead = sizes;
     const first = compacted < 0 ? 0 : versionOf(current[0]);
-    const skipped = [...new Set(current.map(versionOf))].findIndex((n, i) => n !== first + i);
+    // The batches must have consecutive numbers.
+    const versions = [...new Set(current.map(versionOf))];
+    const skipped = versions.findIndex((version, i) => version !== first + i);
     return {
       stateOf: (path) => this.#files.get(basename(path))?.number ?? 'absent',
       isPlainFolder: true,
@@ -58,7 +65,10 @@ export class SparkLog implements CommitLog {
     };
   }
 
-  /** All files of a table are equally deep in its partitions, so any listed one shows where the others belong. */
+  /**
+   * The committed paths, relative to the table. All files are equally deep in its partitions, so
+   * any listed one shows how many parts to keep. Without one, the `name=value` folders are kept.
+   */
   #relativePaths(listed: readonly string[]): string[] {
     const depth = listed.find((path) => this.#files.has(basename(path)))?.split('/').length;
     return Array.from(this.#files.values(), ({ path }) => {

@@ -1,18 +1,24 @@
 /**
- * Tables in which only a log says which files are current. Reading all their files would bring back deleted rows and
- * repeat rewritten ones.
+ * Filters the files of a source by the commit logs of the tables that they are in: Delta Lake,
+ * Hudi, Iceberg, or the output of Spark. Only the log says which files are current, so reading all
+ * of them would bring back deleted rows and repeat rewritten ones.
  *
- * 1. Only files whose rows are all in the table are read. A followed source gets them in the order of their commits.
- * 2. Other files are skipped in the output of Spark Structured Streaming and in a followed table, where they may be
- *    committed later. Otherwise they make the source fail.
- * 3. A followed source fails if the table has replaced a file that it has listed, because the rows would be repeated.
- *    Delta Lake marks the commits that only move rows, and those are followed (`compactions.ts`).
- * 4. A table that lacks files when a job starts is read with a warning if retention may have removed them: they are
- *    its oldest, or it is Spark's output, which has no other way to delete. Otherwise it is refused. A pattern selects
- *    only files that exist. Later, a tool that copies the table may be seen halfway, and the source waits for the rest.
- * 5. Files are read as they are, so a table is refused if its log changes what they mean, as by renaming a column.
+ * 1. Only files whose rows are all in the table are read. A followed source gets them in the order
+ *    of their commits.
+ * 2. Other files are skipped in the output of Spark Structured Streaming and in a followed table,
+ *    where they may be committed later. Otherwise they make the source fail.
+ * 3. A followed source fails if the table has replaced a file that it has listed, because the rows
+ *    would be repeated. Delta Lake marks the commits that only move rows, and those are followed
+ *    (`compactions.ts`).
+ * 4. A table that lacks files when a job starts is read with a warning if retention may have
+ *    removed them: they are its oldest, or it is Spark's output, which has no other way to delete.
+ *    Otherwise it is refused. A pattern selects only files that exist. Later, a tool that copies
+ *    the table may be seen halfway, and the source waits for the rest.
+ * 5. Files are read as they are, so a table is refused if its log changes what they mean, as by
+ *    renaming a column.
  *
- * Python reads only the logs of Spark and Delta Lake (`operators/rainstorm/hosts/table_formats.py`).
+ * Python reads only the logs of Spark and Delta Lake
+ * (`operators/rainstorm/hosts/table_formats.py`).
  */
 import { fault, isFault, reasonOf } from '../../core/index.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
@@ -45,6 +51,7 @@ const FORMATS: readonly TableFormat[] = [
   SPARK,
 ];
 const OUTDATED = 'whose files include deleted and outdated rows';
+/** A path whose last folder has the name of a log. */
 const LOG_FOLDER = /(?<=^|\/)(?:_delta_log|_spark_metadata|\.hoodie|metadata)\/(?!.*\/)/s;
 
 /** Folders are empty or end with a slash. */
@@ -54,7 +61,7 @@ export interface TableSearch {
   readonly root: string;
   /** The files that it selects. */
   readonly files: readonly string[];
-  /** Those that a followed source has listed before; undefined when the job starts. */
+  /** The files that a followed source has listed before; undefined when the job starts. */
   readonly known?: readonly string[] | undefined;
   readonly isPattern: boolean;
   readonly isFollowed: boolean;
@@ -65,6 +72,16 @@ export interface TableSearch {
   readonly note?: ((text: string) => void) | undefined;
 }
 
+/** One table of a search, with the state of its log. */
+interface FoundTable {
+  /** Its folder. */
+  readonly table: string;
+  readonly format: TableFormat;
+  readonly snapshot: Snapshot;
+  /** The selected files in it, relative to that folder. */
+  readonly paths: readonly string[];
+}
+
 /** Whether `path` may be directly in the log of a table. */
 export function isInLogFolder(path: string): boolean {
   return LOG_FOLDER.test(path);
@@ -73,7 +90,10 @@ export function isInLogFolder(path: string): boolean {
 /** The logs that one source has read so far. */
 export class TableLogs {
   readonly #readers = new Map<string, CommitLog>();
-  /** Those of the earlier listings, which may delete rows without adding a file. Null before the first listing. */
+  /**
+   * The tables of earlier listings, by folder. They are read again, since a commit may delete rows
+   * without adding a file. Null before the first listing.
+   */
   #tables: Map<string, TableFormat> | null = null;
   readonly #compactions: SkippedCompactions;
 
@@ -83,25 +103,22 @@ export class TableLogs {
 
   /**
    * The files of `search` that may be read. A source that selects only the log itself is allowed.
-   * @throws SOURCE_TABLE_FORMAT, SOURCE_TABLE_INCOMPLETE, SOURCE_TABLE_REWRITTEN, SOURCE_TABLE_VACUUMED, SOURCE_UNREADABLE
+   * @throws SOURCE_TABLE_FORMAT, SOURCE_TABLE_INCOMPLETE, SOURCE_TABLE_REWRITTEN,
+   * SOURCE_TABLE_VACUUMED, SOURCE_UNREADABLE
    */
   async committed(search: TableSearch): Promise<readonly string[]> {
     const { source, files, known = [], isPattern, isFollowed } = search;
-    const [skipped, order] = [new Set<string>(), new Map<string, number>()];
+    const skipped = new Set<string>();
+    const order = new Map<string, number>();
     for (const [table, format] of await this.#tablesOf(search)) {
-      const about = { source, table: table || './', format: format.name, reason: OUTDATED };
-      const [paths, earlier] = [pathsIn(table, files), pathsIn(table, known)];
+      const paths = pathsIn(table, files);
+      const earlier = pathsIn(table, known);
       const snapshot = await this.#read(search, table, format, [...paths, ...earlier]);
-      const { isPlainFolder, folderObstacle } = snapshot;
-      const obstacle =
-        snapshot.obstacle ?? (isPattern || isPlainFolder ? undefined : folderObstacle);
-      if (obstacle !== undefined)
-        throw fault('SOURCE_TABLE_FORMAT', { ...about, reason: `which ${obstacle}` });
-      const mustBeWhole = format !== SPARK && !isFollowed;
-      // Iceberg's files are all in a subfolder, so its own folder would look empty.
-      const missesFiles = paths.length === 0 && (mustBeWhole || format.log === ICEBERG_LOG);
-      if (!isPattern && (!isPlainFolder || (missesFiles && search.root === table)))
-        throw fault('SOURCE_TABLE_FORMAT', about);
+      const found = { table, format, snapshot, paths };
+      const about = faultDetails(search, found);
+      checkLayout(search, found);
+
+      // A file's state is the number of its commit, as long as all its rows are in the table (3).
       const followed = isFollowed
         ? await this.#compactions.follow(table.slice(search.root.length), snapshot, earlier)
         : undefined;
@@ -114,18 +131,19 @@ export class TableLogs {
       const [vacuumed] = await goneFiles(search, table, followed?.unreadOriginals ?? []);
       if (vacuumed !== undefined)
         throw fault('SOURCE_TABLE_VACUUMED', { ...about, file: vacuumed });
+
       for (const path of paths) {
         const state = stateOf(path);
         if (typeof state === 'number') order.set(table + path, state);
-        else if (state === 'unsafe' || mustBeWhole) throw fault('SOURCE_TABLE_FORMAT', about);
+        else if (state === 'unsafe' || !skipsOtherFiles(search, format))
+          throw fault('SOURCE_TABLE_FORMAT', about);
         else skipped.add(table + path);
       }
+
       // Missing files count only when a job starts, and never for a pattern (4).
       const needed = search.known || isPattern ? [] : (snapshot.files?.() ?? []);
       const missing = await goneFiles(search, table, needed);
-      if (missing.length > 0 && format !== SPARK && !areOldest(missing, paths, snapshot))
-        throw fault('SOURCE_TABLE_INCOMPLETE', { ...about, file: missing[0] });
-      if (missing.length > 0) search.note?.(warningOfMissing(source, missing));
+      if (missing.length > 0) reportMissing(search, found, missing);
       if (snapshot.gap !== undefined && !search.known) {
         const unknown = paths.filter((path) => stateOf(path) === 'absent').length;
         if (unknown > 0) search.note?.(warningOfGap(source, snapshot.gap, unknown));
@@ -169,7 +187,43 @@ export class TableLogs {
   }
 }
 
-/** Those of the `needed` files of a table that are within the source, and do not exist. */
+function faultDetails({ source }: TableSearch, { table, format }: FoundTable) {
+  return { source, table: table || './', format: format.name, reason: OUTDATED };
+}
+
+/** Whether files that are not in the table are skipped, instead of failing the source (2). */
+function skipsOtherFiles({ isFollowed }: TableSearch, format: TableFormat): boolean {
+  return format === SPARK || isFollowed;
+}
+
+/**
+ * Refuses a table whose files cannot be read as they are, or not be found by listing the folder
+ * (5).
+ */
+function checkLayout(search: TableSearch, found: FoundTable): void {
+  const { table, format, snapshot, paths } = found;
+  const about = faultDetails(search, found);
+  const canBeListed = search.isPattern || snapshot.isPlainFolder;
+  const obstacle = snapshot.obstacle ?? (canBeListed ? undefined : snapshot.folderObstacle);
+  if (obstacle !== undefined)
+    throw fault('SOURCE_TABLE_FORMAT', { ...about, reason: `which ${obstacle}` });
+  const looksEmpty = !search.isPattern && search.root === table && paths.length === 0;
+  // Iceberg's files are all in a subfolder, so its own folder would always look empty.
+  const mayBeEmpty = skipsOtherFiles(search, format) && format.log !== ICEBERG_LOG;
+  if (!canBeListed || (looksEmpty && !mayBeEmpty)) throw fault('SOURCE_TABLE_FORMAT', about);
+}
+
+/**
+ * Warns of committed files that are gone if retention may have removed them, and fails if not (4).
+ */
+function reportMissing(search: TableSearch, found: FoundTable, missing: readonly string[]): void {
+  const mayHaveExpired = found.format === SPARK || areOldest(missing, found.paths, found.snapshot);
+  if (!mayHaveExpired)
+    throw fault('SOURCE_TABLE_INCOMPLETE', { ...faultDetails(search, found), file: missing[0] });
+  search.note?.(warningOfMissing(search.source, missing));
+}
+
+/** The `needed` files of a table that are within the source, but do not exist. */
 async function goneFiles(
   { root, files, open }: TableSearch,
   table: string,
@@ -252,7 +306,10 @@ function isInLog(folder: string): boolean {
   return FORMATS.some(({ log }) => `/${folder}`.endsWith(`/${log}`));
 }
 
-/** `folder` and its parents up to `root`; above that, as long as they look like the inside of a table. */
+/**
+ * `folder` and its parents up to `root`; above that, as long as they look like the inside of a
+ * table.
+ */
 function* possibleTables(folder: string, root: string): Generator<string> {
   for (let at = folder; ; at = parentOf(at)) {
     yield at;

@@ -1,4 +1,11 @@
-/** What the engine asks of connectors outside of tasks: guarantees, checks, samples and releases. */
+/**
+ * The calls that the engine makes to connectors outside of running tasks: to check a job when it is
+ * submitted, to sample a source, to read a sink back, and to clean up.
+ *
+ * They take a *tagged* job, in which each URL has the name of its connector (`tag-connectors.ts`).
+ * `boundSource` and `boundSink` look that connector up, and return null for a plain file. `side` is
+ * the connector's source or sink half, whose hooks `connector.ts` describes.
+ */
 
 import { present, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
@@ -42,6 +49,7 @@ import { storeDownload } from './store-download.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
 
+/** How many sources, or sinks, are checked at the same time. */
 const LANES = 4;
 
 /** The guarantee of each source and sink of a tagged job. @throws CONNECTOR_INVALID */
@@ -57,20 +65,24 @@ export function guaranteesOf(spec: JobSpec): Guarantees {
     }),
     sinks: sinksOf(job).map((output) => {
       const bound = boundSink(output);
-      if (bound !== null && !bound.side.writesFiles && output.sink.format === 'parquet') {
-        throw invalid(
-          bound.endpoint,
-          'it does not store files, so it cannot take Parquet; use another format',
-        );
-      }
-      if (bound !== null && output.sink.apply && bound.side.hasRows === undefined) {
-        const remedy = 'use PostgreSQL, SQLite, Kafka or a file, or write the changes themselves';
-        throw invalid(bound.endpoint, `it cannot delete, so it cannot apply changes; ${remedy}`);
-      }
+      if (bound !== null) refuseSinkSettings(bound);
       const own = bound?.side.guarantee(bound.endpoint) ?? 'exactly-once';
       return spec.exactlyOnce ? own : weaker;
     }),
   };
+}
+
+function refuseSinkSettings({ side, endpoint }: BoundSink): void {
+  if (!side.writesFiles && endpoint.spec.format === 'parquet') {
+    throw invalid(
+      endpoint,
+      'it does not store files, so it cannot take Parquet; use another format',
+    );
+  }
+  if (endpoint.spec.apply && side.hasRows === undefined) {
+    const remedy = 'use PostgreSQL, SQLite, Kafka or a file, or write the changes themselves';
+    throw invalid(endpoint, `it cannot delete, so it cannot apply changes; ${remedy}`);
+  }
 }
 
 function refuseFileSettings({ side, endpoint }: BoundSource, job: JobSpec): void {
@@ -89,7 +101,8 @@ function refuseFileSettings({ side, endpoint }: BoundSource, job: JobSpec): void
 
 /**
  * Connects to every external system of a tagged job, and stores in the spec what the checks return.
- * @param withSources completes the sinks that depend on what the sources' checks return; those are then checked first
+ * @param withSources completes the sinks from the checked sources. If given, sinks are checked
+ * last.
  * @throws CONNECTOR_INVALID, CONNECTOR_UNAVAILABLE, CONNECTOR_FAILED, SECRET_MISSING
  */
 export async function checkConnectors(
@@ -99,7 +112,7 @@ export async function checkConnectors(
   only?: 'sources' | 'sinks',
 ): Promise<{ readonly spec: JobSpec; readonly notes: readonly string[] }> {
   const { spec } = job;
-  guaranteesOf(spec);
+  guaranteesOf(spec); // refuses invalid settings before anything connects
   const notes: string[] = [];
   const note = (text: string): void => {
     if (!notes.includes(text)) notes.push(text);
@@ -113,7 +126,7 @@ export async function checkConnectors(
     const fields = await limited(bound, host, async (context) => {
       return spec.dataFormat && bound.side.declare?.({ ...context, checked });
     });
-    const pattern = bound.side.size !== undefined;
+    const pattern = bound.side.size !== undefined; // only a source of several files has a size
     return withChecked({ ...source, ...declared, ...fields, pattern }, checked);
   };
   const checkedSink = async (output: JobSink): Promise<SinkSpec> => {
@@ -191,7 +204,10 @@ function withChecked<Spec extends Pick<SourceSpec, 'connector'>>(spec: Spec, val
   return { ...spec, connector: spec.connector && { ...spec.connector, checked } };
 }
 
-/** The bytes of an external source that count toward a short input; null if unknown or if they do not fit. */
+/**
+ * The size of an external source, for deciding whether the job's input is small. Null if it is
+ * unknown, or if `fits` rejects it.
+ */
 export async function sizeOfExternal(
   job: Job,
   index: number,
@@ -237,7 +253,9 @@ export async function peekAt(
   return limited(bound, host, async (context) => bound.side.peek?.(context, bytes) ?? null);
 }
 
-/** Which records of a source a new job would miss; null if none, or if its connector cannot tell. */
+/**
+ * Which records of a source a new job would miss; null if none, or if its connector cannot tell.
+ */
 export async function lostRecords(
   history: SourceHistory,
   host: ConnectorHost,
@@ -339,6 +357,7 @@ export async function release(
   }
 }
 
+/** Calls a connector with a time limit, and afterwards closes whatever the call has opened. */
 async function limited<Spec, T>(
   bound: Bound<unknown, Spec>,
   host: ConnectorHost,

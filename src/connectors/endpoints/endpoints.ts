@@ -1,4 +1,9 @@
-/** Finds the connector of a stored source or sink, and builds what its methods are called with. */
+/**
+ * Finds the connector of a job's source or sink. The result is *bound*: it pairs the connector with
+ * the URL and the parsed options, and builds the context that the connector's methods take. This
+ * file also answers the questions about a source that need no connection, and lists the job's
+ * secrets.
+ */
 import { resolve } from 'node:path';
 import { type Clock, type Fault, type Logger, present } from '../../core/index.ts';
 import {
@@ -51,8 +56,10 @@ export interface ConnectorHost {
 
 /** One source or sink of a job, with its connector. */
 export interface Bound<Side, Spec> {
+  /** The connector's source half or sink half. */
   readonly side: Side;
   readonly endpoint: Endpoint<unknown, Spec>;
+  /** Names it in the external system; see `ConnectorContext.id`. */
   readonly id: string;
   context(host: ConnectorHost, signal: AbortSignal): CheckedContext<unknown, Spec, unknown>;
 }
@@ -79,7 +86,9 @@ export function boundSource(job: Job, index: number): BoundSource | null {
   return side === undefined ? null : bind(job, { side, spec, stage, id });
 }
 
-/** Null for a file, and for a table that is read with another one, which then stands for both. */
+/**
+ * Like `boundSource`, but of the tables that one task reads together, only the first is not null.
+ */
 export function boundReader(job: Job, index: number): BoundSource | null {
   return readerOfSource(job.spec, index) === index ? boundSource(job, index) : null;
 }
@@ -89,6 +98,7 @@ export function boundSink(output: JobSink): BoundSink | null {
   const side = connectorOf(output.sink)?.sink;
   if (side === undefined) return null;
   const { stages } = output.spec;
+  // A stage that only passes records on has no Python file, so use the stage before it.
   const isPassThrough = stages[output.stage - 1].protocol === 'none';
   const stage = isPassThrough ? inputsOf(stages, output.stage)[0] : output.stage;
   return bind(output, {
@@ -100,13 +110,19 @@ export function boundSink(output: JobSink): BoundSink | null {
   });
 }
 
-/** True if a connector delivers the records of `source`; false if they are read from files or a stored download. */
+/**
+ * True if a connector delivers the records of `source`; false if they are read from files or a
+ * stored download.
+ */
 export function isExternal(source: SourceSpec): boolean {
   const side = connectorOf(source)?.source;
   return side !== undefined && !side.isDownload?.(side.options.parse(source.connector?.options));
 }
 
-/** Whether a job that rebuilds `job` can get from source number `index` all that its results depend on. */
+/**
+ * Whether a job that rebuilds `job` can get from source number `index` all that its results depend
+ * on.
+ */
 export function canRebuildFrom(job: Pick<JobPlan, 'id' | 'spec'>, index: number): boolean {
   const source = job.spec.sources[index];
   return isRepeatable(source) || connectorOf(source)?.source?.canRebuildFrom?.(job, index) === true;
@@ -117,7 +133,9 @@ export function startsWithSnapshot(source: SourceSpec): boolean {
   return connectorOf(source)?.source?.needOfHistory !== undefined;
 }
 
-/** Why the job needs the earlier changes of such a source; null if it does not. */
+/**
+ * Why the job needs the earlier changes of a source that `startsWithSnapshot`; null if it does not.
+ */
 export function needOfHistory(job: Pick<JobPlan, 'id' | 'spec'>, index: number): string | null {
   return connectorOf(job.spec.sources[index])?.source?.needOfHistory?.(job, index) ?? null;
 }
@@ -140,7 +158,10 @@ export function canCatchUp(source: SourceSpec): boolean {
   return follow && reload === undefined && (connector === undefined || hasEnd);
 }
 
-/** Sets the option `envelope`. A source without that option, such as a file, is taken to hold envelopes already. */
+/**
+ * Sets the option `envelope`. A source without that option, such as a file, is taken to hold
+ * envelopes already.
+ */
 export function withEnvelope(source: SourceSpec): SourceSpec {
   const { connector } = source;
   const known = connectorOf(source)?.source?.options.shape ?? {};
@@ -178,6 +199,7 @@ export function secretFiles(spec: Job['spec']): string[] {
   return references(options, 'file').map((path) => resolve(spec.baseDir, path));
 }
 
+/** Finds the references to secrets, such as `{ env: 'TOKEN' }`, at any depth of the options. */
 function references(value: unknown, kind: 'env' | 'file'): string[] {
   if (typeof value !== 'object' || value === null) return [];
   const named: unknown = Reflect.get(value, kind);
@@ -205,30 +227,16 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
   const isOfQuery = job.queries !== undefined && (isQueryJob(job) || holdsOnlyResults);
   const ofQuery = { isOfQuery, takesQueryResults: isOfQuery || followsQuery === true };
   const endpoint = { url: spec.file, options: side.options.parse(options), spec };
-  return {
-    side,
-    endpoint,
-    id,
-    context: (
-      { env, clock, log, isDryRun, waitsFor, onAnswer, warn, kernels, startScript },
-      signal,
-    ) => {
-      const isOnCluster = names === 'hydfs';
-      const host = {
-        env,
-        clock,
-        log,
-        signal,
-        isDryRun,
-        waitsFor,
-        onAnswer,
-        warn,
-        kernels,
-        startScript: startScript && (() => startScript(stage)),
-      };
-      const restoredFrom = job.queries && job.savepoint?.id;
-      const ofJob = { jobName, isOnCluster, ...ofQuery, restoredFrom, baseDir };
-      return { ...endpoint, ...host, ...ofJob, id, checked };
-    },
-  };
+  const isOnCluster = names === 'hydfs';
+  const restoredFrom = job.queries && job.savepoint?.id;
+  const ofJob = { jobName, isOnCluster, ...ofQuery, restoredFrom, baseDir };
+
+  function context(host: ConnectorHost, signal: AbortSignal) {
+    // Callers pass larger objects as the host, so only its own fields are copied.
+    const { env, clock, log, isDryRun, waitsFor, onAnswer, warn, kernels, startScript } = host;
+    const ofHost = { env, clock, log, signal, isDryRun, waitsFor, onAnswer, warn, kernels };
+    const startOwnScript = startScript && (() => startScript(stage));
+    return { ...endpoint, ...ofHost, startScript: startOwnScript, ...ofJob, id, checked };
+  }
+  return { side, endpoint, id, context };
 }

@@ -1,11 +1,15 @@
 /**
- * A connector's source as the source task sees it: it survives outages, stores rejected records as
- * dead letters, and is released when its stream has ended.
+ * Wraps the source of a connector, such as Kafka's, for the task that reads it. It reopens the
+ * source after an outage, stores the records that it rejects as dead letters, and *releases* it at
+ * the end of the stream, which removes what the job keeps on the server.
+ *
+ * Each `take` is a *step*, and moves the position. A position is *durable* once the task has logged
+ * it and called `committed`.
  *
  * Invariants
  *   X1  The connector is opened only at a durable position.
- *   X2  A position holds the records that its step rejected. The next step waits until they are dead
- *       letters, so only the newest durable position can hold letters that are missing.
+ *   X2  A position holds the records that its step rejected. The next step waits until they are
+ *       dead letters, so only the newest durable position can hold letters that are missing.
  *   X3  The end is durable before the connector is released, and no attempt opens it after that.
  */
 import { type Fault, orAborted, present, processEnvironment } from '../../core/index.ts';
@@ -34,6 +38,7 @@ interface ExternalPosition {
   readonly at: SourcePosition | null;
   /** Bytes read, under the name that the source log has for every source. */
   readonly offset: number;
+  /** How many records have been rejected in all, and those of the last step (X2). */
   readonly rejected: number;
   readonly letters: readonly RejectedRecord[];
   readonly hasEnded: boolean;
@@ -44,7 +49,7 @@ const IDLE_MS = 60_000;
 
 const START: ExternalPosition = { at: null, offset: 0, rejected: 0, letters: [], hasEnded: false };
 
-/** For another job, which has none of this job's dead letters. */
+/** A position for another job to continue from, which has none of this job's dead letters. */
 export function withoutRejections(position: SourcePosition): SourcePosition {
   return { ...position, rejected: 0, letters: [] };
 }
@@ -66,7 +71,7 @@ export class ExternalSource implements Source {
   readonly #signal: AbortSignal;
   readonly #outage: Outage;
   readonly #letters: RejectedRecords;
-  /** The newest one, also while it is broken. */
+  /** The newest connection, even while it is broken. */
   #connection: Connection<Source> | null = null;
   /** Pending while the connector is opened again; stays rejected if that fails for good. */
   #reopening: Promise<void> | null = null;
@@ -136,7 +141,7 @@ export class ExternalSource implements Source {
   /** A rebuild that ended before its snapshot would replace the results with none. */
   get canEnd(): boolean {
     const { plan, index } = this.#task;
-    if (this.#isHeld) return this.#isOver || !isCatchingUp(this.position.at);
+    if (this.#catchesUpInTransaction) return this.#isOver || !isCatchingUp(this.position.at);
     const hasBegun = this.position.at !== null && this.#connected !== null;
     return hasBegun || this.#isOver || plan.spec.sources[index].isReread !== true;
   }
@@ -161,7 +166,10 @@ export class ExternalSource implements Source {
     return this.#connected?.unreadRecords?.();
   }
 
-  /** A connection that has failed may have passed its end with records that were never given. */
+  /**
+   * The end counts as reached only on the same connection. One that has failed may have passed it
+   * with records that were never returned.
+   */
   async findEnd(wall: number): Promise<SourceEnd | null> {
     const source = this.#connected;
     const end = source && (await findEnd(source, wall));
@@ -214,8 +222,11 @@ export class ExternalSource implements Source {
     return this.position.hasEnded || this.#task.until !== null;
   }
 
-  /** Whether its present content is one transaction. A database's snapshot is one by itself. */
-  get #isHeld(): boolean {
+  /**
+   * Whether all that the source has now must be read as one transaction (`reread-source.ts`). A
+   * database does not need this, since its snapshot is one already.
+   */
+  get #catchesUpInTransaction(): boolean {
     const { plan, index } = this.#task;
     return plan.spec.sources[index].isReread === true && this.#bound.side.hasPresentEnd === true;
   }
@@ -224,7 +235,10 @@ export class ExternalSource implements Source {
     return this.#reopening === null ? (this.#connection?.opened ?? null) : null;
   }
 
-  /** Opening is not progress, since a source may fail at the same place each time. */
+  /**
+   * Only records end an outage. Opening does not, since a source may fail at the same place each
+   * time.
+   */
   #noteProgress(step: SourceStep): void {
     const hasRead = step.kind === 'records' && step.count + (step.rejected?.length ?? 0) > 0;
     if (hasRead) this.#outage.end();
@@ -271,10 +285,11 @@ export class ExternalSource implements Source {
     await this.#letters.write(letters, rejected);
   }
 
-  /** In the background, so that the task can pause or stop meanwhile. */
+  /** Reconnects in the background, so that the task can pause or stop meanwhile. */
   #reopen(error: unknown): void {
     const now = this.#task.clock.now();
-    if (now - (this.#reachableSince ?? now) >= IDLE_MS) this.#outage.restart();
+    const wasIdle = now - (this.#reachableSince ?? now) >= IDLE_MS;
+    if (wasIdle) this.#outage.restart();
     this.#reachableSince = null;
     const reopen = async (): Promise<void> => {
       await this.#connection?.close();
@@ -313,7 +328,7 @@ export class ExternalSource implements Source {
     const task = { ...this.#task, from: this.position.at, until: null };
     const open = (options: SourceOptions): Promise<Source> =>
       side.open(context(this.#host, signal), options, othersOf(options, this.#host, signal));
-    if (!this.#isHeld) return open(task);
+    if (!this.#catchesUpInTransaction) return open(task);
     return RereadSource.open(task, async (options) => {
       const source = await open(options);
       return { source, goal: () => presentEnd(source) };

@@ -1,4 +1,10 @@
-/** Turns the URLs of a job, with their options, into the tagged specs that are stored. */
+/**
+ * Finds the connector for each URL of a job, checks its options, and records both in the spec as a
+ * *tag*. For example, the source `postgres://db/shop/orders?envelope=true&follow=true` becomes:
+ *
+ *   { file: 'postgres://db/shop/orders', follow: true,
+ *     connector: { kind: 'postgres', options: { envelope: true } } }
+ */
 import { z } from 'zod';
 import {
   type JobSpec,
@@ -22,8 +28,8 @@ import { checkOptions, type Options, refuseUnknown, splitUrl } from './url-optio
 type Role = 'source' | 'sink';
 
 /**
- * `spec` in which every URL, and every local folder that is a sink, has its `connector` and no options in its query. Settings that files have
- * too, such as `follow`, become fields of the source or sink. Applying it again changes nothing.
+ * Tags every URL, and every local folder that is a sink. Settings that files have too, such as
+ * `follow`, become fields of the source or sink. Applying it again changes nothing.
  * @throws CONNECTOR_INVALID, URL_PASSWORD
  */
 export function tagConnectors(spec: JobSpec): JobSpec {
@@ -58,9 +64,10 @@ function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spe
   const schema = connector[role]?.options ?? z.strictObject({});
   const own = Object.keys(schema.shape);
   const text = scheme === null ? spec.file : scheme + spec.file.slice(scheme.length);
-  const { url, options: query } = splitUrl(text, (name) => {
-    return connector.keepsQuery !== true || own.includes(name) || name === 'again';
-  });
+  // In HTTP, the parameters that are not ours stay in the URL.
+  const isOption = (name: string): boolean =>
+    connector.keepsQuery !== true || own.includes(name) || name === 'again';
+  const { url, options: query } = splitUrl(text, isOption);
   const written = spec.connector?.options ?? {};
   const twice = Object.keys(query).find((name) => Object.hasOwn(written, name));
   if (twice !== undefined) {
@@ -69,8 +76,8 @@ function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spe
   const given = { ...written, ...query, ...keyFields(query) };
   const common = role === 'source' ? sourceSettings : sinkSettings;
   refuseUnknown(url, given, [...new Set([...own, ...Object.keys(common.shape)])]);
-  const options = checkOptions(url, schema, picked(given, own, true));
-  const settings = checkOptions(url, common, picked(given, own, false));
+  const options = checkOptions(url, schema, only(given, own));
+  const settings = checkOptions(url, common, without(given, own));
   if (settings.again === 'replace') {
     throw invalid({ url }, 'delivered results are never replaced; remove `again: replace`');
   }
@@ -83,22 +90,27 @@ function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spe
   const isEndless = role === 'source' && connector.source?.isEndless?.(schema.parse(options));
   return {
     ...spec,
-    ...picked(common.parse(settings), Object.keys(settings), true),
+    ...only(common.parse(settings), Object.keys(settings)), // without the schema's defaults
     ...(isEndless && { follow: true }),
     file: url,
     connector: { ...spec.connector, kind: connector.kind, options },
   };
 }
 
-/** A string would pass as the name of one field, even `0` or `country,city`. */
+/**
+ * Parses a URL's `keyBy` into a list. Otherwise `0` or `country,city` would pass as one field name.
+ */
 function keyFields({ keyBy }: Options): Options {
   if (typeof keyBy !== 'string') return {};
   return { keyBy: keyBy.split(',').map((field) => (/^\d+$/.test(field) ? Number(field) : field)) };
 }
 
-function picked(options: Options, names: readonly string[], isAmong: boolean): Options {
-  const entries = Object.entries(options);
-  return Object.fromEntries(entries.filter(([name]) => names.includes(name) === isAmong));
+function only(options: Options, names: readonly string[]): Options {
+  return Object.fromEntries(Object.entries(options).filter(([name]) => names.includes(name)));
+}
+
+function without(options: Options, names: readonly string[]): Options {
+  return Object.fromEntries(Object.entries(options).filter(([name]) => !names.includes(name)));
 }
 
 function connectorFor(text: string, scheme: string, role: Role): Connector {

@@ -1,4 +1,8 @@
-/** Turns messages or rows into what `Source.take` returns. */
+/**
+ * Turns a connector's messages or rows, one on each line, into what `Source.take` returns: numbered
+ * records, packed into blocks for the tasks that consume them. The `source` kernel does that work,
+ * as it does for files.
+ */
 import { assert, fault, humanBytes } from '../../core/index.ts';
 import type { FieldTypes } from '../../job/index.ts';
 import { type RoutedBlock, sourceFormat } from '../../kernels/index.ts';
@@ -6,7 +10,7 @@ import { LINE_BYTES_MAX, type RecordLayout } from '../../tuples/index.ts';
 import type { SourceOptions, SourceRecords } from '../source.ts';
 
 const LINE_FEED = Buffer.from('\n');
-/** Of a record that is too long, in its dead letter. */
+/** How much of an oversized record its dead letter keeps. */
 const SHOWN_BYTES = 1024;
 
 type Routing = Pick<SourceOptions, 'plan' | 'index' | 'kernels' | 'routes'> & {
@@ -14,7 +18,7 @@ type Routing = Pick<SourceOptions, 'plan' | 'index' | 'kernels' | 'routes'> & {
   readonly types?: FieldTypes | undefined;
 };
 
-/** `lines` lines, each with its line feed. */
+/** Text that has `lines` lines, each with its line feed. */
 export interface JoinedLines extends Pick<RecordLayout, 'copy'> {
   readonly text: Uint8Array;
   readonly lines: number;
@@ -35,7 +39,9 @@ export function routeLines(
   return routeText(task, first, { text, lines: lines.length });
 }
 
-/** The same, but a line that is too long is rejected. `idOf` names it by its index. */
+/**
+ * Like `routeLines`, but an oversized line becomes a dead letter, which `idOf` names by its index.
+ */
 export async function routeOrReject(
   task: Routing,
   first: number,
@@ -65,8 +71,10 @@ export async function routeText(
   const layout = source.typed && types ? { types } : copy && { copy };
   const format = layout ? { ...usual, layout } : usual;
   const blocks: RoutedBlock[] = [];
-  let missing: readonly number[] = [];
-  let [count, at] = [0, 0];
+  let missing: readonly number[] = []; // for each key field, the number of records that lack it
+  let count = 0;
+  let at = 0;
+  // The kernel may stop before the end of the text.
   do {
     const result = await kernels.run('source', {
       format,

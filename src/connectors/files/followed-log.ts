@@ -2,6 +2,10 @@
  * A log that is followed across rotations, like `tail -F`, including rotations that happened while
  * the job was not running.
  *
+ * The *live* file is the one now at the log's path, such as `app.log`, and *rotated* files are its
+ * predecessors, such as `app.log.1`. A *place* is a read position, and a *cut* is a run of whole
+ * records that has been read.
+ *
  * Invariants
  * R1  Each file is read to its end before the next. The file before the current one stays open,
  *     because its writer may not have switched to the new one yet.
@@ -55,6 +59,7 @@ interface Wanted {
   readonly most: number;
 }
 
+/** The next file of the log, with the first records that were read from it. */
 interface Begun {
   readonly file: LogGeneration;
   readonly cut: CutRecords;
@@ -133,15 +138,16 @@ export class FollowedLog {
     const unread = await Promise.all(files.map((file) => file.unreadBytes()));
     const live = await logFileAt(this.#options.path);
     const isCounted = files.some(({ place }) => place.identity.inode === live?.inode);
+    // A live file that is not open may still have been read in part.
     const { identity, offset = 0 } = this.#lost ?? {};
-    const begun = identity?.inode === live?.inode ? offset : 0;
-    const rest = live === null || isCounted ? 0 : Math.max(0, live.size - begun);
-    return unread.reduce((sum, bytes) => sum + bytes, rest);
+    const readOfLive = identity?.inode === live?.inode ? offset : 0;
+    const restOfLive = live === null || isCounted ? 0 : Math.max(0, live.size - readOfLive);
+    return unread.reduce((sum, bytes) => sum + bytes, restOfLive);
   }
 
   /** The inode of the file that may grow; 0 while there is none. */
   get growing(): number {
-    const newest = this.#unread ?? (this.#lost === null ? this.#files.at(-1) : undefined);
+    const newest = this.#unread ?? this.#newestOpen;
     return newest?.place.identity.inode ?? 0;
   }
 
@@ -156,6 +162,11 @@ export class FollowedLog {
     const cut = await this.#takeAny({ first, most });
     this.lastLine.settle();
     return cut;
+  }
+
+  /** The file with the newest position, unless that file is gone or unread. */
+  get #newestOpen(): LogGeneration | undefined {
+    return this.#lost === null ? this.#files.at(-1) : undefined;
   }
 
   async #takeAny(wanted: Wanted): Promise<CutRecords | null> {
@@ -177,7 +188,7 @@ export class FollowedLog {
   }
 
   async #takeFrom(file: LogGeneration, wanted: Wanted): Promise<CutRecords | null> {
-    const isNewest = this.#lost === null && file === this.#files.at(-1);
+    const isNewest = file === this.#newestOpen;
     try {
       const cut = await file.take(wanted.first, wanted.most);
       if (file.takeGrowth()) await this.#options.warn?.(grownLineWarning(this.#options.path));
@@ -228,11 +239,14 @@ export class FollowedLog {
     await file.close();
   }
 
-  /** Moves to the next file that has a record. The open files have been read to their ends. */
+  /**
+   * Moves to the next file that has a record, once the open files have been read to their ends.
+   * `changed` means that the files have changed meanwhile, and the caller must try again.
+   */
   async #takeFromNext(wanted: Wanted): Promise<CutRecords | 'changed' | null> {
     const live = await logFileAt(this.#options.path);
     const files = this.#files;
-    const newest = this.#lost === null ? files.at(-1) : undefined;
+    const newest = this.#newestOpen;
     if (newest !== undefined) {
       if (live?.inode === newest.place.identity.inode) return null;
       const rest = await this.#takeFrom(newest, wanted); // R1: written before it was rotated
@@ -252,19 +266,18 @@ export class FollowedLog {
   }
 
   /**
-   * The next file is determined afresh until a record has been taken from it. While a file is
-   * unread, only its neighbours can reveal that it was copied and truncated meanwhile.
+   * Tries the later files in order until one has a record. They are looked up again on every call,
+   * because only its neighbours can reveal that an unread file was copied and truncated meanwhile.
    */
   async #beginNext(files: LogFiles, wanted: Wanted): Promise<Begun | 'changed' | null> {
-    const found = await this.#filesBehind(files);
+    const found = await this.#laterFiles(files);
     if (found === 'moved') return 'changed';
-    const behind = found.files;
     const removed = await this.#takeFromRemoved(files, wanted);
     if (removed !== null) return removed;
     const opened = new Set<LogGeneration>(); // unused files, to be closed
     try {
       let empty: LogGeneration | null = null;
-      for (const at of behind) {
+      for (const at of found.files) {
         const isLive = at === files.live;
         const file = await this.#openUnread(at, files);
         if (file !== this.#unread) opened.add(file);
@@ -278,7 +291,8 @@ export class FollowedLog {
           await file.look();
           cut = await this.lastLine.take(file, wanted.first, wanted.most);
         }
-        const isNext = cut !== null && (!isLive || (await this.#isStillBehind(behind)));
+        // If the log was rotated during the read, another file comes before these records.
+        const isNext = cut !== null && (!isLive || (await this.#hasSameLaterFiles(found.files)));
         if (file === this.#unread && (cut !== null || !isLive)) {
           this.#unread = null;
           opened.add(file);
@@ -286,7 +300,8 @@ export class FollowedLog {
         if (cut !== null && !isNext) return 'changed';
         if (cut !== null) {
           if (isLive && !found.isKept) await this.#checkReplacement(files, cut);
-          for (const used of [file, empty]) if (used !== null) opened.delete(used);
+          opened.delete(file);
+          if (empty !== null) opened.delete(empty);
           return { file, cut, empty };
         }
         if (isLive || file.hasUnfinished) return null;
@@ -302,7 +317,7 @@ export class FollowedLog {
    * The files after the newest position, oldest first; `moved` if the file at that position was
    * renamed back or replaced by a copy.
    */
-  async #filesBehind(files: LogFiles): Promise<Extract<Behind, { kind: 'files' }> | 'moved'> {
+  async #laterFiles(files: LogFiles): Promise<Extract<Behind, { kind: 'files' }> | 'moved'> {
     const newest = this.#files.at(-1);
     const isOpen = this.#lost === null;
     const place = this.#lost ?? present(newest, 'a followed log has a place').place;
@@ -315,10 +330,14 @@ export class FollowedLog {
     return 'moved';
   }
 
-  /** `cut` begins the live file, and no rotated file has what was read before. @throws SOURCE_SAVED_AGAIN */
+  /**
+   * The live file is new, and no rotated file has what was read before. If it is a query's table
+   * that was saved again, its rows would count twice (`saved-table.ts`).
+   * @throws SOURCE_SAVED_AGAIN
+   */
   async #checkReplacement({ rotated }: LogFiles, { text }: CutRecords): Promise<void> {
     const { path, records, warn } = this.#options;
-    const newest = this.#lost === null ? this.#files.at(-1) : undefined;
+    const newest = this.#newestOpen;
     const firstLines = (this.#lost ?? newest?.place)?.firstLines;
     if (firstLines === undefined) return; // it is no table, or none of it was read
     const looksRotated = rotated.length > 0 || (await newest?.isLinked()) === true;
@@ -326,8 +345,8 @@ export class FollowedLog {
     await warn?.(warning);
   }
 
-  async #isStillBehind(known: readonly LogFile[]): Promise<boolean> {
-    const now = await this.#search.among((files) => this.#filesBehind(files));
+  async #hasSameLaterFiles(known: readonly LogFile[]): Promise<boolean> {
+    const now = await this.#search.among((files) => this.#laterFiles(files));
     const inodes = (files: readonly LogFile[]): string => files.map(({ inode }) => inode).join();
     return now !== 'moved' && inodes(now.files) === inodes(known);
   }

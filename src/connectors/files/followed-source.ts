@@ -1,6 +1,10 @@
 /**
- * A followed local log. Its current content may be gone when an attempt restarts, so the task logs
- * the records themselves (`isReplayable`).
+ * The `Source` for a local log file that is followed, like `tail -F`. `FollowedLog` does the
+ * reading and handles rotation. This class stores its position, and wakes the task when the file
+ * changes.
+ *
+ * The file's content may be gone when an attempt restarts, so the source is not replayable, and the
+ * task logs the records themselves.
  */
 import type { JobWarning, SourceSpec } from '../../job/index.ts';
 import { sourceFormat } from '../../kernels/index.ts';
@@ -18,8 +22,9 @@ import { type GenerationPlace, LogGeneration, type LogRecords } from './log-gene
 export interface FollowedPosition extends GenerationPlace {
   /** rotated files that may still get lines, oldest first */
   readonly former?: readonly GenerationPlace[];
+  /** The total length of the files that were read before those. */
   readonly bytesBefore?: number;
-  /** Earlier releases did not keep it. */
+  /** The sum of their checksums. Earlier releases did not keep it. */
   readonly crcBefore?: number;
 }
 
@@ -51,6 +56,7 @@ export class FollowedSource implements Source {
   readonly isReplayable = false;
   readonly #log: FollowedLog;
   readonly #watch: FileWatch;
+  /** A single log polls its file. For one of many, the set calls `look`. */
   readonly #polls: boolean;
   readonly #hasEnded: boolean;
   readonly #arrived: () => void;
@@ -182,7 +188,8 @@ export class FollowedSource implements Source {
 
   async take(first: number, most: number): Promise<SourceStep> {
     if (this.#hasEnded) return { kind: 'end' };
-    // If a look takes longer than the polling interval, the log is always dirty. The next poll wakes the task.
+    // If a read takes longer than the polling interval, the log is always dirty. So stop after two,
+    // and let the next poll wake the task.
     for (let looks = 0; this.#isDirty && (looks < 2 || !this.#polls); looks++) {
       this.#isDirty = false;
       const cut = await this.#log.take(first, most);
@@ -207,7 +214,7 @@ export class FollowedSource implements Source {
   }
 }
 
-/** Whether a log has been read as far as `file`, its live file, reached when it was looked at. */
+/** Whether `position` has reached the size that the log's live `file` had at some earlier time. */
 export function isPast(
   position: FollowedPosition | null,
   file: { readonly inode: number; readonly size: number } | null | undefined,
@@ -216,18 +223,24 @@ export function isPast(
   return position.identity.inode === file.inode && position.offset >= file.size;
 }
 
-/** The start of the file that was live when the job was accepted; null if it still is. */
+/**
+ * If the log has been rotated since the job was accepted, the start of the file that it `began`
+ * with; otherwise null.
+ */
 async function placeBefore(
   path: string,
   began: SourceSpec['began'],
 ): Promise<FollowedPosition | null> {
-  const live = began === undefined ? null : await logFileAt(path);
-  if (began === undefined || (live?.inode === began.inode && live.size >= began.size)) return null;
+  if (began === undefined) return null;
+  const live = await logFileAt(path);
+  const isSameFile = live?.inode === began.inode && live.size >= began.size;
+  if (isSameFile) return null;
   // The search considers files modified after this time.
   const identity = { ...began, size: 0, modifiedMs: afterTime(began) };
   return { identity, offset: 0, crc: 0 };
 }
 
+/** The settings by which the files of the log are cut into records. */
 export function recordsOf(
   { plan, index, kernels, routes }: Pick<SourceOptions, 'plan' | 'index' | 'kernels' | 'routes'>,
   ofMany: LogOfMany | null,

@@ -1,9 +1,12 @@
 /**
- * Decides when the last line of a followed file counts although it has no line end, as in many exports.
+ * Decides when the last line of a followed file counts although it has no line end, as in many
+ * exports.
  *
- * E1  The file must be finished: no process has it open for writing, and either it has not changed for `QUIET_MS` or
- *     the job is stopping. A buffered writer may pause in the middle of a line for hours, so time alone proves nothing.
- * E2  If the file grows all the same, the rest of that line is skipped (`log-generation.ts`), with a warning.
+ * E1  The file must be finished: no process has it open for writing, and either it has not changed
+ *     for `QUIET_MS` or the job is stopping. A buffered writer may pause in the middle of a line
+ *     for hours, so time alone proves nothing.
+ * E2  If the file grows all the same, the rest of that line is skipped (`log-generation.ts`), with
+ *     a warning.
  */
 import { type Clock, Fault } from '../../core/index.ts';
 import type { JobWarning } from '../../job/index.ts';
@@ -24,8 +27,10 @@ export class Writers {
     this.#clock = clock;
   }
 
+  /** Whether any process has `file` open for writing. */
   async have(file: LogGeneration): Promise<boolean> {
     const at = this.#clock.wall();
+    // The list must be recent, and clearly newer than the file's last change.
     const oldest = Math.max(at - LIST_MS, file.place.identity.modifiedMs + LIST_MS);
     if (this.#listed === null || this.#listed.at < oldest) {
       this.#listed = { files: await OpenFiles.list(), at };
@@ -47,7 +52,7 @@ interface Pending {
   readonly size: number;
   /** When to look for writers, by `Clock.now`. */
   dueAt: number;
-  /** It has been tried, and is no record. */
+  /** The line has been tried, and does not make a record. */
   isRefused: boolean;
 }
 
@@ -57,7 +62,7 @@ export class LastLine {
   #pending: Pending | null = null;
   #isStopping = false;
   #wasPostponed = false;
-  /** The last read ended at a line that a stop would count. */
+  /** The last read left an incomplete line, which would be considered if the job stopped now. */
   isWaiting = false;
 
   constructor(options: LastLineOptions) {
@@ -75,12 +80,16 @@ export class LastLine {
     this.#wasPostponed = false;
   }
 
-  /** The last line of `file`, which has no further complete one; null unless the file is finished (E1). */
+  /**
+   * The last line of `file`, which has no further complete one; null unless the file is finished
+   * (E1).
+   */
   async take(file: LogGeneration, first: number, most: number): Promise<CutRecords | null> {
     if (!file.hasUnfinished) return null;
     const pending = this.#pendingOf(file);
     if (pending.isRefused) return null;
-    const [now, isStopping] = [this.#options.clock.now(), this.#isStopping];
+    const now = this.#options.clock.now();
+    const isStopping = this.#isStopping;
     const isDue = isStopping || now >= pending.dueAt;
     if (isDue && !(await this.#writers.have(file))) return this.#cut(file, pending, first, most);
     if (isDue) pending.dueAt = now + QUIET_MS;
@@ -123,7 +132,10 @@ export class LastLine {
   }
 }
 
-/** Warns that a line which was read without its line end has grown, and that its rest is skipped (E2). */
+/**
+ * Warns that a line which was read without its line end has grown, and that its rest is skipped
+ * (E2).
+ */
 export function grownLineWarning(path: string): JobWarning {
   const cause = `the last line of ${path} was read as a record without its line end, and has grown since`;
   const remedy = 'write whole lines, or keep the file open until it is complete';

@@ -1,5 +1,7 @@
 /**
- * One file of a followed log: the live one, or a rotated one.
+ * Reads records from one file of a followed log, either the live file or a rotated one. Its *place*
+ * has the offset and a checksum of the text so far, by which the file is recognized after it has
+ * been renamed, copied or compressed.
  *
  *   const file = await LogGeneration.open({ path, records, isRotated: false });
  *   const cut = await file.take(line, 1000);      // null: no complete record yet
@@ -23,15 +25,19 @@ import { firstLinesOf } from './saved-table.ts';
 
 /** How far a file of a log was read. */
 export interface GenerationPlace extends TextPosition {
-  /** this is not the file that was sampled when the job was accepted */
+  /**
+   * It is not the file that was sampled when the job was accepted, so its format is detected again.
+   */
   readonly isFurther?: boolean;
   /**
    * the detected encoding and delimiter, stored because later content could be detected differently
    */
   readonly written?: Pick<SourceSpec, 'encoding' | 'delimiter'>;
-  /** of a query's table: checksums by which it is recognized if it is saved again */
+  /** For a query's table: checksums by which the file is recognized if it is saved again. */
   readonly firstLines?: readonly number[];
-  /** the last record had no line end, so what follows up to the next one belongs to it */
+  /**
+   * Set if the last record was taken without its line end. The rest of that line must be skipped.
+   */
   readonly inRecord?: QuoteState;
 }
 
@@ -58,7 +64,7 @@ export interface GenerationOptions {
   readonly isRotated: boolean;
 }
 
-/** Read at a time of the rest of a line. */
+/** The size of each read while the rest of a line is skipped. */
 const SKIP_BYTES = 4096;
 
 interface Reader {
@@ -189,6 +195,7 @@ export class LogGeneration {
     const { cutter, text } = this.#reader;
     let cut = await cutter.take(first, most);
     if (cut === null && this.#isFinished && cutter.limit === null && text.end !== null) {
+      // With a limit, the cutter takes the text before it as a record even without a line end.
       cutter.limit = text.end;
       cut = await cutter.take(first, most);
     }
@@ -197,7 +204,8 @@ export class LogGeneration {
   }
 
   /**
-   * As `take`, but as if the file ended after `size` bytes. Unlike after `finish`, it may still grow.
+   * As `take`, but as if the file ended after `size` bytes. Unlike after `finish`, it may still
+   * grow.
    * @throws ContentReplaced, and what a `RecordCutter` throws
    */
   async takeLastLine(size: number, first: number, most: number): Promise<CutRecords | null> {
@@ -229,7 +237,10 @@ export class LogGeneration {
     return hasGrown;
   }
 
-  /** Returns a reader at the new place. */
+  /**
+   * Skips what was appended to a line that has already been taken. Returns a reader at the new
+   * place.
+   */
   async #skipRestOfLine(reader: Reader): Promise<Reader> {
     const { source, text } = reader;
     const start = this.#place.offset;
@@ -274,10 +285,8 @@ export class LogGeneration {
     if (size > 0 && this.#place.offset > 0) source = await this.#sourceSpec(extentOf(size));
     this.#isFormatUnknown = source === null && size > 0;
     if (source === null) return null;
-    return this.#readerOf(
-      source,
-      new SourceText({ input: this.#file, source, extent: this.#extent }),
-    );
+    const text = new SourceText({ input: this.#file, source, extent: this.#extent });
+    return this.#readerOf(source, text);
   }
 
   #readerOf(source: SourceSpec, text: SourceText): Reader {
@@ -308,6 +317,7 @@ export class LogGeneration {
     const isArchive = await isCompressed(this.#file);
     if (isArchive && isRotated) this.finish();
     const { isFurther, written } = this.#place;
+    // `found` lists the settings to detect. An encoding and a delimiter that are stored are kept.
     const found = records.source.found?.filter((setting) => setting === 'json-layout') ?? [];
     const detected =
       written === undefined ? records.source : { ...records.source, ...written, found };
@@ -328,8 +338,8 @@ function extentOf(size: number): TextExtent {
 }
 
 /** One checksum for several files, in any order. */
-export function addChecksums(one: number, other: number): number {
-  return (one + other) >>> 0;
+export function addChecksums(first: number, second: number): number {
+  return (first + second) >>> 0;
 }
 
 function isUntouched(now: SourceIdentity, known: SourceIdentity): boolean {

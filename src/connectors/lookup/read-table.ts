@@ -1,9 +1,11 @@
 /**
- * Reads one version of a lookup table into memory, so that nothing is sent of a version that turns out unreadable.
+ * Reads one version of a lookup table, such as a CSV file of prices that a job joins with and
+ * reloads. All of it is read into memory first, so that nothing is sent of a version that turns out
+ * unreadable.
  *
- * A file that is written in place looks like a shorter table. So a version counts only if its files are still the
- * same `QUIET_MS` after their last change. A query also waits until no process has them open for writing.
- * A file that is renamed into place is always whole.
+ * A file that is written in place looks like a shorter table. So a version counts only if its files
+ * are still the same `QUIET_MS` after their last change. A query also waits until no process has
+ * them open for writing. A file that is renamed into place is always whole.
  */
 import { createHash } from 'node:crypto';
 import { stat } from 'node:fs/promises';
@@ -30,7 +32,7 @@ const COPIED_BYTES_MAX = 256 * 1024 * 1024;
 export interface TableContent {
   readonly steps: readonly SourceRecords[];
   readonly rows: number;
-  /** Of the rows alone, whatever their numbers and blocks. */
+  /** A hash of the rows that does not depend on how they are numbered or divided into blocks. */
   readonly digest: string;
 }
 
@@ -57,7 +59,8 @@ async function readExternal(
   const steps: SourceRecords[] = [];
   let arrival = Promise.withResolvers<void>();
   const task = { ...options, from: null, until: null, arrived: () => arrival.resolve() };
-  // Requests are repeated only briefly: the caller decides whether to wait or to keep the version in use.
+  // Requests are repeated only briefly: the caller decides whether to wait or to keep the version
+  // in use.
   const host = { ...options, waitsFor: undefined };
   const { opened, close } = await connect(options, (signal) =>
     bound.side.open(bound.context(host, signal), task),
@@ -80,11 +83,14 @@ async function readQuietFiles(options: ReadTableOptions): Promise<SourceRecords[
     const names = await filesOfTable(options);
     const files: SetFile[] = [];
     for (const name of names) files.push(await identified(name, options));
+    // An error counts only if the files turn out not to have changed meanwhile.
     const [read] = await Promise.allSettled([readFiles(files, options)]);
     const newest = files.reduce((most, { identity }) => Math.max(most, identity.modifiedMs), 0);
-    await sleep(clock, Math.max(0, Math.min(QUIET_MS, newest + QUIET_MS - clock.wall())), signal);
+    const untilQuietMs = newest + QUIET_MS - clock.wall();
+    await sleep(clock, Math.max(0, Math.min(QUIET_MS, untilQuietMs)), signal);
     signal.throwIfAborted();
-    // A writer that closes its file after this check has changed it since it was read, or had written all of it.
+    // A writer that closes its file after this check has changed it since it was read, or had
+    // written all of it.
     if (await hasWriter(names, options)) {
       if (tries >= TRIES)
         throw fault('TABLE_INCOMPLETE', { source: source.file, how: 'is still open for writing' });
@@ -93,7 +99,7 @@ async function readQuietFiles(options: ReadTableOptions): Promise<SourceRecords[
     }
     const isChanging =
       (read.status === 'rejected' && isFault(read.reason, 'SOURCE_CHANGED')) ||
-      (await Promise.all(files.map((file) => isWrittenTo(file, options)))).includes(true);
+      (await Promise.all(files.map((file) => hasChangedInPlace(file, options)))).includes(true);
     if (isChanging && tries < TRIES) continue;
     if (isChanging) throw fault('TABLE_INCOMPLETE', { source: source.file, how: 'keeps changing' });
     if (read.status === 'rejected') throw read.reason;
@@ -103,14 +109,18 @@ async function readQuietFiles(options: ReadTableOptions): Promise<SourceRecords[
   }
 }
 
-/** Python joins do not check this: their jobs may read a table that a program keeps open. */
+/**
+ * Whether a process has a file of a query's table open for writing. Python joins skip this check,
+ * since their jobs may read a table that a program keeps open.
+ */
 async function hasWriter(
   names: readonly string[],
   { plan, index }: ReadTableOptions,
 ): Promise<boolean> {
   if (!lookedUpSources(plan.spec).includes(index)) return false;
   const locations = names.map((name) => fileLocation(plan.spec, name));
-  return isOpenForWriting(locations.flatMap((one) => (one.kind === 'local' ? one.path : [])));
+  const paths = locations.flatMap((location) => (location.kind === 'local' ? location.path : []));
+  return isOpenForWriting(paths);
 }
 
 /** A local file is copied into memory, so that it may be replaced while its rows are parsed. */
@@ -127,7 +137,7 @@ async function identified(name: string, { plan, fs }: ReadTableOptions): Promise
   return { number: 0, name, identity };
 }
 
-async function isWrittenTo(
+async function hasChangedInPlace(
   { name, identity }: SetFile,
   { plan, fs }: ReadTableOptions,
 ): Promise<boolean> {
@@ -180,7 +190,8 @@ function digestOf(steps: readonly SourceRecords[]): string {
   const hash = createHash('sha256');
   let previous = 'null';
   for (const { bytes } of steps.flatMap(({ blocks }) => blocks)) {
-    // A new header changes the rows. Where blocks end must not matter, so only a change of the layout counts.
+    // A new header changes the rows. Where blocks end must not matter, so only a change of the
+    // layout counts.
     const layout = JSON.stringify(noticeOf(bytes)?.layout ?? null);
     if (layout !== previous) hash.update(layout);
     previous = layout;

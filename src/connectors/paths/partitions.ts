@@ -1,16 +1,21 @@
 /**
- * Hive partitions: the `name=value` folders below a folder source, whose values become fields of the records. As in
- * Spark, the source's own path and the folders that a pattern matches add no fields. Plain Python follows the same
- * rules (`operators/rainstorm/hosts/tables.py`).
+ * Reads and writes the names of Hive partitions: the `name=value` folders below a folder source. In
+ * the source `sales/`, the records of `sales/year=2024/a.json` get the field `year`.
+ *
+ * As in Spark, the source's own path and the folders that a pattern matches add no fields. Plain
+ * Python follows the same rules (`operators/rainstorm/hosts/tables.py`).
  */
 import { type PartitionColumn, type SourceSpec, storedName } from '../../job/index.ts';
 import { isBookkeeping } from './bookkeeping.ts';
 
 const NULL_VALUE = '__HIVE_DEFAULT_PARTITION__';
-/** Without leading zeros, which mark a code. */
+/** An integer without leading zeros. A value such as `007` is a code, and stays text. */
 const PLAIN_INTEGER = /^(?:0|-?[1-9]\d*)$/;
 const INTEGER = /^-?\d+$/;
-/** The characters that Hive escapes (`FileUtils.escapePathName`), and NUL. A space is not among them. */
+/**
+ * The characters that Hive escapes (`FileUtils.escapePathName`), and NUL. A space is not among
+ * them.
+ */
 const ESCAPED = /[^ -~\u0080-\uffff]|["#%'*/:=?[\\\]^{]/g;
 /** Text that DuckDB would take for null, unless its first character is escaped. */
 const LIKE_NULL = new RegExp(`^(?:null|${NULL_VALUE})$`, 'i');
@@ -21,7 +26,7 @@ export function isPartitionFolder(name: string): boolean {
   return name.indexOf('=') > 0;
 }
 
-/** The name of the folder for a value. As in Hive and Spark, empty text shares that of null. */
+/** The name of the folder for a value. As in Hive and Spark, empty text counts as null. */
 export function partitionFolder(column: string, value: string | null): string {
   if (value === null || value === '') return `${column}=${NULL_VALUE}`;
   const escaped = value.replace(LIKE_NULL.test(value) ? /^./ : ESCAPED, percentEncoded);
@@ -34,7 +39,10 @@ function percentEncoded(char: string): string {
   return `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`;
 }
 
-/** Whether all readers find this column in the name of a folder. Some skip names that start with a dot or an underscore. */
+/**
+ * Whether all readers find this column in the name of a folder. Some skip names that start with a
+ * dot or an underscore.
+ */
 export function isPlainColumnName(name: string): boolean {
   return /^\p{L}[\p{L}\p{M}\p{N}_ -]*$/u.test(name);
 }
@@ -43,17 +51,21 @@ export function isPlainColumnName(name: string): boolean {
 export function partitionValues(source: string, file: string): Values {
   const folder = storedName(source).replace(/\/?$/, '/');
   const path = storedName(file);
-  const folders = path.startsWith(folder) ? path.slice(folder.length).split('/').slice(0, -1) : [];
-  return new Map(
-    folders.filter(isPartitionFolder).map((name) => {
-      const at = name.indexOf('=');
-      const value = name.slice(at + 1);
-      return [unescaped(name.slice(0, at)), value === NULL_VALUE ? null : unescaped(value)];
-    }),
-  );
+  const values = new Map<string, string | null>();
+  if (!path.startsWith(folder)) return values;
+  const folders = path.slice(folder.length).split('/').slice(0, -1);
+  for (const name of folders.filter(isPartitionFolder)) {
+    const at = name.indexOf('=');
+    const value = name.slice(at + 1);
+    values.set(unescaped(name.slice(0, at)), value === NULL_VALUE ? null : unescaped(value));
+  }
+  return values;
 }
 
-/** The partition columns of a folder with these files. A column holds integers if all of its values are. */
+/**
+ * The partition columns of a folder with these files. A column holds integers if all of its values
+ * are.
+ */
 export function partitionColumns(source: string, files: Iterable<string>): PartitionColumn[] {
   const columns = new Map<string, boolean>();
   for (const file of files) {

@@ -1,6 +1,11 @@
 /**
- * The list of files that a job reads as one source: made when the job is accepted, stored in HyDFS, and the
- * same for every attempt. A line of JSON for each file; its place in the list is its number in tuple ids.
+ * Creates and reads the list of files that a folder or pattern stands for.
+ *
+ * The list is made when the job is accepted and is stored in HyDFS, so every attempt reads the same
+ * files. It has a line of JSON for each file, with its name and its *identity*: the size, inode and
+ * checksums by which a change is detected. A file's index in the list is its number in record ids.
+ *
+ * With `again: new-files`, each line also says how much of the file earlier runs have *seen*.
  */
 
 import { basename, dirname } from 'node:path';
@@ -12,6 +17,7 @@ import {
   isPipe,
   type JobPlan,
   type JobSpec,
+  type SourceSpec,
 } from '../../job/index.ts';
 import { sourceFormat } from '../../kernels/index.ts';
 import { noteOnUncommitted } from '../commit-logs/table-formats.ts';
@@ -31,26 +37,32 @@ import { allLogsOf, namesNow } from './log-names.ts';
 import { SMALL_BYTES } from './read-ahead.ts';
 import type { Content, SeenFile, SeenFiles } from './seen-files.ts';
 
-/** Files that are looked at side by side. */
+/** How many files are examined at the same time. */
 const FILES_AT_ONCE = 32;
-/** So much is read for checksums before the job begins: a second or less. Other files are known by their ends. */
+/**
+ * The budget for checksums of whole files, a second or less. Of later files, only the ends are
+ * read.
+ */
 const CONTENT_BYTES_MAX = 256 * 1024 * 1024;
 /** A file whose last line has no end is still being written when it grows within this time. */
 const WRITING_MS = 1000;
-/** Half a line at the end of a log is looked for in so much. */
+/** How far from the end of a file its last line feed is searched for. */
 const LINE_BYTES = 64 * 1024;
 const LF = 10;
-/** So many files are named in each kind of note. */
+/** How many files are named in each kind of note. */
 const FILES_SHOWN = 5;
 
-/** Where a source with several files is. */
+/** The position of a source that reads its files one after the other. */
 export interface SetPlace {
   readonly file: number;
-  /** records of the files in front of it */
+  /** The number of records in the files before `file`. */
   readonly recordsBefore: number;
 }
 
-/** How far one file of a merged set was read; only its number when it has ended. */
+/**
+ * How far one file has been read, if files are read side by side. A finished one has only its
+ * number.
+ */
 export type FilePlace = readonly [
   file: number,
   records?: number,
@@ -60,7 +72,7 @@ export type FilePlace = readonly [
 ];
 
 export interface ListedFile extends Omit<SetFile, 'number' | 'content'> {
-  /** with `again: new-files`, as is `isCut`: see `ReadBefore` */
+  /** This and `isCut` are set only with `again: new-files`; see `ReadBefore`. */
   readonly text?: Content;
   readonly isCut?: true;
 }
@@ -96,8 +108,8 @@ export async function addToInputList(
 }
 
 /**
- * Lists the files of each source that stands for several, and says of each source whether it does. A second
- * time nothing changes.
+ * Stores the list of each source that stands for several files, and sets `pattern` in the returned
+ * spec accordingly. A list that is already stored is kept.
  * @param earlier what earlier runs have read; then a source of one file is listed too
  * @throws SOURCE_NO_MATCH, SOURCE_TABLE_FORMAT
  */
@@ -127,24 +139,21 @@ export async function resolveInputLists(
       (!isStored || 'identity' in (await readInputList({ id }, index, fs))[0]);
     sources.push({ ...source, pattern: !isAlone, ...(hasCommitLog && { hasCommitLog }) });
     if (isAlone || isStored) continue;
-    const several =
+    const committed =
       listed && (await tableFiles(spec, source, listed, fs, { note: (text) => notes.push(text) }));
-    const skipped = (listed?.length ?? 0) - (several?.length ?? 0);
-    if (skipped > 0 && !source.follow) notes.push(noteOnUncommitted(source.file, skipped));
-    if (several?.length === 0)
-      notes.push(`${source.file} has no committed files yet; the job waits for them`);
-    const note = noteOnUnderscores(source.file, several ?? []);
-    if (note !== null) notes.push(note);
+    if (listed && committed) notes.push(...notesOnListing(source, listed, committed));
     const listAgain = async (): Promise<readonly string[]> => {
       const names = await namesNow(spec, source, fs);
       return names.length === 0 ? names : tableFiles(spec, source, names, fs);
     };
-    const files =
-      isFollowedLog({ id, spec }, index) && !hasCommitLog
-        ? await firstLogs(spec, several ?? [source.file], listAgain)
-        : several === null
-          ? await lookAtLog({ spec, fs, seen }, source.file)
-          : await lookAt({ spec, fs, seen, source: source.file }, several);
+    let files: readonly (ListedFile | LogLine)[];
+    if (isFollowedLog({ id, spec }, index) && !hasCommitLog) {
+      files = await firstLogs(spec, committed ?? [source.file], listAgain);
+    } else if (committed === null) {
+      files = await lookAtLog({ spec, fs, seen }, source.file);
+    } else {
+      files = await lookAt({ spec, fs, seen, source: source.file }, committed);
+    }
     if (seen !== null)
       notes.push(...notesOnSeen(source.file, files as readonly ListedFile[], seen));
     // one append, so that there is a whole list or none
@@ -154,12 +163,30 @@ export async function resolveInputLists(
   return { spec: { ...spec, sources }, notes };
 }
 
+/**
+ * @param committed the `listed` files that are left after applying the commit logs of their tables
+ */
+function notesOnListing(
+  { file, follow }: SourceSpec,
+  listed: readonly string[],
+  committed: readonly string[],
+): string[] {
+  const notes: string[] = [];
+  const skipped = listed.length - committed.length;
+  if (skipped > 0 && !follow) notes.push(noteOnUncommitted(file, skipped));
+  if (committed.length === 0)
+    notes.push(`${file} has no committed files yet; the job waits for them`);
+  const note = noteOnUnderscores(file, committed);
+  if (note !== null) notes.push(note);
+  return notes;
+}
+
 /** A Parquet file cannot grow, so a folder of them is followed as a table is, and not as logs. */
 function areParquet(names: readonly string[]): boolean {
   return names.length > 0 && names.every((name) => name.endsWith('.parquet'));
 }
 
-/** A file, and in front of it those that it may have been rotated to, oldest first. */
+/** The rotated files of a log, oldest first, and then the log itself. */
 async function generationsOf(spec: JobSpec, file: string): Promise<readonly string[]> {
   const location = fileLocation(spec, file);
   if (location.kind !== 'local') return [file];
@@ -170,8 +197,8 @@ async function generationsOf(spec: JobSpec, file: string): Promise<readonly stri
 }
 
 /**
- * Of one log the files from the first one that a run has read; what was rotated before all runs is not meant. A copy that
- * was made of it since then may have the next lines, and the log itself still, too: they are read there alone.
+ * Lists a single log with its rotated files, starting at the oldest that an earlier run has read.
+ * Files that were rotated before the first run are left out.
  */
 async function lookAtLog(options: LookOptions, log: string): Promise<readonly ListedFile[]> {
   const files: ListedFile[] = [];
@@ -179,6 +206,7 @@ async function lookAtLog(options: LookOptions, log: string): Promise<readonly Li
   for (const name of await generationsOf(options.spec, log)) {
     const found = await lookAt({ ...options, seen }, [name]);
     files.push(...found);
+    // A copy of the log may have new lines that the log still has too. Read them only in the copy.
     for (const { identity, text, seen: before } of found) {
       if (text && before) seen = seen?.and({ name: log, identity, ...text }) ?? null;
     }
@@ -220,7 +248,7 @@ interface ListedSource {
 
 /**
  * The files that a run with `again: new-files` has read.
- * @param at where it was stopped; null: it has read all
+ * @param at the position at which it was stopped; null if it has read everything
  */
 export async function filesRead(
   plan: Pick<JobPlan, 'id' | 'spec'>,
@@ -232,8 +260,8 @@ export async function filesRead(
 ): Promise<readonly SeenFile[]> {
   if (plan.spec.sources[index].pattern !== true) return [];
   const { line, ...position } = at ?? { line: 0 };
-  const { file: last = at === null ? Number.POSITIVE_INFINITY : 0, recordsBefore = 0 } =
-    position as Partial<SetPlace>;
+  const { file: current, recordsBefore = 0 } = position as Partial<SetPlace>;
+  const last = at === null ? Number.POSITIVE_INFINITY : (current ?? 0);
   const files = (await readInputList(plan, index, fs)) as readonly (SetFile & ListedFile)[];
   const { places }: { readonly places?: readonly FilePlace[] } = position;
   const merged = places && new Map(places.map((place) => [place[0], place]));
@@ -247,13 +275,12 @@ export async function filesRead(
     const place = placeOf(number);
     if (text === undefined || isSeen === true || place === undefined) return [];
     const [, records] = place;
-    return [
-      { name, identity, ...text, ...(records === undefined ? {} : { records, ...counting }) },
-    ];
+    const seen = { name, identity, ...text };
+    return records === undefined ? seen : { ...seen, records, ...counting };
   });
 }
 
-/** In which file a position is, and in front of which of its records; null where the source is one file. */
+/** Converts a position to a file name and a record number in that file; null for a single file. */
 export async function placeInList(
   { plan, index, fs }: ListedSource,
   { line, ...position }: { readonly line: number },
@@ -264,7 +291,10 @@ export async function placeInList(
   return { file: files[file].name, line: line - recordsBefore };
 }
 
-/** Where the first file of source number `index` is that has something, by which its format is found out; null if it has no file yet. */
+/**
+ * The file from which a source's format is detected: its first that is not empty. Null if it has no
+ * file yet.
+ */
 export async function firstLocation(
   plan: Pick<JobPlan, 'id' | 'spec'>,
   index: number,
@@ -284,12 +314,16 @@ export async function firstLocation(
   return first === undefined ? null : fileLocation(plan.spec, first.name);
 }
 
-/** The file with which a log began may have been rotated. */
+/**
+ * The location of a single file. For a log, it is the file that the job began with, even if
+ * rotated.
+ */
 async function soleLocation(
   plan: Pick<JobPlan, 'id' | 'spec'>,
   index: number,
 ): Promise<FileLocation> {
-  const [location, { began }] = [sourceLocation(plan, index), plan.spec.sources[index]];
+  const location = sourceLocation(plan, index);
+  const { began } = plan.spec.sources[index];
   if (began === undefined || location.kind !== 'local') return location;
   const { rotated } = await findLogFiles(location.path);
   const first = rotated.find(({ inode }) => inode === began.inode);
@@ -304,14 +338,15 @@ interface LookOptions {
   readonly source?: string;
 }
 
-/** What the files are known by; without those that are gone meanwhile. */
+/** Makes the list's entry for each file, and leaves out the files that have vanished meanwhile. */
 export async function lookAt(
   { spec, fs, seen = null, source }: LookOptions,
   names: readonly string[],
 ): Promise<readonly ListedFile[]> {
   const files: ListedFile[] = [];
   let next = 0;
-  let left = CONTENT_BYTES_MAX;
+  let checksumBudget = CONTENT_BYTES_MAX;
+  // Several of these loops run at once, and each takes the next name.
   const look = async (): Promise<void> => {
     for (let i = next++; i < names.length; i = next++) {
       const input = await openListed(fileLocation(spec, names[i]), fs).catch(unlessGone);
@@ -323,8 +358,8 @@ export async function lookAt(
           files[i] = { name: names[i], identity: found, ...untouched };
           continue;
         }
-        left -= found.size;
-        const identity = await (left >= 0 ? identify(input) : identifyByEnds(input));
+        checksumBudget -= found.size;
+        const identity = await (checksumBudget >= 0 ? identify(input) : identifyByEnds(input));
         const end = await endOf(input, identity, () => openInput(fileLocation(spec, names[i]), fs));
         const about = end === identity.size ? {} : { end };
         const { inode } = identity;
@@ -341,7 +376,7 @@ export async function lookAt(
   return withoutRepeats(files.filter((file) => file !== undefined));
 }
 
-/** Of new files with the same content one is read. */
+/** Marks a file as seen if an earlier one in the list has the same content. */
 function withoutRepeats(files: readonly ListedFile[]): readonly ListedFile[] {
   const digests = new Set<string>();
   return files.map((file) => {
@@ -364,7 +399,7 @@ function unlessGone(error: unknown): null {
   throw error;
 }
 
-/** How far the file is read: to its last whole line, when somebody is writing it. */
+/** How far the file is to be read: to its end, or to its last whole line if it is still growing. */
 async function endOf(
   input: SourceInput,
   { size, modifiedMs, inode }: SourceIdentity,

@@ -1,3 +1,11 @@
+/**
+ * Expands a source such as `logs/` or `logs/*.csv` into its files, on the local disk or in HyDFS,
+ * the engine's own file system. The names keep the spelling of the source, so a relative one stays
+ * relative.
+ *
+ * A *table* here is a folder with a commit log, as Delta Lake writes it. `tableFiles` narrows a
+ * listing to the files that such a log has committed.
+ */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
@@ -26,7 +34,7 @@ import {
 } from '../paths/file-pattern.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
 
-/** The name of a part (`parts/part-writer.ts`). */
+/** The name of a file that a folder sink has written (`parts/part-writer.ts`). */
 const PART = /^part-(?:[\da-f]{32}_k|-schema-)/;
 
 type Job = Pick<JobSpec, 'baseDir' | 'names' | 'sink' | 'sinks' | 'uploads'>;
@@ -36,9 +44,10 @@ type Source = Pick<SourceSpec, 'file' | 'pattern'> & Partial<Pick<SourceSpec, 'f
 type Files = Pick<FileSystem, 'list'> & Partial<Pick<FileSystem, 'read' | 'stat'>>;
 
 /**
- * The files that a source stands for, named as the source is, in the order of their names; null when it is
- * one file. The output files of the job are never among them. Only a followed table may have none.
- * @throws SOURCE_NO_MATCH, SOURCE_FOLDER_EMPTY, and SOURCE_TABLE_FORMAT where that explains why there are none
+ * The files of a source, sorted by name; null if it is a single file. The job's own output files
+ * are never among them. Only a followed table may have none.
+ * @throws SOURCE_NO_MATCH, SOURCE_FOLDER_EMPTY, and SOURCE_TABLE_FORMAT where that explains why
+ * there are none
  */
 export async function listFiles(
   job: Job,
@@ -52,12 +61,12 @@ export async function listFiles(
   if (await followsTable(job, source, fs)) return found;
   const marker = await markerOfEmptyTable(job, file, fs);
   if (marker !== null) return [marker];
-  await tableFiles(job, { file }, found, fs);
+  await tableFiles(job, { file }, found, fs); // may throw a more specific error
   if (!(await isLocalFolder(job, file))) throw fault('SOURCE_NO_MATCH', { source: file });
   throw fault('SOURCE_FOLDER_EMPTY', { source: file.replace(/(?<=.)\/+$/, '') });
 }
 
-/** The same in any order, and there may be none. */
+/** Like `listFiles`, but unsorted, and an empty result is no error. */
 export async function findFiles(
   job: Job,
   { file, pattern }: Source,
@@ -70,6 +79,7 @@ export async function findFiles(
   const isOutput = outputMatcher(job);
   const inputs = (names: readonly string[]): readonly string[] =>
     names.filter((name) => !isOutput(name));
+  // With `pattern: 'auto'`, an existing file is taken literally even if its name has wildcards.
   if (location.kind === 'hydfs') {
     const { name } = location;
     const isName = (await fs.list(name)).includes(name);
@@ -80,19 +90,29 @@ export async function findFiles(
     return inside.length > 0 || (await markerOfEmptyTable(job, file, fs)) !== null ? inside : null;
   }
   const there = await stat(location.path).catch(() => null); // reported by the caller, or when it is opened
-  if (there?.isDirectory()) return inputs(await folderFiles(job, file.replace(/\/?$/, '/')));
+  if (there?.isDirectory()) return inputs(await folderFiles(job, withFinalSlash(file)));
   if (!isPattern(file) || (there !== null && pattern === 'auto')) return null;
   return inputs(await patternFiles(job, file));
 }
 
-/** Whether the source is a folder or pattern without files. A missing folder does not count: it may be an unmounted disk. */
+function withFinalSlash(folder: string): string {
+  return folder.endsWith('/') ? folder : `${folder}/`;
+}
+
+/**
+ * Whether the source is a folder or pattern without files. A missing folder does not count: it may
+ * be an unmounted disk.
+ */
 export async function isEmptyLocalSet(job: Job, source: Source, fs: Files): Promise<boolean> {
   const folder = isPattern(source.file) ? fixedFolder(source.file) || '.' : source.file;
   if (job.names === 'hydfs' || !(await isLocalFolder(job, folder))) return false;
   return (await findFiles(job, source, fs))?.length === 0;
 }
 
-/** Matches the output files of a job, and the parts that RainStorm has written to its output folders. */
+/**
+ * Matches the output files of a job, and the parts that RainStorm has written to its output
+ * folders.
+ */
 function outputMatcher(job: Job): (name: string) => boolean {
   const sinks = sinkSpecs(job);
   const files = sinks.map((sink) => formatLocation(locateSink({ spec: job, sink })));
@@ -111,7 +131,7 @@ export interface EarlierListings {
 }
 
 /**
- * Those of the listed `files` of a source that the logs of their tables allow.
+ * Filters the listed `files` of a source by the commit logs of the tables that they are in, if any.
  * @throws SOURCE_NO_MATCH, and what `TableLogs` throws
  */
 export async function tableFiles(
@@ -149,16 +169,23 @@ export async function followsTable(job: Job, source: Source, fs: Files): Promise
 
 type Folders = Pick<TableSearch, 'namesIn' | 'open'> & { pathOf(name: string): string };
 
+/** Where to look for the commit logs of a source, and the functions that read its folders. */
 export async function searchIn(
   job: Job,
   file: string,
   fs: Files,
 ): Promise<Folders & Pick<TableSearch, 'root' | 'isPattern'>> {
   const isFolder = !hasWildcards(file) || (await isLocalFolder(job, file));
-  const fixed = isFolder ? file : fixedFolder(file) || (file.startsWith('/') ? '/' : '');
+  const fixed = isFolder ? file : folderBeforeWildcards(file);
   const folders = locate(job, file).kind === 'hydfs' ? storedFolders(fs) : localFolders(job);
-  const root = folders.pathOf(fixed).replace(/(?<=[^/])$/, '/');
+  const path = folders.pathOf(fixed);
+  const root = path === '' ? '' : withFinalSlash(path);
   return { ...folders, root, isPattern: !isFolder };
+}
+
+function folderBeforeWildcards(pattern: string): string {
+  const folder = fixedFolder(pattern);
+  return folder === '' && pattern.startsWith('/') ? '/' : folder;
 }
 
 function localFolders(job: Job): Folders {
@@ -198,9 +225,12 @@ function storedFolders(fs: Files): Folders {
   };
 }
 
-/** A folder with only bookkeeping and an empty `_SUCCESS` is a table without rows. That file then stands for it. */
+/**
+ * A folder with an empty `_SUCCESS` and no data files is a result without rows. Returns the name of
+ * that marker, which is then read as the only file.
+ */
 async function markerOfEmptyTable(job: Job, file: string, fs: Files): Promise<string | null> {
-  const folder = (await isLocalFolder(job, file)) ? file.replace(/\/?$/, '/') : wholeFolderOf(file);
+  const folder = (await isLocalFolder(job, file)) ? withFinalSlash(file) : wholeFolderOf(file);
   if (folder === null) return null;
   const marker = folder + SUCCESS_MARKER;
   const location = locate(job, marker);
@@ -234,19 +264,19 @@ async function uploadedFiles(upload: Upload, fs: Files): Promise<readonly string
 async function storedFiles(text: string, fs: Pick<FileSystem, 'list'>): Promise<readonly string[]> {
   const pattern = storedName(text);
   const isInFolder = folderMatcher();
-  const isMeant = hasWildcards(pattern)
+  const selects = hasWildcards(pattern)
     ? matcherOf(pattern)
     : (name: string) => name.startsWith(pattern) && isInFolder(name.slice(pattern.length));
   const names = await fs.list(fixedFolder(pattern));
   const prefix = text.slice(0, text.length - pattern.length);
-  return names.filter(isMeant).map((name) => `${prefix}${name}`);
+  return names.filter(selects).map((name) => `${prefix}${name}`);
 }
 
-/** What Windows puts into folders. */
-const OF_WINDOWS = /^(?:desktop\.ini|thumbs\.db)$/i;
+/** Files that Windows Explorer leaves in folders. */
+const WINDOWS_METADATA = /^(?:desktop\.ini|thumbs\.db)$/i;
 
 interface Walk {
-  readonly isMeant: (name: string) => boolean;
+  readonly selects: (name: string) => boolean;
   readonly enters: (folder: string, isLink: boolean) => boolean;
   /** Handles the error of a folder that cannot be listed. */
   readonly unreadable: (folder: string, error: NodeJS.ErrnoException) => void;
@@ -256,10 +286,11 @@ interface Walk {
 function folderFiles(job: Job, folder: string): Promise<readonly string[]> {
   const isInFolder = folderMatcher();
   return localFiles(job, folder === '/' ? folder : folder.slice(0, -1), {
-    isMeant: (name) => isInFolder(name.slice(folder.length)),
+    selects: (name) => isInFolder(name.slice(folder.length)),
     enters(name, isLink) {
       const path = name.slice(folder.length);
-      // A link to a parent would never end, but a table may be assembled from links to its partitions.
+      // A link to a parent would never end, but a table may be assembled from links to its
+      // partitions.
       const parts = path.split('/');
       const mayRepeat = !parts.every(isPartitionFolder) || new Set(parts).size < parts.length;
       return isInFolder(`${path}/file`) && !(isLink && mayRepeat);
@@ -274,9 +305,8 @@ function folderFiles(job: Job, folder: string): Promise<readonly string[]> {
 function patternFiles(job: Job, pattern: string): Promise<readonly string[]> {
   const isDeep = pattern.split('/').includes('**');
   const depth = pattern.split('/').length;
-  const folder = fixedFolder(pattern);
-  return localFiles(job, folder === '' && pattern.startsWith('/') ? '/' : folder, {
-    isMeant: matcherOf(pattern),
+  return localFiles(job, folderBeforeWildcards(pattern), {
+    selects: matcherOf(pattern),
     enters: (name, isLink) => name.split('/').length < depth || (isDeep && !isLink),
     unreadable: () => undefined, // as in a shell, nothing in it matches
   });
@@ -296,8 +326,9 @@ async function localFiles(job: Job, root: string, walk: Walk): Promise<readonly 
         folder === '' || folder === '/' ? folder + entry.name : `${folder}/${entry.name}`;
       const isLink = entry.isSymbolicLink();
       const at = join(location.path, entry.name);
-      const target = isLink ? await stat(at).catch(() => null) : entry; // one that leads nowhere is no file
-      if (target?.isFile() && walk.isMeant(name) && !OF_WINDOWS.test(entry.name)) names.push(name);
+      const target = isLink ? await stat(at).catch(() => null) : entry; // null for a broken link
+      if (target?.isFile() && walk.selects(name) && !WINDOWS_METADATA.test(entry.name))
+        names.push(name);
       if (target?.isDirectory() && walk.enters(name, isLink)) await visit(name);
     }
   };

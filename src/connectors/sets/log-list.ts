@@ -1,11 +1,17 @@
 /**
- * The logs that a source follows side by side, and how far each was read that is closed: lines of JSON in the
- * file that `input-list.ts` makes. Open logs are in the positions of the source task.
+ * The stored list of the log files that one source follows, as for `logs/*.log`.
+ *
+ * It is an append-only file of JSON lines. The first line with a name adds that log, and later ones
+ * update its *place*, which says how far it has been read. A place is written when its log is
+ * closed. The places of open logs are in the source's position instead, which also counts the lines
+ * of the list that it covers.
  *
  * Invariants
  *   L1  Only the newest attempt adds lines: a writer's epoch fences older ones.
- *   L2  Of two places of a log the one in a later line counts, and that in a position before both. Lines that no
- *       position knows of are taken back when the list is opened: what they count may be in no log.
+ *   L2  A later line overrides an earlier one, and the position overrides both. Places in lines
+ *   that
+ *       the position does not cover are undone when the list is opened, because the task may have
+ *       crashed before it stored their records.
  */
 import { assert, isFault } from '../../core/index.ts';
 import type { FileWriter } from '../../hydfs/index.ts';
@@ -31,17 +37,19 @@ export interface LogPlace {
 export type FileLook = Omit<LogFile, 'path'>;
 
 export interface ListedLog extends LogPlace {
-  /** in tuple ids: its place in the list */
+  /** Its index in the list, which is part of its record ids. */
   readonly number: number;
   readonly name: string;
   readonly path: string;
-  /** a rotated file that is read as one of another log */
+  /** It is only a rotated file of another log, and is read as part of that log. */
   readonly isRotated: boolean;
-  /** its files are read that were changed after this time; 0: all of them */
+  /** Only its files that were modified after this time are read; 0 means all. */
   readonly after: number;
-  /** its file before it was read for the last time */
+  /** The state of its file before the last read. If that is unchanged, there is nothing new. */
   readonly seen: FileLook | null;
-  /** in a job that rebuilds another: the file, possibly a rotated one, that is sampled */
+  /**
+   * In a job that rebuilds another: the file, possibly rotated, from which the format is detected.
+   */
   readonly firstPath?: string;
 }
 
@@ -49,9 +57,10 @@ export interface ListedLog extends LogPlace {
 export type LogLine = Pick<ListedLog, 'name'> & Partial<Omit<ListedLog, 'number' | 'path'>>;
 
 /**
- * The logs among the files that a job begins with. Each begins with its present file, or with the oldest one where
- * rotated files are among `names` as well.
- * @param listAgain the files that match now: a log may be rotated after `names` was made and before it is examined
+ * The logs among the files that a job begins with. Each begins with its present file, or with the
+ * oldest one where rotated files are among `names` as well.
+ * @param listAgain the files that match now: a log may be rotated after `names` was made and before
+ * it is examined
  * @throws SOURCE_UNREADABLE
  */
 export async function firstLogs(
@@ -66,9 +75,9 @@ export async function firstLogs(
     await checkReadable(file.path);
     changedAt.set(name, file.modifiedMs);
   }
-  const { logs, whole } = logsAmong([...names, ...(await listAgain())]);
+  const { logs, withRotatedFiles } = logsAmong([...names, ...(await listAgain())]);
   return logs.map((name) => {
-    const modifiedMs = whole.has(name) ? undefined : changedAt.get(name);
+    const modifiedMs = withRotatedFiles.has(name) ? undefined : changedAt.get(name);
     return { name, after: modifiedMs === undefined ? 0 : modifiedMs - 1 };
   });
 }
@@ -83,7 +92,10 @@ export async function storeLogs(
   await writer.append({ seq: 1, parts: [jsonLines(lines)] });
 }
 
-/** The logs of a source in the order of their numbers, each as far as `position` says that it was read. */
+/**
+ * The logs of a source in the order of their numbers, each as far as `position` says that it was
+ * read.
+ */
 export async function storedLogs(
   { plan, index, fs }: Pick<SourceOptions, 'plan' | 'index' | 'fs'>,
   position: object | null,
@@ -94,8 +106,7 @@ export async function storedLogs(
   const lines = await readJsonLines<LogLine>(fs, inputsFileName(plan.id, index));
   const logs = new Map<string, LogLine>();
   for (const [i, line] of lines.entries()) {
-    // Progress in a line that no position covers is ignored, since it may not be logged (L2).
-    const isKnown = i < listed || line.records === undefined;
+    const isKnown = isCovered(line, i, listed);
     logs.set(line.name, { name: line.name, ...logs.get(line.name), ...(isKnown && line) });
   }
   const all = [...logs.values()];
@@ -105,16 +116,24 @@ export async function storedLogs(
   });
 }
 
-/** `whole`: the logs that also have rotated files among `names`. */
+/**
+ * Whether a line counts for a position that covers `listed` lines (L2). One without a place always
+ * does.
+ */
+function isCovered(line: LogLine, index: number, listed: number): boolean {
+  return index < listed || line.records === undefined;
+}
+
+/** Tells logs such as `app.log` from their rotated files such as `app.log.1`. */
 function logsAmong(names: readonly string[]): {
   logs: string[];
-  whole: ReadonlySet<string | undefined>;
+  withRotatedFiles: ReadonlySet<string | undefined>;
 } {
   const all = new Set(names);
   const logOf = (name: string): string | undefined => rotatedFrom(name, (log) => all.has(log));
   return {
     logs: [...all].filter((name) => logOf(name) === undefined),
-    whole: new Set(names.map(logOf)),
+    withRotatedFiles: new Set(names.map(logOf)),
   };
 }
 
@@ -135,9 +154,9 @@ function pathOf(spec: Pick<JobSpec, 'baseDir' | 'names'>, name: string): string 
 
 /** `SourcePosition` of a source that follows several logs. */
 export interface LogSetPosition extends TextPosition {
-  /** lines of the list that it builds on */
+  /** How many lines of the list it covers. */
   readonly listed: number;
-  /** what is not in these lines */
+  /** The places that are newer than those lines. */
   readonly open: readonly (LogPlace & Pick<ListedLog, 'number'>)[];
 }
 
@@ -167,12 +186,12 @@ export class LogList {
     return list;
   }
 
-  /** By their numbers. */
+  /** The logs, indexed by their numbers. */
   get logs(): readonly ListedLog[] {
     return this.#logs;
   }
 
-  /** Lines that it has. */
+  /** The number of lines in the list. */
   get length(): number {
     return this.#length;
   }
@@ -195,15 +214,18 @@ export class LogList {
     for (const line of lines) this.#apply(line);
   }
 
-  /** Restores the newest place of each log, and undoes lines that the position does not cover (L2). */
+  /**
+   * Restores the newest place of each log, and undoes lines that the position does not cover (L2).
+   */
   async #restore(lines: readonly LogLine[], from: LogSetPosition | null): Promise<void> {
     const { listed = 0, open = [] } = from ?? {};
     const unknown = new Set<string>();
     for (const [i, line] of lines.entries()) {
-      const isKnown = i < listed || line.records === undefined;
+      const isKnown = isCovered(line, i, listed);
       this.#apply(isKnown ? line : { name: line.name });
       if (!isKnown) unknown.add(line.name);
     }
+    // Lines cannot be removed, so the valid places are appended again.
     await this.append(
       this.#logs
         .filter(({ name }) => unknown.has(name))

@@ -1,12 +1,14 @@
 /**
- * The logs of a folder or a pattern, each followed through its rotations, and those that appear later. Records come
- * in the order in which they are found, so the task logs them.
+ * The source that follows all log files of a folder or pattern, including those that appear later.
+ * Each log has a `FollowedSource`, and they take turns. Their order depends on timing, so the task
+ * stores the records themselves.
  *
- *   S1  A log is open while it gets lines. When many are open, those that rest longest are closed, and their
- *       places are written into the list (`log-list.ts`), so a position is short however many logs there are.
- *   S2  A log that rests is looked at from time to time, and opened again when its file has changed.
- *   S3  For event time each log is a split, across its rotations, and `Splits` chooses the next piece. A log that
- *       waits for its turn may be closed too. A split ends when its log has been missing for `DELETED_MS`.
+ *   S1  When too many logs are open, the longest idle ones are closed. Their *places*, or read
+ *       positions, move into a stored list (`log-list.ts`), so the source's position stays small.
+ *   S2  A periodic *look* finds new logs, and reopens the closed ones whose files have changed.
+ *   S3  For event time, each log is a *split* with its own watermark, and `Splits` chooses which to
+ *       read next. A log that waits for its turn may be closed too. A split ends when its log has
+ *       been missing for `DELETED_MS`.
  */
 import { type Clock, mapConcurrent, present, type Timer } from '../../core/index.ts';
 import { FILE_LINES_MAX } from '../../tuples/index.ts';
@@ -38,13 +40,13 @@ import {
 } from './log-list.ts';
 import { namesNow, possibleLogsOf, rotatedFrom } from './log-names.ts';
 
-/** Open at most, but for logs that get lines all the time. */
+/** Idle logs are closed when more than this many logs are open. */
 const OPEN_MAX = 128;
-/** Taken of several logs at once. */
+/** One step collects records from several logs until it has this many bytes. */
 const STEP_BYTES = 64 * 1024;
-/** Taken of one log before it is another's turn. */
+/** How much is read from one log before it is another's turn. */
 const TURN_BYTES = 16 * 1024 * 1024;
-/** How often new files, and changes of those that rest, are looked for. */
+/** The shortest pause between two looks (S2). */
 const LOOK_MS = 500;
 /** Looking takes at most this part of the time, however many files there are. */
 const LOOK_SHARE = 0.2;
@@ -73,7 +75,9 @@ export class LogSet implements Source {
   readonly #tables = new TableLogs();
   /** Least recently used first. */
   readonly #open = new Map<number, OpenLog>();
-  /** The file of each log at the last look: when it was read since, and is the same at the next one, it rests. */
+  /**
+   * The state of each log's file at the last look. Like the sets below, it is keyed by log number.
+   */
   readonly #seen = new Map<number, FileLook>();
   /** Logs whose places are not in the list. */
   readonly #unlisted: Set<number>;
@@ -81,10 +85,11 @@ export class LogSet implements Source {
   readonly #ready: Set<number>;
   /** Since when logs have been missing (S3). */
   readonly #missing = new Map<number, number>();
-  /** Logs of the list that were reported as splits. */
+  /** How many logs of the list have been reported as splits. */
   #reported = 0;
   #current: OpenLog | null = null;
   #turnBytes = 0;
+  /** The names of the logs that the last step has read from. */
   readonly justRead = new Set<string>();
   #bytes: number;
   #isLookDue = true;
@@ -146,7 +151,7 @@ export class LogSet implements Source {
     for (const { source } of this.#open.values()) source.prepareStop();
   }
 
-  /** By the last look at each log. */
+  /** An estimate from the file sizes at the last look. */
   async unreadBytes(): Promise<number> {
     let unread = 0;
     for (const [number, { inode, size }] of this.#seen) {
@@ -156,7 +161,10 @@ export class LogSet implements Source {
     return unread;
   }
 
-  /** Each log that had more at the last look must have been read to its end, or to the size that it had then. */
+  /**
+   * Each log that had more at the last look must have been read to its end, or to the size that it
+   * had then.
+   */
   async findEnd(): Promise<SourceEnd | null> {
     if (this.#lookedAt === null) return null;
     const unread = [...this.#ready, ...(this.#current === null ? [] : [this.#current.number])];
@@ -173,7 +181,8 @@ export class LogSet implements Source {
   }
 
   async take(_first: number, most: number): Promise<SourceStep> {
-    if (this.#options.until !== null) return { kind: 'end' }; // what is in front of it is in the log of the task
+    // An earlier attempt has ended the stream, and the task has stored all of its records.
+    if (this.#options.until !== null) return { kind: 'end' };
     const { splits } = this;
     this.justRead.clear();
     do {
@@ -187,7 +196,8 @@ export class LogSet implements Source {
 
   async #takeInTurn(most: number): Promise<SourceRecords | null> {
     const steps: SourceRecords[] = [];
-    let [count, bytes] = [0, 0];
+    let count = 0;
+    let bytes = 0;
     while (count < most && bytes < STEP_BYTES && (this.#current !== null || this.#ready.size > 0)) {
       const step = await this.#takeNext(most - count);
       if (step === null) continue;
@@ -202,9 +212,9 @@ export class LogSet implements Source {
   async #takePiece(splits: Splits, most: number): Promise<SourceRecords | null> {
     for (let piece = splits.next(); piece !== null; piece = splits.next()) {
       const { split, bytes } = piece;
-      const log = await this.#use(
-        present(this.#list.named(split), 'a split is a listed log').number,
-      );
+      const { number } = present(this.#list.named(split), 'a split is a listed log');
+      const log = await this.#use(number);
+      // `Splits` asks for bytes, but a log is read by records.
       const recordBytes = log.source.bytesRead / log.records;
       const guess = Number.isFinite(recordBytes) ? Math.max(1, recordBytes) : RECORD_BYTES_GUESS;
       const step = await this.#takeFrom(log, Math.min(most, Math.ceil(bytes / guess)));
@@ -215,7 +225,7 @@ export class LogSet implements Source {
     return null;
   }
 
-  /** What was given is in the log of the task: the files may change. */
+  /** Nothing to verify: the task has stored the records, so the files may change. */
   async confirm(): Promise<void> {}
 
   async close(): Promise<void> {
@@ -241,7 +251,7 @@ export class LogSet implements Source {
   }
 
   async #takeFrom(log: OpenLog, most: number): Promise<SourceRecords | null> {
-    const first = log.records % FILE_LINES_MAX; // a log may run for years
+    const first = log.records % FILE_LINES_MAX; // record numbers wrap, as a log may run for years
     const step = await log.source.take(first, Math.min(most, FILE_LINES_MAX - first));
     if (step.kind !== 'records') return null;
     log.records += step.count;
@@ -264,7 +274,7 @@ export class LogSet implements Source {
     const log = open ?? (await this.#openLog(this.#list.logs[number]));
     this.#open.delete(number);
     this.#open.set(number, log); // S1: now the one that was used last
-    if (open === undefined && this.#open.size > OPEN_MAX) await this.#closeResting(number);
+    if (open === undefined && this.#open.size > OPEN_MAX) await this.#closeIdle(number);
     return log;
   }
 
@@ -291,14 +301,14 @@ export class LogSet implements Source {
   }
 
   /** Closes the logs that have been idle longest, and records their places in the list (S1). */
-  async #closeResting(used: number): Promise<void> {
-    const resting = [...this.#open.values()]
+  async #closeIdle(used: number): Promise<void> {
+    const idle = [...this.#open.values()]
       .filter(({ number, source }) => {
         const isClosable = this.#ready.has(number) ? this.splits !== undefined : source.isReadToEnd;
         return isClosable && number !== used;
       })
       .slice(0, OPEN_MAX / 2);
-    await this.#closeLogs(resting);
+    await this.#closeLogs(idle);
   }
 
   async #closeLogs(logs: readonly OpenLog[]): Promise<void> {
@@ -326,7 +336,8 @@ export class LogSet implements Source {
   /** Checks the closed logs, and reopens those whose files have changed (S2). */
   async #look(): Promise<void> {
     this.#isLookDue = false;
-    const [started, wall] = [this.#clock.now(), this.#clock.wall()];
+    const started = this.#clock.now();
+    const wall = this.#clock.wall();
     await this.#findNew();
     const logs = this.#list.logs.filter(({ isRotated }) => !isRotated);
     const found = mapConcurrent(each(logs), LOOKS_AT_ONCE, async (log) => {
@@ -347,6 +358,7 @@ export class LogSet implements Source {
     });
   }
 
+  /** Schedules a log for reading if its file has changed since the last look. */
   #compare({ number, seen: listed }: ListedLog, file: LogFile | null): void {
     const open = this.#open.get(number);
     const seen = this.#seen.get(number) ?? listed;
@@ -367,7 +379,9 @@ export class LogSet implements Source {
     this.splits?.open(this.#list.logs[number].name);
   }
 
-  /** Keeps one split for each log, which ends when the log has been missing for `DELETED_MS` (S3). */
+  /**
+   * Keeps one split for each log, which ends when the log has been missing for `DELETED_MS` (S3).
+   */
   async #updateSplit(
     splits: Splits,
     { number, name }: ListedLog,
@@ -376,7 +390,7 @@ export class LogSet implements Source {
     if (file !== null) this.#missing.delete(number);
     else if (!this.#missing.has(number)) {
       this.#missing.set(number, this.#clock.now());
-      this.#mayHaveMore(number); // in its rotated files
+      this.#mayHaveMore(number); // its rotated files may have unread lines
     }
     if (this.#ready.has(number)) return;
     splits.drain(name);
@@ -407,7 +421,10 @@ export class LogSet implements Source {
     if (unknown.length > 0) await this.#list.append(lines);
   }
 
-  /** Whether `name` is what another log was before it was rotated; null when the next look has to tell. */
+  /**
+   * Whether `name` is a rotated file of a known log, judged by its content; null if that cannot be
+   * told yet.
+   */
   async #isRotated(name: string): Promise<boolean | null> {
     const location = fileLocation(this.#options.plan.spec, name);
     for (const other of possibleLogsOf(name)) {

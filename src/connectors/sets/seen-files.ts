@@ -1,7 +1,9 @@
 /**
- * The files that earlier runs of a job have read, for one that reads each input once (`again: new-files`). They are
- * known by their unpacked content, so a file that was renamed, copied or packed is the same one, and of a log
- * that has grown only the rest is new.
+ * Recognizes the files that earlier runs of a job have read, for `again: new-files`.
+ *
+ * Files are compared by a digest of their decompressed content, so one that was renamed, copied or
+ * compressed is not read again. If a file starts with the content of a known one, it has grown, and
+ * only the rest is new.
  */
 import { createHash } from 'node:crypto';
 import { crc32, isFault, unsetBytes } from '../../core/index.ts';
@@ -14,37 +16,43 @@ import type { Beginning } from '../text/text-source.ts';
 import { jsonLines, readJsonLines } from './json-lines.ts';
 import { allLogsOf } from './log-names.ts';
 
-/** Two files that begin with so much of the same text may be one that has grown, whatever their names. */
+/**
+ * A file may be a known one that has grown if this many of their first bytes agree, whatever its
+ * name.
+ */
 const HEAD_BYTES = 1024;
 const CHUNK_BYTES = 256 * 1024;
 const LF = 10;
 const CR = 13;
 
-/** The content of a file, unpacked. */
+/** Describes the decompressed content of a file. */
 export interface Content {
   readonly length: number;
-  /** SHA-256, of its partition too: the same text in another partition is other data */
+  /**
+   * SHA-256 of its partition values and its text. The same text in another partition is other data.
+   */
   readonly digest: string;
   /** CRC-32 of its first `HEAD_BYTES` */
   readonly head: number;
-  /** in it, also the last one without an end */
+  /** The number of its lines, including a last one without a line end. */
   readonly lines: number;
 }
 
 export interface SeenFile extends Content {
   readonly name: string;
   readonly identity: SourceIdentity;
-  /** only so many records were read, since the run was stopped there */
+  /** Set if the run was stopped inside the file, after this many records. */
   readonly records?: number;
   /** `records` includes blank CSV rows and repeated headers */
   readonly withBlanks?: boolean;
 }
 
-/** What of a file was read before. */
+/** How much of a file earlier runs have read. */
 export interface ReadBefore {
   readonly text: Content;
-  /** all of it */
+  /** They have read all of it. */
   readonly isSeen?: true;
+  /** They have read this many of its lines or records. */
   readonly seen?: Beginning;
   /** its last line was read before it was complete, and the rest of that line is not read */
   readonly isCut?: true;
@@ -62,6 +70,7 @@ export class SeenFiles {
     this.#byName = new Map(files.map((file) => [file.name, file]));
   }
 
+  /** A copy that also knows `file`. */
   and(file: SeenFile): SeenFiles {
     return new SeenFiles([...this.#files, file]);
   }
@@ -71,7 +80,7 @@ export class SeenFiles {
     return (this.#byName.get(name)?.length ?? 0) > 0;
   }
 
-  /** What the file is that is still as it was; undefined when it has to be read to know. */
+  /** The result for a file whose size, time and inode are unchanged. Any other needs `compare`. */
   untouched(name: string, { size, modifiedMs, inode }: SourceIdentity): ReadBefore | undefined {
     const newest = this.#byName.get(name);
     const known = newest?.identity;
@@ -79,7 +88,7 @@ export class SeenFiles {
     return newest !== undefined && isSame ? readBefore(newest, true) : undefined;
   }
 
-  /** Reads the first `end` bytes of a file, and compares them. */
+  /** Reads the first `end` bytes of a file, and compares them with the known files. */
   async compare(
     input: SourceInput,
     name: string,
@@ -93,22 +102,24 @@ export class SeenFiles {
     const head = unsetBytes(HEAD_BYTES);
     const start = crc32(head.subarray(0, await text.read(head, 0)));
     const rotatedFrom = new Set(allLogsOf(name));
-    const begun = this.#files.filter((file) => {
+    // The known files that this one may have grown from. It is hashed up to the length of each.
+    const candidates = this.#files.filter((file) => {
       const isSameFile = inode !== HYDFS_INODE && file.identity.inode === inode;
       const isSameLog = file.name === name || rotatedFrom.has(file.name);
       const isAlike = file.length >= HEAD_BYTES && file.head === start;
       return file.length > 0 && (isSameFile || isSameLog || isAlike);
     });
-    const stops = [...new Set(begun.map(({ length }) => length))].toSorted((a, b) => a - b);
+    const stops = [...new Set(candidates.map(({ length }) => length))].toSorted((a, b) => a - b);
     const { digests, ...content } = await readContent(text, stops, partition);
     const about = { ...content, head: start };
     const same = this.#byDigest.get(about.digest);
-    const grown = begun
+    const grown = candidates
       .filter(({ length, digest }) => digests.get(length) === digest)
       .toSorted((a, b) => b.length - a.length)
       .at(0);
-    const isReadOn = same === undefined && grown !== undefined && grown.records === undefined;
-    const isCut = isReadOn && (await isInLine(text, grown.length));
+    const continuesAtOldEnd =
+      same === undefined && grown !== undefined && grown.records === undefined;
+    const isCut = continuesAtOldEnd && (await isInLine(text, grown.length));
     text.close();
     if (same !== undefined) return { ...readBefore(same, true), text: about };
     const before = grown === undefined ? {} : readBefore(grown, false);
@@ -130,7 +141,7 @@ function readBefore({ records, withBlanks, ...file }: SeenFile, isAll: boolean):
   return isAll ? { text, isSeen: true } : { text, seen: { lines } };
 }
 
-/** @param stops lengths, rising, at which the digest is wanted as well */
+/** @param stops the lengths, in ascending order, of the prefixes whose digests are wanted too */
 async function readContent(
   text: SourceText,
   stops: readonly number[],
@@ -139,9 +150,11 @@ async function readContent(
   const hash = createHash('sha256').update(partition);
   const digests = new Map<number, string>();
   const chunk = unsetBytes(CHUNK_BYTES);
-  let [length, lines, last] = [0, 0, LF];
+  let length = 0;
+  let lines = 0;
+  let last = LF;
   for (;;) {
-    const stop = stops.find((each) => each > length) ?? Number.POSITIVE_INFINITY;
+    const stop = stops.find((offset) => offset > length) ?? Number.POSITIVE_INFINITY;
     const got = await text.read(chunk.subarray(0, Math.min(chunk.length, stop - length)), length);
     if (got === 0) break;
     const piece = chunk.subarray(0, got);

@@ -1,12 +1,16 @@
 /**
- * A result as typed fields, for the sinks that store types. A field gets its type by these rules, in this order:
+ * Parses a JSON result into typed fields, for sinks that store types, such as tables and Parquet.
+ * JSON alone does not show that `"2024-01-31"` is a date, so a field gets its type by the first of
+ * these rules that applies:
  *
- * 1. The type that the step reported for the value.
- * 2. The type of the source column with the same name, if the value has the form in which such a column is read.
+ * 1. The type that the step which produced the result has *reported* for the value.
+ * 2. The type of the source column with the same name, if the value has the form in which such a
+ *    column is read.
  * 3. None: the value is what its JSON says.
  *
- * Base64 looks like any text, and a count of milliseconds like any number. So where a step may have replaced the value,
- * (2) does not give these two types, and the source's type is only the field's `hint`.
+ * Base64 looks like any text, and a count of milliseconds like any number. So where a step may have
+ * replaced the value, (2) does not give these two types, and the source's type is only the field's
+ * `hint`.
  */
 import { isAscii } from 'node:buffer';
 import { present } from '../../core/index.ts';
@@ -29,7 +33,10 @@ export interface Field extends JsonValue {
   readonly arrayText?: string;
   /** For a mirrored column that has been converted: its new type in PostgreSQL. */
   readonly sqlType?: string;
-  /** For a value whose type a step has reported: the source's type, if that has nested bytes in base64. */
+  /**
+   * For a value whose type a step has reported: the source's type, if that has nested bytes in
+   * base64.
+   */
   readonly encoded?: DataType;
 }
 
@@ -50,17 +57,18 @@ type Types = ReadonlyMap<string, DataType>;
 
 interface Name {
   readonly name: string;
-  /** As JSON. */
+  /** The name as the record spells it, with its quotes. */
   readonly spelling: Buffer;
 }
 
-/** Of a query. Only a column that holds JSON tells it from NULL. */
+/** JSON's null in a query's result. Only a column that holds JSON distinguishes it from NULL. */
 export const JSON_NULL: Field = { kind: 'nested', text: 'null', type: { kind: 'json' } };
 const TAB = 0x09;
 const QUOTE = 0x22;
 const OPEN_OBJECT = 0x7b;
-/** Runs of results mostly alternate between a few sets of types. */
+/** The size of the caches of typings. Results mostly alternate between a few sets of types. */
 const TYPINGS_KEPT = 64;
+/** The kind of a JSON value, by its first character. */
 const KINDS: Readonly<Record<string, Field['kind']>> = {
   n: 'null',
   t: 'boolean',
@@ -77,7 +85,7 @@ export class RowReader {
   readonly #keepsRecords: boolean;
   readonly #typings = new Map<string, ReadonlyMap<string, Typing>>();
   readonly #names: Name[] = [];
-  readonly #wholes = new Map<string, Typing>();
+  readonly #typingsByPath = new Map<string, Typing>();
 
   constructor({ columns, sourceTypes = {}, keepsRecords = false }: RowSettings) {
     this.#paths = new Map(columns.map((name) => [name, new FieldPath(name)]));
@@ -97,19 +105,24 @@ export class RowReader {
     const selected = new Map<string, Field>();
     for (const [name, path] of this.#paths) {
       const field = row.get(name);
-      if (field !== undefined) selected.set(name, field);
-      else if (
-        name.includes('.') &&
-        path.find(json, skipSpace(json, 0, json.length), json.length)
-      ) {
-        if (member.at < 0) continue;
-        selected.set(name, memberAt(json, null, member.at, member.end, typing.get(name)));
+      if (field !== undefined) {
+        selected.set(name, field);
+        continue;
       }
+      // A column such as `address.city` may be nested. `find` leaves its range in `member`.
+      if (!name.includes('.')) continue;
+      const isFound =
+        path.find(json, skipSpace(json, 0, json.length), json.length) && member.at >= 0;
+      if (isFound)
+        selected.set(name, memberAt(json, null, member.at, member.end, typing.get(name)));
     }
     return selected;
   }
 
-  /** Whether a record with the members of this row could still have another selected field, inside one of them. */
+  /**
+   * Whether the sink selects a nested field that this row lacks, and that a similar record may
+   * have.
+   */
   mayFindMore(row: Row): boolean {
     return [...this.#paths.keys()].some((name) => name.includes('.') && !row.has(name));
   }
@@ -133,21 +146,28 @@ export class RowReader {
     return this.#typing(reported).get(name);
   }
 
-  /** For a writer that parses the JSON itself: the typing of a whole result, or of the value at `path` in it. */
+  /**
+   * For a writer that parses the JSON itself: the typing of a whole result, or of the value at
+   * `path` in it.
+   */
   typingAt(reported: string, path: readonly string[]): Typing {
     const key = `${path}:${reported}`;
-    const known = this.#wholes.get(key);
+    const known = this.#typingsByPath.get(key);
     if (known !== undefined) return known;
     let outer: Typing | undefined = { type: { kind: 'struct', fields: reportedTypes(reported) } };
     for (const name of path) outer = outer && innerTyping(outer, name);
     const type = outer?.type ?? { kind: 'struct', fields: new Map() };
     if (type.kind !== 'struct') return { type };
-    const fields = [...this.#combine(type.fields)];
-    const struct = (part: keyof Typing): DataType => ({
-      kind: 'struct',
-      fields: new Map(fields.flatMap(([name, { [part]: type }]) => (type ? [[name, type]] : []))),
-    });
-    return remember(this.#wholes, key, { type: struct('type'), hint: struct('hint') });
+    const typings = this.#combine(type.fields);
+    const struct = (part: 'type' | 'hint'): DataType => {
+      const fields = new Map<string, DataType>();
+      for (const [name, typing] of typings) {
+        const fieldType = typing[part];
+        if (fieldType) fields.set(name, fieldType);
+      }
+      return { kind: 'struct', fields };
+    };
+    return remember(this.#typingsByPath, key, { type: struct('type'), hint: struct('hint') });
   }
 
   #typing(reported: string): ReadonlyMap<string, Typing> {
@@ -157,10 +177,12 @@ export class RowReader {
     );
   }
 
+  /** Merges the reported types with those of the source, by the rules at the top of this file. */
   #combine(reported: Types): ReadonlyMap<string, Typing> {
     const typing = new Map<string, Typing>();
     for (const name of [...reported.keys(), ...this.#source.keys(), ...this.#paths.keys()]) {
-      const [ofStep, ofSource] = [typeAt(reported, name), typeAt(this.#source, name)];
+      const ofStep = typeAt(reported, name);
+      const ofSource = typeAt(this.#source, name);
       if (ofSource === undefined) {
         if (ofStep !== undefined) typing.set(name, { type: ofStep });
         continue;
@@ -169,7 +191,11 @@ export class RowReader {
       if (ofStep !== undefined) {
         const encoded = hasBase64(ofSource) && { encoded: ofSource };
         typing.set(name, { type: refined(ofStep, known), ...encoded });
-      } else typing.set(name, { type: known, ...(!this.#keepsRecords && { hint: ofSource }) });
+      } else if (this.#keepsRecords) {
+        typing.set(name, { type: known });
+      } else {
+        typing.set(name, { type: known, hint: ofSource });
+      }
     }
     return typing;
   }
@@ -199,7 +225,7 @@ function typeAt(types: Types, path: string): DataType | undefined {
   return outer?.kind === 'struct' ? typeAt(outer.fields, path.slice(dot + 1)) : undefined;
 }
 
-/** @param names those of the first record, which later ones usually repeat; it is filled here */
+/** @param names a cache of the first record's member names, which later records usually repeat */
 function readObject(
   bytes: Buffer,
   typing: Pick<ReadonlyMap<string, Typing>, 'get'> | null,
@@ -224,7 +250,10 @@ function readObject(
   throw new RowRejected('a table row must be a JSON object; return a dictionary');
 }
 
-/** A query writes a tab after JSON's null (`sql/read/marked_values.py`). */
+/**
+ * The typed value in `bytes[at, end)`. A query marks JSON's null by a tab after it
+ * (`sql/read/marked_values.py`).
+ */
 function memberAt(
   bytes: Buffer,
   ascii: string | null,
@@ -257,12 +286,15 @@ export function membersOf(object: Field): Row {
 
 /** The typing of a member, or of an element. */
 export function innerTyping(outer: Typing, name: string): Typing | undefined {
-  const [type, hint] = [outer.type, outer.hint].map((container) => {
-    if (container?.kind === 'list') return container.item;
-    if (container?.kind === 'map') return container.value;
-    return container?.kind === 'struct' ? container.fields.get(name) : undefined;
-  });
+  const type = innerType(outer.type, name);
+  const hint = innerType(outer.hint, name);
   return type && { type, ...(hint && { hint }) };
+}
+
+function innerType(container: DataType | undefined, name: string): DataType | undefined {
+  if (container?.kind === 'list') return container.item;
+  if (container?.kind === 'map') return container.value;
+  return container?.kind === 'struct' ? container.fields.get(name) : undefined;
 }
 
 /** The field as JSON. */
@@ -280,9 +312,10 @@ export function typed(field: Field, typing: Typing | undefined): Field {
   if (kind === 'null') return hint === undefined ? { kind, text, type } : { kind, text, hint };
   if (hasForm(field, type))
     return hint === undefined || hint === type ? { kind, text, type } : { kind, text, type, hint };
+  // SQLite stores booleans as 0 and 1.
   if (type.kind === 'boolean' && hint === undefined && /^[01]$/.test(text))
-    return { kind, text, type }; // SQLite
-  // A file with a finer unit than the first of its folder.
+    return { kind, text, type };
+  // A duration may come from a file with a finer unit than the first file of its folder.
   if (type.kind === 'duration' && hint === undefined && kind === 'number')
     return { kind, text, type };
   // pandas writes its missing time as a string.

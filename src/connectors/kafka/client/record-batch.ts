@@ -1,8 +1,9 @@
 /**
- * Kafka's record batch format, version 2 (https://kafka.apache.org/documentation/#recordbatch).
+ * Encodes and decodes Kafka's record batch format, version 2
+ * (https://kafka.apache.org/documentation/#recordbatch).
  *
- * The client library has a codec too, but it checks no CRC, decompresses a whole response at once, cannot
- * repeat a header name, and encodes seven times more slowly.
+ * The client library has a codec too, but it checks no CRC, decompresses a whole response at once,
+ * cannot repeat a header name, and encodes seven times more slowly.
  */
 import { humanBytes, reasonOf } from '../../../core/index.ts';
 import { type Bytes, copyBytes } from '../../../kernels/index.ts';
@@ -23,8 +24,9 @@ export interface Message {
 }
 
 /**
- * Messages whose values are results as they are, without keys or headers. They are copied from the block of results
- * straight into a record batch: an object and a Buffer for each would cost more than all the rest of the sink.
+ * Messages whose values are results as they are, without keys or headers. They are copied from the
+ * block of results straight into a record batch: an object and a Buffer for each would cost more
+ * than all the rest of the sink.
  */
 export class PlainValues {
   readonly block: ResultBlock;
@@ -107,6 +109,7 @@ export interface ProducerIdentity {
 /** Stored data that no retry can make readable. */
 export class UnreadableBatch extends Error {}
 
+/** The byte offset of each field in a batch. `length` counts the bytes from `leaderEpoch` on. */
 const AT = {
   length: 8,
   leaderEpoch: 12,
@@ -122,15 +125,18 @@ const AT = {
   count: 57,
   records: 61,
 } as const;
+/** The bits of `attributes`. */
 const CODEC_BITS = 0x07;
 const LOG_APPEND_TIME = 0x08;
 const TRANSACTIONAL = 0x10;
 const CONTROL = 0x20;
+/** An upper bound for the bytes of a message besides its key, value and headers. */
 const MESSAGE_OVERHEAD_BYTES = 36;
 const NO_HEADERS: readonly Header[] = [];
 
 /**
- * Splits the fetched bytes of a partition into batches. Brokers may cut off the last one, which is left out.
+ * Splits the fetched bytes of a partition into batches. Brokers may cut off the last one, which is
+ * left out.
  * @throws UnreadableBatch
  */
 export function splitBatches(records: Buffer): Batch[] {
@@ -149,10 +155,10 @@ function checkedBatch(bytes: Buffer): Batch {
   if (bytes[AT.magic] < 2) {
     throw new UnreadableBatch(`offset ${firstOffset} is in the message format of Kafka 0.10`);
   }
-  if (
-    bytes.length < AT.records ||
-    bytes.readUInt32BE(AT.crc) !== kafka().crc32c(bytes.subarray(AT.attributes))
-  ) {
+  const isIntact =
+    bytes.length >= AT.records &&
+    bytes.readUInt32BE(AT.crc) === kafka().crc32c(bytes.subarray(AT.attributes));
+  if (!isIntact) {
     throw new UnreadableBatch(`the batch at offset ${firstOffset} has a wrong checksum`);
   }
   const attributes = bytes.readInt16BE(AT.attributes);
@@ -169,6 +175,7 @@ function checkedBatch(bytes: Buffer): Batch {
 
 /** How a control batch ends its transaction; null if compaction has removed the marker. */
 export function markerOf(batch: Batch): 'abort' | 'commit' | null {
+  // The key of a marker has a version and a type, of two bytes each.
   const type = decodeBatch(batch)[0]?.key?.readInt16BE(2);
   if (type === 0) return 'abort';
   return type === 1 ? 'commit' : null;
@@ -179,7 +186,7 @@ export function decodeBatch(batch: Batch): StoredMessage[] {
   return Array.from({ length: reader.left }, () => reader.next());
 }
 
-/** Decodes the messages of a batch one by one, so that they are garbage before they cost a collection. */
+/** Decodes the messages of a batch one by one. Short-lived objects are cheap to garbage-collect. */
 export class BatchReader {
   left: number;
   readonly #batch: Batch;
@@ -216,7 +223,10 @@ function decompressed({ firstOffset }: Batch, codec: number, records: Buffer): B
   }
 }
 
-/** An empty message in place of the only one of an oversized batch. Among several, good ones would be lost. */
+/**
+ * Replaces the only message of an oversized batch by an empty one, which becomes a dead letter. A
+ * batch with several messages fails instead, since good ones would be lost.
+ */
 function standInFor({ firstOffset, endOffset }: Batch, count: number): Cursor {
   if (count > 1) {
     const size = `more than ${humanBytes(DECOMPRESSED_BYTES_MAX)} when decompressed`;
@@ -225,11 +235,8 @@ function standInFor({ firstOffset, endOffset }: Batch, count: number): Cursor {
     );
   }
   const cursor = new Cursor(Buffer.alloc(MESSAGE_OVERHEAD_BYTES));
-  cursor.putMessage(
-    { key: null, value: null, headers: [], time: 0 },
-    0,
-    endOffset - 1 - firstOffset,
-  );
+  const offsetDelta = endOffset - 1 - firstOffset;
+  cursor.putMessage({ key: null, value: null, headers: [], time: 0 }, 0, offsetDelta);
   cursor.at = 0;
   return cursor;
 }
@@ -241,7 +248,9 @@ export function sizeOf({ key, value, headers }: Message): number {
   return size;
 }
 
-/** Encodes at least one message as a transactional batch whose first sequence number is `sequence`. */
+/**
+ * Encodes at least one message as a transactional batch whose first sequence number is `sequence`.
+ */
 export function encodeBatch(
   messages: readonly Message[] | PlainValues,
   options: ProducerIdentity & { readonly sequence: number; readonly compression: Compression },

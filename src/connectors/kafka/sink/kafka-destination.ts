@@ -1,17 +1,22 @@
 /**
- * A topic as a destination. Each append is one transaction that holds the results and the progress, so
+ * Writes batches of results to a Kafka topic. Each append is one transaction that holds the results
+ * and a message in the *progress topic*, which says how far the job has delivered. So
  * `read_committed` consumers see each result once.
  *
- * Kafka fences in favor of the producer that started last, whatever its attempt's epoch. So opening has four steps:
- * 1. Read the progress topic, and give up if a higher epoch is in it. Without this, an old attempt and its
- *    successor would keep fencing each other.
+ * A transaction ends with a *marker* in each of its partitions. Kafka can drop one, which may leave
+ * a *partial* batch that only some partitions have committed. The next append then writes the rest.
+ *
+ * A later attempt of the job has a higher epoch, and must win. But Kafka fences in favor of the
+ * producer that started last, whatever its epoch. So opening has four steps:
+ * 1. Read the progress topic, and give up if a higher epoch is in it. Without this, an old attempt
+ *    and its successor would keep fencing each other.
  * 2. Start the producer, which fences the previous one and ends its transaction.
  * 3. End what dropped markers have left open (`recovery.ts`).
- * 4. Write a claim with this epoch, read up to it, and check the epoch again. Everything that an earlier producer
- *    committed is before the claim, also if the broker in step 1 was out of date.
+ * 4. Write a claim with this epoch, read up to it, and check the epoch again. Everything that an
+ *    earlier producer committed is before the claim, also if the broker in step 1 was out of date.
  *
- * A fenced producer reports an outage, since Kafka fences after a transaction timeout too. Opening again then
- * shows whether there is a successor.
+ * A fenced producer reports an outage, since Kafka fences after a transaction timeout too. Opening
+ * again then shows whether there is a successor.
  */
 import { assert, present } from '../../../core/index.ts';
 import type { SinkSpec } from '../../../job/index.ts';
@@ -132,32 +137,39 @@ export class KafkaDestination implements Destination {
     this.#pending = null;
     if (pending === null) this.#begunAt = this.#context.clock.now();
     const written = pending ?? (await this.#timed(() => this.#write(batch)));
-    const rejected = 'manifest' in written ? written.rejections : written;
+    // Without a transaction, `written` only lists the records that could not be encoded.
+    const hasTransaction = 'manifest' in written;
+    const rejected = hasTransaction ? written.rejections : written;
     const { apply, isMaintained } = this.#context.spec;
-    if (rejected.length > 0 && (apply || isMaintained)) {
-      if ('manifest' in written) await this.#timed(() => this.#opened.producer.end('abort'));
+    const needsEveryChange = apply || isMaintained;
+    if (rejected.length > 0 && needsEveryChange) {
+      if (hasTransaction) await this.#timed(() => this.#opened.producer.end('abort'));
       throw changeRejected(this.#context, batch, rejected);
     }
-    if (!('manifest' in written)) return written;
+    if (!hasTransaction) return written;
     const { to, manifest, rejections } = written;
     if (pending !== null) {
       const isRest =
         to === batch.to && manifest.records - rejections.length === batch.records.length;
       assert(isRest, 'a batch is repeated without its rejected records');
     } else if (rejections.length > 0) {
+      // The caller stores the dead letters and appends the batch again, which then commits.
       this.#pending = written;
       return rejections;
     }
     const { id, clock } = this.#context;
-    const own = await this.#timed(async () => {
+    const progressSpans = await this.#timed(async () => {
       const spans = await this.#setProgress(
         batchMessage(id, to, manifest, Math.floor(clock.wall())),
       );
       await this.#opened.producer.end('commit');
       return spans;
     });
+    // The batch counts as delivered only once all of its markers have arrived.
     const writer = { ...this.#opened, topic: this.#topic };
-    await translating(this.#context, () => untilEnded(writer, new Map(manifest.spans), own));
+    await translating(this.#context, () =>
+      untilEnded(writer, new Map(manifest.spans), progressSpans),
+    );
     this.delivered = to;
     this.#partial = null;
     return [];
@@ -172,18 +184,22 @@ export class KafkaDestination implements Destination {
     const { id, clock } = this.#context;
     const recovered = reader.last;
     await producer.begin([{ name: progress.name, partitions: [0] }]);
-    const own = await this.#setProgress(claimMessage(id, epoch, Math.floor(clock.wall())));
-    await reader.read(present(own.get(0), 'a written message has an offset')[1]);
+    const progressSpans = await this.#setProgress(
+      claimMessage(id, epoch, Math.floor(clock.wall())),
+    );
+    const [, claimEnd] = present(progressSpans.get(0), 'a written message has an offset');
+    await reader.read(claimEnd);
     await producer.end(reader.epoch > epoch ? 'abort' : 'commit');
     if (reader.epoch > epoch) throw fenced(this.#context, { epoch, newest: reader.epoch });
     if (reader.last !== recovered)
       throw temporary(this.#context, `a broker's copy of ${progress.name} was out of date`);
-    await untilEnded(this.#opened, new Map(), own);
+    await untilEnded(this.#opened, new Map(), progressSpans);
   }
 
   /**
-   * Under a produce quota, a large batch outlasts a request or the transaction. Reporting a timeout makes delivery split
-   * it, which must not happen to a batch that some partitions have committed.
+   * Runs `work`, and reports a slow failure as a timeout, which makes the engine split the batch.
+   * This helps under a produce quota, where a large batch outlasts a request or the transaction. A
+   * partial batch must not be split.
    */
   async #timed<T>(work: () => Promise<T>): Promise<T> {
     const context = this.#context;
@@ -198,14 +214,16 @@ export class KafkaDestination implements Destination {
   }
 
   /**
-   * Begins a transaction with the records, unless some cannot be encoded. If the broker rejects some, the transaction
-   * stays open for the next append: aborting it would show the others twice to `read_uncommitted` consumers.
+   * Begins a transaction with the records, unless some cannot be encoded. If the broker rejects
+   * some, the transaction stays open for the next append: aborting it would show the others twice
+   * to `read_uncommitted` consumers.
    */
   async #write(batch: DeliveryBatch): Promise<Written | readonly Rejection[]> {
     const { from, to, block } = batch;
     const { clock, options } = this.#context;
     const { cluster, producer, progress } = this.#opened;
     const now = Math.floor(clock.wall());
+    // Plain results need no encoding: they become values as they are, without keys.
     const isPlain = block?.hasOnlyPuts === true && this.#encoder.isPlain(block);
     if (clock.now() - this.#describedAt > METADATA_MS) {
       this.#topic = await cluster.topic(this.#topic.name);
@@ -221,10 +239,10 @@ export class KafkaDestination implements Destination {
     const shares: Map<number, Messages> = isPlain
       ? partitionValues(block, now, layout)
       : partitionMessages(messages, layout);
-    this.#checkPartial(
-      to,
-      records === this.#partial?.records || (!isPlain && messages.every(({ key }) => key !== null)),
-    );
+    // Leaving out rejected results moves messages without a key to other partitions.
+    const isDividedAsBefore =
+      records === this.#partial?.records || (!isPlain && messages.every(({ key }) => key !== null));
+    this.#checkPartial(to, isDividedAsBefore);
     for (const partition of kept) shares.delete(partition);
     await producer.begin([
       { name: progress.name, partitions: [0] },
@@ -238,7 +256,7 @@ export class KafkaDestination implements Destination {
     return { to, rejections, manifest: { from, records, partitions, kept, spans: [...spans] } };
   }
 
-  /** Leaving out rejected results moves messages without a key to other partitions. */
+  /** A partial batch can be completed only if each message goes to the same partition as before. */
   #checkPartial(to: number, isDividedAsBefore: boolean): void {
     if (this.#partial === null || (this.#partial.to === to && isDividedAsBefore)) return;
     const problem = `Kafka dropped a commit marker, so only partitions ${this.#partial.kept.join(', ')} have the job's last batch, and the rest cannot be identified`;
@@ -248,7 +266,10 @@ export class KafkaDestination implements Destination {
     );
   }
 
-  /** A deletion is a tombstone. A truncation is one for each key that the topic or the batch so far has. */
+  /**
+   * A deletion becomes a tombstone. A truncation becomes a tombstone for each key in the topic or
+   * earlier in the batch.
+   */
   async #encode(
     { records, block }: DeliveryBatch,
     now: number,

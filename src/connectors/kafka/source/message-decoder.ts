@@ -1,4 +1,12 @@
-/** Turns fetched messages into records of one line: their values, or with `envelope` a JSON object for each. */
+/**
+ * Turns fetched Kafka messages into records of one line each. A record is the message's value, or
+ * with the option `envelope` an object like this:
+ *
+ *   {"key":"a","value":{"n":1},"headers":[],"time":"...","partition":0,"offset":7}
+ *
+ * A key or value with a registered schema, such as Avro, is converted to JSON. A message that
+ * cannot be decoded is rejected, and becomes a dead letter.
+ */
 import {
   type DataType,
   type FieldTypes,
@@ -27,7 +35,10 @@ import { SourceSchemas } from './source-schemas.ts';
 import { timeJson, withTimeField } from './time-field.ts';
 
 const LF = 10;
-/** With a schema, a few bytes can become a record of 16 MiB. So few messages are decoded at a time, up to a total. */
+/**
+ * With a schema, a few bytes can become a record of 16 MiB. So few messages are decoded at a time,
+ * up to a total.
+ */
 const SCHEMA_MESSAGES = 4;
 const DECODED_BYTES = 16 * 1024 * 1024;
 const ANY: DataType = { kind: 'json' };
@@ -39,12 +50,18 @@ export interface Decoded {
   readonly rejected: RejectedRecord[];
   /** Only with `typed`: where the records of each schema start. */
   readonly runs: TypedRun[];
-  /** A message whose value is rejected also gives a tombstone, because the previous row of its key is outdated. */
+  /**
+   * A message whose value is rejected also gives a tombstone, because the previous row of its key
+   * is outdated.
+   */
   readonly deletesRejected?: boolean;
 }
 
 type Parts = Pick<StoredMessage, 'key' | 'value' | 'headers'>;
 
+/**
+ * Consecutive records with the same schemas, starting at the byte `offset` and the index `record`.
+ */
 interface TypedRun {
   readonly offset: number;
   readonly record: number;
@@ -72,7 +89,8 @@ export class MessageDecoder {
     this.#formats = formatsOf(options, spec.format === 'json' ? 'json' : 'text');
     for (const part of options.envelope ? (['key', 'value'] as const) : (['value'] as const)) {
       if (this.#formats[part] !== 'schema') continue;
-      const format = [options[`${part}Format`]].find(isSchemaFormat);
+      const named = options[`${part}Format`];
+      const format = isSchemaFormat(named) ? named : undefined;
       this.#schemas[part] = new SourceSchemas(context, part, {
         format,
         table: part === 'value' ? table : null,
@@ -80,7 +98,10 @@ export class MessageDecoder {
     }
   }
 
-  /** Takes about `bytes` from `queue` and adds the records and dead letters to `decoded`, up to `most` records in all. */
+  /**
+   * Takes about `bytes` from `queue` and adds the records and dead letters to `decoded`, up to
+   * `most` records in all.
+   */
   async decode(
     queue: PartitionQueue,
     { most, bytes }: { readonly most: number; readonly bytes: number },
@@ -92,12 +113,12 @@ export class MessageDecoder {
       this.#convert(queue, messages, decoded);
       return;
     }
-    for (const each of schemas) each.forgetMissing();
+    for (const ofPart of schemas) ofPart.forgetMissing();
     for (let left = bytes; left > 0 && decoded.text.length < DECODED_BYTES; ) {
       const room = most - decoded.count - decoded.rejected.length;
       const messages = queue.take(Math.min(SCHEMA_MESSAGES, room), left);
       if (messages.length === 0) return;
-      for (const each of schemas) await each.load(queue.topic, messages);
+      for (const ofPart of schemas) await ofPart.load(queue.topic, messages);
       this.#convert(queue, messages, decoded);
       for (const message of messages) left -= 1 + sizeOf(message);
     }
@@ -114,7 +135,7 @@ export class MessageDecoder {
 
   /**
    * The columns for a query, from the newest schema of the values.
-   * @param sample has this decoder read some messages. Only they show which message of a Protobuf schema is meant.
+   * @param sample reads some messages with this decoder, to learn which Protobuf type they use
    */
   async described(sample: (decoder: this) => Promise<unknown>): Promise<RegisteredFields | null> {
     const { value } = this.#schemas;
@@ -122,6 +143,7 @@ export class MessageDecoder {
     const found = await value.latestRows(parseUrl(this.#context.url).topic, () => sample(this));
     const fields = found?.rows.flatMap((row) => Object.entries(this.#fieldsOf(row))) ?? [];
     const types = Object.fromEntries(fields);
+    // If the messages have several types, a field must have the same type in all of them.
     const agree = fields.every(([name, type]) => types[name] === type);
     return found && agree && fields.length > 0 ? { schemaId: found.id, types } : null;
   }
@@ -178,7 +200,8 @@ export class MessageDecoder {
   }
 
   #noteTypes(message: Parts, { runs, text, count }: Decoded): void {
-    const [key, value] = [this.#schemas.key?.typeOf(message), this.#schemas.value?.typeOf(message)];
+    const key = this.#schemas.key?.typeOf(message);
+    const value = this.#schemas.value?.typeOf(message);
     const last = runs.at(-1);
     if (last !== undefined && last.key === key && last.value === value) return;
     const types = this.#context.options.envelope
@@ -187,6 +210,7 @@ export class MessageDecoder {
     runs.push({ offset: text.length, record: count, key, value, types });
   }
 
+  /** The record of a message; null for a tombstone that is skipped. @throws BadData */
   #line(queue: PartitionQueue, message: StoredMessage): Buffer | null {
     const { envelope } = this.#context.options;
     const size = envelope ? sizeOf(message) : (message.value?.length ?? 0);
@@ -199,6 +223,7 @@ export class MessageDecoder {
     throw new BadData('the record is longer than 16 MiB');
   }
 
+  /** Adds the message's time to its value, if the option `timeField` asks for that. */
   #timed(value: Buffer | null, { time }: StoredMessage): Buffer | null {
     const { timeField } = this.#context.options;
     return value === null || timeField === undefined
@@ -230,7 +255,8 @@ export class MessageDecoder {
       name,
       bytes === null ? null : textOfBytes(bytes),
     ]);
-    const [key, json] = [this.#json(topic, 'key', message), this.#json(topic, 'value', message)];
+    const key = this.#json(topic, 'key', message);
+    const json = this.#json(topic, 'value', message);
     const isTimed = message.value !== null && this.#context.options.timeField !== undefined;
     const value = isTimed ? this.#timed(Buffer.from(json), message) : json;
     const origin = this.#hasTopics ? `,"topic":${JSON.stringify(topic)}` : '';
@@ -241,7 +267,8 @@ export class MessageDecoder {
   }
 
   #json(topic: string, part: Part, message: StoredMessage): string {
-    const [bytes, format] = [message[part], this.#formats[part]];
+    const bytes = message[part];
+    const format = this.#formats[part];
     if (bytes === null) return 'null';
     if (format === 'text') return JSON.stringify(textOfBytes(bytes));
     if (format === 'base64') return `"${bytes.toString('base64')}"`;

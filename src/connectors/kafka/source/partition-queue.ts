@@ -1,4 +1,7 @@
-/** The batches of one partition that were fetched and not yet taken. */
+/**
+ * The record batches of one Kafka partition that have been fetched but not yet read. `TopicReader`
+ * adds batches, and the source takes messages, which are decoded only then.
+ */
 import { type Batch, BatchReader, type StoredMessage } from '../client/record-batch.ts';
 
 export class PartitionQueue {
@@ -10,17 +13,19 @@ export class PartitionQueue {
   fetchOffset: number;
   /** The end of the partition at the last fetch; null before the first one. */
   stableOffset: number | null = null;
-  /** The same at the first fetch. */
+  /** The end of the partition at the first fetch. */
   firstStableOffset: number | null = null;
   /** The wall time before the last fetch that was answered. */
   fetchedAt = 0;
-  /** The last fetch found an open transaction, which withholds its own messages and all later ones. */
+  /**
+   * The last fetch found an open transaction, which withholds its own messages and all later ones.
+   */
   hasOpenTransaction = false;
   /** The end of the partition when it was last looked up without a fetch. Only `lag` uses it. */
   listedOffset = 0;
   bufferedBytes = 0;
   #batches: Batch[] = [];
-  /** Of the first batch, if it was taken in part: its remaining messages. */
+  /** The remaining messages of the first batch, if it was taken in part. */
   #rest: BatchReader | null = null;
   /** Messages before this offset were taken. A fetched batch may begin before it. */
   #takenTo: number;
@@ -33,7 +38,9 @@ export class PartitionQueue {
     this.#takenTo = offset;
   }
 
-  /** The next offset to read. It passes transaction markers, aborted messages and compacted ranges. */
+  /**
+   * The next offset to read. It passes transaction markers, aborted messages and compacted ranges.
+   */
   get position(): number {
     const next = this.isEmpty
       ? this.fetchOffset
@@ -84,9 +91,10 @@ export class PartitionQueue {
   /** Removes up to `most` messages, and stops after the one that reaches `bytes`. */
   take(most: number, bytes: number): StoredMessage[] {
     const messages: StoredMessage[] = [];
-    let [size, used] = [0, 0];
-    while (used < this.#batches.length && messages.length < most && size < bytes) {
-      const batch = this.#batches[used];
+    let size = 0;
+    let finishedBatches = 0;
+    while (finishedBatches < this.#batches.length && messages.length < most && size < bytes) {
+      const batch = this.#batches[finishedBatches];
       this.#rest ??= new BatchReader(batch);
       const message = this.#rest.left > 0 ? this.#rest.next() : null;
       if (message !== null && message.offset >= this.#takenTo && message.offset < this.end) {
@@ -97,9 +105,9 @@ export class PartitionQueue {
       if (this.#rest.left > 0 && this.#takenTo < this.end) continue;
       this.#rest = null;
       this.bufferedBytes -= batch.bytes.length;
-      used += 1;
+      finishedBatches += 1;
     }
-    this.#batches.splice(0, used);
+    this.#batches.splice(0, finishedBatches);
     return messages;
   }
 }

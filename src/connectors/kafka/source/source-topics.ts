@@ -1,10 +1,15 @@
 /**
- * Which topics a source reads, found by comparing its position with the cluster's metadata.
+ * Finds the Kafka topics that a source reads, and the offsets to start from, by comparing its
+ * stored position with the cluster's metadata. A source names one topic or a pattern. It is
+ * *followed* if it waits for new messages, and otherwise *bounded*. A *gap* is a loss of unread
+ * messages.
  *
  * 1. A named topic must exist, and be the one that was there at submission.
- * 2. A bounded pattern reads the topics that matched at submission. A followed one also reads later ones from offset 0.
- * 3. A deleted topic of a pattern may have had unread messages, so it is a gap. If gaps are skipped, its offsets are
- *    kept: a broker's metadata can be out of date, and the topic's id then shows that it is back.
+ * 2. A bounded pattern reads the topics that matched at submission. A followed one also reads later
+ *    ones from offset 0.
+ * 3. A deleted topic of a pattern may have had unread messages, so it is a gap. If gaps are
+ *    skipped, its offsets are kept: a broker's metadata can be out of date, and the topic's id then
+ *    shows that it is back.
  */
 import { type SourceSpec, sinkSpecs } from '../../../job/index.ts';
 import type { CheckedContext } from '../../connector.ts';
@@ -28,11 +33,14 @@ export interface FoundTopic {
 
 export interface FoundTopics {
   readonly found: FoundTopic[];
-  /** The rest of the position. */
+  /** The topics in the position that no longer exist. */
   readonly absent: TopicOffsets[];
 }
 
-/** The options of an unfinished job cannot change, so the variable is how it gets past a gap. */
+/**
+ * The options of an unfinished job cannot change, so it needs the environment variable to pass a
+ * gap.
+ */
 export function skipsGaps({ options, env }: SourceContext): boolean {
   return options.onGap === 'skip' || env.RAINSTORM_KAFKA_ON_GAP === 'skip';
 }
@@ -41,7 +49,7 @@ export function skipsGaps({ options, env }: SourceContext): boolean {
 export async function currentTopics(context: SourceContext, cluster: Cluster): Promise<Topic[]> {
   const { checked, url } = context;
   const { topic: name } = parseUrl(url);
-  if ('topics' in checked) return matchingTopics(cluster, name);
+  if ('topics' in checked) return matchingTopics(cluster, name); // the name is a pattern
   const topic = await cluster.topic(name);
   if (isSameId(checked.topicId, topic.id)) return [topic];
   const problem = `the topic ${name} was deleted and created again after the job was submitted`;
@@ -49,6 +57,7 @@ export async function currentTopics(context: SourceContext, cluster: Cluster): P
   throw failed(context, `${problem}; start over with --restart`);
 }
 
+/** An unknown topic id matches any other. */
 export function isSameId(a: string | null, b: string | null): boolean {
   return a === null || b === null || a === b;
 }
@@ -68,12 +77,12 @@ export async function findTopics(
   const unmatched = new Set(stored);
   const found: FoundTopic[] = [];
   for (const topic of await currentTopics(context, cluster)) {
-    const own = byName.get(topic.name)?.find((each) => belongsTo(each, topic));
+    const position = byName.get(topic.name)?.find((offsets) => belongsTo(offsets, topic));
     const { ends = null, epochs, topicId = null } = submitted.get(topic.name) ?? {};
     const isWanted = context.spec.follow || (ends !== null && isSameId(topicId, topic.id));
     if (!isWanted) continue; // a bounded pattern reads only the topics of its submission (2)
-    if (own !== undefined) unmatched.delete(own);
-    const from = own ?? { offsets: ends?.map(() => 0) ?? [] };
+    if (position !== undefined) unmatched.delete(position);
+    const from = position ?? { offsets: ends?.map(() => 0) ?? [] };
     checkPartitions(context, topic, from.offsets.length);
     found.push({ topic, from, to: ends === null ? null : { offsets: ends, epochs } });
   }
@@ -86,6 +95,7 @@ export async function findTopics(
   return { found, absent };
 }
 
+/** Whether stored offsets are those of this topic, and not of a deleted one with the same name. */
 function belongsTo({ id, isGone }: TopicOffsets, topic: Topic): boolean {
   return id === null || topic.id === null ? !isGone : id === topic.id;
 }

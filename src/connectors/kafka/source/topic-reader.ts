@@ -1,13 +1,18 @@
 /**
- * Keeps the queues of a source's partitions filled, with one fetch at a time for each leader.
+ * Fetches Kafka messages in the background into a queue for each partition. Each broker that leads
+ * some of the partitions has a loop with one fetch at a time. A partition is *caught up* when it
+ * has been fetched to its end, and *drained* when its queue is empty too.
  *
- * 1. Memory is bounded: a partition is fetched only while its queue is below its share of `BUFFER_BYTES`.
- * 2. A broker waits for new data only when all its partitions are caught up. Otherwise the wait would delay the
- *    next fetch of a partition whose queue is full now.
- * 3. The first failure stops every partition. If the others went on, they would advance the watermark past
- *    records that cannot be fetched.
- * 4. A bounded read that stays at an open transaction fails, so that the engine shows why it waits and limits the wait.
- * 5. For event time, new partitions are added before the messages of a fetch, which would advance the watermark past theirs.
+ * 1. Memory is bounded: a partition is fetched only while its queue is below its share of
+ *    `BUFFER_BYTES`.
+ * 2. A broker waits for new data only when all its partitions are caught up. Otherwise the wait
+ *    would delay the next fetch of a partition whose queue is full now.
+ * 3. The first failure stops every partition. If the others went on, they would advance the
+ *    watermark past records that cannot be fetched.
+ * 4. A bounded read that stays at an open transaction fails, so that the engine shows why it waits
+ *    and limits the wait.
+ * 5. For event time, new partitions are added before the messages of a fetch, which would advance
+ *    the watermark past theirs.
  */
 import { present, sleep } from '../../../core/index.ts';
 import { temporary } from '../../external/errors.ts';
@@ -39,7 +44,7 @@ const METADATA_MS = 2000;
 const PATTERN_METADATA_MS = 5000;
 /** After so long without an answer, a partition that was drained may no longer be. */
 const SILENCE_MS = 3000;
-/** Most transactions end sooner (4). */
+/** How long a bounded read waits at an open transaction before it fails (4). Most end sooner. */
 const BLOCKED_MS = 2000;
 
 export interface TopicRange extends ReadRange {
@@ -63,7 +68,9 @@ interface ReadTopic {
 }
 
 interface Leader {
-  /** Those that the last fetch served come last, so that a full response starves none. */
+  /**
+   * Its partitions. The ones that were just served come last, so that full responses starve none.
+   */
   queues: PartitionQueue[];
   /** When the pending fetch was sent. */
   askedAt: number | null;
@@ -81,7 +88,7 @@ export class TopicReader {
   readonly #topics = new Map<string, ReadTopic>();
   /** The wall time before the last search for new topics and partitions. */
   #listedAt = 0;
-  /** A further connection, whose requests do not wait behind a long poll (5). */
+  /** A second connection for counting partitions, which does not wait behind a long poll (5). */
   #counter: Promise<Cluster> | null = null;
   #failure: { readonly error: unknown } | null = null;
 
@@ -91,7 +98,10 @@ export class TopicReader {
     if (options.context.spec.follow) this.#run(this.#watchTopics());
   }
 
-  /** False while a broker has not confirmed for a while that its drained partitions are still drained. */
+  /**
+   * False while a broker has not confirmed for a while that its drained partitions are still
+   * drained.
+   */
   get isReachable(): boolean {
     const oldest = this.#options.cluster.context.clock.now() - SILENCE_MS;
     const isSilent = ({ askedAt, queues }: Leader): boolean =>
@@ -99,7 +109,10 @@ export class TopicReader {
     return this.#failure === null && ![...this.#leaders.values()].some(isSilent);
   }
 
-  /** As in `Source`. */
+  /**
+   * The wall time up to which no new partition, and no message of a drained one, can have been
+   * missed.
+   */
   get checkedAt(): number {
     const drained = this.queues.filter((queue) => queue.isDrained);
     return drained.reduce((oldest, { fetchedAt }) => Math.min(oldest, fetchedAt), this.#listedAt);
@@ -120,7 +133,7 @@ export class TopicReader {
   }
 
   queue(topic: string, index: number): PartitionQueue {
-    return this.#read(topic).queues[index];
+    return this.#topicNamed(topic).queues[index];
   }
 
   throwIfFailed(): void {
@@ -128,9 +141,9 @@ export class TopicReader {
   }
 
   /**
-   * Looks up the end of each partition. The result says whether all messages before them have been taken. Committed
-   * messages may wait behind an open transaction, so that counts too. Null while there is a partition that is not
-   * read yet, because that may have messages already.
+   * Looks up the end of each partition. The result says whether all messages before them have been
+   * taken. Committed messages may wait behind an open transaction, so that counts too. Null while
+   * there is a partition that is not read yet, because that may have messages already.
    */
   async findEnds(): Promise<(() => boolean) | null> {
     const current = await currentTopics(this.#options.context, this.#options.cluster);
@@ -176,13 +189,13 @@ export class TopicReader {
     });
   }
 
-  #read(topic: string): ReadTopic {
+  #topicNamed(topic: string): ReadTopic {
     return present(this.#topics.get(topic), 'a queue belongs to a topic that is read');
   }
 
   /** Known partitions keep their leaders: a fetch fails if one has moved. */
   #addPartitions(ranges: readonly TopicRange[]): void {
-    const idle = new Set<Leader>();
+    const newLeaders = new Set<Leader>();
     for (const { topic, offsets, ends } of ranges) {
       const read = this.#topics.get(topic.name) ?? { topic, queues: [] };
       const known = read.topic.partitions;
@@ -191,7 +204,8 @@ export class TopicReader {
         partitions: [...known, ...topic.partitions.slice(known.length)],
       };
       this.#topics.set(topic.name, read);
-      for (let index = read.queues.length; index < (ends ?? topic.partitions).length; index++) {
+      const partitionCount = (ends ?? topic.partitions).length;
+      for (let index = read.queues.length; index < partitionCount; index++) {
         const range = {
           offset: offsets[index] ?? 0,
           end: ends?.[index] ?? Number.POSITIVE_INFINITY,
@@ -199,12 +213,14 @@ export class TopicReader {
         const queue = new PartitionQueue(topic.name, index, range);
         const id = topic.partitions[index].leader;
         const leader = this.#leaders.get(id) ?? { queues: [], askedAt: null, pause: null };
-        if (!this.#leaders.has(id)) idle.add(leader);
+        if (!this.#leaders.has(id)) newLeaders.add(leader);
         this.#leaders.set(id, leader);
-        for (const queues of [read.queues, leader.queues, this.queues]) queues.push(queue);
+        read.queues.push(queue);
+        leader.queues.push(queue);
+        this.queues.push(queue);
       }
     }
-    for (const leader of idle) this.#run(this.#fetchFrom(leader));
+    for (const leader of newLeaders) this.#run(this.#fetchFrom(leader));
   }
 
   async #watchTopics(): Promise<void> {
@@ -218,7 +234,7 @@ export class TopicReader {
     }
   }
 
-  /** Starts to read the new topics and partitions among them. */
+  /** Lists the source's topics, and starts to read any new topics and partitions. */
   async #listTopics(): Promise<Topic[]> {
     const { context, cluster, changed } = this.#options;
     const wall = context.clock.wall();
@@ -260,7 +276,7 @@ export class TopicReader {
 
   /** A full queue is not fetched, so the lag of a stalled job would otherwise stop growing. */
   async #refreshLag(topic: Topic): Promise<void> {
-    const { queues } = this.#read(topic.name);
+    const { queues } = this.#topicNamed(topic.name);
     if (queues.every((queue) => this.#hasRoom(queue))) return;
     const offsets = await listOffsets(this.#options.cluster, topic, LATEST);
     for (const queue of queues) queue.listedOffset = offsets[queue.index] ?? 0;
@@ -273,7 +289,10 @@ export class TopicReader {
       const mayWait = leader.queues.every((queue) => queue.isCaughtUp && this.#hasRoom(queue));
       const hasAdvanced = wanted.length > 0 && (await this.#fetch(leader, wanted, mayWait));
       if (hasAdvanced || mayWait || this.#stopped.signal.aborted) continue;
-      if (leader.queues.some((queue) => this.#hasRoom(queue) && !wanted.includes(queue))) continue;
+      const hasGainedRoom = leader.queues.some(
+        (queue) => this.#hasRoom(queue) && !wanted.includes(queue),
+      );
+      if (hasGainedRoom) continue;
       leader.pause = new AbortController();
       await sleep(clock, SHORT_POLL_MS, leader.pause.signal);
       leader.pause = null;
@@ -287,7 +306,7 @@ export class TopicReader {
     const wall = cluster.context.clock.wall();
     const responses = await fetchPartitions(cluster, {
       partitions: wanted.map(({ topic, index, fetchOffset: offset }) => ({
-        topic: this.#read(topic).topic,
+        topic: this.#topicNamed(topic).topic,
         index,
         offset,
       })),
@@ -312,7 +331,10 @@ export class TopicReader {
     return served.size > 0;
   }
 
-  /** Fails a bounded read that stays at an open transaction, so that its wait is shown and limited (4). */
+  /**
+   * Fails a bounded read that stays at an open transaction, so that its wait is shown and limited
+   * (4).
+   */
   #checkBlocked(queue: PartitionQueue): void {
     const { cluster } = this.#options;
     if (!Number.isFinite(queue.end) || !queue.isDrained || queue.hasEnded) {
@@ -323,16 +345,24 @@ export class TopicReader {
     const since = this.#blockedSince.get(queue) ?? now;
     this.#blockedSince.set(queue, since);
     if (now - since < BLOCKED_MS) return;
-    throw blockedAt(cluster.context, this.#read(queue.topic).topic, queue.index, queue.fetchOffset);
+    throw blockedAt(
+      cluster.context,
+      this.#topicNamed(queue.topic).topic,
+      queue.index,
+      queue.fetchOffset,
+    );
   }
 
-  /** The offset to fetch is not in the partition. Buffered messages are taken first. */
+  /**
+   * Handles a fetch offset that is outside the partition: once the queue is empty, it fails or
+   * skips the gap, as the user has chosen.
+   */
   async #passGap(queue: PartitionQueue): Promise<void> {
     const { index, fetchOffset } = queue;
     queue.stableOffset = null;
     if (!queue.isEmpty) return;
     const { cluster, context } = this.#options;
-    const { topic } = this.#read(queue.topic);
+    const { topic } = this.#topicNamed(queue.topic);
     const partition = `partition ${index}${'topics' in context.checked ? ` of ${topic.name}` : ''}`;
     const first = (await listOffsets(cluster, topic, EARLIEST))[index];
     const last = (await listOffsets(cluster, topic, LATEST, 'uncommitted'))[index];
