@@ -16,7 +16,8 @@
  *    batch of its own.
  * 3. A reader that starts at the position that `drop` returned gives the same results as the one
  *    that continues.
- * 4. A put with row groups counts as all its rows, and limits take its size as JSON, because it may have to be decoded.
+ * 4. A put with row groups counts as all its rows, and limits take its size as JSON, because it may
+ *    have to be decoded.
  */
 import { assert } from '../core/index.ts';
 import type { LogFormat } from '../job/index.ts';

@@ -1,19 +1,17 @@
 /**
  * Follows a table whose rows are moved between files, as Delta Lake's OPTIMIZE does. The inputs and
- * the outputs of such a
- * compaction hold the same rows, so a source must read one side of it, and all of that side.
+ * the outputs of such a compaction hold the same rows, so a source must read one side of it, and
+ * all of that side.
  *
  * 1. A source that has any row of the inputs *skips* the compaction: it reads the remaining inputs,
- * and no output.
+ *    and no output.
  * 2. Any other source reads the outputs.
  * 3. The choice follows from the files that the source has listed, and reading the chosen files
- * never changes it. So
- *    a source that recovers chooses the same.
+ *    never changes it. So a source that recovers chooses the same.
  * 4. A compaction no longer counts once an input has returned to the table, as by RESTORE.
  *
  * For {a, b} -> {c} and then {c, d} -> {e}, a source that has listed `a` reads b and d, one that
- * has listed `d` reads c,
- * and a new one reads e.
+ * has listed `d` reads c, and a new one reads e.
  */
 import { dirname } from 'node:path';
 import type { Compaction, FileState } from './commit-log.ts';
@@ -91,9 +89,8 @@ function withoutUndone(
 
 /**
  * One commit compacts many partitions, but no row leaves its own, so a source can choose a side in
- * each. If the two
- * sides have different folders, as when writers escape a value differently, the compaction stays
- * whole.
+ * each. If the two sides have different folders, as when writers escape a value differently, the
+ * compaction stays whole.
  */
 export function byPartition(compaction: Compaction): Compaction[] {
   const inputsIn = Map.groupBy(compaction.inputs, ({ path }) => dirname(path));

@@ -3,8 +3,8 @@
  * with two differences.
  *
  * 1. Without a root certificate, libpq refuses to verify a server. Here the authorities of Node.js
- * are used, and then
- *    the host name is always checked, since anyone can get a certificate from a public authority.
+ *    are used, and then the host name is always checked, since anyone can get a certificate from a
+ *    public authority.
  * 2. A root certificate that is named without an `sslmode` means `verify-full`.
  */
 import { existsSync } from 'node:fs';

@@ -7,19 +7,16 @@
  *
  * 1. The slot advances only to positions that the job has made durable.
  * 2. The slot and the tables are checked at the start and then periodically. A server that shuts
- * down
- *    waits for its replication clients; the failing check makes a backpressured job let go.
+ *    down waits for its replication clients; the failing check makes a backpressured job let go.
  * 3. A step that begins inside a transaction ends with its commit, so a busy table still has steps
- * after which
- *    no transaction is open.
+ *    after which no transaction is open.
  * 4. For mirrors and queries, the tables are also checked before changes are decoded, if a
- * migration may precede
- *    these. Otherwise a result could combine them with rows that the migration has rewritten.
+ *    migration may precede these. Otherwise a result could combine them with rows that the
+ *    migration has rewritten.
  * 5. If the job follows views, `verify --source` may close a *gate*, which stops the stream at a
  *    commit (`commit-gate.ts`).
  * 6. A small transaction that is still arriving waits for the next step. Otherwise a query could
- * not flush the whole
- *    ones before it until that step had been checked and logged too.
+ *    not flush the whole ones before it until that step had been checked and logged too.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -52,9 +49,8 @@ import { checkTimeline } from './timeline.ts';
 
 /**
  * The server sends only what it has flushed. With `synchronous_commit = off`, that may lack the
- * commits of the last
- * three `wal_writer_delay`. Waiting for the rest of the log would not do: an open transaction need
- * not be flushed.
+ * commits of the last three `wal_writer_delay`. Waiting for the rest of the log would not do: an
+ * open transaction need not be flushed.
  */
 const END_OF_LOG = `SELECT flushed,
     CASE WHEN flushed < pg_current_wal_insert_lsn() THEN 3 * setting::int ELSE 0 END AS behind_ms
@@ -226,9 +222,8 @@ export class ChangeStream {
 
   /**
    * Looks up the end of the server's log. The result says whether all commits before it have been
-   * taken. Having
-   * nothing to take proves no such thing: the server may still be decoding a backlog, or a large
-   * transaction.
+   * taken. Having nothing to take proves no such thing: the server may still be decoding a backlog,
+   * or a large transaction.
    */
   async findEnd(wall: number): Promise<SourceEnd> {
     await this.#gate?.look();

@@ -79,8 +79,8 @@ export function omittedChangesProblem(publication: string, missed: readonly stri
 }
 
 /**
- * Compares what the check of a table has found with what the compiled job reads. @throws
- * CONNECTOR_FAILED
+ * Compares what the check of a table has found with what the compiled job reads.
+ * @throws CONNECTOR_FAILED
  */
 export function checkAccess(
   source: Pick<CheckedSource, 'url' | 'options'> & { readonly checked: FoundTable },

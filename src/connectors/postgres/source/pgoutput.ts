@@ -1,7 +1,6 @@
 /**
  * Messages of PostgreSQL's streaming replication protocol and of version 1 of its `pgoutput`
- * plugin.
- * See "Logical Replication Message Formats" in the PostgreSQL manual. Values stay text.
+ * plugin. See "Logical Replication Message Formats" in the PostgreSQL manual. Values stay text.
  */
 import { assert } from '../../../core/index.ts';
 import { textOfBytes } from '../../../kernels/index.ts';
@@ -100,8 +99,7 @@ export function commitTimeOf(frame: Buffer): number | null {
 
 /**
  * How many of the last frames belong to a transaction that has begun after a commit, and has not
- * ended.
- * 0 unless that commit is among the last `most` frames.
+ * ended. 0 unless that commit is among the last `most` frames.
  */
 export function unfinishedFrames(frames: readonly Buffer[], most: number): number {
   const last = frames.slice(-most);

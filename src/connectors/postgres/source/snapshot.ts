@@ -3,12 +3,11 @@
  * whole copy is stored before any row is emitted, and an interrupted copy starts again.
  *
  * TRUNCATE and table rewrites are not MVCC-safe: to a snapshot that was taken before they
- * committed,
- * the table looks empty ("Caveats" in the chapter on concurrency control of the PostgreSQL manual).
+ * committed, the table looks empty ("Caveats" in the chapter on concurrency control of the
+ * PostgreSQL manual).
  *
  * 1. A source that is not followed takes its snapshot with the first lock. If any locked table,
- * partition or table of
- *    a view has another file than the snapshot shows, it takes a new one.
+ *    partition or table of a view has another file than the snapshot shows, it takes a new one.
  * 2. A followed source gets its snapshot from the slot, and locks the tables afterwards. The other
  *    order could deadlock with the application, since creating a slot waits for open transactions.
  *    If a table's files or columns have changed in between, the copy starts again.

@@ -57,8 +57,7 @@ export interface PublicationState {
   readonly actions: readonly string[];
   /**
    * The catalog entries that put the table into the publication: by name (`table:`), by schema or
-   * as
-   * one of all tables. An entry that is removed and added again is a different one.
+   * as one of all tables. An entry that is removed and added again is a different one.
    */
   readonly entries: readonly string[];
 }
@@ -215,8 +214,7 @@ export function omittedActions({ actions }: PublicationState): string[] {
 
 /**
  * The columns that the publication's list leaves out; null unless it publishes every row under the
- * table's own name. It may
- * wait for locks.
+ * table's own name. It may wait for locks.
  */
 export async function unpublishedColumns(
   connection: Connection,

@@ -3,9 +3,9 @@
  * digits, and DuckDB's DECIMAL has 38. The *form* of a value says how it is held:
  *
  * 1. A number with a declared scale is a DECIMAL with that scale. Sums and products derive theirs
- * as PostgreSQL does.
+ *    as PostgreSQL does.
  * 2. A number without one is text, so it can be copied, compared and grouped whatever its size.
- * Arithmetic gives it 20 places.
+ *    Arithmetic gives it 20 places.
  * 3. A value that does not fit fails the query. The exception is a *cut* number, which comes from a
  *    quotient or a float, and loses its places beyond the 20th. It is truncated, and not rounded,
  *    so
@@ -180,8 +180,7 @@ export function multiply(left: Value, right: Value): Value {
 
 /**
  * A product with more than 20 places, computed from the unscaled integers $1 and $2. The whole
- * parts
- * and the fractions are multiplied apart, so that no term overflows before the product does.
+ * parts and the fractions are multiplied apart, so that no term overflows before the product does.
  */
 function longProduct(left: Value, right: Value, isCut: boolean): Value {
   const unit = powerOfTen(SCALE_MAX);

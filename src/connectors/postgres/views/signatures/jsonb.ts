@@ -3,9 +3,8 @@
  * JSON text with PostgreSQL's digits and order of keys.
  *
  * DuckDB's functions would read 1.50 as a double. So each number is first *wrapped* in a string
- * that begins with a null
- * character, which no `jsonb` contains, and is unwrapped afterwards: `[1.50]` becomes
- * `["\u00001.50"]`.
+ * that begins with a null character, which no `jsonb` contains, and is unwrapped afterwards:
+ * `[1.50]` becomes `["\u00001.50"]`.
  *
  * The functions here take and return SQL. `fill` and `bind` (`values.ts`) insert operands into it.
  */

@@ -3,9 +3,8 @@
  * `(?s)[\x{61}-\x{63}]+`.
  *
  * Both find the same texts that match. But PostgreSQL takes the longest match, and RE2 the first in
- * the order of the
- * pattern. These agree if the pattern `isLinear`: a sequence of characters and classes, each
- * perhaps repeated greedily.
+ * the order of the pattern. These agree if the pattern `isLinear`: a sequence of characters and
+ * classes, each perhaps repeated greedily.
  */
 import { isAsciiOnly, requireExactEquality } from '../collations.ts';
 import type { Collation } from '../definitions.ts';
