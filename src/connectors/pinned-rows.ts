@@ -1,10 +1,13 @@
-/** What `rainstorm verify --source` reads: views, and the tables that hold them, at one commit. Aborting closes both. */
+/**
+ * The snapshots that `rainstorm verify --source` compares: views at one commit, and the tables that
+ * hold their results. Both are closed when their context's signal aborts.
+ */
 import type { StoredView } from '../job/index.ts';
 import type { SourcePosition } from './source.ts';
 
 /** All copies of one row. */
 export interface CountedRow {
-  /** Equal for rows whose exact columns are equal. Rows come in its order. */
+  /** A hash of the columns that must match exactly. Rows are sorted by it. */
   readonly hash: string;
   /** As text, in the order of the view's columns. */
   readonly values: readonly (string | null)[];
@@ -14,7 +17,10 @@ export interface CountedRow {
 /** The settings of a session that decide how it spells values. */
 export type TextFormats = Readonly<Record<string, string>>;
 
-/** A snapshot of a source's database. The running job reads up to its commit, and no further until `release`. */
+/**
+ * A snapshot of a source's database. The running job reads up to its commit, and no further until
+ * `release`.
+ */
 export interface PinnedCommit {
   /** For the user, such as an LSN. */
   readonly commit: string;

@@ -2,7 +2,7 @@
 import { isPartitionFolder } from '../paths/partitions.ts';
 
 export interface Folder {
-  /** Of the files directly in it; none if it does not exist. */
+  /** The names of the files directly in it; none if it does not exist. */
   readonly names: readonly string[];
   sizeOf(name: string): Promise<number>;
   read(name: string): Promise<Buffer>;
@@ -12,15 +12,18 @@ export interface Folder {
 export type OpenFolder = (path: string) => Promise<Folder>;
 
 /**
- * A number: all rows of the file are in the table, and files with lower numbers were committed earlier.
- * `absent`: none of them are, because the file is not committed yet, was abandoned, or was replaced.
- * `unsafe`: only some are, or the log does not say.
+ * A number: all rows of the file are in the table, and files with lower numbers were committed
+ * earlier. `absent`: none of them are, because the file is not committed yet, was abandoned, or was
+ * replaced. `unsafe`: only some are, or the log does not say.
  */
 export type FileState = number | 'absent' | 'unsafe';
 
 export interface Snapshot {
   stateOf(path: string): FileState;
-  /** Whether reading the table as a plain folder finds all of its files, and the right partition values. */
+  /**
+   * Whether reading the table as a plain folder finds all of its files, and the right partition
+   * values.
+   */
   readonly isPlainFolder: boolean;
   /** The table's current files, if the log lists them. */
   files?(): Iterable<string>;
@@ -32,7 +35,7 @@ export interface Snapshot {
   readonly assumption?: string | undefined;
   /** Why the table cannot be read from its files, as a clause that follows "which". */
   readonly obstacle?: string;
-  /** The same for a table that is not a plain folder. */
+  /** Like `obstacle`, but it says why `isPlainFolder` is false. */
   readonly folderObstacle?: string;
 }
 
@@ -48,7 +51,10 @@ export function refused(obstacle: string): Snapshot {
   return { stateOf: () => 'unsafe', isPlainFolder: false, obstacle };
 }
 
-/** A reader may keep what it has read, so that following a table does not read its whole log each time. */
+/**
+ * A reader may keep what it has read, so that following a table does not read its whole log each
+ * time.
+ */
 export interface CommitLog {
   /** @param paths the files that the caller asks about @throws Error if the log is damaged */
   read(open: OpenFolder, paths: readonly string[]): Promise<Snapshot>;

@@ -1,6 +1,7 @@
 /**
- * Tells a reader whether the log is still the one that it has read. A table that is dropped and written again reuses the
- * names of its commits, and often their sizes, so only the content shows it.
+ * Tells a reader whether the log is still the one that it has read. A table that is dropped and
+ * written again reuses the names of its commits, and often their sizes, so only the content shows
+ * it.
  */
 import { crc32 } from '../../core/index.ts';
 import type { Folder } from './commit-log.ts';
@@ -14,7 +15,11 @@ export class LastCommit {
     this.#read = { name, size: content.length, crc: crc32(content) };
   }
 
-  /** It is read again only if a file has appeared, so a quiet table costs no request. @param paths of the data files */
+  /**
+   * Whether the last commit that was read has other content now. It is read again only if a new
+   * name has appeared in the log or among the data files `paths`, so a quiet table costs no
+   * request.
+   */
   async hasChanged(log: Folder, paths: readonly string[]): Promise<boolean> {
     const names = [...paths, ...log.names];
     const hasNewFiles = names.some((name) => !this.#names.has(name));

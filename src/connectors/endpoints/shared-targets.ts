@@ -1,6 +1,7 @@
 /**
- * A table or topic whose rows a job replaces is neither another sink of that job nor a source that it follows.
- * Two sinks would delete and overwrite each other's rows, and a source would read the results again, for ever.
+ * Refuses a job that replaces the rows of a table or topic which is also another of its sinks, or a
+ * source that it follows. Two sinks would overwrite each other's rows, and a source would read the
+ * results again for ever.
  */
 import { type Fault, fault } from '../../core/index.ts';
 import { type JobPlan, ownsRows, sinksOf } from '../../job/index.ts';

@@ -1,4 +1,7 @@
-/** The timestamp of a message as text, and as the field of its value that the option `timeField` names. */
+/**
+ * The timestamp of a message as text, and as the field of its value that the option `timeField`
+ * names.
+ */
 import { BadData } from '../../schemas/bad-data.ts';
 import { isJsonContainer, memberOf } from '../../schemas/json-bytes.ts';
 
@@ -13,7 +16,7 @@ export function timeJson(time: number): string {
   return `"${new Date(time).toISOString().slice(0, -1)}+00:00"`;
 }
 
-/** The JSON object `json` with the last member `name`. @throws BadData */
+/** Appends the member `name`, with the time, to a JSON object. @throws BadData */
 export function withTimeField(json: Buffer, name: string, time: number): Buffer {
   const value = json.subarray(afterSpace(json, 0));
   if (value[0] !== OPENING || !isJsonContainer(value))

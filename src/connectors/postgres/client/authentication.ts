@@ -9,12 +9,15 @@ export interface Credentials {
   readonly isEncrypted: boolean;
 }
 
-/** One login. The password is withheld from a server that asks for it in a way that is not allowed. */
+/**
+ * One login. The password is withheld from a server that asks for it in a way that is not allowed.
+ */
 export class Authentication {
   readonly #context: PostgresContext;
   readonly #credentials: Credentials;
   #method = 'none';
   #isBound = false;
+  /** In SCRAM, the server's last message must prove that it knows the password too. */
   #awaitsProof = false;
 
   constructor(context: PostgresContext, credentials: Credentials) {
@@ -48,7 +51,10 @@ export class Authentication {
     throw failed(this.#context, problem);
   }
 
-  /** Call it once the server has accepted the login, which it may do without asking. @throws CONNECTOR_FAILED */
+  /**
+   * Call it once the server has accepted the login, which it may do without asking.
+   * @throws CONNECTOR_FAILED
+   */
   finish(): void {
     this.#checkMethod();
     if (!this.#awaitsProof) return;
@@ -67,6 +73,7 @@ export class Authentication {
     }
     if (required === undefined) return;
     const isListed = required.replaceAll('!', '').split(',').includes(this.#method);
+    // A plain list names the allowed methods, and a list with `!` the forbidden ones.
     if (isListed !== required.startsWith('!')) return;
     const problem = `the server's authentication method is ${this.#method}, which require_auth=${required} does not allow`;
     throw failed(this.#context, `${problem}; change one of them`);

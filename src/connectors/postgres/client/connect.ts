@@ -5,7 +5,9 @@ import { type Login, loginsFor, serversOf } from './client-config.ts';
 import { isTlsError, NO_TLS, serverError } from './connection-errors.ts';
 import { effectiveOptions, type PostgresContext } from './connection-options.ts';
 
-/** How servers, poolers and providers' proxies refuse a login, which may be for its encryption. */
+/**
+ * The SQLSTATEs with which servers, poolers and proxies refuse a login, perhaps for its encryption.
+ */
 const REFUSED = /^(?:28|08P01|XX000)/;
 const IS_READ_ONLY = "current_setting('transaction_read_only')::boolean";
 const SESSION_CONDITIONS = {
@@ -64,7 +66,9 @@ async function withFallback<S>(
   }
 }
 
-/** A wrong password says more than the refusal of an encryption that was optional. */
+/**
+ * Ranks the errors of two logins. A wrong password says more than a refusal of optional encryption.
+ */
 function relevance(error: unknown): number {
   if (reasonOf(error).includes(NO_TLS)) return 0;
   const server = serverError(error);

@@ -1,4 +1,6 @@
-/** Turns the errors of the server, a pooler, TLS and the client library into a connector's faults. */
+/**
+ * Turns the errors of the server, a pooler, TLS and the client library into a connector's faults.
+ */
 import { type Fault, isFault, reasonOf } from '../../../core/index.ts';
 import { failed, temporary, timedOut, unavailable } from '../../external/errors.ts';
 import { loadLibrary } from '../../external/library.ts';
@@ -6,10 +8,12 @@ import { classOf, type ServerError } from './sqlstate.ts';
 
 export const NO_TLS = 'The server does not support SSL connections';
 const TLS_CODE = /SSL|TLS|CERT|CRL|UNABLE_TO_|^INVALID_(?:CA|PURPOSE)|^PATH_LENGTH|^EPROTO$/;
-/** PgBouncer has one SQLSTATE for everything, so only the text shows that it has refused a login. */
+/**
+ * PgBouncer has one SQLSTATE for everything, so only the text shows that it has refused a login.
+ */
 const POOLER_REFUSAL =
   /authentication failed|no such (?:user|database)|unsupported startup parameter|SSL required|login rejected/;
-/** By the start of the SQLSTATE. */
+/** Pairs of the start of a SQLSTATE and the advice for it. The first match counts. */
 const REMEDIES = [
   ['08P01', "check the user, the password, the database and the pooler's settings"],
   ['28', 'check the user and the password'],
@@ -24,6 +28,7 @@ export function serverError(error: unknown): ServerError | null {
   const { DatabaseError } = loadLibrary<typeof import('../library.ts')>('postgres');
   if (!(cause instanceof DatabaseError)) return null;
   const { code = '', message, detail, where = '', routine = '' } = cause;
+  // For COPY, `where` reads like this: COPY orders, line 3, column price: "abc"
   const column = /^COPY .*?, line \d+, (column .*?): "/s.exec(where)?.[1];
   const notes = [column, detail?.replace(/\.$/, '')].filter((note) => note !== undefined);
   const isOfValue = column !== undefined || /^unnamed portal parameter \$/m.test(where);
@@ -38,8 +43,8 @@ export function isTlsError(error: unknown): boolean {
 }
 
 /**
- * @param hasAnswered whether the connection has answered a query. A server that keeps ending working sessions is not
- *   down; if it is, the next connection shows that.
+ * @param hasAnswered whether the connection has answered a query. A server that keeps ending
+ * working sessions is not down; if it is, the next connection shows that.
  */
 export function faultOf(
   endpoint: { readonly url: string },

@@ -1,5 +1,6 @@
 /**
- * Joins consecutive CopyData messages. The server sends one for each row, and `pg` makes three objects of each message.
+ * Joins consecutive CopyData messages. The server sends one for each row, and `pg` makes three
+ * objects of each message.
  *
  *   message = type length body      ; one byte, then four that count themselves and the body
  */
@@ -11,7 +12,10 @@ const HEADER_BYTES = 5;
 /** More than one read from a socket. */
 const SCRATCH_BYTES = 256 * 1024;
 
-/** Filters what the listeners of an idle connection's socket get, until the returned function is called. */
+/**
+ * Puts a `CopyJoiner` between the socket of an idle connection and its listeners, until the
+ * returned function is called.
+ */
 export function joinCopyData(socket: Readable): () => void {
   const listeners = socket.listeners('data') as ((chunk: Buffer) => void)[];
   const joiner = new CopyJoiner();
@@ -30,7 +34,7 @@ export function joinCopyData(socket: Readable): () => void {
 /** It holds nothing back: a message that spans two reads passes unchanged. */
 export class CopyJoiner {
   readonly #out = new ByteSink(SCRATCH_BYTES);
-  /** Of the message that is passing: its header so far, and how many bytes of its body are still to come. */
+  /** For a message that passes unchanged: its header so far, and the bytes left of its body. */
   readonly #header = Buffer.alloc(HEADER_BYTES);
   #headerBytes = 0;
   #bodyLeft = 0;
@@ -45,6 +49,9 @@ export class CopyJoiner {
     return bytesOf(out.take()).bytes;
   }
 
+  /**
+   * Writes the whole CopyData messages from `first` on as one, and returns the offset after them.
+   */
   #join(from: Bytes, first: number): number {
     const out = this.#out;
     const lengthAt = out.length + 1;
@@ -72,7 +79,7 @@ export class CopyJoiner {
   }
 }
 
-/** -1 unless a whole CopyData message starts at `at`. */
+/** The end of the CopyData message at `at`; -1 if it is incomplete or of another type. */
 function copyDataEnd({ bytes, view }: Bytes, at: number): number {
   if (at + HEADER_BYTES > bytes.length || bytes[at] !== COPY_DATA) return -1;
   const end = at + 1 + view.getUint32(at + 1);

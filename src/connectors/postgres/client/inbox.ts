@@ -3,9 +3,11 @@ import type { Readable } from 'node:stream';
 /** Reading from the socket pauses above this. */
 const BYTES_MAX = 2 * 1024 * 1024;
 
-/** What a server has sent and the reader has not taken yet. It applies backpressure to the socket. */
+/**
+ * What a server has sent and the reader has not taken yet. It applies backpressure to the socket.
+ */
 export class Inbox<Item> {
-  /** Of all items so far. */
+  /** The total size of all items that have been pushed. */
   receivedBytes = 0;
   readonly #socket: Readable;
   #items: Item[] = [];

@@ -1,4 +1,7 @@
-/** A dry run answers promptly, so it does not queue behind a migration or LOCK TABLE, as a real run would. */
+/**
+ * Finds a session that keeps a table locked. A dry run must answer promptly, so it reports that
+ * session instead of queueing behind a migration, as a real run would.
+ */
 import { sleep } from '../../../core/index.ts';
 import type { TableDefinition } from './catalog.ts';
 import type { Connection } from './connection.ts';
@@ -7,7 +10,10 @@ import type { PostgresContext } from './connection-options.ts';
 const WAIT_MS = 3000;
 const POLL_MS = 250;
 
-/** Sessions that keep out readers or, with `$2`, writers. One that only waits for its lock does that too. */
+/**
+ * Sessions that keep out readers or, with `$2`, writers. One that only waits for its lock does that
+ * too.
+ */
 const BLOCKERS = `WITH RECURSIVE tree (id) AS (
     SELECT $1::oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = id)
   SELECT pid FROM pg_locks JOIN tree ON relation = id JOIN pg_database d ON d.oid = database
@@ -15,7 +21,9 @@ const BLOCKERS = `WITH RECURSIVE tree (id) AS (
     OR $2 AND mode IN ('ExclusiveLock', 'ShareRowExclusiveLock', 'ShareLock'))
   ORDER BY granted DESC LIMIT 1`;
 
-/** Says who keeps the table locked; null if it is free within a moment, or if this is no dry run. */
+/**
+ * Says who keeps the table locked; null if it is free within a moment, or if this is no dry run.
+ */
 export async function lastingLock(
   context: PostgresContext,
   connection: Connection,

@@ -3,13 +3,14 @@ import { applicationPattern } from './client-config.ts';
 import type { PostgresContext } from './connection-options.ts';
 
 /**
- * A role that was set for the login may neither see what the login's sessions do nor end them. The statements of one
- * query share a transaction, so the role is back afterwards, and a pooler's session is left as it was.
+ * A role that was set for the login may neither see what the login's sessions do nor end them. The
+ * statements of one query share a transaction, so the role is back afterwards, and a pooler's
+ * session is left as it was.
  */
 const AS_LOGIN = 'SET LOCAL ROLE NONE';
 const IS_OTHER_SESSION = 'pid <> pg_backend_pid() AND usename = session_user';
 
-/** As reported at the login. */
+/** The process ids that the server or pooler reported to the two sessions when they logged in. */
 interface ProcessIds {
   readonly watched: number;
   readonly asking: number;
@@ -18,8 +19,8 @@ interface ProcessIds {
 /**
  * Selects whether the watched session is doing anything but waiting for its client.
  *
- * A pooler makes up process ids. Then any session with the same tag as the asking one counts, or, if the pooler
- * replaces the names, any session without a tag.
+ * A pooler makes up process ids. Then any session with the same tag as the asking one counts, or,
+ * if the pooler replaces the names, any session without a tag.
  */
 export function isWorkingSql(context: PostgresContext, { watched, asking }: ProcessIds): string {
   const ownEpoch = epochIn("current_setting('application_name')", context);
@@ -30,14 +31,19 @@ export function isWorkingSql(context: PostgresContext, { watched, asking }: Proc
       AND wait_event_type IS DISTINCT FROM 'Client') AS working`;
 }
 
-/** An idle session holds nothing, and may be a pooler's, which is about to serve another client. */
+/**
+ * Ends the sessions up to `lastEpoch`, except for idle ones that do not replicate. Those hold
+ * nothing, and may belong to a pooler that is about to serve another client.
+ */
 export function endSessionsSql(context: PostgresContext, lastEpoch: number): string {
   return `${AS_LOGIN}; SELECT pg_terminate_backend(pid) FROM pg_stat_activity
     WHERE ${IS_OTHER_SESSION} AND (state IS DISTINCT FROM 'idle' OR backend_type = 'walsender')
       AND ${epochIn('application_name', context)} <= ${lastEpoch}`;
 }
 
-/** Null unless the name has the tag of this source or sink. */
+/**
+ * SQL for the epoch in an application name. It is null unless the name is of this source or sink.
+ */
 function epochIn(name: string, context: PostgresContext): string {
   return `substring(${name} FROM '${applicationPattern(context)}')::numeric`;
 }

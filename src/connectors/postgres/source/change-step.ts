@@ -1,6 +1,6 @@
 /**
- * Collects the changes of one step by table. Their order among tables is lost, which no reader of whole transactions
- * can see, and each table needs only one batch.
+ * Collects the changes of one step of the source into one batch, or *share*, for each table. The
+ * order among tables is lost, but readers see only whole transactions and so cannot tell.
  */
 import type { FieldTypes } from '../../../job/index.ts';
 import { wellFormedJson } from '../../../kernels/index.ts';
@@ -25,7 +25,7 @@ interface Collected {
 export class ChangeStep {
   count = 0;
   #length = 0;
-  /** A table that has records was described again, and all records of a share have the same types. */
+  /** A table's columns may have changed. That ends the step, since a share has one set of types. */
   #isCut = false;
   readonly #collected = new Map<SourceTable, Collected>();
   /** The tables whose readers have not seen the end of their last transaction. */
@@ -50,6 +50,7 @@ export class ChangeStep {
     this.#length += line.length;
   }
 
+  /** Call it when the server has described the table's columns again. */
   described(table: SourceTable): void {
     this.#isCut ||= this.#collected.has(table);
   }

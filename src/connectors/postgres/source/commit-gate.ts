@@ -1,12 +1,14 @@
 /**
- * Stops the changes of a source at one commit, so that `verify --source` can compare its results with a snapshot.
+ * Stops the changes of a source at one commit, so that `verify --source` can compare its results
+ * with a snapshot.
  *
- * The two talk through advisory locks, which end with their session. So the job continues whatever happens to `verify`.
+ * The two talk through advisory locks, which end with their session. So the job continues whatever
+ * happens to `verify`.
  *
- * 1. `verify` closes the gate before it takes its snapshot, and the source looks at the gate after changes have arrived.
- *    So no change that the source has passed on is newer than the snapshot.
- * 2. The source waits until further locks name the snapshot's LSN and its `now()`. It then reads up to that LSN, gives
- *    its queries that time, and says so in its position.
+ * 1. `verify` closes the gate before it takes its snapshot, and the source looks at the gate after
+ *    changes have arrived. So no change that the source has passed on is newer than the snapshot.
+ * 2. The source waits until further locks name the snapshot's LSN and its `now()`. It then reads up
+ *    to that LSN, gives its queries that time, and says so in its position.
  */
 import { createHash } from 'node:crypto';
 import type { SourceName } from '../../../job/index.ts';
@@ -16,7 +18,7 @@ import { slotName } from './slot-names.ts';
 
 export interface Stop {
   readonly lsn: Lsn;
-  /** Since 1970. */
+  /** The snapshot's `now()`, in microseconds since 1970. */
   readonly micros: bigint;
 }
 
@@ -25,7 +27,7 @@ export type Gate =
   | { readonly kind: 'closed' }
   | ({ readonly kind: 'stop' } & Stop);
 
-/** After the lock of the gate itself, each of these has half of a number as its second key. */
+/** The LSN and the time are passed as the keys of four further locks, 32 bits in each. */
 const STOP_LOCKS = 4;
 
 /** Only sessions of the job's own user count, so that no one else can hold it up. */
@@ -40,7 +42,7 @@ function keyOf(source: SourceName): number {
 
 export async function readGate(source: SourceName, connection: Connection): Promise<Gate> {
   const key = keyOf(source);
-  // Reading pg_locks would briefly block every session of the server.
+  // Try the lock first, because reading pg_locks briefly blocks every session of the server.
   const [{ free }] = await connection.query(
     `SELECT pg_try_advisory_xact_lock_shared(${key}, 0) AS free`,
   );

@@ -7,10 +7,13 @@ const DRIFT = 0.001;
 
 export class CommitTimes {
   readonly #clock: Clock;
-  /** How far this clock is ahead of the server's. A frame that has been delayed overstates it, so the least counts. */
+  /**
+   * How far this clock is ahead of the server's. A frame that has been delayed overstates it, so
+   * the least counts.
+   */
   #aheadMs = Number.POSITIVE_INFINITY;
   #comparedAt = 0;
-  /** Of the transaction that is being decoded, by the server's clock. */
+  /** The commit time of the transaction that is being decoded, by the server's clock. */
   #open: number | null = null;
 
   constructor(clock: Clock) {

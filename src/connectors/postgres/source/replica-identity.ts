@@ -1,4 +1,7 @@
-/** PostgreSQL refuses UPDATE and DELETE on a published table that has no replica identity. */
+/**
+ * Checks that a table can be published safely. It needs a *replica identity*, the columns that
+ * identify a changed row: PostgreSQL refuses UPDATE and DELETE on a published table without one.
+ */
 import { holds } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { tableTree } from './table-state.ts';
@@ -41,7 +44,10 @@ export async function identityProblem(
   return { problem, breaksWrites: version >= 18 };
 }
 
-/** What identifies the rows of a partitioned table. Only a primary key carries over to new partitions. */
+/**
+ * What identifies the rows of a partitioned table. Only a primary key carries over to new
+ * partitions.
+ */
 export async function partitionedIdentity(
   connection: Connection,
   oid: number,

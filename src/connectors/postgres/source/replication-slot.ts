@@ -2,8 +2,8 @@
  * What a followed source keeps on the server: a replication slot and, unless the user names one, a
  * publication. Both can harm the database.
  *
- * 1. PostgreSQL refuses UPDATE and DELETE on a published table that has no replica identity, so such a
- *    table is never published. `table-watch.ts` handles one that loses its identity.
+ * 1. PostgreSQL refuses UPDATE and DELETE on a published table that has no replica identity, so
+ *    such a table is never published. `table-watch.ts` handles one that loses its identity.
  * 2. A slot makes the server retain its log. It becomes permanent only when the snapshot is stored,
  *    and is dropped only when the job can no longer resume.
  */
@@ -32,7 +32,9 @@ export const START_OVER = 'start over with --restart';
 /** The first release whose standbys can keep a copy of a slot. */
 const FAILOVER_VERSION = 17;
 
-/** A copy of a slot lacks this setting. */
+/**
+ * Lets standbys keep the slot. It must be set afterwards, because a copied slot lacks the setting.
+ */
 export async function enableFailover(
   context: SourceContext,
   { data, version }: Sessions,
@@ -44,7 +46,8 @@ export async function enableFailover(
 
 /**
  * Drops the slot of an incomplete start, and publishes the tables. `connection` is the attempt's
- * replication connection: a newer attempt terminates it, so a zombie cannot drop that attempt's slot.
+ * replication connection: a newer attempt terminates it, so a zombie cannot drop that attempt's
+ * slot.
  */
 export async function prepareSlot(
   tables: readonly CheckedSource[],
@@ -68,7 +71,10 @@ export async function prepareSlot(
   );
 }
 
-/** A restored job takes over the publication, possibly with tables that it no longer reads or watches (1). */
+/**
+ * Removes the tables that a restored job no longer reads from the publication that it has taken
+ * over. Nothing would notice if they lost their replica identity (1).
+ */
 export async function unpublishOthers(
   tables: readonly CheckedSource[],
   connection: Connection,
@@ -169,7 +175,9 @@ async function dropSlot(context: SourceContext, connection: Connection): Promise
   await whenSlotIsFree(context, () => connection.query(sql));
 }
 
-/** A session that has just been terminated holds the slot for a moment longer. */
+/**
+ * Retries `request` while the slot is in use (55006). A terminated session holds it for a moment.
+ */
 export function whenSlotIsFree<T>(context: SourceContext, request: () => Promise<T>): Promise<T> {
   const when = (error: unknown): boolean => serverError(error)?.code === '55006';
   return retrying(context, request, { firstPauseMs: 25, when });

@@ -1,3 +1,4 @@
+/** The names of a source's replication slot and publication, such as `rainstorm_orders_ID`. */
 import type { SlotOwner, SourceName } from '../../../job/index.ts';
 import type { SourceContext } from './source-options.ts';
 
@@ -20,6 +21,7 @@ export function ownPublication(context: SlotUser): string {
   return slotName(handoverOf(context)?.from[0] ?? context);
 }
 
+/** For a job that was restored from a savepoint, the jobs whose slot it takes over. */
 export function handoverOf({ spec }: SlotUser): SlotOwner['takesOver'] {
   return spec.connector?.owner?.takesOver;
 }

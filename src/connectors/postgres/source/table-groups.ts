@@ -9,14 +9,16 @@ import type { FoundTable } from './table-state.ts';
 type Table = Endpoint<PostgresSourceOptions, SourceSpec> & { readonly checked: FoundTable };
 
 /**
- * Tables have the same key if they have the same connection options, and are all followed or all bounded. A publication
- * reports a change under only one name, so a partition is kept apart from its own table.
+ * Tables have the same key if they have the same connection options, and are all followed or all
+ * bounded. A publication reports a change under only one name, so a partition is kept apart from
+ * its own table.
  */
 export function groupKeys(tables: readonly Table[]): string[] {
   const keys = tables.map(connectionKey);
   return tables.map(({ checked: { parents = [] } }, i) => {
     const isParent = (other: Table, at: number): boolean =>
       keys[at] === keys[i] && parents.includes(other.checked.oid);
+    // A partition has more ancestors among these tables than its parent has, so their keys differ.
     return `${keys[i]} ${new Set(tables.filter(isParent).map(({ checked }) => checked.oid)).size}`;
   });
 }

@@ -1,6 +1,7 @@
 /**
- * The key of a table that a job reads. That is its primary key, with one addition: the table of a changing query has a
- * unique constraint instead if its key may be null (`sink/own-table.ts`), and other jobs should still get that key.
+ * The key of a table that a job reads. That is its primary key, with one addition: the table of a
+ * changing query has a unique constraint instead if its key may be null (`sink/own-table.ts`), and
+ * other jobs should still get that key.
  */
 import { quoteName } from '../../sql/statements.ts';
 import { OWN_TABLE_MARK } from '../../sql/table-settings.ts';
@@ -15,7 +16,10 @@ export function keyIndex(table: number): string {
     ORDER BY contype, k.oid LIMIT 1`;
 }
 
-/** None if a row has a null in them, because a mirror takes no null key, but does take a table without a key. */
+/**
+ * The columns of the key. It returns none if a row has a null in them, because a mirror accepts a
+ * table without a key, but not a null key.
+ */
 export async function keyOfTable(connection: Connection, table: number): Promise<string[]> {
   const columns = await connection.query(
     `SELECT indrelid::regclass AS table, attname AS name,

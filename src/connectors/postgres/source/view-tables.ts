@@ -1,4 +1,7 @@
-/** What a followed view needs of its base tables, beyond what any query does. It shows only once the job is compiled. */
+/**
+ * Refuses a followed view that reads a generated column, or whose tables would be read through
+ * different replication slots. Both show only once the job is compiled.
+ */
 import { type JobPlan, viewsOf } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
 import { downstreamOf } from './downstream.ts';
@@ -24,7 +27,8 @@ export function checkViewTables(
     const problem = `cannot follow the view ${names}: it reads the generated column ${generated} of ${table}, which PostgreSQL does not replicate`;
     throw failed({ url }, `${problem}; repeat the column's expression in the view`);
   }
-  // A partition is read on another slot than its own table (`table-groups.ts`), and so at other commits.
+  // A partition is read on another slot than its own table (`table-groups.ts`), and so at other
+  // commits.
   for (const view of checked.parents === undefined ? [] : views) {
     const urls = view.tables.map(({ path }) => urlOf(path));
     const slots = new Set<number>();

@@ -1,4 +1,8 @@
-/** Reads the rows of a view, or of the table that holds it, in an order that is the same for both. */
+/**
+ * Reads the distinct rows of a view, or of the table that holds its results, with the number of
+ * copies of each. They are sorted by a hash of the columns that must match exactly, so that `verify
+ * --source` can compare the two sides as they stream in.
+ */
 import { type StoredView, toleranceOf } from '../../../job/index.ts';
 import type { CountedRow } from '../../pinned-rows.ts';
 import { quoteName } from '../../sql/statements.ts';
@@ -38,7 +42,10 @@ function shown({ name }: Column): string {
   return `${quoteName(name)}::text COLLATE "C"`;
 }
 
-/** Text that is equal for equal values. A table that the user has created may have another scale, or `jsonb` for `json`. */
+/**
+ * Text that is equal for equal values. A table that the user has created may have another scale, or
+ * `jsonb` for `json`.
+ */
 function comparable(column: Column): string {
   const name = quoteName(column.name);
   if (/^numeric(?:\(.*\))?$/.test(column.portableType))

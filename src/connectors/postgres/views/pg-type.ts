@@ -3,8 +3,8 @@ export interface PgType {
   /** `typname`, with a schema unless it is built in. */
   readonly name: string;
   readonly element?: PgType;
-  /** Those of an enum, in their order, by their OIDs. */
+  /** The labels of an enum, in their order, by their OIDs. */
   readonly labels?: ReadonlyMap<number, string>;
-  /** That of a domain. */
+  /** The type modifier of a domain, such as the length of its `varchar`. */
   readonly modifier?: number;
 }

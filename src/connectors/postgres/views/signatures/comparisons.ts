@@ -1,4 +1,4 @@
-/** `=`, `<>`, `<`, `<=`, `>` and `>=`. */
+/** Translates PostgreSQL's `=`, `<>`, `<`, `<=`, `>` and `>=` into DuckDB's SQL. */
 import { asDecimal } from '../decimals.ts';
 import { orderKey, requireEquality, unify } from '../ordering.ts';
 import { refuse } from '../refusal.ts';
@@ -17,13 +17,13 @@ const OPERANDS = [
 /** The columns of a translated query are all qualified with such an alias. */
 const READS_ROWS = /\b__t\d/;
 
-/** In one type, wherever DuckDB would choose another conversion than PostgreSQL. */
+/** Converts the operands to one type, wherever DuckDB would convert them differently. */
 function comparable({ args, translation }: Call): Value[] {
   if (args.some(({ type }) => type.name === 'timestamptz'))
     return args.map((value) => asInstant(value, translation));
   if (args.some(({ type }) => type.name === 'float8'))
     return args.map((value) => ({ ...value, sql: `${value.sql}::DOUBLE` }));
-  // The compiler could not tell that the text of a number rises.
+  // A number derived from now() stays a decimal. As text, the compiler could not see that it rises.
   if (args.some((value) => value.isClock && value.form)) return unify(args.map(asDecimal));
   return unify(args);
 }

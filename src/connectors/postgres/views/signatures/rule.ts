@@ -1,4 +1,7 @@
-/** The rule of a signature says how DuckDB computes it. */
+/**
+ * A *signature*, such as `abs(int4)`, names one of PostgreSQL's functions, operators or casts. Its
+ * *rule*, such as `abs($1)`, says how DuckDB computes it.
+ */
 
 import { fromInteger } from '../decimals.ts';
 import type { Collation } from '../definitions.ts';
@@ -10,9 +13,9 @@ import { fill, type Value } from '../values.ts';
 
 export interface Call {
   readonly args: readonly Value[];
-  /** That of the result. */
+  /** The type of the result. */
   readonly type: PgType;
-  /** That of the arguments. */
+  /** The collation of the arguments. */
   readonly collation: Collation | undefined;
   readonly translation: Translation;
 }
@@ -20,7 +23,10 @@ export interface Call {
 export interface AggregateCall extends Call {
   readonly isDistinct: boolean;
   readonly isWindow?: boolean;
-  /** The column with a call of one of DuckDB's aggregates, which has this call's DISTINCT, FILTER and OVER. */
+  /**
+   * Calls one of DuckDB's aggregates with this call's DISTINCT, FILTER and OVER, and returns the
+   * column that has the result.
+   */
   aggregate(name: string, operands: readonly string[], order?: readonly SortKey[]): string;
   /** The call's ORDER BY. Only a rule that depends on the order asks for it. */
   sorted(): SortKey[];
@@ -35,6 +41,7 @@ export const CLOCK_AS_VALUE =
 export const INTEGERS = ['int2', 'int4', 'int8'];
 export const FLOATS = ['float4', 'float8'];
 
+/** Applies a rule. One that returns plain SQL for a `numeric` must compute a whole number. */
 export function resultOf<Given extends Call>(rule: Rule<Given>, call: Given): Value {
   const result = typeof rule === 'string' ? filled(rule, call) : rule(call);
   if (typeof result !== 'string') return { ...result, type: call.type };
