@@ -1,10 +1,14 @@
 /**
  * Alters the columns of a table in the transaction whose rows need it.
  *
- * 1. Some statements must come before any row is written: one that rewrites the table (`frozen-rows.ts`), and any while
- *    rows await a deferred check. The transaction then begins again, and runs them first.
- * 2. A statement may fail there, because the committed rows do not fit its type or the column has changed. It then runs where it is needed.
- * 3. The job warns if a rewrite can mislead a reader all the same.
+ * For example, row 500 of a batch may need a wider type, for which PostgreSQL rewrites the table.
+ * The sink then rolls back, begins again, and runs that ALTER TABLE "early": before the first row.
+ *
+ * 1. A statement must run early if it rewrites the table (`frozen-rows.ts`), or if rows of the
+ *    transaction await a deferred check.
+ * 2. An early statement may fail, because the committed rows do not fit its type or the column has
+ *    changed. It then runs at the row that needs it.
+ * 3. The job warns if a reader with an older snapshot may still see wrong rows after a rewrite.
  */
 import { present } from '../../../core/index.ts';
 import type { ConnectorContext } from '../../connector.ts';
@@ -19,7 +23,7 @@ import { type Alter, type Lock, lockDefinition } from './own-table.ts';
 
 type Context = Pick<ConnectorContext<unknown, unknown>, 'id' | 'url' | 'clock' | 'signal' | 'warn'>;
 
-/** Each with the column as it expects it. */
+/** Maps the SQL of each statement to its column before the change; undefined for a new column. */
 type Statements = Map<string, TableColumn | undefined>;
 
 const SEEN_EMPTY = 'sees it empty';
@@ -35,8 +39,9 @@ export class Alterations implements EarlyAlterations {
   readonly #session: { readonly connection: Connection };
   readonly #name: TableName;
   readonly #lock: Lock;
-  /** Those that come first, in their order. */
+  /** The statements that run early, in their order. */
   readonly #early: Statements = new Map();
+  /** Whether all older transactions have ended; null until the sink has waited for them. */
   #haveReadersEnded: boolean | null = null;
 
   constructor(
@@ -51,7 +56,11 @@ export class Alterations implements EarlyAlterations {
     this.#name = name;
   }
 
-  /** Gives `work` the function that runs its statements. The table must have been committed. @throws BeginAgain */
+  /**
+   * Gives `work` a function that runs its statements, and notices if they must run early.
+   * The table must have been created by an earlier transaction.
+   * @throws BeginAgain
+   */
   async watch<T>(work: (alter: Alter) => Promise<T>): Promise<T> {
     const statements: Statements = new Map();
     let file: string | undefined;
@@ -63,33 +72,22 @@ export class Alterations implements EarlyAlterations {
       if (awaitsCheck(error)) await this.#beginAgainWith(statements);
       throw error;
     });
-    if (file === undefined || file === (await this.#file())) return result;
+    const isRewritten = file !== undefined && file !== (await this.#file());
+    if (!isRewritten) return result;
     await this.#beginAgainWith(statements);
     await this.#warn(SEEN_EMPTY);
     return result;
   }
 
+  /** Runs the early statements, at the start of a transaction. */
   async apply(): Promise<void> {
     if (this.#early.size === 0) return;
     const { connection } = this.#session;
     await lockDefinition(connection, this.#name);
     const file = await this.#file();
-    for (const [sql, before] of this.#early) {
-      const table = await describeTable(connection, this.#name);
-      const now = table?.columns.find(({ name }) => name === before?.name);
-      // If the column has changed, the statement runs later, where it is needed (2).
-      if (now?.sqlType !== before?.sqlType) continue;
-      await this.#lock(before?.name);
-      await connection.query('SAVEPOINT altered');
-      await runUnlimited(connection, sql).catch(async (error: unknown) => {
-        const server = serverError(error);
-        if (server === null || classOf(server) !== 'other') throw error;
-        // The committed rows may not fit, so the statement runs later, where it is needed (2).
-        await connection.query('ROLLBACK TO altered');
-      });
-      await connection.query('RELEASE altered');
-    }
-    if (file === (await this.#file())) return;
+    for (const [sql, before] of this.#early) await this.#tryEarly(sql, before);
+    const isRewritten = file !== (await this.#file());
+    if (!isRewritten) return;
     const table = present(await describeTable(connection, this.#name), 'it has been altered');
     if (!(await canFreeze(connection, table))) return this.#warn(SEEN_EMPTY);
     await freezeRows(connection, table);
@@ -101,7 +99,25 @@ export class Alterations implements EarlyAlterations {
     this.#haveReadersEnded = null;
   }
 
-  /** Returns only if all of them have already been tried at the beginning (2). */
+  /** Does nothing if the column has changed, or if the committed rows do not fit (2). */
+  async #tryEarly(sql: string, before: TableColumn | undefined): Promise<void> {
+    const { connection } = this.#session;
+    const table = await describeTable(connection, this.#name);
+    const now = table?.columns.find(({ name }) => name === before?.name);
+    if (now?.sqlType !== before?.sqlType) return;
+    await this.#lock(before?.name);
+    await connection.query('SAVEPOINT altered');
+    try {
+      await runUnlimited(connection, sql);
+    } catch (error) {
+      const server = serverError(error);
+      if (server === null || classOf(server) !== 'other') throw error;
+      await connection.query('ROLLBACK TO altered');
+    }
+    await connection.query('RELEASE altered');
+  }
+
+  /** Rolls back and throws BeginAgain, unless all of the statements have been tried early (2). */
   async #beginAgainWith(statements: Statements): Promise<void> {
     if ([...statements.keys()].every((sql) => this.#early.has(sql))) return;
     for (const [sql, before] of statements) this.#early.set(sql, before);
@@ -111,6 +127,7 @@ export class Alterations implements EarlyAlterations {
     throw new BeginAgain();
   }
 
+  /** The number of the table's file on the server, which changes with each rewrite. */
   async #file(): Promise<string> {
     const sql = 'SELECT pg_relation_filenode(to_regclass($1)) AS file';
     const [{ file }] = await this.#session.connection.query(sql, [quoteTable(this.#name)]);

@@ -1,17 +1,25 @@
 /**
  * Keeps what a sink has read from the catalog about its tables, so that a commit need not read it again.
  *
- * 1. Before each batch, one statement reads a stamp for each table of the batch. DDL writes new versions of catalog rows,
- *    so the stamp lists the `xmin` of every row that the cached facts come from. Another stamp drops the table's facts.
+ * A "fact" is one such result, for example the table's definition or its foreign keys.
+ *
+ * 1. Before each batch, one statement reads a "stamp" for each table: a hash of the `xmin` of every
+ *    catalog row that the facts come from. DDL writes new versions of those rows, so it changes the
+ *    stamp, and the table's facts are then dropped.
  * 2. A transaction that rolls back may have read its own DDL, which no stamp shows. It drops all facts.
- * 3. A transaction that does not directly follow the stamps reads the catalog itself, since it may have waited for long.
+ * 3. A transaction that does not directly follow the stamps reads the catalog itself, because the
+ *    stamps may be old by then.
  */
 import type { Connection } from '../client/connection.ts';
 
 /** Objects from this oid on were created by users. */
 const FIRST_USER_OID = 16384;
 
-/** A foreign key has triggers on both of its tables. Partitions and inheritance children count as part of a table. */
+/**
+ * Reads the stamp of each table in $1. Partitions and inheritance children count as part of a table.
+ * A foreign key from another table shows in `pg_trigger`. Of an enum's labels only the empty one
+ * matters, since it decides whether an empty string is a value of the column.
+ */
 const STAMPS = `WITH RECURSIVE tree (name, member) AS (
     SELECT name, to_regclass(name)::oid FROM unnest($1::text[]) AS name
     UNION SELECT name, inhrelid FROM tree JOIN pg_inherits ON inhparent = member)
@@ -34,7 +42,7 @@ interface Entry {
   readonly facts: Map<string, unknown>;
 }
 
-/** The tables of a group share it. They are identified by their quoted names. */
+/** Tables that commit together share one cache, and are identified by their quoted names. */
 export class CatalogCache {
   readonly #entries = new Map<string, Entry>();
   #phase: 'committed' | 'stamped' | 'begun' = 'committed';

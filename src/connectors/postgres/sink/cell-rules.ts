@@ -1,6 +1,7 @@
 /**
  * Decides which values of a column may take the fast route, on which the copy kernel turns JSON into the text of COPY.
- * A column's rule names one form of value, such as an integer or a date. With `CELL.null`, it names none.
+ * A column's rule names one form of value, such as an integer or a date. With `CELL.null`, only nulls pass.
+ * For example, the rule of `numeric(8,2)` accepts 1.25, and leaves 1.255 and 1e3 to the general route.
  *
  * For each value that a rule accepts, the general route must agree: `column-input.ts` would write the same text and
  * `column-changes.ts` would change nothing, unless PostgreSQL refuses the value, as it does a number that is out of range.
@@ -14,10 +15,11 @@ import { sqlType } from './sink-types.ts';
 
 interface Form {
   readonly form: CellRule['form'];
-  /** The kinds of types that a field may have. With another, its values would not all be treated alike. */
+  /** The declared types for which this form is safe. */
   readonly kinds: RegExp;
-  /** They stand for all values of the form. */
+  /** If the table takes these values unchanged, it takes all values of the form. */
   readonly samples: readonly Field[];
+  /** The most decimal places of a time, unless the column has its own precision. */
   readonly limit?: number;
 }
 
@@ -36,7 +38,7 @@ const NESTED: Form = {
 const TIME = '2000-01-01T00:00:00';
 const TIMES = /^(?:string|timestamp.*)$/;
 
-/** By `typeName`. */
+/** The form for each type of column, by its name in the catalog. */
 const FORMS: ReadonlyMap<string, Form> = new Map(
   Object.entries({
     bool: { form: CELL.boolean, kinds: /^boolean$/, samples: [{ kind: 'boolean', text: 'true' }] },
@@ -71,12 +73,15 @@ const FORMS: ReadonlyMap<string, Form> = new Map(
   } satisfies Record<string, Form>),
 );
 
-/** By the encoding of a field's bytes. */
+/** The form for a `bytea` column, by the encoding of a field's bytes. */
 const BYTES: Readonly<Record<string, Form>> = {
   hex: { form: CELL.hex, kinds: /^binary$/, samples: [string('\\x00')] },
   base64: { form: CELL.base64, kinds: /^binary$/, samples: [string('AA==')] },
 };
-/** Any other type, such as `text`, an enum or `inet`, gets a string as it is. These get it only after a check or a change. */
+/**
+ * A type without an entry in `FORMS`, such as `text`, an enum or `inet`, gets a string as it is.
+ * These are the exceptions, whose strings the general route has to check or respell.
+ */
 const CHECKED = /^(?:date|time|interval|ts(?:multi)?range|money|name|char$|box$)/;
 
 const NO_LIMIT = 2 ** 30;
@@ -121,22 +126,19 @@ export function cellRule(cells: Cells): CellRule {
 }
 
 /**
- * For results that are in the text of COPY already: patterns for the start of the cells that must be read as JSON
- * after all. There are none if the server may get every cell as it is. Null if it may get no cell.
+ * For results that were logged in the text of COPY: patterns that find the "doubtful" cells, which must
+ * take the route through JSON after all. The list is empty if all cells are safe, and null if none is.
+ * @param declared the column's type in the log
  */
 export function doubtfulCells(cells: Cells, rule: CellRule, declared: string): string[] | null {
   const { column, typing, isKey, isAdapted } = cells;
   const type = typing?.type;
   if (type === undefined || formatType(type) !== declared) return null;
+  // The server rejects a null key only if the column is NOT NULL.
   const doubts = isKey && !column.isNotNull ? [NULL_CELL] : [];
   if (type.kind === 'string') {
-    if (!rule.mayBeEmpty) doubts.push(EMPTY_CELL);
-    if (rule.strings === 'times') doubts.push(`${YEAR_BEFORE_ONE}|${morePlacesThan(6)}`);
-    const isParsedByServer = rule.strings !== undefined;
-    if (isParsedByServer) return doubts;
-    if (rule.form !== CELL.text || column.isArray) return null;
-    const hasMaxLength = column.sqlType.includes('(');
-    return hasMaxLength ? [...doubts, longerThan(rule.limit)] : doubts;
+    const ofStrings = doubtfulStrings(column, rule);
+    return ofStrings === null ? null : [...doubts, ...ofStrings];
   }
   if (rule.form === CELL.null) return null;
   const isSameType = sqlType(type) === column.sqlType;
@@ -148,7 +150,21 @@ export function doubtfulCells(cells: Cells, rule: CellRule, declared: string): s
   return [...doubts, morePlacesThan(rule.limit)];
 }
 
-/** The user's own table gets a string as it is, whatever the column's type, as it would from a CSV file. */
+function doubtfulStrings(column: TableColumn, rule: CellRule): string[] | null {
+  // An empty string becomes null in a column that cannot hold it.
+  const doubts = rule.mayBeEmpty ? [] : [EMPTY_CELL];
+  if (rule.strings === 'times') doubts.push(`${YEAR_BEFORE_ONE}|${morePlacesThan(6)}`);
+  const isParsedByServer = rule.strings !== undefined;
+  if (isParsedByServer) return doubts;
+  if (rule.form !== CELL.text || column.isArray) return null;
+  const hasMaxLength = column.sqlType.includes('(');
+  return hasMaxLength ? [...doubts, longerThan(rule.limit)] : doubts;
+}
+
+/**
+ * Which strings may pass although they lack the column's form. In a table that the user has created,
+ * the server parses a string for any type of column, as it would from a CSV file.
+ */
 function otherStrings({ column, typing, isAdapted }: Cells): CellRule['strings'] {
   const isString = [typing?.type, typing?.hint].every((type) =>
     /^(?:string|date|time|uuid)$/.test(type?.kind ?? 'string'),

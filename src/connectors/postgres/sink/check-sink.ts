@@ -1,4 +1,11 @@
-/** Checks at submission that a sink can write its table. What it finds is stored with the job. */
+/**
+ * Checks at submission that a sink can write its table: privileges, key, columns and triggers.
+ *
+ * A problem that always stops the job is thrown, such as a missing INSERT privilege. One that matters
+ * only if the job replaces the table's rows is returned as a finding, and stored with the job.
+ * A table is the sink's "own" if a sink has created it. Only such a table may be "reshaped": emptied,
+ * and given the key, columns and types of the new results.
+ */
 import type { FieldTypes, SinkSpec } from '../../../job/index.ts';
 import type { CheckContext } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
@@ -32,7 +39,7 @@ type Context = CheckContext<ConnectionOptions, SinkSpec>;
 
 export interface CheckedTarget extends TableFindings {
   readonly schema: string;
-  /** Its `databaseIdentity` at submission. Earlier releases stored none. */
+  /** The `databaseIdentity` at submission. Earlier releases stored none. */
   readonly database?: string;
   /** The types that columns get when the table is reshaped. */
   readonly newTypes?: FieldTypes;
@@ -41,6 +48,8 @@ export interface CheckedTarget extends TableFindings {
   /** A result may have a null in its key, so a table that the sink creates gets no primary key. */
   readonly hasNullableKey?: true;
 }
+
+type Findings = Omit<CheckedTarget, 'schema'>;
 
 export async function checkSink(context: Context): Promise<CheckedTarget> {
   // This throws for an invalid key, which needs no connection.
@@ -147,12 +156,13 @@ async function noteUnlogged(
   );
 }
 
+/** All findings about an existing table, except those about its rows. */
 async function findingsAbout(
   context: Context,
   connection: Connection,
   table: TableDefinition,
-): Promise<Omit<CheckedTarget, 'schema'>> {
-  const shape = await checkTable(context, connection, table);
+): Promise<Findings> {
+  const shape = await checkShape(context, connection, table);
   const inspected = await inspectAtSubmission(context, connection, table);
   const { resultView } = context.spec;
   if (resultView === undefined) return { ...shape, ...inspected };
@@ -163,45 +173,46 @@ async function findingsAbout(
   return { ...shape, ...inspected, ...(obstacles.length > 0 && { obstacles }) };
 }
 
-async function checkTable(
+/** Compares the table's key and columns with those of the results. */
+async function checkShape(
   context: Context,
   connection: Connection,
   table: TableDefinition,
-): Promise<Omit<CheckedTarget, 'schema'>> {
+): Promise<Findings> {
   const keys = keyColumns(context);
   // An upsert also reads and updates the row with which it conflicts.
   const privileges = keys.length === 0 ? ['INSERT'] : ['INSERT', 'UPDATE', 'SELECT'];
   for (const privilege of privileges) {
-    if (await holds(connection, 'has_any_column_privilege($1::oid, $2)', [table.oid, privilege]))
-      continue;
-    throw failed(context, `the user lacks the ${privilege} privilege on the table; grant it`);
+    const isGranted = 'has_any_column_privilege($1::oid, $2)';
+    if (!(await holds(connection, isGranted, [table.oid, privilege]))) {
+      throw failed(context, `the user lacks the ${privilege} privilege on the table; grant it`);
+    }
   }
   const keyProblem = await findKeyProblem(context, connection, table);
-  const isOwn = context.spec.resultColumns !== undefined && (await mayAlterOwn(connection, table));
-  if (keyProblem !== null && !isOwn) throw failed(context, keyProblem);
+  const { resultColumns } = context.spec;
+  const mayReshape = resultColumns !== undefined && (await mayAlterOwn(connection, table));
+  if (keyProblem !== null && !mayReshape) throw failed(context, keyProblem);
   const plain = table.columns.filter(({ hasDefault, isGenerated }) => !hasDefault && !isGenerated);
   const findings = findingsOf(context.spec, {
     id: quoteTable(table),
     wouldCascade: keys.length === 0 && (await isReferredTo(connection, table, 'actsOnDelete')),
-    isOwn,
+    isOwn: mayReshape,
     plainColumns: plain.map(({ name }) => name),
     notNull: table.columns
       .filter(({ isNotNull }) => isNotNull)
       .map(({ name, hasDefault }) => ({ name, hasDefault })),
-    hasSameKey: isOwn && isSameSet((await ownKey(connection, table))?.columns ?? [], keys),
+    hasSameKey: mayReshape && isSameSet((await ownKey(connection, table))?.columns ?? [], keys),
     keyProblem,
     children: await foreignKeys(connection, table, 'children'),
     parents: await foreignKeys(connection, table, 'parents'),
     has: (column) => table.columns.some(({ name }) => name === column),
     isSame: (name, other) => name === other,
   });
-  if (!isOwnTable(table))
-    return {
-      ...findings,
-      ...neededTypes(context.spec, (name) => copiedType(table, name)),
-    };
-  if (!isOwn) return findings;
-  const { resultColumns = [] } = context.spec;
+  if (!isOwnTable(table)) {
+    return { ...findings, ...neededTypes(context.spec, (name) => copiedType(table, name)) };
+  }
+  if (!mayReshape) return findings;
+  // Reshaping drops the columns that the results lack, but a view may still use them.
   const viewProblems: string[] = [];
   for (const { name } of plain.filter(({ name }) => !resultColumns.includes(name))) {
     const user = await userOfColumn(connection, quoteTable(table), name);
@@ -210,13 +221,14 @@ async function checkTable(
   return withNewTypes(context, connection, table, { ...findings, viewProblems });
 }
 
-/** Reshaping deletes all rows, so a table that others refer to only widens its columns. */
+/** Adds the columns whose types must change for the results, and asks for a reshape if there are any. */
 async function withNewTypes(
   { spec }: Context,
   connection: Connection,
   table: TableDefinition,
   findings: TableFindings,
-): Promise<Omit<CheckedTarget, 'schema'>> {
+): Promise<Findings> {
+  // Reshaping deletes all rows, so a table that others refer to only widens its columns.
   if (findings.parentId !== undefined) return findings;
   const viewProblems = [...(findings.viewProblems ?? [])];
   const changed: [string, string][] = [];
@@ -233,6 +245,7 @@ async function withNewTypes(
   return { ...findings, viewProblems, misfit, newTypes: Object.fromEntries(changed) };
 }
 
+/** Why the table cannot take the sink's inserts or upserts; null if it can. */
 async function findKeyProblem(
   context: Context,
   connection: Connection,

@@ -1,4 +1,9 @@
-/** Gives the columns of a table that a sink created the types of another query. */
+/**
+ * Changes the column types of a table that a sink has created, when another query takes it over.
+ *
+ * For example, `total text` becomes `bigint` if the new query counts. `changedTypes` finds such
+ * columns at submission, and `changeTypes` alters them in the transaction that replaces the rows.
+ */
 import { present } from '../../../core/index.ts';
 import {
   type DataType,
@@ -22,6 +27,7 @@ import {
   sqlType,
 } from './sink-types.ts';
 
+/** A sink creates columns of these types without a comment that names the type. */
 const PLAIN_TYPES: readonly DataType[] = [
   { kind: 'string' },
   NUMERIC,
@@ -30,8 +36,8 @@ const PLAIN_TYPES: readonly DataType[] = [
 ];
 
 /**
- * The types of the results that differ from the type that a sink gave their column. Only a new version changes a column
- * that would widen for its values: the types of any other job may come from a sample that an earlier run has outgrown.
+ * The new type of each column that must change, by its name.
+ * @param viewTypes the SQL types of the columns, if the table holds a followed view
  */
 export function changedTypes(
   { columns }: TableDefinition,
@@ -48,6 +54,8 @@ export function changedTypes(
     // Text holds the values that have nanoseconds.
     if (type.kind.endsWith('_ns') && column.sqlType === 'text') return false;
     const widens = isWider(type, own) || (isNumberType(type) && isNumberType(own));
+    // Such a column widens when a value needs it. Only a new version of a query changes it now,
+    // because the types of any other job may come from a sample that an earlier run has outgrown.
     if (widens && !isOfNewVersion) return false;
     return sqlType(type) !== column.sqlType;
   };
@@ -76,8 +84,10 @@ function ownType(column: TableColumn): DataType | null {
 }
 
 /**
- * The table must be empty. Its indexes stay. The conversion is for older snapshots, which see the committed rows
- * (`alterations.ts`). It goes through text, which any type can, and which rounds no number to an integer.
+ * Alters the columns, and keeps their indexes. The transaction must have deleted all rows.
+ *
+ * Readers with older snapshots still see those rows (`alterations.ts`), so they are converted. The
+ * conversion goes through text, because every type has that cast, and it rounds no number.
  */
 export async function changeTypes(
   connection: Connection,
@@ -91,11 +101,11 @@ export async function changeTypes(
     const type = present(parseType(types[before.name]), 'the check has parsed it');
     const viewType = viewTypes?.get(before.name);
     const column = quoteName(before.name);
-    const name = viewType ?? sqlType(type);
+    const newType = viewType ?? sqlType(type);
     const comment = viewType === undefined ? columnComment(type) : null;
     await lock(before.name);
-    if (before.sqlType !== name) {
-      const change = `ALTER COLUMN ${column} TYPE ${name} USING ${column}::text::${name}`;
+    if (before.sqlType !== newType) {
+      const change = `ALTER COLUMN ${column} TYPE ${newType} USING ${column}::text::${newType}`;
       await alter(`ALTER TABLE ${quoted} ${change}`, before);
     }
     const literal = comment === null ? 'NULL' : `'${comment.replaceAll("'", "''")}'`;

@@ -1,9 +1,14 @@
-/** Deletes rows, and changes their keys. As in `upsert.ts`, parameters have no casts. */
+/**
+ * The statements that delete rows of a sink's table, or change their keys.
+ *
+ * Rows are passed as a VALUES list named `given`, with the columns c0, c1 and so on. Its first row has
+ * only typed nulls, which give the parameters their types. A cast would truncate a long string instead.
+ */
 import { quoteName } from '../../sql/statements.ts';
 import type { TableColumn, TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { checkInheritedRows } from './inherited-rows.ts';
-import { PARAMETERS_MAX, parameters, rowsOf, typedNulls, type Values } from './upsert.ts';
+import { chunksOf, parameters, rowsOf, typedNulls, type Values } from './upsert.ts';
 
 export interface KeyedTable {
   readonly table: TableDefinition;
@@ -22,9 +27,7 @@ export async function deleteRows(
     if (key.includes(null)) await deleteByNullKey(connection, { table, keys }, key);
   }
   const matches = keys.map((key, i) => `t.${quoteName(key)} = given.c${i}`).join(' AND ');
-  const rowsMax = Math.floor(PARAMETERS_MAX / keys.length);
-  for (let first = 0; first < values.length; first += rowsMax) {
-    const chunk = values.slice(first, first + rowsMax);
+  for (const chunk of chunksOf(values)) {
     const rows = [typedNulls(table, keys), ...parameters(chunk)].map((row) => `(${row})`);
     await connection.query(
       `DELETE FROM ${rowsOf(table)} AS t USING (VALUES ${rows}) AS given (${keys.map((_, i) => `c${i}`)})
@@ -67,10 +70,9 @@ export async function deleteCopies(
   const names = columns.map(({ name }) => name);
   const given = columns.map(({ sqlType }, i) => `c${i}::${sqlType}`);
   const stored = `ROW(${names.map((name) => `t.${quoteName(name)}`)})::text`;
-  const rowsMax = Math.floor(PARAMETERS_MAX / columns.length);
-  for (let first = 0; first < values.length; first += rowsMax) {
-    const chunk = values.slice(first, first + rowsMax);
+  for (const chunk of chunksOf(values)) {
     const rows = parameters(chunk).map((row) => `(true, ${row})`);
+    // `wanted` counts the copies of each row to delete, and `found` picks that many stored ones.
     const [{ count }] = await connection.query(
       `WITH wanted AS (
          SELECT ROW(${given})::text COLLATE "C" AS text, count(*) AS copies
@@ -90,7 +92,10 @@ export async function deleteCopies(
   return true;
 }
 
-/** Gives the row with the first key the second one, and deletes any other row that has that. A cascade may have moved it already. */
+/**
+ * Changes the key of a row from `from` to `to`, and first deletes any other row with the new key.
+ * It does nothing if no row has the old key, because a cascade may have moved the row already.
+ */
 export async function moveRow(
   connection: Connection,
   { table, keys }: KeyedTable,
@@ -110,7 +115,7 @@ export async function moveRow(
   await connection.query(`UPDATE ${rowsOf(table)} SET ${newKey} WHERE ${isOld}`, values);
 }
 
-/** TRUNCATE would block readers, and show an empty table to those with an older snapshot. */
+/** Empties the table. TRUNCATE would block readers, and show an empty table to those with an older snapshot. */
 export async function deleteAll(
   connection: Connection,
   table: TableDefinition,
@@ -122,7 +127,7 @@ export async function deleteAll(
   else await runUnlimited(connection, sql);
 }
 
-/** For statements whose time depends on the size of a table. */
+/** Runs a statement without a timeout, because its time depends on the size of a table. */
 export async function runUnlimited(connection: Connection, sql: string): Promise<void> {
   await connection.query('SET LOCAL statement_timeout = 0');
   await connection.query(sql);

@@ -1,6 +1,11 @@
 /**
  * Widens the columns of a mirror that RainStorm created, when a value does not fit and no new copy of the source has
  * brought its exact types (`retypeMirror`). PostgreSQL would round a number or a time to fit the old column.
+ * For example, 1.234 turns `numeric(8,2)` into `numeric`.
+ *
+ * Types are SQL text here. In `numeric(8,2)[]`, the "base" is `numeric`, the "modifier" is `8,2` and the
+ * "suffix" is `[]`. A type is "named" if a field's own type identifies it, as `int32` does `integer`.
+ * Values of any other type, such as `inet`, arrive as plain strings or JSON.
  */
 import { parseType } from '../../../job/index.ts';
 import { elementsOf, type Field, NULL } from '../../types/row.ts';
@@ -10,20 +15,21 @@ import { fits, sqlType } from './sink-types.ts';
 const TIMESTAMP = 'timestamp without time zone';
 const TIMESTAMPTZ = 'timestamp with time zone';
 const CALENDAR = ['date', TIMESTAMP, TIMESTAMPTZ];
+const EXACT_NUMBERS = ['smallint', 'integer', 'bigint', 'numeric'];
+const FRACTIONS = ['real', 'double precision', 'numeric'];
 /** In each list, a type holds the values of those before it. */
-const LADDERS = [
-  ['smallint', 'integer', 'bigint', 'numeric'],
-  ['real', 'double precision', 'numeric'],
-  CALENDAR,
-];
-const NUMBERS = [...LADDERS[0], ...LADDERS[1]];
-/** The other types that a source names exactly. It reports the rest as strings or JSON. */
+const LADDERS = [EXACT_NUMBERS, FRACTIONS, CALENDAR];
+const NUMBERS = [...EXACT_NUMBERS, ...FRACTIONS];
+/** The named types that are on no ladder. */
 const NAMED = ['boolean', 'time without time zone', 'interval', 'uuid', 'bytea'];
 /** Without a modifier, these two types have a length of one. */
 const UNLIMITED: Readonly<Record<string, string>> = { character: 'text', bit: 'bit varying' };
 const MODIFIER = /\(([-\d,]+)\)/;
 
-/** The SQL type that `column` needs for these values, which may be from before and after a migration; null if it has one. */
+/**
+ * The SQL type that `column` needs for these values; null if its present type holds them.
+ * They may have several types, if the source was migrated between them.
+ */
 export function mirroredType(column: TableColumn, fields: readonly Field[]): string | null {
   let type = column.sqlType;
   let previous: Field | undefined;
@@ -40,7 +46,10 @@ export function mirroredType(column: TableColumn, fields: readonly Field[]): str
   return type === column.sqlType ? null : type;
 }
 
-/** The type that `column` needs for a source column of the type `source`, where no value would show that it needs one. */
+/**
+ * The type that `column` needs for a source column of the type `source`. A named type stays for now,
+ * because `mirroredType` will see from the values whether it has to change.
+ */
 export function typeForSource({ sqlType: type }: TableColumn, source: string): string {
   return isNamed(type) ? type : typeFor(type, { ...NULL, sqlType: source });
 }

@@ -12,10 +12,11 @@
 import type { TableName } from '../client/address.ts';
 import type { Policy, Rule, TableObjects, Trigger } from './table-objects.ts';
 
+/** How a sink writes its table. */
 export interface Writing {
   readonly isExact: boolean;
   readonly keys: readonly string[];
-  /** Of the results, as far as they are known. */
+  /** The columns of the results, as far as they are known. */
   readonly columns: readonly string[];
   /** The other tables that its transactions write. */
   readonly others: readonly TableName[];
@@ -23,12 +24,21 @@ export interface Writing {
 
 const BYPASS = 'or connect as a user with BYPASSRLS';
 
+// These patterns search the PL/pgSQL of a trigger's function.
+const STRINGS_AND_COMMENTS = /'(?:[^']|'')*'|--.*|\/\*[\s\S]*?\*\//g;
+/** Matches `NEW.total := ` at the start of a statement, and captures the column. */
+const ASSIGNMENTS = /(?:;|\b(?:BEGIN|THEN|ELSE|LOOP)\b)\s*NEW\s*\.\s*("[^"]+"|\w+)\s*:?=/gi;
+/** Matches an INSERT, UPDATE or DELETE, and captures the schema, if any, and the table. */
+const WRITES =
+  /\b(?:INSERT\s+INTO|(?<!FOR\s+)UPDATE|DELETE\s+FROM)\s+(?:ONLY\s+)?(?:("[^"]+"|\w+)\.)?("[^"]+"|\w+)/gi;
+
 /** Why the sink cannot write the table, each with its remedy. Publications are left to `publicationProblem`. */
 export function objectProblems(objects: TableObjects, writing: Writing): string[] {
   const problems: string[] = [];
   const isUpserted = writing.keys.length > 0;
   for (const rule of objects.rules) {
-    if (!isUpserted || rule.command === 'DELETE' || !rule.hasAction) continue;
+    const forbidsUpserts = rule.command !== 'DELETE' && rule.hasAction;
+    if (!isUpserted || !forbidsUpserts) continue;
     problems.push(
       `PostgreSQL cannot upsert into a table with the rule ${rule.name}; run ALTER TABLE ${rule.table} DISABLE RULE ${rule.name}`,
     );
@@ -76,6 +86,7 @@ export function objectNotes(objects: TableObjects): string[] {
 /** What may have made a stored row differ, each with its remedy (3). */
 export function suspectsOf({ triggers, rules, policies }: TableObjects): string[] {
   const suspects: string[] = [];
+  // A BEFORE trigger is the likeliest cause, so those are named first.
   const firstBefore = triggers.toSorted((a, b) => Number(b.isBeforeRow) - Number(a.isBeforeRow));
   for (const trigger of firstBefore.filter(({ isForEachRow }) => isForEachRow))
     suspects.push(`the trigger ${trigger.name} (${remedyFor(trigger)})`);
@@ -100,20 +111,20 @@ function isDenied({ policies }: TableObjects, command: Policy['command']): boole
   return policies !== null && !policies.some(allows);
 }
 
-/** What the text of a trigger's function shows (2). Reading back would find the first only later, and the second never. */
+/**
+ * The harm that the text of a trigger's function shows, or null (2). Reading back would notice an
+ * assignment only when it changes a row, and would never notice a write to another table.
+ */
 function evidentHarm(
   { source, isBeforeRow }: Trigger,
   { columns, others }: Writing,
 ): string | null {
-  const body = source.replace(/'(?:[^']|'')*'|--.*|\/\*[\s\S]*?\*\//g, ' ');
-  const assignments = /(?:;|\b(?:BEGIN|THEN|ELSE|LOOP)\b)\s*NEW\s*\.\s*("[^"]+"|\w+)\s*:?=/gi;
-  for (const [, spelled] of isBeforeRow ? body.matchAll(assignments) : []) {
+  const body = source.replace(STRINGS_AND_COMMENTS, ' ');
+  for (const [, spelled] of isBeforeRow ? body.matchAll(ASSIGNMENTS) : []) {
     const column = unquoted(spelled);
     if (columns.includes(column)) return `sets the column ${column}, which the job writes`;
   }
-  const writes =
-    /\b(?:INSERT\s+INTO|(?<!FOR\s+)UPDATE|DELETE\s+FROM)\s+(?:ONLY\s+)?(?:("[^"]+"|\w+)\.)?("[^"]+"|\w+)/gi;
-  for (const [, schema, spelled] of body.matchAll(writes)) {
+  for (const [, schema, spelled] of body.matchAll(WRITES)) {
     const isWritten = (other: TableName): boolean =>
       other.table === unquoted(spelled) && (!schema || other.schema === unquoted(schema));
     if (others.some(isWritten)) return `changes ${spelled}, which the job writes too`;

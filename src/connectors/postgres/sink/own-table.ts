@@ -33,6 +33,7 @@ export interface TableKey {
   readonly hasNullableKey?: boolean;
 }
 
+/** A missing table counts too, because the sink will create it. */
 export function isOwnTable(table: TableDefinition | null): boolean {
   return table === null || table.comment === OWN_TABLE_MARK;
 }
@@ -178,7 +179,7 @@ function converted({ name, sqlType: oldType }: TableColumn, type: string): strin
   return `${column}::${numericType}::text::${type}`;
 }
 
-/** Gives the columns of a mirror the types of its source. It has rows only if another table refers to them. */
+/** Gives the columns of a mirror the types of its source. */
 export async function retypeMirror(
   connection: Connection,
   definition: TableDefinition,
@@ -218,7 +219,7 @@ export function widenedColumns(
   };
 }
 
-/** For text that comes from another server. The cast accepts only the name of a type. */
+/** Fails unless `type` is the name of a type. It comes from another server, and will be put into SQL. */
 export async function checkTypeName(connection: Connection, type: string): Promise<void> {
   await connection.query('SELECT $1::regtype', [type]);
 }

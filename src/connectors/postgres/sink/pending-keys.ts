@@ -1,15 +1,22 @@
-/** Keeps the keys of postponed deletions in a temporary table, so that the server compares them. */
+/**
+ * Keeps the keys of the rows that a transaction deletes only at its end (`sql/deletions.ts`).
+ *
+ * `add` notes keys, `cancel` removes those whose rows are written again, and `apply` deletes the rest.
+ * The keys are in a temporary table, because only the server knows which are equal, as 1.0 and 1.00 are.
+ */
 import { nameList, quoteName } from '../../sql/statements.ts';
 import type { Connection } from '../client/connection.ts';
 import { type KeyedTable, runUnlimited } from './delete-rows.ts';
 import { checkInheritedRows } from './inherited-rows.ts';
 import type { ReadBack } from './read-back.ts';
-import { PARAMETERS_MAX, parameters, rowsOf, type Values } from './upsert.ts';
+import { chunksOf, parameters, rowsOf, type Values } from './upsert.ts';
 
 export class PendingKeys {
   readonly #connection: Connection;
   readonly #keyed: KeyedTable;
+  /** The name of the temporary table. */
   readonly #name: string;
+  /** The quoted names of the key columns, with commas. */
   readonly #keys: string;
 
   private constructor(connection: Connection, keyed: KeyedTable) {
@@ -22,7 +29,8 @@ export class PendingKeys {
   /** Creates the temporary table, unless this transaction has it. */
   static async open(connection: Connection, keyed: KeyedTable): Promise<PendingKeys> {
     const pending = new PendingKeys(connection, keyed);
-    const [name, keys] = [pending.#name, pending.#keys];
+    const name = pending.#name;
+    const keys = pending.#keys;
     await connection.query(
       `CREATE TEMP TABLE IF NOT EXISTS ${name} ON COMMIT DROP AS SELECT ${keys} FROM ${rowsOf(keyed.table)} WITH NO DATA;
        CREATE INDEX IF NOT EXISTS ${name}_key ON ${name} (${keys})`,
@@ -32,16 +40,17 @@ export class PendingKeys {
 
   async add(values: Values): Promise<void> {
     await checkInheritedRows(this.#connection, this.#keyed.table, this.#keyed.keys, values);
-    for (const chunk of this.#chunks(values)) {
+    for (const chunk of chunksOf(values)) {
       const rows = parameters(chunk).map((row) => `(${row})`);
       await this.#connection.query(`INSERT INTO ${this.#name} VALUES ${rows}`, chunk.flat());
     }
   }
 
-  /** A null key equals no other, so such rows are deleted now. */
+  /** Postpones the deletion of every row. A null key equals no other, so such rows are deleted now. */
   async addAll(): Promise<void> {
     await checkInheritedRows(this.#connection, this.#keyed.table);
-    const [table, keys] = [rowsOf(this.#keyed.table), this.#keys];
+    const table = rowsOf(this.#keyed.table);
+    const keys = this.#keys;
     await runUnlimited(
       this.#connection,
       `DELETE FROM ${table} WHERE num_nulls(${keys}) > 0;
@@ -49,15 +58,16 @@ export class PendingKeys {
     );
   }
 
-  /** The casts round a key as its column has. */
+  /** Returns whether any of these keys was pending. */
   async cancel(values: Values): Promise<boolean> {
     const { table, keys } = this.#keyed;
     const types = keys.map((key) => table.columns.find(({ name }) => name === key)?.sqlType);
+    // The casts round a key in the same way as its column did when the row was stored.
+    const castParameters = (row: number): string[] =>
+      types.map((type, column) => `$${row * keys.length + column + 1}::${type}`);
     let isFound = false;
-    for (const chunk of this.#chunks(values)) {
-      const rows = chunk.map(
-        (_, i) => `(${types.map((type, j) => `$${i * keys.length + j + 1}::${type}`)})`,
-      );
+    for (const chunk of chunksOf(values)) {
+      const rows = chunk.map((_, row) => `(${castParameters(row)})`);
       const [{ count }] = await this.#connection.query(
         `WITH kept AS (
            DELETE FROM ${this.#name} AS t USING (VALUES ${rows}) AS given (${this.#keys})
@@ -81,14 +91,9 @@ export class PendingKeys {
     );
   }
 
+  /** The condition that the rows `t` and `given` have the same key. */
   get #matches(): string {
     const equal = (key: string) => `t.${quoteName(key)} = given.${quoteName(key)}`;
     return this.#keyed.keys.map(equal).join(' AND ');
-  }
-
-  *#chunks(values: Values): Generator<Values> {
-    const size = Math.floor(PARAMETERS_MAX / this.#keyed.keys.length);
-    for (let first = 0; first < values.length; first += size)
-      yield values.slice(first, first + size);
   }
 }

@@ -11,7 +11,7 @@ import {
 import { openTableGroup } from '../../sql/table-group.ts';
 import { checkTableSink, keyColumns, PROGRESS_TABLE } from '../../sql/table-settings.ts';
 import type { TableSink } from '../../sql/table-writer.ts';
-import { parseAddress, tableTarget } from '../client/address.ts';
+import { parseAddress, type TableName, tableTarget } from '../client/address.ts';
 import { Connection } from '../client/connection.ts';
 import { type ConnectionOptions, connectionOptions } from '../client/connection-options.ts';
 import { Alterations } from './alterations.ts';
@@ -21,8 +21,11 @@ import { CrashMarker } from './crash-marker.ts';
 import { createSharedTable } from './own-table.ts';
 import { PostgresTable } from './postgres-table.ts';
 import { readingTable } from './readable-table.ts';
+import type { Session, Target } from './sink-session.ts';
 import { TableLocks } from './table-locks.ts';
 import { ValueWarnings } from './value-warnings.ts';
+
+type Sink = OpeningSink<ConnectionOptions, CheckedTarget>;
 
 /** The schema is fixed at submission, so that a changed search path cannot move the table. */
 export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
@@ -53,10 +56,28 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
   },
 };
 
-/** The tables share the connection of the first. */
-async function connectTables(
-  sinks: readonly OpeningSink<ConnectionOptions, CheckedTarget>[],
-): Promise<TableSink[]> {
+/** Opens tables that commit together, and so share one connection. */
+async function connectTables(sinks: readonly Sink[]): Promise<TableSink[]> {
+  const session = await openSession(sinks);
+  const locks = new TableLocks(sinks[0].context, session);
+  const names = sinks.map(({ context }) => ({
+    schema: context.checked.schema,
+    table: parseAddress(context).table,
+  }));
+  return sinks.map(({ context, writer }, i) => {
+    const target = targetOf(context, names[i], names.toSpliced(i, 1));
+    const memory = new SinkMemory(writer);
+    const marker = new CrashMarker(context, target, memory);
+    const lock = (column?: string) => locks.take(target, column);
+    const alterations = new Alterations(context, session, target, lock);
+    const warnings = new ValueWarnings(context);
+    const table = new PostgresTable(session, target, marker, warnings, { alterations, locks });
+    return { context, table, epoch: writer.epoch, memory };
+  });
+}
+
+/** Connects as the first sink, and creates the progress table of each schema. */
+async function openSession(sinks: readonly Sink[]): Promise<Session> {
   const [first] = sinks;
   const reconnect = () => Connection.open(first.context, { epoch: first.writer.epoch });
   const connection = await reconnect();
@@ -70,7 +91,7 @@ async function connectTables(
     connection.close();
     throw error;
   }
-  const session = {
+  return {
     connection,
     reconnect,
     transaction: 0,
@@ -78,37 +99,23 @@ async function connectTables(
     catalog: new CatalogCache(),
     inspected: new Map(),
   };
-  const locks = new TableLocks(first.context, session);
-  const names = sinks.map(({ context }) => ({
-    schema: context.checked.schema,
-    table: parseAddress(context).table,
-  }));
-  return sinks.map(({ context, writer }, i) => {
-    const target = {
-      ...names[i],
-      context,
-      others: names.toSpliced(i, 1),
-      keys: keyColumns(context),
-      hasNullableKey: context.checked.hasNullableKey === true,
-      isMirror: context.spec.apply === true,
-      hasSourceColumns: context.spec.mirrored !== undefined,
-      isOfQuery: context.isOfQuery,
-      isUpsert: isUpsert(context.spec),
-      isReshaped: context.spec.reshapedTo !== undefined,
-      isOfNewVersion: context.spec.isOfNewVersion === true,
-      newTypes: context.checked.newTypes,
-      viewTypes: context.checked.viewTypes && new Map(context.checked.viewTypes),
-      kernels: context.kernels,
-    };
-    const memory = new SinkMemory(writer);
-    const marker = new CrashMarker(context, target, memory);
-    const alterations = new Alterations(context, session, target, (column) =>
-      locks.take(target, column),
-    );
-    const table = new PostgresTable(session, target, marker, new ValueWarnings(context), {
-      alterations,
-      locks,
-    });
-    return { context, table, epoch: writer.epoch, memory };
-  });
+}
+
+function targetOf(context: Sink['context'], name: TableName, others: readonly TableName[]): Target {
+  return {
+    ...name,
+    context,
+    others,
+    keys: keyColumns(context),
+    hasNullableKey: context.checked.hasNullableKey === true,
+    isMirror: context.spec.apply === true,
+    hasSourceColumns: context.spec.mirrored !== undefined,
+    isOfQuery: context.isOfQuery,
+    isUpsert: isUpsert(context.spec),
+    isReshaped: context.spec.reshapedTo !== undefined,
+    isOfNewVersion: context.spec.isOfNewVersion === true,
+    newTypes: context.checked.newTypes,
+    viewTypes: context.checked.viewTypes && new Map(context.checked.viewTypes),
+    kernels: context.kernels,
+  };
 }

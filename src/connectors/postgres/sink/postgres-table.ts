@@ -1,4 +1,10 @@
-/** Writes rows to a PostgreSQL table: inserts with COPY, upserts with INSERT, and deletions. */
+/**
+ * PostgreSQL's implementation of `SqlTable`, which documents the methods.
+ *
+ * This class runs the transactions, and delegates the rest. `TableShape` creates and alters the table,
+ * `RowWriter` writes parsed rows, and `CopiedRows` prepares a "load": many rows for one statement.
+ * A table is the sink's "own" if a sink has created it, and only such a table is ever altered.
+ */
 import type { MirroredColumns } from '../../../job/index.ts';
 import {
   type Advanced,
@@ -102,7 +108,9 @@ export class PostgresTable implements SqlTable {
 
   async commit(): Promise<void> {
     const inspected = [...this.#session.inspected.values()];
-    if (!(await commitIfUnchanged(this.#connection, inspected).catch(throwRejection))) {
+    const isCommitted = await commitIfUnchanged(this.#connection, inspected).catch(throwRejection);
+    if (!isCommitted) {
+      // A migration has changed a trigger, rule or policy, so the rows must be checked again.
       await this.query('ROLLBACK');
       throw new BeginAgain();
     }
@@ -145,16 +153,20 @@ export class PostgresTable implements SqlTable {
   }
 
   async load(puts: Puts): Promise<number> {
-    const [{ table, keys }, target] = [this.#shape.keyed, this.#target];
+    const { table, keys } = this.#shape.keyed;
+    const target = this.#target;
     if (!takesCopy(table)) return 0;
     await this.#shape.checkViewTypes();
     const { writable, isAlwaysSet, isReplaced } = this.#rows;
     const fields = [...puts.typings.keys()];
     const named = table.columns.filter(({ name }) => fields.includes(name));
+    // Only parsed rows can be compared with what the table has stored.
     if (this.#readBack.checksRowsWith(named)) return 0;
     const columns = loadedColumns(fields, writable, keys, isAlwaysSet);
+    if (columns === null) return 0;
+    // COPY is faster than an upsert, and is enough unless a key comes twice.
     const inserts = keys.length === 0 || this.#shape.emptyIn === this.#session.transaction;
-    if (columns === null || !(inserts || fitsArrays(columns))) return 0;
+    if (!inserts && !fitsArrays(columns)) return 0;
     const isAdapted = isOwnTable(table);
     const rows = CopiedRows.of(puts, {
       columns,
@@ -167,10 +179,12 @@ export class PostgresTable implements SqlTable {
     });
     if (rows === null) return 0;
     try {
+      // A reshaped table may still lack its new key.
       if (isAdapted) await this.#shape.adaptWithKey([]);
       const write = inserts ? copyRows : upsertRows;
       await write(this.#connection, { table, columns, keys }, rows.slices());
     } catch (error) {
+      // A key may have come twice, so later loads of this transaction upsert.
       this.#shape.emptyIn = null;
       await this.#shape.reject(error);
     }
@@ -182,7 +196,8 @@ export class PostgresTable implements SqlTable {
     await this.#shape.lateKey.require();
     const { table, keys } = this.#shape.keyed;
     const awaitsKey = keys.some((key) => table.columns.every(({ name }) => name !== key));
-    if (this.#target.isReshaped && awaitsKey) return; // it is still empty
+    // A reshaped table gets its key columns with its first rows, so it has nothing to delete yet.
+    if (this.#target.isReshaped && awaitsKey) return;
     await this.#shape.allowDeletions();
     await this.#rows.delete(rows).catch(throwRejection);
   }

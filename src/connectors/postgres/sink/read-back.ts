@@ -1,7 +1,10 @@
 /**
  * Checks that a table holds what was just written to it. A trigger, a rule or a policy can change, skip or keep a row without
  * an error, a generated column ignores its value, and no update reaches a column that is `GENERATED ALWAYS AS IDENTITY`.
- * A table that has none of these is not read.
+ * These are the "suspects" that an error names. A table without suspects is not read.
+ *
+ * Written rows are checked only for an "exact" sink, whose table must equal its results: a mirror,
+ * or the table of a changing query. Deletions are checked for any sink under row-level security.
  */
 import { TransactionRejected } from '../../sql/sql-table.ts';
 import { quoteName } from '../../sql/statements.ts';
@@ -11,9 +14,9 @@ import type { Connection } from '../client/connection.ts';
 import type { KeyedTable } from './delete-rows.ts';
 import { policySuspect, suspectsOf } from './object-problems.ts';
 import type { TableObjects } from './table-objects.ts';
-import { PARAMETERS_MAX, parameters, rowsOf, typedNulls, type Values } from './upsert.ts';
+import { chunksOf, parameters, rowsOf, typedNulls, type Values } from './upsert.ts';
 
-/** Its methods roll back and throw TransactionRejected. They skip what the user may not read. */
+/** A check that fails rolls back and throws TransactionRejected. It is skipped if the user may not read the columns. */
 export class ReadBack {
   readonly #connection: Connection;
   readonly #keyed: KeyedTable;
@@ -109,18 +112,19 @@ export class ReadBack {
     return names.every((name) => this.#objects.readable.includes(name));
   }
 
-  /** Whether `test` is true for a row of `values`. It gets the condition by which `t` has the key of `given`. */
+  /**
+   * Whether an SQL condition holds for any row of `values`, which it calls `given`.
+   * @param test builds that condition from another, which says that the stored row `t` has the same key
+   */
   async #anyRow(
     names: readonly string[],
     values: Values,
     test: (hasKey: string) => string,
   ): Promise<boolean> {
     const { table } = this.#keyed;
-    const rowsMax = Math.floor(PARAMETERS_MAX / names.length);
     // IS NOT DISTINCT FROM would use no index, so rows are grouped by the nulls in their keys.
     for (const [hasKey, rows] of Map.groupBy(values, (row) => this.#keyCondition(names, row))) {
-      for (let first = 0; first < rows.length; first += rowsMax) {
-        const chunk = rows.slice(first, first + rowsMax);
+      for (const chunk of chunksOf(rows)) {
         const listed = parameters(chunk).map((row) => `(true, ${row})`);
         const given = `(VALUES (false, ${typedNulls(table, names)}), ${listed})
           AS given (is_row, ${names.map((_, i) => `c${i}`)})`;
@@ -137,7 +141,7 @@ export class ReadBack {
     for (const { name, sqlType } of table.columns) {
       const place = names.indexOf(name);
       if (place === -1 || !keys.includes(name)) continue;
-      // The cast rounds a key as its column has.
+      // The cast rounds a key in the same way as its column did when the row was stored.
       const test = row[place] === null ? 'IS NULL' : `= given.c${place}::${sqlType}`;
       tests.push(`t.${quoteName(name)} ${test}`);
     }

@@ -1,4 +1,9 @@
-/** Gives a table that a sink created the key and the columns of another query. It keeps its views and grants. */
+/**
+ * Gives a table that a sink has created the key and the columns of another query, as when
+ * `GROUP BY city` becomes `GROUP BY country`. It alters the table in place, so views and grants stay.
+ *
+ * One transaction deletes all rows, calls `dropOldShape`, adds the new columns, and calls `addMissingKey`.
+ */
 import { quoteName } from '../../sql/statements.ts';
 import { isSameSet } from '../../sql/table-findings.ts';
 import { quoteTable } from '../client/address.ts';
@@ -13,11 +18,13 @@ interface Key {
   readonly mayBeOwn: boolean;
 }
 
-/** The key that a sink gave the table. One on a column with a default is the user's. */
+/** The key that a sink gave the table. A sink sets no defaults, so a key with one is the user's. */
 export async function ownKey(connection: Connection, table: TableDefinition): Promise<Key | null> {
   const defaults = table.columns.filter(({ hasDefault }) => hasDefault);
   const key = (await keysOf(connection, table)).find(({ mayBeOwn }) => mayBeOwn);
-  return key === undefined || defaults.some(({ name }) => key.columns.includes(name)) ? null : key;
+  if (key === undefined) return null;
+  const hasDefault = defaults.some(({ name }) => key.columns.includes(name));
+  return hasDefault ? null : key;
 }
 
 interface Shape {
@@ -39,11 +46,7 @@ export async function dropOldShape(
   const alter = (change: string) => connection.query(`ALTER TABLE ${quoted} ${change}`);
   await lockDefinition(connection, table);
   const old = await ownKey(connection, table);
-  const isOutdated = (key: Key): boolean =>
-    keys === null
-      ? key.columns.some((name) => !columns.includes(name))
-      : !isSameSet(key.columns, keys);
-  if (old !== null && isOutdated(old)) {
+  if (old !== null && isOutdated(old, { keys, columns })) {
     await lock();
     await alter(`DROP CONSTRAINT ${quoteName(old.name)}`);
     const nullable = old.columns.map((name) => `ALTER COLUMN ${quoteName(name)} DROP NOT NULL`);
@@ -57,7 +60,13 @@ export async function dropOldShape(
   }
 }
 
-/** Call it once the first rows have given the key's columns their types. */
+/** An upsert needs exactly its own key. An insert only needs to fill all columns of the old one. */
+function isOutdated(old: Key, { keys, columns }: Pick<Shape, 'keys' | 'columns'>): boolean {
+  if (keys !== null) return !isSameSet(old.columns, keys);
+  return old.columns.some((name) => !columns.includes(name));
+}
+
+/** Adds the new key, unless the table has it. The first rows must have given its columns their types. */
 export async function addMissingKey(
   connection: Connection,
   table: TableDefinition,
@@ -66,8 +75,10 @@ export async function addMissingKey(
 ): Promise<void> {
   const { keys } = key;
   const isWanted = ({ columns }: Pick<Key, 'columns'>): boolean => isSameSet(columns, keys);
-  // The definition lacks a key that this transaction has added.
-  if (table.uniqueKeys?.some(isWanted) || (await keysOf(connection, table)).some(isWanted)) return;
+  if (table.uniqueKeys?.some(isWanted)) return;
+  // This transaction may have added the key after it read the definition.
+  const currentKeys = await keysOf(connection, table);
+  if (currentKeys.some(isWanted)) return;
   await lock();
   await connection.query(`ALTER TABLE ${quoteTable(table)} ${addKey(key)}`);
 }

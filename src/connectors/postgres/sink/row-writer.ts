@@ -1,4 +1,9 @@
-/** Writes and deletes parsed rows in a table whose columns already fit them. */
+/**
+ * Writes and deletes parsed rows in a table whose columns already fit them.
+ *
+ * Rows without a key are inserted by COPY, and rows with one are upserted. Afterwards, `ReadBack`
+ * checks that no trigger, rule or policy has changed the outcome.
+ */
 import { groupRows, nameList, quoteName } from '../../sql/statements.ts';
 import { jsonOf, NULL, type Row, RowRejected } from '../../types/row.ts';
 import { quoteTable } from '../client/address.ts';
@@ -13,7 +18,7 @@ import { rowsOf, upsert, type Values } from './upsert.ts';
 
 /** Its methods throw the server's errors, RowRejected, or what `ReadBack` throws. */
 export class RowWriter {
-  /** The results alone decide the columns, their types and their values. */
+  /** A sink has created the table, and it is no mirror. Each result then replaces a whole row. */
   readonly isReplaced: boolean;
   readonly writable: readonly TableColumn[];
   readonly #connection: Connection;
@@ -32,7 +37,7 @@ export class RowWriter {
     this.#readBack = readBack;
   }
 
-  /** An upsert replaces a whole row only in the sink's own table. A view hides its defaults. */
+  /** Whether the column is set to NULL when a row lacks it. Never in a view, whose defaults are unknown. */
   readonly isAlwaysSet = ({ hasDefault }: TableColumn): boolean => {
     const { table, keys } = this.#keyed;
     const isTable = table.kind === 'r' || table.kind === 'p';
@@ -65,6 +70,7 @@ export class RowWriter {
     await this.#readBack.checkDeleted(deleted);
   }
 
+  /** Changes the key of a row. */
   async move(from: Row, to: Row): Promise<void> {
     const { table, keys } = this.#keyed;
     const oldAndNew = this.keysOf([from, to]);
@@ -75,6 +81,7 @@ export class RowWriter {
     await this.#readBack.checkGone(unmoved, oldAndNew.flat());
   }
 
+  /** The key of each row, as text for the server. */
   keysOf(rows: readonly Row[]): Values {
     const { table, keys } = this.#keyed;
     const columns = keys.map((key) => {
@@ -96,6 +103,7 @@ export class RowWriter {
     }
   }
 
+  /** In a table without a key, a deletion has the whole old row, and removes one copy of it. */
   async #deleteCopies(rows: readonly Row[]): Promise<void> {
     const { table } = this.#keyed;
     for (const group of groupRows(rows, this.writable, () => false)) {

@@ -1,6 +1,9 @@
 /**
- * The types of the columns that a sink creates. A value without a type gets one that holds every value of its kind.
- * A column with a narrower type names that type in its comment, and takes only the values that it holds exactly.
+ * Chooses the types of the columns that a sink creates, and tests whether a value fits one.
+ *
+ * A value without a declared type gets a "plain" column, which holds every value of its JSON kind:
+ * text, numeric, boolean or jsonb. A value with a narrower type, such as `int32`, gets a column whose
+ * comment names that type. Such a column takes only the values that it holds exactly.
  */
 import { type DataType, formatType, parseType } from '../../../job/index.ts';
 import { hasForm, NOT_FINITE } from '../../types/forms.ts';
@@ -32,7 +35,7 @@ const PLAIN: Readonly<Record<Field['kind'], DataType>> = {
   nested: { kind: 'json' },
 };
 
-/** As `format_type` spells them. */
+/** The SQL type for each kind, as PostgreSQL's `format_type` spells it. */
 const SQL_TYPES: Readonly<Record<DataType['kind'], string>> = {
   null: 'text',
   boolean: 'boolean',
@@ -83,7 +86,7 @@ export function commonType(fields: readonly Field[]): DataType {
   return isNumeric ? NUMERIC : PLAIN[values[0]?.kind ?? 'null'];
 }
 
-/** Null for a type that holds every value of its kind. */
+/** The comment that records the type of a new column; null for a plain column. */
 export function columnComment(type: DataType): string | null {
   const isPlain = Object.values(PLAIN).some((plain) => sqlType(plain) === sqlType(type));
   return isPlain ? null : TYPED_MARK + formatType(type);
@@ -108,6 +111,7 @@ export function widerType(column: TableColumn, fields: readonly Field[]): DataTy
   return isWider(type, created) ? type : null;
 }
 
+/** Whether a column that was created for the type `created` can widen to `type`. */
 export function isWider(type: DataType, created: DataType): boolean {
   if (type.kind === 'string' || sqlType(type) === 'jsonb') return created.kind !== 'binary';
   if (type.kind === 'list' && created.kind === 'list') {

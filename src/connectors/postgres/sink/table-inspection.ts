@@ -1,4 +1,10 @@
-/** Applies `object-problems.ts` to a sink: at submission, and whenever a running sink finds that its table has changed. */
+/**
+ * Reports the triggers, rules, policies and publications ("objects") that could spoil a sink's table.
+ * It runs at submission, and again whenever a running sink finds that the table has been altered.
+ *
+ * `object-problems.ts` judges the objects. An obstacle, such as a trigger that overwrites a mirrored
+ * column, stops the job. A note is only a warning.
+ */
 import type { SinkSpec } from '../../../job/index.ts';
 import type { CheckContext, ConnectorContext } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
@@ -50,7 +56,8 @@ export async function inspectAtSubmission(
 }
 
 /**
- * @param others the other tables of its group
+ * Fails at the first obstacle, and warns of objects that are new since submission.
+ * @param others the other tables that the sink's transactions write
  * @throws CONNECTOR_FAILED
  */
 export async function inspectWhileRunning(

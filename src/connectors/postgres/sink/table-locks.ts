@@ -4,13 +4,15 @@
  * A session looks for a deadlock once, when it has waited for `deadlock_timeout`, and aborts itself if it finds one
  * (PostgreSQL manual, "Lock Management"). A short `lock_timeout` is not enough, since that moment may fall into any wait.
  *
- * 1. While the sink may hold such a lock, it does not wait for a table that has a waiting holder. Any other holder has
- *    its whole `deadlock_timeout` left, and the sink gives up after half of that.
+ * A "holder" is another transaction that has a lock on the table.
+ *
+ * 1. While the sink may hold an exclusive lock, it does not wait for a holder that is itself waiting.
+ *    Any other holder has its whole `deadlock_timeout` left, and the sink gives up after half of that.
  * 2. When it gives up, it rolls back. Until the batch is committed, each transaction then begins with all the locks that
  *    the batch has needed. So the rows are written again at most once for each table.
  * 3. The table that it did not get comes first next time, which finds the order in which readers take their locks.
  * 4. A waiting lock blocks new readers. So after a timeout, the sink asks again only when those holders have ended.
- * 5. The wait for the first lock closes no cycle. It doubles with each timeout, to get past slow readers that overlap.
+ * 5. Waiting for the first lock cannot deadlock. That wait doubles with each timeout, to get past slow readers that overlap.
  */
 import { temporary } from '../../external/errors.ts';
 import { type RetryContext, retrying } from '../../external/outage.ts';
@@ -22,20 +24,22 @@ import { lockDefinition } from './own-table.ts';
 
 const SHORT_WAIT_MS = 500;
 const FIRST_WAIT_MS_MAX = 4000;
-/** The orders to try without a pause (3). Readers that use opposite orders leave only a chance each time. */
+/** How many lock orders to try without a pause (3). If readers use opposite orders, each try is a matter of luck. */
 const ORDERS_MAX = 20;
 const LOCK_NOT_AVAILABLE = '55P03';
 
+/** Follows FROM in a query for the granted table locks of this database. */
 const TABLE_LOCKS = `pg_locks WHERE locktype = 'relation' AND granted AND mode <> 'SIReadLock'
   AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`;
 
+/** A table that the sink could not lock. */
 interface Obstacle {
   readonly oid: number;
   /** The virtual ids of the transactions that have outlasted a wait; null if the sink did not wait (1). */
   readonly holders: readonly string[] | null;
 }
 
-/** The tables of a group share it. */
+/** Tables that commit together share one instance. */
 export class TableLocks implements ExclusiveLocks {
   readonly #context: RetryContext;
   readonly #session: { readonly connection: Connection };
@@ -61,8 +65,8 @@ export class TableLocks implements ExclusiveLocks {
   }
 
   /**
-   * Call it before each statement that alters the table.
-   * @param column one that may get another type, which also locks the other tables of its foreign keys
+   * Locks the table. Call it before each statement that alters it.
+   * @param column a column that may get another type; the other tables of its foreign keys are locked too
    * @throws BeginAgain
    */
   async take(name: TableName, column = ''): Promise<void> {
@@ -88,7 +92,7 @@ export class TableLocks implements ExclusiveLocks {
     throw this.#refusal;
   }
 
-  /** Returns the reason if it has not got them. */
+  /** Takes all needed locks and returns null, or returns why it could not. */
   async #takeAll(): Promise<string | null> {
     const { connection } = this.#session;
     // This mode blocks no reader, so the sink can wait until the server cancels an autovacuum.
@@ -108,6 +112,7 @@ export class TableLocks implements ExclusiveLocks {
     return `the table ${schema}.${table} must be altered, but ${users} it`;
   }
 
+  /** Makes one attempt to lock these tables, and learns from a failure. */
   async #try(oids: readonly number[], firstWaitMs: number | null): Promise<boolean> {
     const obstacle = await lockAll(this.#session.connection, oids, firstWaitMs);
     this.#obstacle = obstacle;
@@ -145,7 +150,7 @@ async function missingLocks(
 
 /**
  * Takes all of the locks or none. The server runs it, so that no slow client separates the check from the wait (1).
- * The rest of the transaction keeps the short timeout.
+ * The rest of the transaction keeps the short timeout. A DO block has no result, so a setting carries the obstacle.
  * @param firstWaitMs null if the transaction may already hold an exclusive lock
  */
 async function lockAll(

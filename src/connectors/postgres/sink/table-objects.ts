@@ -1,11 +1,14 @@
-/** Reads everything on a table, or on one of its partitions, that can change, keep or hide a row that a sink writes. */
+/**
+ * Reads the "objects" of a table and its partitions from the catalog: the triggers, rules, policies and
+ * publications that can change, keep or hide a row that a sink writes. `object-problems.ts` judges them.
+ */
 import type { TableDefinition } from '../client/catalog.ts';
 import { type Connection, serverError } from '../client/connection.ts';
 
 export type Command = 'INSERT' | 'UPDATE' | 'DELETE';
 
 export interface Trigger {
-  /** Quoted, like `table`, which may be a partition. */
+  /** Both names are quoted. The table may be a partition. */
   readonly name: string;
   readonly table: string;
   /** It runs before each row is written, or in its place. */
@@ -21,7 +24,7 @@ export interface Rule {
   readonly command: Command;
   /** It is not `DO INSTEAD NOTHING`. */
   readonly hasAction: boolean;
-  /** See `TableObjects`. */
+  /** It has `ENABLE ALWAYS`, by which the user accepts its effect. */
   readonly isAlways: boolean;
 }
 
@@ -37,10 +40,10 @@ export interface Policy {
  * replicated rows is wanted, so such triggers are left out.
  */
 export interface TableObjects {
-  /** Those that fire in this session. */
+  /** The triggers and rules that fire in this session. */
   readonly triggers: readonly Trigger[];
   readonly rules: readonly Rule[];
-  /** Those that apply to this user; null if row-level security does not. */
+  /** The policies that apply to this user; null if row-level security does not. */
   readonly policies: readonly Policy[] | null;
   /** A publication that makes UPDATE and DELETE fail, because the table has no replica identity. */
   readonly unidentified: { readonly table: string; readonly publication: string } | null;
@@ -51,7 +54,7 @@ export interface TableObjects {
   readonly version: number;
 }
 
-/** Of a table that the transaction has created. */
+/** The objects of a table that the transaction has created. */
 export const NO_OBJECTS: TableObjects = {
   triggers: [],
   rules: [],
@@ -65,8 +68,11 @@ export const NO_OBJECTS: TableObjects = {
 /** The values of `tgenabled` and `ev_enabled`, other than `A`, that fire in this session. */
 const ENABLED = `CASE current_setting('session_replication_role') WHEN 'replica' THEN 'R' ELSE 'O' END`;
 
-/** Bits of `tgtype`. A sink never truncates a table that has triggers. */
-const [FOR_EACH_ROW, BEFORE_OR_INSTEAD, ON_ROW_CHANGE] = [1, 2 + 64, 4 + 8 + 16];
+// Bits of `tgtype`.
+const FOR_EACH_ROW = 1;
+const BEFORE_OR_INSTEAD = 2 + 64;
+/** INSERT, DELETE or UPDATE. A sink never truncates a table that has triggers. */
+const ON_ROW_CHANGE = 4 + 8 + 16;
 
 /**
  * Whether the publication `p` has the table `u`. The view `pg_publication_tables` would wait for locks on other tables. Older
@@ -81,7 +87,10 @@ const IS_PUBLISHED = `puballtables
 /** No server has this setting, so reading it fails. */
 const CHANGED = 'rainstorm.table_has_new_triggers_or_policies';
 
-/** An expression that changes with the triggers, rules and policies of an array of tables. Those of two arrays add up. */
+/**
+ * An expression for a number that changes with the triggers, rules and policies of an array of tables.
+ * It is a sum, so the versions of several tables can be added and checked at once.
+ */
 function versionOf(tables: string): string {
   return `(SELECT coalesce(sum(version::bigint), 0) FROM unnest(${tables}) AS member, LATERAL (
     SELECT xmin::text FROM pg_trigger WHERE tgrelid = member AND NOT tgisinternal
@@ -90,6 +99,7 @@ function versionOf(tables: string): string {
     UNION ALL SELECT row_security_active(member)::int::text) AS versions (version))`;
 }
 
+/** Gives `TableObjects` as JSON for the table $1. `tree` is that table and its partitions. */
 const OBJECTS = `WITH RECURSIVE tree (id) AS (
     SELECT $1::oid UNION
     SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = id JOIN pg_class c ON c.oid = inhrelid AND relispartition),

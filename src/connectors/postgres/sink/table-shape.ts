@@ -1,4 +1,11 @@
-/** Knows the definition of a sink's table in the present transaction, and creates or alters the table. */
+/**
+ * Holds the definition of a sink's table during a transaction, and creates or alters the table.
+ * For example, `makeRoomFor` adds a column for a new field, and then has the new definition.
+ *
+ * Only a table that a sink has created (its "own") is altered. The fields that end with `In` hold the
+ * number of a transaction, so what they record expires when the next one begins.
+ * `SqlTable` documents the methods that it shares with this class.
+ */
 import { present } from '../../../core/index.ts';
 import type { MirroredColumns } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
@@ -30,13 +37,15 @@ import { viewTypeProblems } from './view-types.ts';
 
 export class TableShape {
   readonly lateKey: LateKey;
+  /** Null while the table does not exist. */
   definition: TableDefinition | null = null;
+  /** The table's triggers, rules and policies. */
   objects = NO_OBJECTS;
   /** The transaction that has read `definition`, unless it has altered the table since. */
   #describedIn: number | null = null;
   /** The last transaction that has found no table, so that no reader has seen the one that it creates. */
   #missingIn: number | null = null;
-  /** The transaction that has found no table or emptied it, and has loaded no key twice since. */
+  /** The transaction that has created or emptied the table, and so can insert instead of upsert until a load fails. */
   emptyIn: number | null = null;
   readonly #session: Session;
   readonly #target: Target;
@@ -51,6 +60,7 @@ export class TableShape {
     this.#lock = (column) => locks.take(target, column);
   }
 
+  /** The table with its key columns. It has none while a large mirror awaits its key (`late-key.ts`). */
   get keyed(): KeyedTable {
     const keys = this.lateKey.isMissing ? [] : this.#target.keys;
     return { table: present(this.definition, 'the table exists'), keys };
@@ -58,14 +68,16 @@ export class TableShape {
 
   async describe(): Promise<void> {
     if (this.#describedIn === this.#session.transaction) return;
-    this.definition = await this.cached('definition', describeTable);
-    const table = this.definition;
-    this.objects =
-      table === null
-        ? NO_OBJECTS
-        : await this.cached('objects', (connection) => readObjects(connection, table));
+    const table = await this.cached('definition', describeTable);
+    this.definition = table;
+    if (table === null) {
+      this.objects = NO_OBJECTS;
+      this.#missingIn = this.#session.transaction;
+      this.emptyIn = this.#session.transaction;
+    } else {
+      this.objects = await this.cached('objects', (connection) => readObjects(connection, table));
+    }
     this.#describedIn = this.#session.transaction;
-    if (this.definition === null) this.#missingIn = this.emptyIn = this.#session.transaction;
   }
 
   async addColumns(row: Row): Promise<void> {
@@ -80,6 +92,7 @@ export class TableShape {
     const isLate = isLarge && keys.length > 0 && !isReshaped && this.lateKey.isAllowed;
     const target = isLate ? { ...this.#target, keys: [] } : this.#target;
     this.definition = await createMirror(this.#connection, target, mirrored);
+    // Another job may have created the table first, with its key.
     if (isLate && this.definition?.uniqueKeys?.length === 0) this.lateKey.postpone();
   }
 
@@ -99,6 +112,7 @@ export class TableShape {
     this.definition = await describeTable(this.#connection, this.#target);
   }
 
+  /** Reads a fact about the table from the catalog, unless it is known and the table is unchanged. */
   cached<T>(
     fact: string,
     read: (connection: Connection, name: TableName) => Promise<T>,
@@ -108,6 +122,7 @@ export class TableShape {
     );
   }
 
+  /** Like `adapt`, and also gives a reshaped table its new key. */
   async adaptWithKey(rows: readonly Row[]): Promise<void> {
     await this.adapt(rows);
     const { isReshaped, keys } = this.#target;
@@ -115,6 +130,7 @@ export class TableShape {
       await addMissingKey(this.#connection, this.definition, this.#target, this.#lock);
   }
 
+  /** Creates the table, or adds and widens columns, as these rows require. */
   async adapt(rows: readonly Row[]): Promise<void> {
     const known = this.definition;
     this.definition = await this.#altering((how) =>
@@ -123,22 +139,27 @@ export class TableShape {
     if (this.definition !== known) this.#altered();
   }
 
-  /** The server calls a deferred check a temporary obstacle, but the same transaction would meet it again. */
+  /** Throws `error` as what it means: a failed job, a rejected row or a rejected transaction. */
   async reject(error: unknown): Promise<never> {
     if (error instanceof TableObstacle) {
       await this.#connection.query('ROLLBACK');
       throw failed(this.#target.context, `${error.message}, and run the job again`);
     }
     if (!awaitsCheck(error)) throwRejection(error);
+    // The server calls a deferred check a temporary obstacle, but a retry would meet it again.
     await this.#connection.query('ROLLBACK');
     throw new TransactionRejected(
       `the table cannot be altered while its rows await a deferred constraint (${serverError(error)?.message})`,
     );
   }
 
-  /** Not in `inspect`, because the first transaction may still give the table the view's types. */
+  /**
+   * Fails if the table holds a followed view, and a column cannot take its values. It runs just before
+   * rows are written, because the first transaction may still give the table the view's types.
+   */
   async checkViewTypes(): Promise<void> {
-    const [table, { viewTypes }] = [this.definition, this.#target];
+    const table = this.definition;
+    const { viewTypes } = this.#target;
     if (table === null || viewTypes === undefined) return;
     const [problem] = await this.cached('view types', (connection) =>
       viewTypeProblems(connection, table, viewTypes),
@@ -146,7 +167,10 @@ export class TableShape {
     if (problem !== undefined) await this.reject(new TableObstacle(problem));
   }
 
-  /** Under a publication, PostgreSQL refuses to delete from a table without a replica identity, as earlier releases created them. */
+  /**
+   * Gives a published table a replica identity, without which PostgreSQL refuses deletions.
+   * Earlier releases created tables without one.
+   */
   async allowDeletions(): Promise<void> {
     const problem = publicationProblem(this.objects);
     if (problem === null) return;
@@ -168,7 +192,7 @@ export class TableShape {
       await allowNullKeys(this.#connection, this.#target, this.#lock);
   }
 
-  /** The table must be empty. */
+  /** Drops the old key and all but these columns, and changes their types. The table must be empty. */
   async reshape(columns: readonly string[]): Promise<void> {
     const { table, keys } = this.keyed;
     if (!isOwnTable(table)) return;
@@ -188,6 +212,7 @@ export class TableShape {
     this.#session.catalog.forget(quoteTable(this.#target));
   }
 
+  /** Runs `work`, which may alter the table. A table that this transaction creates has no readers to protect. */
   #altering<T>(work: (how: Altering) => Promise<T>): Promise<T> {
     const lock = this.#lock;
     if (this.#missingIn !== this.#session.transaction)

@@ -7,7 +7,7 @@ import type { TableColumn, TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 
 /** Per statement. The protocol allows 65,535, but long statements are slow to plan. */
-export const PARAMETERS_MAX = 8000;
+const PARAMETERS_MAX = 8000;
 
 export type Values = readonly (readonly (string | null)[])[];
 
@@ -33,9 +33,7 @@ export async function upsert(
     ({ name, isGenerated }) => !isGenerated && !names.includes(name),
   );
   const updatesFirst = isPartial && keys.length > 0 && keys.every((key) => names.includes(key));
-  const rowsMax = Math.floor(PARAMETERS_MAX / columns.length);
-  for (let first = 0; first < values.length; first += rowsMax) {
-    const chunk = values.slice(first, first + rowsMax);
+  for (const chunk of chunksOf(values)) {
     const rest = updatesFirst ? await updateExisting(connection, statement, chunk) : chunk;
     if (rest.length === 0) continue;
     await connection.query(
@@ -99,6 +97,16 @@ export function typedNulls(table: TableDefinition, names: readonly string[]): st
   return names.map((name) => `(NULL::${quoteTable(table)}).${quoteName(name)}`).join();
 }
 
+/** Splits rows of equal length into chunks whose values fit the parameters of one statement. */
+export function* chunksOf(values: Values): Generator<Values> {
+  if (values.length === 0) return;
+  const rowsMax = Math.floor(PARAMETERS_MAX / values[0].length);
+  for (let first = 0; first < values.length; first += rowsMax) {
+    yield values.slice(first, first + rowsMax);
+  }
+}
+
+/** The placeholders of each row: `$1,$2` and `$3,$4` for two rows of two values. */
 export function parameters(values: Values): string[] {
   return values.map((row, i) => row.map((_, j) => `$${i * row.length + j + 1}`).join());
 }

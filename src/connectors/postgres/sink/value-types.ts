@@ -2,6 +2,9 @@
  * Widens the columns of a mirror whose rows come from a step or a topic, where only the values show that a type has
  * changed. A value that its column would not store exactly gives it the next type that does, and in the end text.
  * A query that takes over the table of a mirror does the same.
+ *
+ * For example, a `date` column becomes `timestamp` for "2026-01-01T08:00:00", and `text` for "soon".
+ * A column is "marked" if its comment names the type for which a sink created it (`sink-types.ts`).
  */
 import { type DataType, parseType } from '../../../job/index.ts';
 import { elementsOf, type Field } from '../../types/row.ts';
@@ -38,7 +41,7 @@ const CUTS = [
   { type: /^ts(?:multi)?range/, lossy: /:\d\d(?:\.\d+)?[+-]/, wider: 'text' },
 ] as const;
 
-/** The type that `column` needs for these values, which are in the order of their changes; null if it has one. */
+/** The type that `column` needs for these values, which are in the order of their changes; null if its type holds them. */
 export function typeForValues(column: TableColumn, fields: readonly Field[]): DataType | null {
   const created = createdType(column);
   const start = created ?? (column.comment === null ? unmarkedType(column) : null);
@@ -54,7 +57,10 @@ export function typeForValues(column: TableColumn, fields: readonly Field[]): Da
   return sqlType(type) === sqlType(start) ? null : type;
 }
 
-/** Like `typeForValues`, for the limits of a column that an earlier mirror without steps has copied from its source, as an SQL type. */
+/**
+ * The SQL type without the limit that these values exceed, as `numeric` is for `numeric(8,2)`; null if they fit.
+ * A column has such a limit if an earlier mirror without steps copied the type from its source.
+ */
 export function typeWithoutLimit(column: TableColumn, fields: readonly Field[]): string | null {
   if (column.comment !== null) return null;
   const cut = CUTS.find(({ type }) => type.test(column.sqlType));
@@ -93,13 +99,14 @@ function typesUpToText(type: DataType, field: Field): DataType[] {
   return types;
 }
 
-/** Each takes the rows that a column of this type has. A timestamp has a zone if the latest value has one. */
+/** The wider types to which a column of this type can be converted, best first. */
 function successors(type: DataType): readonly DataType[] {
   if (type.kind === 'list') return successors(type.item).map((item) => ({ kind: 'list', item }));
   if (isNumberType(type)) return [NUMERIC];
   return /^(?:date|timestamp)/.test(type.kind) ? TIMESTAMPS : [];
 }
 
+/** Whether a column of this type keeps all that the value says. */
 function stores(field: Field, type: DataType): boolean {
   if (fits(field, type) || ['text', 'jsonb'].includes(sqlType(type))) return true;
   // A date becomes its midnight. With a zone, that would depend on the session.
