@@ -1,8 +1,11 @@
 /**
- * The deletions of one table in one transaction. A foreign key acts on a deletion at once, even if the row is written
- * again. So the deletions from a parent table can be postponed, and a put then cancels that of its key.
+ * Carries out the deletions from one table in one transaction, without harming the tables that refer to it.
  *
- * A truncation postpones the deletion of every row, unless no row of a child table refers to one.
+ * A foreign key acts on a deletion at once: deleting a customer cascades to the orders, even if the
+ * same transaction writes that customer again. So deletions from such a parent table can be "pending"
+ * until `finish`, and writing a row cancels the pending deletion of its key.
+ *
+ * A truncation makes the deletion of every row pending, if a row of a child table refers to any.
  */
 import { JSON_NULL, NULL, type Row, RowRejected } from '../types/row.ts';
 import type { SqlTable } from './sql-table.ts';
@@ -31,13 +34,7 @@ export class Deletions {
 
   async truncate({ hasOneRow = false } = {}): Promise<void> {
     const table = this.#table;
-    const children = (await table.children()).filter(
-      ({ id, isImmediate }) => isImmediate && !this.emptied.has(id),
-    );
-    const isReferenced =
-      children.length > 0 &&
-      (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0 &&
-      (await table.isReferredTo('isImmediate'));
+    const isReferenced = await this.#isReferenced();
     if (isReferenced && this.#keys.length > 0) {
       this.#hasPending = true;
       return table.pending.addAll();
@@ -50,6 +47,7 @@ export class Deletions {
   async delete(rows: readonly Row[]): Promise<void> {
     if (!this.postpones && !this.#hasPending) return this.#table.delete(rows);
     if (this.#keys.length === 0 && (await this.#wouldCascade())) throw keyless();
+    // A pending key is matched with `=`, which finds no null.
     const { later = [], now = [] } = Object.groupBy(rows, (row) =>
       hasKey(row, this.#keys) ? 'later' : 'now',
     );
@@ -59,9 +57,10 @@ export class Deletions {
     await this.#table.pending.add(later);
   }
 
-  /** A row that has the new key must be deleted now. */
+  /** Changes the key of a row. If a row with the new key awaits its deletion, it is deleted now. */
   async move(from: Row, to: Row): Promise<void> {
-    if (this.#hasPending && (await this.#table.pending.cancel([to])) && (await this.#cascades())) {
+    const takesDeletedKey = this.#hasPending && (await this.#table.pending.cancel([to]));
+    if (takesDeletedKey && (await this.#cascades())) {
       throw new RowRejected(
         `the row takes the key of a deleted one, so ON DELETE could change the wrong rows; ${USE_NO_ACTION}`,
       );
@@ -69,7 +68,7 @@ export class Deletions {
     await this.#table.move(from, to);
   }
 
-  /** Call it after each put. */
+  /** Cancels the pending deletions of rows that have just been written. */
   async keep(rows: readonly Row[]): Promise<void> {
     if (this.#hasPending)
       await this.#table.pending.cancel(rows.filter((row) => hasKey(row, this.#keys)));
@@ -80,10 +79,21 @@ export class Deletions {
     if (this.#hasPending) await this.#table.pending.apply();
   }
 
+  /** Whether a row of another table refers to this one by a foreign key that acts before the commit. */
+  async #isReferenced(): Promise<boolean> {
+    const table = this.#table;
+    const children = await table.children();
+    if (!children.some(({ id, isImmediate }) => isImmediate && !this.emptied.has(id))) return false;
+    const rows = await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`);
+    return rows.length > 0 && table.isReferredTo('isImmediate');
+  }
+
+  /** Whether ON DELETE has any rows of a child table to act on. */
   async #wouldCascade(): Promise<boolean> {
     return (await this.#cascades()) && this.#table.isReferredTo('actsOnDelete');
   }
 
+  /** Whether any foreign key to this table has an ON DELETE action. */
   async #cascades(): Promise<boolean> {
     return (await this.#table.children()).some(({ actsOnDelete }) => actsOnDelete);
   }

@@ -6,7 +6,8 @@
  * 2. Then each table gets its results, from parents to children.
  * 3. Deletions from a parent are postponed (`deletions.ts`). The caller finishes them in the reverse order.
  *
- * No order is right if ON UPDATE changes the keys of a child, whose results name its rows by their keys at another time.
+ * If ON UPDATE changes the keys of a child table, no order is right: the child's results may name a row
+ * by its key before or after that change. The job then fails.
  */
 import { commitGroupOf, type JobPlan, type JobSink, NO_FIELD, sinksOf } from '../../job/index.ts';
 import type { DeliveryBatch } from '../destination.ts';
@@ -17,10 +18,11 @@ import type { ForeignKey } from './sql-table.ts';
 import type { TableFindings } from './table-findings.ts';
 import type { TableBatch } from './table-writer.ts';
 
+/** What the batch of one table contains. */
 interface Survey {
-  /** The number of the last truncation, or -1. */
+  /** The position of the last truncation among the results, or -1. */
   readonly truncation: number;
-  /** A key changes after it. */
+  /** A row changes its key after that truncation. */
   readonly hasMoves: boolean;
 }
 
@@ -80,7 +82,10 @@ async function deferForeignKeys(
   return immediateKeys;
 }
 
-/** What may fail a job at run time. It is not refused, because most applications never change a key. */
+/**
+ * Warns of cascading foreign keys between mirrors, which fail the job if a parent's key changes.
+ * The job is not refused, because most applications never change a key.
+ */
 export function warningsOfCascades(job: Pick<JobPlan, 'id' | 'spec'>): string[] {
   const findingsOf = ({ sink }: JobSink): TableFindings => sink.connector?.checked ?? {};
   const warnings = new Set<string>();

@@ -1,4 +1,10 @@
-/** What `table-destination.ts` needs from a database. */
+/**
+ * The interface between the commit protocol (`table-destination.ts`) and a database.
+ *
+ * A batch is written by `begin`, `advance`, `describe`, any number of `write`, `load` and `delete`, and `commit`.
+ * A "put" inserts or replaces a row. The "progress table" records how far each sink has delivered.
+ * A "group" is several tables that commit together, and a "mirror" is a copy of a source table.
+ */
 import type { MirroredColumns } from '../../job/index.ts';
 import type { Decimals } from '../../kernels/index.ts';
 import type { ResultBlock } from '../result-block.ts';
@@ -12,7 +18,7 @@ export interface SelfReference {
 
 /** A foreign key between two tables. */
 export interface ForeignKey {
-  /** Of the other table, as in `SqlTable`. */
+  /** The `SqlTable.id` of the other table. */
   readonly id: string;
   /** The key is checked, or changes rows, before the commit, even after `deferConstraints`. */
   readonly isImmediate: boolean;
@@ -38,11 +44,11 @@ export interface Puts {
   readonly block: ResultBlock;
   readonly from: number;
   readonly to: number;
-  /** The fields of the first, in their order. */
+  /** The fields of the first put, in their order. */
   readonly typings: ReadonlyMap<string, Typing | undefined>;
-  /** As for `ResultBlock.at`. */
+  /** Whether a decimal that was logged as COPY text becomes a JSON string or number. */
   readonly decimals?: Decimals;
-  /** Null if it is rejected. */
+  /** Parses the put at this index of the block; null if it is invalid. */
   rowAt(index: number): Row | null;
 }
 
@@ -56,6 +62,7 @@ export interface ProgressStep {
   readonly ownerRow: string | null;
 }
 
+/** A progress row that `advance` has updated. */
 export interface Advanced {
   readonly writer: string;
   /** The `job` of the step's `ownerRow`; null if there is no such row. */
@@ -72,7 +79,7 @@ export interface EarlyAlterations {
 
 /** The locks that keep readers out of the tables that a batch alters. */
 export interface ExclusiveLocks {
-  /** Takes those that earlier transactions of the batch have needed, or rolls back and throws. Call it before any table is used. */
+  /** Takes the locks that earlier transactions of the batch have needed, or rolls back and throws. Call it before any table is used. */
   takeNeeded(): Promise<void>;
   /** Repeats `write`, which writes one batch, while `takeNeeded` fails. */
   retrying<T>(write: () => Promise<T>): Promise<T>;
@@ -84,9 +91,9 @@ export interface SqlTable {
   readonly progress: string;
   /** Ends a SELECT whose rows must not change before the transaction ends. */
   readonly forShare: string;
-  /** The most rows for one `write`. Small chunks are garbage before a collection, but each costs round trips. */
+  /** The most rows for one `write`. Small chunks are cheap for the garbage collector, but each costs round trips. */
   readonly chunkRows: number;
-  /** As of the last `describe` or `write`. */
+  /** Whether the table existed at the last `describe` or `write`. */
   readonly exists: boolean;
   /** True if committed rows can vanish while the progress row stays readable. */
   readonly isVolatile: boolean;
@@ -119,16 +126,16 @@ export interface SqlTable {
    */
   write(rows: readonly Row[]): Promise<void>;
   /**
-   * Does what `write` would for as many of the first puts as it can without an object for each field, and returns their
-   * number. Needs a table that exists.
-   * @throws RowRejected if `write` has to judge them, or TransactionRejected
+   * A faster `write` for a table that exists, which creates no object for each field. It stops at the first
+   * put that needs `write`, and returns how many it has written.
+   * @throws RowRejected if all of them must go through `write` instead, or TransactionRejected
    */
   load?(puts: Puts): Promise<number>;
   /** Creates the table, or gives RainStorm's own the key and the columns that `write` would add for `row`. @throws as `write` does */
   addColumns(row: Row): Promise<void>;
-  /** Deletes the rows with the keys of `rows`. These three need a table that exists, and throw as `write` does. */
+  /** Deletes the rows with the keys of `rows`. Like `move` and `deleteAll`, it needs an existing table and throws as `write` does. */
   delete(rows: readonly Row[]): Promise<void>;
-  /** Gives the row with the key of `from` that of `to`, so that it keeps its other columns. It replaces any other. */
+  /** Changes a row's key from that of `from` to that of `to`, and deletes any other row with the new key. */
   move(from: Row, to: Row): Promise<void>;
   /** @param hasOneRow the server's limit on the time of a statement need not be lifted */
   deleteAll(options?: { readonly hasOneRow: boolean }): Promise<void>;
@@ -145,16 +152,17 @@ export interface SqlTable {
   readonly id: string;
   /** Creates the table with the columns of the mirrored one, and describes it. For a large batch, it may lack its key. */
   create(mirrored: MirroredColumns, batch: { readonly isLarge: boolean }): Promise<void>;
-  /** Adds that key, once the batch has been written. @throws BeginAgain */
+  /** Adds the key that `create` has left out, once the batch has been written. @throws BeginAgain */
   addLateKey?(): Promise<void>;
   /** Gives a mirror that `create` made the types of these columns, before its rows are replaced. @throws as `write` does */
   retype?(mirrored: MirroredColumns): Promise<void>;
-  /** The same for a mirror that may keep its rows, so no type becomes narrower. */
+  /** Like `retype`, for a mirror that may keep its rows, so no type becomes narrower. */
   widen?(mirrored: MirroredColumns): Promise<void>;
   /** Checks constraints only at the commit, as far as the database allows that. A table that the sink has created is taken to have none. */
   deferConstraints(options?: { readonly evenIfOwn: boolean }): Promise<void>;
-  /** One for each foreign key. */
+  /** The foreign keys from this table to others. */
   parents(): Promise<ForeignKey[]>;
+  /** The foreign keys from other tables to this one. */
   children(): Promise<ForeignKey[]>;
   /** Whether a row of another table refers to this one by such a key. If none does, none can until the transaction ends. */
   isReferredTo(by: KeyKind): Promise<boolean>;

@@ -1,5 +1,6 @@
 /**
- * Compares a table with what it was at a savepoint.
+ * Compares a table with what it was at a savepoint, so that a restored job knows whether it can continue the rows.
+ * The savepoint stores a "fingerprint": a digest of the rows, and how far the sink had delivered.
  *
  * 1. The digest covers the columns of the results, so a user's own columns may change.
  * 2. The first transaction of a restored query adds a row to the progress table. It shows a later restore that the table
@@ -14,8 +15,9 @@ type Context = ConnectorContext<unknown, SinkSpec>;
 
 export interface ReadableTable {
   readonly id: string;
-  /** Quoted, like `progress`, which is null if there is no progress table. */
+  /** The quoted name of the table. */
   readonly name: string;
+  /** The quoted name of the progress table; null if there is none. */
   readonly progress: string | null;
   readonly columns: readonly string[];
   /** The user may not see all of its rows. */
@@ -34,13 +36,18 @@ const MISSING: ContentsFound = {
   hasMoved: null,
 };
 
-/** The `contents` of a database's sink. */
+/** Implements `SinkConnector.contents` for a database. */
 export function tableContents<C extends Context>(reading: Reading<C>) {
   return {
-    count: async (context: C) => ((await reading(context, countOf)) ?? { rows: 0 }).rows,
+    async count(context: C) {
+      const counted = await reading(context, countOf);
+      return counted === null ? 0 : counted.rows;
+    },
     fingerprint: (context: C) => reading(context, (table) => fingerprintOf(context, table)),
-    compare: async (context: C, saved: SavedContents) =>
-      (await reading(context, (table) => compare(table, saved))) ?? MISSING,
+    async compare(context: C, saved: SavedContents) {
+      const found = await reading(context, (table) => compare(table, saved));
+      return found ?? MISSING;
+    },
   };
 }
 
@@ -75,15 +82,18 @@ async function compare(table: ReadableTable, saved: SavedContents): Promise<Cont
   const before = saved.fingerprint?.kind === 'table' ? saved.fingerprint : undefined;
   const delivered = await progressOf(table, saved.writer);
   const isContinued = (await progressOf(table, continuedRow(table, saved.savepoint))) !== null;
+  // Without a fingerprint, it is unknown whether the saved job has delivered more.
+  const hasDeliveredMore = before === undefined ? null : delivered !== before.delivered;
   const hasColumns = before?.columns.every((name) => table.columns.includes(name)) === true;
   return {
     matchesFingerprint: hasColumns && (await table.digest(before.columns)) === before.digest,
     isEmpty: await isEmpty(table),
     knowsWriter: delivered !== null,
-    hasMoved: isContinued || (before === undefined ? null : delivered !== before.delivered),
+    hasMoved: isContinued || hasDeliveredMore,
   };
 }
 
+/** `rows` is null if the user cannot see all of them. */
 async function countOf(table: ReadableTable): Promise<{ readonly rows: number | null }> {
   if (table.columns.length === 0 || table.hidesRows) return { rows: null };
   const [{ count }] = await table.query(`SELECT count(*) AS count FROM ${table.name}`);

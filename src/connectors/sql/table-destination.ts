@@ -1,7 +1,10 @@
 /**
  * Exactly-once delivery to a table, for PostgreSQL and SQLite.
  *
- * 1. Each sink of a job has one row in `rainstorm_progress`. Opening raises its epoch.
+ * A batch is a range of the sink's output log. The epoch counts the attempts of the writing task, and a
+ * "zombie" is an earlier attempt that is still running.
+ *
+ * 1. Each sink of a job has one row in `rainstorm_progress`, with an epoch and an offset. Opening raises the epoch.
  * 2. An append is one transaction. It first advances that row, if it still has this epoch and the
  *    previous offset, and then writes the results. So neither a zombie nor a repeat can commit.
  * 3. The row is never deleted: without it, a zombie that opens late would start again from offset 0.
@@ -119,7 +122,8 @@ class TableDestination implements Destination {
   }
 
   async #append(batch: DeliveryBatch, ending: Ending): Promise<readonly Rejection[]> {
-    const [table, isLarge] = [this.#table, batch.parts !== undefined];
+    const table = this.#table;
+    const isLarge = batch.parts !== undefined;
     await this.#begin(batch);
     const rejections = await this.#writer.write(batch);
     if (rejections.length > 0) {
@@ -153,7 +157,7 @@ class TableDestination implements Destination {
     }
   }
 
-  /** Commits nothing. */
+  /** Writes the batch again to find the rows that violate such constraints, and rolls back. */
   async #search(batch: DeliveryBatch, constraints: 'immediate' | 'deferred'): Promise<Rejection[]> {
     await this.#begin(batch);
     const rejections = await this.#writer.search(batch, constraints);

@@ -1,4 +1,10 @@
-/** What the check of a sink finds in its table. It is stored with the job. */
+/**
+ * What the check at submission finds out about a sink's table, in PostgreSQL or SQLite.
+ *
+ * The findings are stored with the job, and the job manager decides what follows from them. For example,
+ * `hasRows` may require `--overwrite`. A table is "own" if RainStorm has created it. Only such a table
+ * can be "reshaped": emptied, and given the key and the columns of new results.
+ */
 import { type FieldTypes, isUpsert, parseType, type SinkSpec } from '../../job/index.ts';
 import { NULL, type Row } from '../types/row.ts';
 import { KEYLESS_CASCADE } from './deletions.ts';
@@ -8,18 +14,18 @@ export interface TableFindings {
   readonly hasRows?: boolean;
   /** Its database has a progress table, so some job has written there. */
   readonly hasProgress?: true;
-  /** See `table-owner.ts`. */
+  /** The job whose results the table holds (`table-owner.ts`). */
   readonly owner?: { readonly id: string; readonly name: string; readonly restoredAs?: string };
-  /** Of a query: the table does not exist yet. */
+  /** The table does not exist yet. Like `notNull`, `declared` and `sinkTypes`, it is set only for a query. */
   readonly isNew?: boolean;
   readonly misfit?: Misfit;
-  /** Of a query: the table's `NOT NULL` columns, if it has any. */
+  /** The table's `NOT NULL` columns, if it has any. */
   readonly notNull?: readonly NotNullColumn[];
-  /** Of a query: the names and types of the columns that RainStorm's own table gets even if there are no results. */
+  /** The names and types of the columns that RainStorm's own table gets even if there are no results. */
   readonly declared?: readonly (readonly [string, string])[];
-  /** Of a query and a user's table: the types in which copied values arrive as written: `string`, `json` or `digits`. */
+  /** For a user's table, the types in which to read copied columns so that no value changes: `string`, `json` or `digits`. */
   readonly sinkTypes?: FieldTypes;
-  /** One for each column that a view uses, and that the results would remove or give another type. */
+  /** A message for each column that a view uses, and that the results would remove or give another type. */
   readonly viewProblems?: readonly string[];
   /** Why the sink cannot write the table, each with its remedy. */
   readonly obstacles?: readonly string[];
@@ -29,7 +35,7 @@ export interface TableFindings {
   readonly objectNotes?: readonly string[];
   /** The foreign keys by which a change of another table changes its rows, if it has any. */
   readonly cascades?: readonly ForeignKey[];
-  /** Its id, if a foreign key refers to it. */
+  /** The table's id, if a foreign key refers to it. */
   readonly parentId?: string;
 }
 
@@ -49,12 +55,13 @@ export interface Misfit {
   readonly reshapedTo?: readonly string[];
 }
 
+/** What a database reports about an existing table, for `findingsOf`. */
 export interface TableShape {
   readonly id: string;
   readonly isOwn: boolean;
   /** The sink has no key, so it replaces rows by deleting all of them, and that would change rows of another table. */
   readonly wouldCascade: boolean;
-  /** Those that have no default and are not generated. Any others are the user's. */
+  /** The columns that have no default and are not generated. Any others are the user's. */
   readonly plainColumns: readonly string[];
   readonly notNull: readonly NotNullColumn[];
   /** Whether the key that RainStorm gave the table, or its lack of one, is that of the results. */
@@ -65,50 +72,56 @@ export interface TableShape {
   readonly children: readonly ForeignKey[];
   readonly parents: readonly ForeignKey[];
   has(column: string): boolean;
-  isSame(one: string, other: string): boolean;
+  /** Whether two names mean the same column. SQLite ignores their case. */
+  isSame(name: string, other: string): boolean;
 }
 
 export function findingsOf(sink: SinkSpec, table: TableShape): TableFindings {
   const { id, wouldCascade, children, parents, notNull } = table;
   const cascades = parents.filter((key) => key.actsOnDelete || key.updatedColumns.length > 0);
+  const misfit = wouldCascade ? { ofColumns: KEYLESS_CASCADE } : misfitOf(sink, table);
   return {
     ...(sink.resultColumns !== undefined && notNull.length > 0 && { notNull }),
-    ...(wouldCascade ? { misfit: { ofColumns: KEYLESS_CASCADE } } : misfitOf(sink, table)),
+    ...(misfit !== null && { misfit }),
     ...(cascades.length > 0 && { cascades }),
     ...(children.length > 0 && { parentId: id }),
   };
 }
 
-function misfitOf(sink: SinkSpec, table: TableShape): Pick<TableFindings, 'misfit'> {
+/** Null if the table suits the results, or if their columns are unknown. */
+function misfitOf(sink: SinkSpec, table: TableShape): Misfit | null {
   const { resultColumns: columns } = sink;
-  if (columns === undefined) return {};
-  const ofKey = table.keyProblem === null ? {} : { ofKey: table.keyProblem };
-  if (table.isOwn) {
-    const isUnused = (name: string): boolean => !columns.some((one) => table.isSame(one, name));
-    const hasOtherKey = table.keyProblem !== null || (isUpsert(sink) && !table.hasSameKey);
-    const differs = hasOtherKey || table.plainColumns.some(isUnused);
-    if (!differs) return {};
-    if (table.children.length === 0) return { misfit: { ...ofKey, reshapedTo: columns } };
-    // Reshaping deletes all rows. If the table takes the results as it is, it keeps its key, and unused columns become null.
-    if (table.keyProblem === null) return {};
-    return { misfit: { ofKey: referencedProblem(table.children[0].id) } };
+  if (columns === undefined) return null;
+  const keyMisfit = table.keyProblem === null ? null : { ofKey: table.keyProblem };
+  if (!table.isOwn) {
+    const missing = columns.find((name) => !table.has(name));
+    if (missing === undefined) return keyMisfit;
+    const ofColumns = `the table has no column '${missing}'; add it, or choose a new table`;
+    return { ...keyMisfit, ofColumns };
   }
-  const missing = columns.find((name) => !table.has(name));
-  if (missing === undefined) return table.keyProblem === null ? {} : { misfit: ofKey };
-  const ofColumns = `the table has no column '${missing}'; add it, or choose a new table`;
-  return { misfit: { ...ofKey, ofColumns } };
+
+  const isUsed = (name: string): boolean => columns.some((column) => table.isSame(column, name));
+  const hasOtherKey = keyMisfit !== null || (isUpsert(sink) && !table.hasSameKey);
+  if (!hasOtherKey && table.plainColumns.every(isUsed)) return null;
+  if (table.children.length === 0) return { ...keyMisfit, reshapedTo: columns };
+  // Reshaping would delete rows that another table refers to. If the results can be written without it,
+  // the table keeps its key, and its unused columns become null.
+  if (keyMisfit === null) return null;
+  return { ofKey: referencedProblem(table.children[0].id) };
 }
 
-/** @param needed gets the name and type of a result column; null if its column takes any type alike */
+/** @param needed returns the type in which to read a result column, or null if its guessed type will do */
 export function neededTypes(
   { resultTypes = {}, format }: SinkSpec,
   needed: (name: string, type: string) => string | null,
 ): Pick<TableFindings, 'sinkTypes'> {
-  const others = Object.entries(resultTypes).flatMap(([name, type]) => {
-    const other = needed(name, type);
-    return other === null ? [] : [[name, other]];
-  });
-  return others.length === 0 || format !== 'value' ? {} : { sinkTypes: Object.fromEntries(others) };
+  if (format !== 'value') return {};
+  const types = new Map<string, string>();
+  for (const [name, guessed] of Object.entries(resultTypes)) {
+    const type = needed(name, guessed);
+    if (type !== null) types.set(name, type);
+  }
+  return types.size === 0 ? {} : { sinkTypes: Object.fromEntries(types) };
 }
 
 export function declaredColumns(sink: SinkSpec): Pick<TableFindings, 'declared'> {
@@ -118,16 +131,15 @@ export function declaredColumns(sink: SinkSpec): Pick<TableFindings, 'declared'>
   return { declared: names.map((name) => [name, resultTypes[name]]) };
 }
 
-/**
- * A null for each declared column; null if the sink has none. The first value may still choose the type of text, which
- * also stands for a column that was empty in the sample, and of nanoseconds, which may need text.
- */
+/** A row of typed nulls, from which a table can get the declared columns. Null if the sink has none. */
 export function declaredRow(checked: unknown): Row | null {
   const { declared } = (checked ?? {}) as TableFindings;
   if (declared === undefined) return null;
   return new Map(
     declared.map(([name, written]) => {
       const type = parseType(written);
+      // The first value chooses these types. A string may be a column that was empty in the sample,
+      // and a value with nanoseconds may need text.
       const isOpen = type === null || type.kind === 'string' || type.kind.endsWith('_ns');
       return [name, isOpen ? NULL : { ...NULL, type }];
     }),
@@ -143,6 +155,6 @@ export function referencedProblem(child: string): string {
   return `the results have another key or other columns than the table, to which ${child} refers; drop that foreign key, or choose a new table`;
 }
 
-export function isSameSet(one: readonly string[], other: readonly string[]): boolean {
-  return one.length === other.length && one.every((name) => other.includes(name));
+export function isSameSet(names: readonly string[], others: readonly string[]): boolean {
+  return names.length === others.length && names.every((name) => others.includes(name));
 }

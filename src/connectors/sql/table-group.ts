@@ -1,6 +1,9 @@
 /**
  * Delivers to several tables of one database in one transaction. Each table follows `table-destination.ts`, and has its
- * own progress row. Every append begins with the first table's row, so a claim of that row waits for all of it.
+ * own progress row. Every transaction locks the row of the first table, the "lead". A new attempt claims that
+ * row first, so it waits for a transaction of the old attempt to end.
+ *
+ * These tables must equal their results, so a rejected row fails the job.
  */
 import type { DeliveryBatch, GroupDestination } from '../destination.ts';
 import { changeRejected } from '../external/mirror-errors.ts';
@@ -38,6 +41,7 @@ class TableGroup implements GroupDestination {
     return this.#deliver(batches, 'rehearse');
   }
 
+  /** `batches` has one entry for each table, which is null if the table has no new results. */
   async #deliver(batches: readonly (DeliveryBatch | null)[], ending: Ending): Promise<void> {
     const tables = this.#writers.flatMap((writer, i): TableBatch[] => {
       const batch = batches[i];
@@ -62,7 +66,8 @@ class TableGroup implements GroupDestination {
       const rejections = await writer.write(batch).catch(failingJob({ writer, batch }));
       if (rejections.length > 0) throw changeRejected(writer.context, batch, rejections);
     }
-    for (const writer of new Set(steps.map((step) => step.writer).reverse())) {
+    const childrenFirst = new Set(steps.map((step) => step.writer).reverse());
+    for (const writer of childrenFirst) {
       await writer.deletions.finish().catch(failingJob({ writer, batch: tables[0].batch }));
     }
     if (ending === 'rehearse') {
@@ -84,7 +89,7 @@ class TableGroup implements GroupDestination {
   }
 }
 
-/** For a rejection of the whole transaction. */
+/** An error handler that turns a rejection into a failure of the job, which names this table. */
 function failingJob({ writer, batch }: TableBatch): (error: unknown) => never {
   return (error) => {
     if (!(error instanceof RowRejected || error instanceof TransactionRejected)) throw error;

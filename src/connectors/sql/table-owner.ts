@@ -1,11 +1,11 @@
 /**
  * A table that holds only the results of one job has an owner: the last job that has started to replace its rows.
  *
- * 1. The owner is a row of the progress table, because a user may have created that table, with only its four columns.
- *    Its `writer` is `owner of` and the name of the table, and its `job` is the owner's id and name.
+ * 1. The owner is stored as an extra row of the progress table. A new column would not do, because a user
+ *    may have created that table. The row's `writer` is `owner of TABLE`, and its `job` is `ID NAME`.
  * 2. Each transaction locks and checks that row, so no earlier owner commits after a takeover.
- * 3. A job that starts from a savepoint continues the rows of the saved job, and so acts under that job's id. It puts
- *    `+` and its own id before the name, which fences the saved job and any earlier restore.
+ * 3. A job that starts from a savepoint continues the rows of the saved job, and so acts under that job's id. It stores
+ *    `SAVED_ID +OWN_ID NAME`, which fences the saved job and any earlier restore.
  * 4. A table has no owner if only earlier releases have written it.
  * 5. A job that rebuilds another, or is its new version, becomes the owner only in the transaction that replaces the rows,
  *    and only if one of its `previousOwners` still has the table.
@@ -18,20 +18,24 @@ import type { SqlTable } from './sql-table.ts';
 import type { TableFindings } from './table-findings.ts';
 
 type Context = ConnectorContext<unknown, SinkSpec>;
+type Owner = NonNullable<TableFindings['owner']>;
 
 const REPLACED = -1;
 const TAKE_BACK = '--restart --overwrite, without --from';
 
-/** Call it in the transaction that creates the sink's progress row. */
+/** Records the table's owner. Call it in the transaction that creates the sink's progress row. */
 export async function takeOver(context: Context, table: SqlTable): Promise<void> {
   const { ownedBy, previousOwners } = context.spec;
   if (!ownsRows(context.spec)) return;
-  if (ownedBy !== undefined)
-    return previousOwners ? undefined : continueAs(ownedBy, context, table);
-  // Without a row, the transactions of the previous owner would have nothing to lock (4, 5).
-  const [owner, onConflict] = previousOwners
-    ? [previousOwners[0], 'NOTHING']
-    : [ownId(context), 'UPDATE SET job = excluded.job'];
+  if (ownedBy !== undefined) {
+    if (previousOwners === undefined) await continueAs(ownedBy, context, table);
+    return;
+  }
+  // A successor takes over later (5). For now it only makes sure that its predecessor has a row to lock,
+  // which is missing if an earlier release wrote the table (4).
+  const isSuccessor = previousOwners !== undefined;
+  const owner = isSuccessor ? previousOwners[0] : ownId(context);
+  const onConflict = isSuccessor ? 'NOTHING' : 'UPDATE SET job = excluded.job';
   await table.query(
     `INSERT INTO ${table.progress} (writer, job, epoch, delivered) VALUES ($1, $2, 0, 0)
      ON CONFLICT (writer) DO ${onConflict}`,
@@ -96,15 +100,16 @@ export async function checkFoundOwner(
   job: string,
   { mayInherit = false } = {},
 ): Promise<void> {
-  const [id, name, restored] = parseOwner(job);
-  const isOwner = restored === undefined ? id === ownId(context) : restored === jobId(context);
-  if (isOwner || (mayInherit && context.spec.previousOwners?.includes(id))) return;
+  const { id, name, restoredAs } = parseOwner(job);
+  const isOwner = restoredAs === undefined ? id === ownId(context) : restoredAs === jobId(context);
+  const willInherit = mayInherit && context.spec.previousOwners?.includes(id);
+  if (isOwner || willInherit) return;
   await table.query('ROLLBACK');
   const { apply, isMaintained } = context.spec;
   const options = apply || isMaintained ? TAKE_BACK : '--restart --replace-rows, without --from';
   throw failed(
     context,
-    `the job ${name} (${(restored ?? id).slice(0, 8)}) has taken over this table; write to another table, or take it back with ${options}`,
+    `the job ${name} (${(restoredAs ?? id).slice(0, 8)}) has taken over this table; write to another table, or take it back with ${options}`,
   );
 }
 
@@ -115,7 +120,7 @@ export function checkNotReplaced(context: Context, delivered: number): void {
   throw failed(context, `${problem}; take them back with ${TAKE_BACK}`);
 }
 
-/** The progress table must exist. */
+/** Reads the owner for the check at submission. The progress table must exist. */
 export async function findOwner(
   table: Pick<SqlTable, 'id' | 'progress'>,
   database: { query(sql: string, values: string[]): Promise<readonly Record<string, unknown>[]> },
@@ -123,15 +128,15 @@ export async function findOwner(
   const sql = `SELECT job FROM ${table.progress} WHERE writer = $1`;
   const [row] = await database.query(sql, [rowOf(table)]);
   if (row === undefined) return { hasProgress: true };
-  const [id, name, restoredAs] = parseOwner(String(row.job));
-  return { hasProgress: true, owner: { id, name, ...(restoredAs && { restoredAs }) } };
+  return { hasProgress: true, owner: parseOwner(String(row.job)) };
 }
 
 /** Reads the `job` column of the owner's row (1, 3). */
-function parseOwner(job: string): [id: string, name: string, restored: string | undefined] {
+function parseOwner(job: string): Owner {
   const [id, ...words] = job.split(' ');
-  const restored = words.at(0)?.startsWith('+') ? words.shift()?.slice(1) : undefined;
-  return [id, words.join(' '), restored];
+  if (!words.at(0)?.startsWith('+')) return { id, name: words.join(' ') };
+  const [restored, ...nameWords] = words;
+  return { id, name: nameWords.join(' '), restoredAs: restored.slice(1) };
 }
 
 function rowOf(table: Pick<SqlTable, 'id'>): string {

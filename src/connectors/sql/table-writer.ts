@@ -52,12 +52,15 @@ export class TableWriter {
   /** A rejection fails the job (7). */
   readonly rejectsNothing: boolean;
   readonly keys: readonly string[];
-  /** Of the current transaction. */
+  /** The deletions of the current transaction. */
   deletions: Deletions;
   readonly #epoch: number;
   readonly #memory: SinkMemory;
   readonly #rules: RowRules;
-  /** The `from` of the batch that needs savepoints, because a row of it was rejected. The first may also prepare the table. */
+  /**
+   * The offset of a batch that is written with savepoints even if it is small. That is the first batch,
+   * which may have to prepare the table, and later the last one that had a rejected row.
+   */
   #doubtfulFrom = 0;
 
   private constructor({ context, table, epoch, memory }: TableSink, delivered: number) {
@@ -85,7 +88,8 @@ export class TableWriter {
     const { context, table, epoch, memory } = sink;
     const { id, jobName } = context;
     await table.begin();
-    if (memory.facts === null) {
+    const isFirstClaim = memory.facts === null;
+    if (isFirstClaim) {
       const inserted = await table.query(
         `INSERT INTO ${table.progress} (writer, job, epoch, delivered) VALUES ($1, $2, $3, 0)
          ON CONFLICT (writer) DO NOTHING RETURNING writer`,
@@ -107,9 +111,10 @@ export class TableWriter {
     if (newest > epoch) throw fenced(context, { epoch, newest });
     checkNotReplaced(context, delivered);
     await checkOwner(context, table, { mayInherit: delivered === 0 });
-    if (memory.facts === null) await hasReplacedRows(context, table); // fails before the query runs
+    // If the table has rows that must not be replaced, this fails before the query has run.
+    if (isFirstClaim) await hasReplacedRows(context, table);
     await table.query('COMMIT');
-    if (memory.facts === null) await memory.add({});
+    if (isFirstClaim) await memory.add({});
     await table.checkStorage(delivered);
     return new TableWriter(sink, delivered);
   }
@@ -133,7 +138,7 @@ export class TableWriter {
     }
   }
 
-  /** Call it before the transaction's first `write`. */
+  /** Reads and checks the table's definition. Call it before the transaction's first `write`. */
   async prepare({ from, parts }: Pick<DeliveryBatch, 'from' | 'parts'>): Promise<void> {
     const { table, context } = this;
     this.deletions = new Deletions(table, this.keys);

@@ -1,4 +1,7 @@
-/** Checks, without writing, that an existing table has the selected columns and a unique key. */
+/**
+ * Checks at submission, without writing, that an existing SQLite table has the selected columns and a
+ * unique key. For a query or a mirror, it also collects the findings of `sql/table-findings.ts`.
+ */
 import type { SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
@@ -16,76 +19,122 @@ import type { SqliteTable } from './sqlite-table.ts';
 import { declaredKey, folded } from './table-schema.ts';
 import { viewProblems } from './views.ts';
 
+type Context = ConnectorContext<unknown, SinkSpec>;
+
+interface ColumnInfo {
+  readonly name: string;
+  /** The type as CREATE TABLE spells it. */
+  readonly type: string;
+  readonly isGenerated: boolean;
+  readonly hasDefault: boolean;
+  readonly isNotNull: boolean;
+  readonly isInPrimaryKey: boolean;
+}
+
+const TEXT_COLUMN = /char|clob|text|json/i;
+const NESTED_RESULT = /^(?:struct|list|map)</;
+const NUMBER_RESULT = /^(?:int64|integer|double|decimal)/;
+
 /** @throws CONNECTOR_FAILED */
-export async function checkTable(
-  context: ConnectorContext<unknown, SinkSpec>,
-  table: SqliteTable,
-): Promise<TableFindings> {
+export async function checkTable(context: Context, table: SqliteTable): Promise<TableFindings> {
   await table.describe();
   if (!table.exists) return {};
-  const [{ spec }, keys] = [context, keyColumns(context)];
-  const columns = await table.query('SELECT * FROM pragma_table_xinfo($1) WHERE hidden <> 1', [
-    table.id,
-  ]);
-  const names = columns.filter(({ hidden }) => hidden === 0).map(({ name }) => String(name));
-  const has = (one: string): boolean =>
-    columns.some(({ name }) => folded(String(name)) === folded(one));
-  const missing = [...keys, ...(table.isOwn ? [] : spec.columns)].find((name) => !has(name));
-  let keyProblem: string | null = null;
-  if (missing !== undefined) {
-    keyProblem = `the table has no column '${missing}'; choose from ${names.join(', ')}`;
-  } else if (!(await table.canUpsert())) {
-    const index = `a primary key or unique index on (${nameList(keys)})`;
-    keyProblem = `\`keep: last\` needs ${index}; create one, or choose a new table`;
-  }
+  const { spec } = context;
+  const keys = keyColumns(context);
+  const columns = await readColumnInfo(table);
+  const plain = columns.filter(({ isGenerated, hasDefault }) => !isGenerated && !hasDefault);
+  const keyProblem = await findKeyProblem(context, table, columns);
   const mayChange = table.isOwn && spec.resultColumns !== undefined;
-  // Creating the table again would lose the columns that a user has defined.
-  const isOwn = mayChange && columns.every((one) => one.hidden === 0 && one.dflt_value === null);
-  if (keyProblem !== null && !isOwn) throw failed(context, keyProblem);
-  if (!(spec.apply || spec.isMaintained || context.takesQueryResults)) return {};
+  // Creating the table again would lose the defaults and generated columns that a user has added.
+  const mayRecreate = mayChange && plain.length === columns.length;
+  if (keyProblem !== null && !mayRecreate) throw failed(context, keyProblem);
+  const isExact = spec.apply || spec.isMaintained;
+  if (!isExact && !context.takesQueryResults) return {};
+
   const findings = findingsOf(spec, {
     id: table.id,
     wouldCascade: keys.length === 0 && (await table.isReferredTo('actsOnDelete')),
-    isOwn,
-    plainColumns: names,
+    isOwn: mayRecreate,
+    plainColumns: writableNames(columns),
     notNull: notNullColumns(columns),
     hasSameKey: isSameSet(await declaredKey(table), keys.map(folded)),
     keyProblem,
     children: await table.children(),
     parents: await table.parents(),
     has: (name) => table.accepts(name),
-    isSame: (one, other) => folded(one) === folded(other),
+    isSame: (name, other) => folded(name) === folded(other),
   });
-  const plain = columns.filter((one) => one.hidden === 0 && one.dflt_value === null);
-  const namesOf = (some: typeof columns): string[] => some.map(({ name }) => String(name));
   const shape = { all: namesOf(columns), plain: namesOf(plain), results: spec.resultColumns ?? [] };
   const progress = await table.query('SELECT 1 FROM pragma_table_info($1)', [table.progress]);
-  // SQLite keeps times as text too, and those still get one spelling.
-  const texts = namesOf(
-    columns.filter(({ type }) => /char|clob|text|json/i.test(String(type))),
-  ).map(folded);
-  const copiedType = (name: string, type: string): string | null => {
-    if (!texts.includes(folded(name))) return null;
-    if (/^(?:struct|list|map)</.test(type)) return 'json';
-    return /^(?:int64|integer|double|decimal)/.test(type) ? 'string' : null;
-  };
   // A Python file that appends has always written its values in their guessed types.
-  const isTyped = spec.apply || spec.isMaintained || context.isOfQuery;
+  const declaresTypes = !table.isOwn && (isExact || context.isOfQuery);
   return {
     ...(progress.length > 0 && (await findOwner(table, table))),
-    ...(!table.isOwn && isTyped && neededTypes(spec, copiedType)),
+    ...(declaresTypes && neededTypes(spec, (name, type) => copiedType(find(columns, name), type))),
     ...(mayChange && { viewProblems: await viewProblems(table, shape) }),
     hasRows: (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0,
     ...findings,
   };
 }
 
-/** @param columns rows of `pragma_table_xinfo` */
-function notNullColumns(columns: readonly Record<string, unknown>[]): NotNullColumn[] {
-  const key = columns.filter(({ pk }) => pk !== 0);
+async function readColumnInfo(table: SqliteTable): Promise<ColumnInfo[]> {
+  // `hidden` is 1 for an internal column of a virtual table, and 2 or 3 for a generated column.
+  const sql = 'SELECT * FROM pragma_table_xinfo($1) WHERE hidden <> 1';
+  const rows = await table.query(sql, [table.id]);
+  return rows.map((row) => ({
+    name: String(row.name),
+    type: String(row.type),
+    isGenerated: row.hidden !== 0,
+    hasDefault: row.dflt_value !== null,
+    isNotNull: row.notnull === 1,
+    isInPrimaryKey: row.pk !== 0,
+  }));
+}
+
+/** Why the table cannot take the sink's inserts or upserts; null if it can. */
+async function findKeyProblem(
+  context: Context,
+  table: SqliteTable,
+  columns: readonly ColumnInfo[],
+): Promise<string | null> {
+  const keys = keyColumns(context);
+  const needed = table.isOwn ? keys : [...keys, ...context.spec.columns];
+  const missing = needed.find((name) => find(columns, name) === undefined);
+  if (missing !== undefined) {
+    return `the table has no column '${missing}'; choose from ${writableNames(columns).join(', ')}`;
+  }
+  if (await table.canUpsert()) return null;
+  const index = `a primary key or unique index on (${nameList(keys)})`;
+  return `\`keep: last\` needs ${index}; create one, or choose a new table`;
+}
+
+/**
+ * The type in which a query should read a value for a text column, so that 1.10 does not become 1.1.
+ * Null keeps the guessed type. Times keep theirs, so that they all get one spelling.
+ */
+function copiedType(column: ColumnInfo | undefined, guessed: string): string | null {
+  if (column === undefined || !TEXT_COLUMN.test(column.type)) return null;
+  if (NESTED_RESULT.test(guessed)) return 'json';
+  return NUMBER_RESULT.test(guessed) ? 'string' : null;
+}
+
+function notNullColumns(columns: readonly ColumnInfo[]): NotNullColumn[] {
+  const key = columns.filter(({ isInPrimaryKey }) => isInPrimaryKey);
   // SQLite numbers the rows in an INTEGER PRIMARY KEY.
-  const rowId = key.length === 1 && /^integer$/i.test(String(key[0].type)) ? key[0] : null;
+  const rowId = key.length === 1 && /^integer$/i.test(key[0].type) ? key[0] : null;
   return columns
-    .filter((column) => column.notnull === 1 && column.hidden === 0 && column !== rowId)
-    .map((column) => ({ name: String(column.name), hasDefault: column.dflt_value !== null }));
+    .filter((column) => column.isNotNull && !column.isGenerated && column !== rowId)
+    .map(({ name, hasDefault }) => ({ name, hasDefault }));
+}
+
+function find(columns: readonly ColumnInfo[], name: string): ColumnInfo | undefined {
+  return columns.find((column) => folded(column.name) === folded(name));
+}
+
+function writableNames(columns: readonly ColumnInfo[]): string[] {
+  return namesOf(columns.filter(({ isGenerated }) => !isGenerated));
+}
+
+function namesOf(columns: readonly ColumnInfo[]): string[] {
+  return columns.map(({ name }) => name);
 }

@@ -1,8 +1,9 @@
 /** Reads the foreign keys of a SQLite table, and checks deferred ones before the commit. */
 
-import type { KeyKind, SelfReference, SqlTable } from '../sql/sql-table.ts';
+import type { KeyKind, ForeignKey as Link, SelfReference, SqlTable } from '../sql/sql-table.ts';
 import { nameList, quoteName } from '../sql/statements.ts';
 import { RowRejected } from '../types/row.ts';
+import { folded } from './table-schema.ts';
 
 type Database = Pick<SqlTable, 'query'>;
 
@@ -26,6 +27,33 @@ export async function foreignKeysOf(database: Database, table: string): Promise<
       referenced: key.map(({ to }) => String(to)),
     };
   });
+}
+
+/**
+ * The foreign keys from `table` to its parents, or from its children to it, with one entry for each column.
+ * @param keys the sink's key columns; only those are reported as `updatedColumns`
+ */
+export async function linksOf(
+  database: Database,
+  table: string,
+  keys: readonly string[],
+  side: 'parents' | 'children',
+): Promise<Link[]> {
+  const own = side === 'parents' ? 'child.name' : 'part."table"';
+  const other = side === 'parents' ? 'part."table"' : 'child.name';
+  const links = await database.query(
+    `SELECT ${other} AS other, "from", on_delete NOT IN ('NO ACTION', 'RESTRICT') AS deletes,
+       on_update NOT IN ('NO ACTION', 'RESTRICT') AS updates
+     FROM sqlite_schema AS child, pragma_foreign_key_list(child.name) AS part
+     WHERE child.type = 'table' AND ${own} = $1 COLLATE NOCASE AND ${other} <> $1 COLLATE NOCASE`,
+    [table],
+  );
+  return links.map(({ other, from, deletes, updates }) => ({
+    id: folded(String(other)),
+    isImmediate: deletes === 1 || updates === 1,
+    actsOnDelete: deletes === 1,
+    updatedColumns: keys.filter((key) => updates === 1 && folded(key) === folded(String(from))),
+  }));
 }
 
 /** Whether a row of another table refers to `table` by such a key. */
@@ -71,11 +99,14 @@ export async function rollBackChecked(
     const sql = 'SELECT count(*) AS count FROM pragma_foreign_key_check($1) WHERE parent = $2';
     return Number((await database.query(sql, [String(child), String(parent)]))[0].count);
   };
+  // An orphan is a row without its parent. They are counted before and after the rollback.
   const orphans: number[] = [];
   for (const key of keys) orphans.push(await orphansOf(key));
   await database.query('ROLLBACK');
   for (const [i, key] of keys.entries()) {
-    if (orphans[i] === 0 || (!key.replaced && orphans[i] <= (await orphansOf(key)))) continue;
+    if (orphans[i] === 0) continue;
+    const hasNewOrphans = key.replaced || orphans[i] > (await orphansOf(key));
+    if (!hasNewOrphans) continue;
     const problem = `a row of ${key.child} has no parent in ${key.parent}`;
     throw new RowRejected(`FOREIGN KEY constraint failed: ${problem}`);
   }

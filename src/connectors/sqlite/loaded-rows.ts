@@ -1,6 +1,10 @@
 /**
- * Sends a run of puts to the database thread as one text, which the copy kernel writes. The thread binds each value as
- * `sqlite-value.ts` would. `test/connectors/sqlite/sqlite-load.test.ts` compares the two routes.
+ * The fast route for many rows into SQLite. The copy kernel turns their JSON into one text, which is
+ * cheap to send to the database thread: `{"id":1,"name":null}` becomes `1<tab>\N`.
+ *
+ * Each column gets a "form", which says what values the kernel accepts, and a "binding", which says how
+ * the thread passes them to SQLite. The load ends at the first value of another form. That row and the
+ * rest go through `sqlite-value.ts`, and `test/connectors/sqlite/sqlite-load.test.ts` compares the two routes.
  */
 import { isUtf8 } from 'node:buffer';
 import { CELL, type CellRule, copyRows, type KernelPool } from '../../kernels/index.ts';
@@ -9,12 +13,13 @@ import type { Field, Typing } from '../types/row.ts';
 import type { Binding, TextRows } from './sqlite-thread.ts';
 import { holdsText, type ValueColumn } from './sqlite-value.ts';
 
-/** Any integer of so many characters has 64 bits. */
+/** Any integer of so many characters fits into 64 bits. */
 const INTEGER_BYTES_MAX = 18;
 const UNLIMITED = 2 ** 30;
 
 type Form = CellRule['form'];
 
+/** The form for a declared type. The first match counts. */
 const BY_TYPE: readonly (readonly [RegExp, Form])[] = [
   [/^boolean$/, CELL.boolean],
   [/^u?int(?:\d+|eger)$/, CELL.integer],
@@ -29,6 +34,7 @@ const BY_TYPE: readonly (readonly [RegExp, Form])[] = [
   [/^uuid$/, CELL.uuid],
   [/^(?:json|list|map|struct)$/, CELL.json],
 ];
+/** Without a declared type, the value in the first row chooses the form. */
 const BY_KIND: Readonly<Record<Field['kind'], Form>> = {
   null: CELL.null,
   boolean: CELL.boolean,
@@ -39,13 +45,13 @@ const BY_KIND: Readonly<Record<Field['kind'], Form>> = {
 
 export interface LoadedColumn extends ValueColumn {
   readonly isKey: boolean;
-  /** Its text must be seen by `TextColumns`. */
+  /** The column may hold numbers, which `TextColumns` must convert before it gets its first string. */
   readonly awaitsText: boolean;
 }
 
 /**
- * The puts before the first that has an unusual value.
- * @param columns those of the puts in their order, and then those that are set to null
+ * Converts the rows up to the first that has a value of another form.
+ * @param columns the columns of the rows in their order, and then those that are set to null
  */
 export async function loadedRows(
   { block, from, to, typings, rowAt }: Puts,
@@ -66,8 +72,9 @@ export async function loadedRows(
     nulls: columns.length - rules.length,
   };
   const { text, unusual } = await (kernels?.run('copy', args) ?? copyRows(args));
-  const count = isUtf8(text) ? (unusual[0]?.index ?? to - from) : 0;
-  return { text, count, bindings: columns.map((one, i) => bindingOf(one, rules[i]?.form)) };
+  const converted = unusual[0]?.index ?? to - from;
+  const bindings = columns.map((column, i) => bindingOf(column, rules[i]?.form));
+  return { text, count: isUtf8(text) ? converted : 0, bindings };
 }
 
 function ruleOf(column: LoadedColumn, typing: Typing | undefined, first?: Field): CellRule {
@@ -83,6 +90,7 @@ function ruleOf(column: LoadedColumn, typing: Typing | undefined, first?: Field)
   };
 }
 
+/** With `CELL.null`, every value of the column but null takes the slow route. */
 function formOf(column: LoadedColumn, typing: Typing | undefined, first?: Field): Form {
   if (typing?.type?.kind === 'binary') {
     const { encoding } = typing.type;
@@ -90,18 +98,28 @@ function formOf(column: LoadedColumn, typing: Typing | undefined, first?: Field)
     return holdsBytes && encoding !== 'utf8' ? CELL[encoding] : CELL.null;
   }
   const kind = typing?.type?.kind;
-  const form =
-    kind === undefined
-      ? BY_KIND[first?.kind ?? 'null']
-      : (BY_TYPE.find(([kinds]) => kinds.test(kind))?.[1] ?? CELL.null);
-  if (typing?.encoded !== undefined || (form === CELL.instant && column.isKey)) return CELL.null;
+  const form = kind === undefined ? BY_KIND[first?.kind ?? 'null'] : formOfType(kind);
+  if (typing?.encoded !== undefined) return CELL.null;
+  // The table may have the same instant in another spelling (`instant-keys.ts`).
+  if (form === CELL.instant && column.isKey) return CELL.null;
+  // Outside a text column, a decimal is safe only if a double holds it.
   if (form === CELL.decimal) return column.affinity === 'text' ? form : CELL.double;
-  const mayChange = column.affinity === 'numeric' || (column.awaitsText && kind === 'string');
-  return form === CELL.text && mayChange ? CELL.null : form;
+  if (form !== CELL.text) return form;
+  const mayBecomeNumber = column.affinity === 'numeric';
+  const mayWidenColumn = column.awaitsText && kind === 'string';
+  return mayBecomeNumber || mayWidenColumn ? CELL.null : form;
+}
+
+function formOfType(kind: string): Form {
+  for (const [kinds, form] of BY_TYPE) {
+    if (kinds.test(kind)) return form;
+  }
+  return CELL.null;
 }
 
 function bindingOf({ affinity }: ValueColumn, form: Form | undefined): Binding {
   if (form === CELL.boolean) return 'boolean';
   if (form === CELL.hex || form === CELL.base64) return 'bytes';
-  return affinity !== 'text' && (form === CELL.integer || form === CELL.double) ? 'number' : 'text';
+  const isNumber = form === CELL.integer || form === CELL.double;
+  return isNumber && affinity !== 'text' ? 'number' : 'text';
 }

@@ -41,13 +41,12 @@ const sink: SinkConnector<object, CheckedFile> = {
 
   async check(context) {
     checkNodeVersion('sqlite', NODE_VERSIONS, process.versions.node);
-    keyColumns(context);
+    keyColumns(context); // throws for an invalid key
     const { file, table } = parseAddress(context);
     const path = resolve(context.baseDir, file);
     context.onAnswer?.(); // there is no server to wait for
-    const existing = (await checkFile(context, path))
-      ? new SqliteTable(context, { path, table })
-      : null;
+    const hasFile = await checkFile(context, path);
+    const existing = hasFile ? new SqliteTable(context, { path, table }) : null;
     const found = existing && (await checkTable(context, existing).finally(() => existing.close()));
     const host = hostname();
     if (context.isOnCluster) context.note(`${context.url} is written to ${path} on ${host}`);
@@ -86,8 +85,9 @@ function openTable({ context, writer }: OpeningSink<object, CheckedFile>): Promi
   const { host } = context.checked;
   const path = pathOf(context);
   // Only the machine that submission named creates the database. Later, any that has the file will do.
-  const isHere =
-    writer.remembered === null ? !context.isOnCluster || host === hostname() : existsSync(path);
+  const isFirstOpen = writer.remembered === null;
+  const mayCreate = !context.isOnCluster || host === hostname();
+  const isHere = isFirstOpen ? mayCreate : existsSync(path);
   if (!isHere) throw fault('DATABASE_ELSEWHERE', { path, host, here: hostname() });
   return SqliteTable.open(context, { path, table });
 }

@@ -1,4 +1,10 @@
-/** Writes rows to a SQLite table, and adds columns to one that it has created. */
+/**
+ * SQLite's implementation of `SqlTable`, which documents the methods. Statements run in a worker thread,
+ * once for each "run", which is a list of parameter values.
+ *
+ * A table is the sink's "own" if a sink has created it, and only then does it get columns for new fields.
+ * SQLite ignores the case of names, so they are compared in their `folded` form.
+ */
 import type { MirroredColumns, SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { temporary } from '../external/errors.ts';
@@ -11,18 +17,18 @@ import {
   type SqlTable,
   TransactionRejected,
 } from '../sql/sql-table.ts';
-import {
-  conflictClause,
-  groupRows,
-  loadedColumns,
-  nameList,
-  quoteName,
-} from '../sql/statements.ts';
+import { groupRows, loadedColumns, quoteName } from '../sql/statements.ts';
 import { PROGRESS_COLUMNS } from '../sql/table-destination.ts';
 import { keyColumns, OWN_TABLE_MARK, PROGRESS_TABLE } from '../sql/table-settings.ts';
 import { type Field, NULL, type Row, RowReader, RowRejected } from '../types/row.ts';
 import { fileIdentity } from './file-identity.ts';
-import { foreignKeysOf, isReferredTo, rollBackChecked, watchForeignKeys } from './foreign-keys.ts';
+import {
+  foreignKeysOf,
+  isReferredTo,
+  linksOf,
+  rollBackChecked,
+  watchForeignKeys,
+} from './foreign-keys.ts';
 import { InstantKeys } from './instant-keys.ts';
 import { loadedRows } from './loaded-rows.ts';
 import { pendingKeys } from './pending-keys.ts';
@@ -33,7 +39,7 @@ import {
   SqliteThread,
   type TextRows,
 } from './sqlite-thread.ts';
-import { asDocument, declaredType, type SqliteValue, sqliteValue } from './sqlite-value.ts';
+import { asDocument, type SqliteValue, sqliteValue } from './sqlite-value.ts';
 import {
   type Column,
   type Columns,
@@ -42,6 +48,7 @@ import {
   withColumnNames,
 } from './table-columns.ts';
 import { additionsTo, folded } from './table-schema.ts';
+import { columnDefinition, createTable, insertInto } from './table-statements.ts';
 import { TextColumns } from './text-columns.ts';
 
 type Context = ConnectorContext<unknown, SinkSpec>;
@@ -68,7 +75,7 @@ export class SqliteTable implements SqlTable {
   #isOwn = true;
   /** After `reshape`, until the first write: the statements that create the user's indexes and triggers. */
   #additions: readonly string[] | null = null;
-  /** Of the files that the connection has open. */
+  /** Identifies the files that the connection has open, to notice when they are replaced. */
   #identity = '';
 
   constructor(context: Context, { path, table }: Address, thread = new SqliteThread(path)) {
@@ -180,10 +187,7 @@ export class SqliteTable implements SqlTable {
   }
 
   async write(rows: readonly Row[]): Promise<void> {
-    const additions = this.#additions;
-    this.#additions = null;
-    if (additions !== null && (await this.query(`SELECT 1 FROM ${this.name} LIMIT 1`)).length === 0)
-      await this.#recreate(rows, additions); // only now are the types known
+    await this.#finishReshape(rows);
     if (this.#isOwn) await this.#addColumns(rows);
     const columns = this.#writable;
     if (this.#isOwn && this.#context.isOfQuery) {
@@ -197,14 +201,7 @@ export class SqliteTable implements SqlTable {
       const runs = group.rows.map((row) =>
         set.map((column) => this.#valueOf(row.get(column.name) ?? NULL, column)),
       );
-      // SQLite would generate a key, or store a row that no upsert finds.
-      const keys = this.#keys.map((key) => group.columns.map(folded).indexOf(folded(key)));
-      if (
-        !this.#context.spec.ofQuery &&
-        runs.some((run) => keys.some((place) => run[place] === null))
-      ) {
-        throw new RowRejected('a key field is empty, and its column cannot hold text');
-      }
+      if (!this.#context.spec.ofQuery) this.#rejectNullKeys(group.columns, runs);
       const isPartial = set.length < columns.length;
       const rest = isPartial ? await this.#updateExisting(group.columns, runs) : runs;
       if (rest.length > 0) await this.#writeRows(this.#insert(group.columns), rest);
@@ -232,15 +229,12 @@ export class SqliteTable implements SqlTable {
   }
 
   async delete(rows: readonly Row[]): Promise<void> {
-    const sql = `DELETE FROM ${quoteName(this.#name)} WHERE ${this.#keyEquals(0, 'IS').join(' AND ')}`;
-    await this.#writeRows(
-      sql,
-      (await this.#instants.respell(rows)).map((row) => this.#keyOf(row)),
-    );
+    const hasKey = this.#keyEquals(0, 'IS').join(' AND ');
+    await this.#writeRows(`DELETE FROM ${this.name} WHERE ${hasKey}`, await this.#storedKeys(rows));
   }
 
   async move(from: Row, to: Row): Promise<void> {
-    const table = quoteName(this.#name);
+    const table = this.name;
     const isOld = this.#keyEquals(0).join(' AND ');
     const next = this.#keyEquals(1);
     const runs = [[...this.#keyOf(from), ...this.#keyOf(to)]];
@@ -252,7 +246,7 @@ export class SqliteTable implements SqlTable {
   }
 
   async deleteAll(): Promise<void> {
-    await this.#writeRows(`DELETE FROM ${quoteName(this.#name)}`, [[]]);
+    await this.#writeRows(`DELETE FROM ${this.name}`, [[]]);
   }
 
   get pending(): PendingDeletions {
@@ -261,8 +255,8 @@ export class SqliteTable implements SqlTable {
       keys: this.#keys,
       hasKey: this.#keyEquals(0).join(' AND '),
       run: async (sql, rows) => {
-        const keys = rows && (await this.#instants.respell(rows)).map((row) => this.#keyOf(row));
-        return this.#writeRows(sql, keys ?? [[]]);
+        const runs = rows ? await this.#storedKeys(rows) : [[]];
+        return this.#writeRows(sql, runs);
       },
     });
   }
@@ -271,7 +265,7 @@ export class SqliteTable implements SqlTable {
     return this.#addColumns([this.#nulls(columns.map(([name]) => name))]);
   }
 
-  /** SQLite cannot alter a key. Views find the new table by its name. */
+  /** SQLite cannot alter a key, so the table is created again. Views find it by its name. */
   async reshape(columns: readonly string[]): Promise<void> {
     if (!this.#isOwn) return this.deleteAll();
     this.#additions = await additionsTo(this, columns.map(folded));
@@ -283,30 +277,11 @@ export class SqliteTable implements SqlTable {
   }
 
   parents(): Promise<ForeignKey[]> {
-    return this.#foreignKeys('child.name', 'part."table"');
+    return linksOf(this, this.#name, this.#keys, 'parents');
   }
 
   children(): Promise<ForeignKey[]> {
-    return this.#foreignKeys('part."table"', 'child.name');
-  }
-
-  /** One for each column of a key. */
-  async #foreignKeys(own: string, other: string): Promise<ForeignKey[]> {
-    const keys = await this.query(
-      `SELECT ${other} AS other, "from", on_delete NOT IN ('NO ACTION', 'RESTRICT') AS deletes,
-         on_update NOT IN ('NO ACTION', 'RESTRICT') AS updates
-       FROM sqlite_schema AS child, pragma_foreign_key_list(child.name) AS part
-       WHERE child.type = 'table' AND ${own} = $1 COLLATE NOCASE AND ${other} <> $1 COLLATE NOCASE`,
-      [this.#name],
-    );
-    return keys.map(({ other, from, deletes, updates }) => ({
-      id: folded(String(other)),
-      isImmediate: deletes === 1 || updates === 1,
-      actsOnDelete: deletes === 1,
-      updatedColumns: this.#keys.filter(
-        (key) => updates === 1 && folded(key) === folded(String(from)),
-      ),
-    }));
+    return linksOf(this, this.#name, this.#keys, 'children');
   }
 
   isReferredTo(by: KeyKind): Promise<boolean> {
@@ -345,6 +320,15 @@ export class SqliteTable implements SqlTable {
     return new RowReader({ ...this.#context.spec, columns }).read(Buffer.from(nulls));
   }
 
+  /** Creates a reshaped table once more, because only its first rows show the types of its columns. */
+  async #finishReshape(rows: readonly Row[]): Promise<void> {
+    const additions = this.#additions;
+    if (additions === null) return;
+    this.#additions = null;
+    const stored = await this.query(`SELECT 1 FROM ${this.name} LIMIT 1`);
+    if (stored.length === 0) await this.#recreate(rows, additions);
+  }
+
   async #recreate(rows: readonly Row[], additions: readonly string[]): Promise<void> {
     await this.query(`DROP TABLE ${this.name}`);
     await this.describe();
@@ -352,7 +336,24 @@ export class SqliteTable implements SqlTable {
     for (const sql of additions) await this.query(sql);
   }
 
-  /** Compares the key columns with the key that comes at place `turn` among the parameters. */
+  /** For a null key, SQLite would generate one, or store a row that no upsert finds. */
+  #rejectNullKeys(columns: readonly string[], runs: Runs): void {
+    const places = this.#keyPlaces(columns);
+    const hasNullKey = runs.some((run) => places.some((place) => run[place] === null));
+    if (hasNullKey) throw new RowRejected('a key field is empty, and its column cannot hold text');
+  }
+
+  #keyPlaces(columns: readonly string[]): number[] {
+    return this.#keys.map((key) => columns.map(folded).indexOf(folded(key)));
+  }
+
+  /** The key of each row, with instants spelled as the table has them. */
+  async #storedKeys(rows: readonly Row[]): Promise<Runs> {
+    const respelled = await this.#instants.respell(rows);
+    return respelled.map((row) => this.#keyOf(row));
+  }
+
+  /** For the key (a, b), turn 0 gives `a = ?1` and `b = ?2`, and turn 1 gives `a = ?3` and `b = ?4`. */
   #keyEquals(turn: number, operator = '='): string[] {
     const first = turn * this.#keys.length + 1;
     return this.#keys.map((key, i) => `${quoteName(key)} ${operator} ?${first + i}`);
@@ -380,12 +381,13 @@ export class SqliteTable implements SqlTable {
    * first update the rows that exist. Returns the others.
    */
   async #updateExisting(columns: readonly string[], runs: Runs): Promise<Runs> {
-    const places = this.#keys.map((key) => columns.map(folded).indexOf(folded(key)));
+    const places = this.#keyPlaces(columns);
     if (places.length === 0 || places.includes(-1)) return runs;
-    const table = quoteName(this.#name);
+    const table = this.name;
     const equal = columns.map((name, i) => `${quoteName(name)} = ?${i + 1}`);
     const changes = equal.filter((_, i) => !places.includes(i));
     const where = `WHERE ${places.map((i) => equal[i]).join(' AND ')}`;
+    // Each run also gets its own index, which the statement returns if the row exists.
     const number = `?${columns.length + 1} AS n`;
     const updated = await this.#writeRows(
       changes.length === 0
@@ -408,31 +410,18 @@ export class SqliteTable implements SqlTable {
   }
 
   #insert(columns: readonly string[]): string {
-    const into = `INSERT INTO ${quoteName(this.#name)}`;
-    if (columns.length === 0) return `${into} DEFAULT VALUES`;
-    const values = columns.map(() => '?').join(', ');
-    return `${into} (${nameList(columns)}) VALUES (${values})${conflictClause(columns, this.#keys)}`;
+    return insertInto(this.name, columns, this.#keys);
   }
 
   async #addColumns(rows: readonly Row[]): Promise<void> {
     const added = missingColumns(rows, this.#columns);
     if (added.length === 0) return;
-    const table = quoteName(this.#name);
-    const columns = added.map((name) => {
-      const type = rows.find((row) => row.get(name)?.type)?.get(name)?.type;
-      const { keepsRecords = false } = this.#context.spec;
-      return `${quoteName(name)} ${declaredType(type, keepsRecords)}`.trimEnd();
-    });
-    if (this.#columns.size === 0) {
-      // An integer primary key would replace null with a number.
-      const unique = this.#context.spec.ofQuery ? 'UNIQUE' : 'PRIMARY KEY';
-      const key = this.#keys.length === 0 ? '' : `, ${unique} (${nameList(this.#keys)})`;
-      await this.query(
-        `CREATE TABLE ${table} (/* ${OWN_TABLE_MARK} */ ${columns.join(', ')}${key})`,
-      );
-    } else {
-      for (const column of columns) await this.query(`ALTER TABLE ${table} ADD COLUMN ${column}`);
-    }
+    const { keepsRecords = false, ofQuery } = this.#context.spec;
+    const columns = added.map((name) => columnDefinition(name, rows, keepsRecords));
+    const statements = this.exists
+      ? columns.map((column) => `ALTER TABLE ${this.name} ADD COLUMN ${column}`)
+      : [createTable(this.name, columns, this.#keys, { mayBeNull: ofQuery === true })];
+    for (const sql of statements) await this.query(sql);
     await this.describe();
   }
 
