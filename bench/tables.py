@@ -31,7 +31,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import duckdb
 import psycopg  # type: ignore[import-not-found]
@@ -65,24 +65,36 @@ RARE = {
     'opens': ('time', "time '00:00' + n * interval '1 s'"),
     'took': ('interval', "n % 5000 * interval '1.5 s'"),
 }
+
+
+def mostly_null(columns: dict[str, tuple[str, str]]) -> dict[str, tuple[str, str]]:
+    """The same columns, each with a value in only every fourth row."""
+    sparse = {}
+    for position, (name, (kind, value)) in enumerate(columns.items()):
+        sparse[name] = (kind, f'CASE WHEN (n + {position}) % 4 = 0 THEN {value} END')
+    return sparse
+
+
 SHAPES = {
     'plain': KEYS | PLAIN,
     'wide': KEYS | {f'{name}{i}': column for i in range(6) for name, column in (PLAIN | OTHERS).items()},
     'text': KEYS | {'body': ('text', """repeat(md5(n::text) || ' said "größer", ', 20) || E'\\n' || n""")},
     'json': KEYS | {'document': ('jsonb', DOCUMENT)},
     'types': KEYS | RARE,
-    'nulls': KEYS
-    | {
-        name: (kind, f'CASE WHEN (n + {i}) % 4 = 0 THEN {value} END')
-        for i, (name, (kind, value)) in enumerate((PLAIN | OTHERS).items())
-    },
+    'nulls': KEYS | mostly_null(PLAIN | OTHERS),
 }
 LARGE_SHAPES = ('wide', 'text')
 MIRROR = "import rainstorm\nrainstorm.changes('{}', follow=True).to('{}', apply=True)\nrainstorm.run()\n"
 JOIN = """SELECT o.customer % 100 AS region, count(*) AS n, sum(i.cents) AS cents
     FROM {} i JOIN {} o ON o.id = i.order_id GROUP BY 1"""
 
-Times = dict[str, tuple[float, float]]  # by case: RainStorm's and the peer's
+
+class Seconds(NamedTuple):
+    ours: float
+    peer: float
+
+
+Times = dict[str, Seconds]  # by case
 
 
 class Round:
@@ -142,6 +154,7 @@ class Round:
 
     @contextmanager
     def timer(self, seconds: list[float]) -> Iterator[None]:
+        """Appends the time of its block to `seconds`. The checkpoint keeps earlier writes out of that time."""
         self.sql('postgres', 'CHECKPOINT')
         start = time.perf_counter()
         yield
@@ -155,7 +168,11 @@ class Round:
             with self.timer(seconds):
                 command = [self.options.executable, *arguments]
                 job = subprocess.Popen(command, cwd=self.folder, stdin=subprocess.DEVNULL, stderr=log)
-                os.waitid(os.P_PID, job.pid, os.WEXITED | os.WNOWAIT) if is_done is None else self.wait(is_done, job)
+                if is_done is None:
+                    # WNOWAIT leaves the process for `wait4`, which reports its memory.
+                    os.waitid(os.P_PID, job.pid, os.WEXITED | os.WNOWAIT)
+                else:
+                    self.wait(is_done, job)
             os.kill(job.pid, signal.SIGINT)
             _, job.returncode, usage = os.wait4(job.pid, 0)
             self.peak_mebibytes.append(usage.ru_maxrss >> 10)
@@ -191,16 +208,18 @@ class Round:
             )
         return times
 
-    def catch_up(self, start_peer: Callable[[], object], last_row: str) -> tuple[float, float]:
+    def catch_up(self, start_peer: Callable[[], object], last_row: str) -> Seconds:
+        """Times the mirror and then the subscription, each until the query `last_row` finds a row in its copy."""
         seconds: list[float] = []
         self.rainstorm(seconds, ['run', 'mirror.py'], lambda: self.value('ours', last_row))
         with self.timer(seconds):
             start_peer()
             self.wait(lambda: self.value('peer', last_row))
         self.compare()
-        return seconds[0], seconds[1]
+        return Seconds(*seconds)
 
     def update(self) -> None:
+        """Creates the backlog: updates of scattered rows, and a last one that marks its end."""
         ids = f'ARRAY(SELECT (n + i) * 7919 % {self.rows} + 1 FROM generate_series(1, {UPDATES_PER_TRANSACTION}) i)'
         self.sql('source', 'SET synchronous_commit = off')
         self.sql(
@@ -221,7 +240,7 @@ class Round:
         with self.timer(seconds):
             self.psql('peer', r"\copy t FROM 'in.csv' CSV HEADER")
         self.compare()
-        return {'csv': (seconds[0], seconds[1])}
+        return {'csv': Seconds(*seconds)}
 
     def sqlite(self) -> Times:
         self.psql('source', r"\copy t TO 'in.csv' CSV HEADER")
@@ -239,7 +258,7 @@ class Round:
             # The peer keeps the file's spelling of times and booleans.
             digest = f'SELECT sum(id * customer), {", ".join(f"count({name})" for name in self.columns)} FROM t'
             check(ours.execute(digest).fetchall(), peer.execute(digest).fetchall())
-        return {'sqlite': (seconds[0], seconds[1])}
+        return {'sqlite': Seconds(*seconds)}
 
     def join(self) -> Times:
         self.sql(
@@ -259,7 +278,7 @@ class Round:
             files = (f"'{self.folder}/{name}.csv'" for name in ('items', 't'))
             expected = database.sql(f'{JOIN.format(*files)} ORDER BY 1').fetchall()
         check(self.sql('ours', 'SELECT region, n, cents FROM sums ORDER BY 1'), expected)
-        return {'join': (seconds[0], seconds[1])}
+        return {'join': Seconds(*seconds)}
 
 
 METHODS = {'copy': Round.mirror, 'backlog': Round.mirror, 'csv': Round.csv, 'sqlite': Round.sqlite, 'join': Round.join}
@@ -287,6 +306,23 @@ def server(port: int) -> Iterator[Path]:
             subprocess.run([SERVER_SCRIPT, 'stop', f'{name}/server'], check=True)
 
 
+def measure(options: argparse.Namespace, shape: str, method: Callable[[Round], Times], root: Path) -> None:
+    """Runs all rounds of a method, and prints a row for each of its cases."""
+    times: dict[str, list[Seconds]] = {}
+    peaks: dict[str, int] = {}
+    for _ in range(options.rounds):
+        with tempfile.TemporaryDirectory(dir=root) as folder, Round(options, shape, Path(folder)) as run:
+            measured = method(run)
+        for case, peak in zip(measured, run.peak_mebibytes):
+            times.setdefault(case, []).append(measured[case])
+            peaks[case] = max(peak, peaks.get(case, 0))
+    for case, rounds in times.items():
+        ours = statistics.median(seconds.ours for seconds in rounds)
+        peer = statistics.median(seconds.peer for seconds in rounds)
+        ratio = statistics.median(seconds.peer / seconds.ours for seconds in rounds)
+        print(f'| {case} | {shape} | {ours:.1f} s | {peer:.1f} s | {ratio:.2f} | {peaks[case]} MiB |', flush=True)
+
+
 def main() -> None:
     parser = parser_with_executable(__doc__)
     parser.add_argument('--rows', type=int, default=1_000_000)
@@ -299,16 +335,7 @@ def main() -> None:
         print('| Case | Shape | RainStorm | Peer | Ratio | Memory |\n|---|---|---|---|---|---|')
         for shape in options.shapes:
             for method in dict.fromkeys(METHODS[case] for case in options.cases):
-                rounds, peaks = [], []
-                for _ in range(options.rounds):
-                    with tempfile.TemporaryDirectory(dir=root) as folder, Round(options, shape, Path(folder)) as one:
-                        rounds.append(method(one))
-                        peaks.append(one.peak_mebibytes)
-                for case, peak in zip(rounds[0], map(max, zip(*peaks))):
-                    pairs = [times[case] for times in rounds]
-                    ours, peer = map(statistics.median, zip(*pairs))
-                    ratio = statistics.median(theirs / own for own, theirs in pairs)
-                    print(f'| {case} | {shape} | {ours:.1f} s | {peer:.1f} s | {ratio:.2f} | {peak} MiB |', flush=True)
+                measure(options, shape, method, root)
 
 
 if __name__ == '__main__':

@@ -3,9 +3,12 @@
  *
  *   {"id":7,"note":"a\"b","paid":null}   ->   7 TAB a"b TAB \N
  *
- * 1. Each member has a form, which admits null and the usual spellings of one type. No value is rounded.
- * 2. A record with any other member or value is left out and listed, so that the caller can judge it.
+ * 1. Each member has a rule with a "form" (`CELL`), which admits the usual spellings of one type. No value is rounded.
+ * 2. A record with any other member or value is "unusual". It is left out and listed, so that the caller can judge it.
  * 3. The bytes of strings are not checked for UTF-8.
+ *
+ * The `append` functions read `json` from the index `at`, and write to `out`. Like the `skip` functions,
+ * they return the index after what they have read, or -1 if the value has another form.
  */
 import {
   isPlainTime,
@@ -27,6 +30,7 @@ import { opensJson, skipValue } from './json-member.ts';
 import { copyPlainText } from './json-string.ts';
 
 export const CELL = {
+  /** No value but null. */
   null: 0,
   boolean: 1,
   integer: 2,
@@ -37,7 +41,7 @@ export const CELL = {
   double: 5,
   text: 6,
   date: 7,
-  /** Without an offset. */
+  /** A timestamp has no offset from UTC, and an instant has one. */
   timestamp: 8,
   instant: 9,
   uuid: 10,
@@ -53,7 +57,7 @@ export const CELL = {
 } as const;
 
 export interface CellRule {
-  /** `"name":` */
+  /** The bytes that precede the value: `"name":`. */
   readonly label: Uint8Array;
   readonly form: (typeof CELL)[keyof typeof CELL];
   /** The most bytes of a text or an integer, or decimal places of a decimal or a time. */
@@ -94,10 +98,12 @@ const NULL_ELEMENT = Buffer.from('NULL');
 const [NULL, TRUE, FALSE] = ['null', 'true', 'false'].map((word) => Buffer.from(word));
 /** By the character after a backslash, the one that it stands for. */
 const JSON_ESCAPES = byteTable('"\\/bfnrt', '"\\/\b\f\n\r\t');
-/** The other way around, for COPY. */
+/** For each character that COPY escapes, the letter after the backslash. */
 const COPY_ESCAPES = byteTable('\\\t\n\r', '\\tnr');
+/** A surrogate pair, or one escape that is neither NUL nor a surrogate. PostgreSQL stores no others. */
 const UNICODE_ESCAPES =
   /^(?:\\ud[89ab][\da-f]{2}\\ud[c-f][\da-f]{2}|\\u(?!0000|d[89a-f])[\da-f]{4})/i;
+const SURROGATE_PAIR_BYTES = 12;
 
 const out = new ByteSink(64 * 1024);
 /** The text of the current call. */
@@ -107,12 +113,7 @@ export function copyRows({ text, starts, ends, offset, rules, nulls }: CopyRowsA
   const { bytes, view } = bytesOf(text);
   input = view;
   const unusual = [];
-  const padding = rules.reduce((sum, { places }) => sum + places + 1, 3 * nulls);
-  // An element of two bytes, with its comma, gets quotes and may be padded.
-  const growth = rules.reduce(
-    (most, rule) => Math.max(most, rule.isArray ? 3 + rule.places : 0),
-    2,
-  );
+  const { growth, padding } = rowSizeBound(rules, nulls);
   out.reset(SCRATCH_BYTES_KEPT);
   for (let index = 0; index < starts.length; index++) {
     const at = out.length;
@@ -132,131 +133,148 @@ export function copyRows({ text, starts, ends, offset, rules, nulls }: CopyRowsA
   return { text: out.take(), unusual };
 }
 
-/** Each cell is followed by a tab. */
-function appendMembers(b: Buffer, at: number, end: number, rules: readonly CellRule[]): boolean {
+/** A record of n bytes becomes at most `growth * n + padding` bytes, so no append needs to check for room. */
+function rowSizeBound(rules: readonly CellRule[], nulls: number) {
+  let growth = 2; // every byte may need an escape
+  let padding = nulls * '\\N\t'.length;
+  for (const { places, isArray } of rules) {
+    padding += places + 1; // a decimal may get a point and zeros
+    // The shortest element has two bytes with its comma. It gets quotes, and may be padded too.
+    if (isArray) growth = Math.max(growth, 3 + places);
+  }
+  return { growth, padding };
+}
+
+/** Appends the cells of one record, each followed by a tab. False if the record is unusual. */
+function appendMembers(json: Buffer, at: number, end: number, rules: readonly CellRule[]): boolean {
   let i = at;
   for (let n = 0; n < rules.length; n++) {
     const rule = rules[n];
-    if (b[i++] !== (n === 0 ? OPEN : COMMA)) return false;
-    if (b[i] === SPACE) i++;
-    i = skipWord(b, i, rule.label);
+    if (json[i++] !== (n === 0 ? OPEN : COMMA)) return false;
+    if (json[i] === SPACE) i++;
+    i = skipWord(json, i, rule.label);
     if (i < 0) return false;
-    if (b[i] === SPACE) i++;
-    if (rule.strings !== undefined && b[i] === QUOTE) i = appendAnyString(b, i, end, rule);
-    else if (rule.isArray === true && b[i] !== NULL[0]) i = appendArray(b, i, end, rule);
-    else i = appendCell(b, i, end, rule);
+    if (json[i] === SPACE) i++;
+    if (rule.strings !== undefined && json[i] === QUOTE) i = appendAnyString(json, i, end, rule);
+    else if (rule.isArray === true && json[i] !== NULL[0]) i = appendArray(json, i, end, rule);
+    else i = appendCell(json, i, end, rule);
     if (i < 0) return false;
     out.bytes[out.length++] = TAB;
   }
-  return b[i] === CLOSE && i + 1 === end;
+  return json[i] === CLOSE && i + 1 === end;
 }
 
-/** Like the functions below, it returns the end of what it has read, or -1 if that has another form. */
-function appendCell(b: Buffer, at: number, end: number, rule: CellRule): number {
-  if (b[at] === NULL[0]) {
+function appendCell(json: Buffer, at: number, end: number, rule: CellRule): number {
+  if (json[at] === NULL[0]) {
     appendNull();
-    return rule.mayBeNull ? skipWord(b, at, NULL) : -1;
+    return rule.mayBeNull ? skipWord(json, at, NULL) : -1;
   }
-  if (b[at] === QUOTE) {
-    const close = appendString(b, at + 1, end, rule);
-    return close >= 0 && b[close] === QUOTE ? close + 1 : -1;
+  if (json[at] === QUOTE) {
+    const close = appendString(json, at + 1, end, rule);
+    return close >= 0 && json[close] === QUOTE ? close + 1 : -1;
   }
   switch (rule.form) {
     case CELL.boolean:
-      return append(b, at, skipWord(b, at, b[at] === TRUE[0] ? TRUE : FALSE));
+      return append(json, at, skipWord(json, at, json[at] === TRUE[0] ? TRUE : FALSE));
     case CELL.integer: {
-      const last = skipInteger(b, at);
+      const last = skipInteger(json, at);
       if (last < 0 || last - at > rule.limit) return -1;
-      const isWholeDouble = b[last] === DOT && b[last + 1] === ZERO; // any further digit makes the row unusual
+      const isWholeDouble = json[last] === DOT && json[last + 1] === ZERO; // any further digit makes the row unusual
       if (isWholeDouble && rule.keepsWholeDoubles) return -1;
-      return append(b, at, last) + (isWholeDouble ? 2 : 0);
+      return append(json, at, last) + (isWholeDouble ? 2 : 0);
     }
     case CELL.decimal:
-      return appendDecimal(b, at, rule);
+      return appendDecimal(json, at, rule);
     case CELL.number:
-      return skipInteger(b, at) < 0 ? -1 : append(b, at, skipValue(b, at, end, 1));
+      return skipInteger(json, at) < 0 ? -1 : append(json, at, skipValue(json, at, end, 1));
     case CELL.double:
-      return append(b, at, skipDouble(b, at));
+      return append(json, at, skipDouble(json, at));
     case CELL.float:
-      return append(b, at, skipFloat(b, at));
+      return append(json, at, skipFloat(json, at));
     case CELL.json:
-      return opensJson(b[at]) ? appendEscaped(b, at, skipValue(b, at, end, 1)) : -1;
+      return opensJson(json[at]) ? appendEscaped(json, at, skipValue(json, at, end, 1)) : -1;
     default:
       return -1;
   }
 }
 
-function appendAnyString(b: Buffer, at: number, end: number, rule: CellRule): number {
+/** Appends a string for the server to parse. An empty one becomes null if the column cannot hold it. */
+function appendAnyString(json: Buffer, at: number, end: number, rule: CellRule): number {
   const start = out.length;
-  const close = appendText(b, at + 1, end);
+  const close = appendText(json, at + 1, end);
   if (close < 0 || close >= end) return -1;
-  if (close > at + 1)
-    return rule.strings === 'all' || isPlainTime(out.bytes, start, out.length) ? close + 1 : -1;
+  const isEmpty = close === at + 1;
+  if (!isEmpty) {
+    const isAccepted = rule.strings === 'all' || isPlainTime(out.bytes, start, out.length);
+    return isAccepted ? close + 1 : -1;
+  }
   if (rule.mayBeEmpty) return close + 1;
   appendNull();
   return rule.mayBeNull ? close + 1 : -1;
 }
 
-function appendArray(b: Buffer, at: number, end: number, rule: CellRule): number {
-  if (b[at] !== OPEN_LIST || rule.form === CELL.null) return -1;
+/** `[1, null]` becomes `{"1",NULL}`. */
+function appendArray(json: Buffer, at: number, end: number, rule: CellRule): number {
+  if (json[at] !== OPEN_LIST || rule.form === CELL.null) return -1;
   out.bytes[out.length++] = OPEN;
-  let i = b[at + 1] === CLOSE_LIST ? at + 1 : appendElement(b, at + 1, end, rule);
-  while (i >= 0 && b[i] === COMMA) {
+  let i = json[at + 1] === CLOSE_LIST ? at + 1 : appendElement(json, at + 1, end, rule);
+  while (i >= 0 && json[i] === COMMA) {
     out.bytes[out.length++] = COMMA;
-    i = appendElement(b, b[i + 1] === SPACE ? i + 2 : i + 1, end, rule);
+    i = appendElement(json, json[i + 1] === SPACE ? i + 2 : i + 1, end, rule);
   }
   out.bytes[out.length++] = CLOSE;
-  return i >= 0 && b[i] === CLOSE_LIST ? i + 1 : -1;
+  return i >= 0 && json[i] === CLOSE_LIST ? i + 1 : -1;
 }
 
-/** One that would need an escape is unusual. */
-function appendElement(b: Buffer, at: number, end: number, rule: CellRule): number {
-  if (b[at] === NULL[0]) {
+/** An element with a quote or a backslash would need a second level of escapes, so it is unusual. */
+function appendElement(json: Buffer, at: number, end: number, rule: CellRule): number {
+  if (json[at] === NULL[0]) {
     append(NULL_ELEMENT, 0, NULL_ELEMENT.length);
-    return skipWord(b, at, NULL);
+    return skipWord(json, at, NULL);
   }
   out.bytes[out.length++] = QUOTE;
   const start = out.length;
-  const last = appendCell(b, at, end, rule);
+  const last = appendCell(json, at, end, rule);
   for (let i = start; i < out.length; i++)
     if (out.bytes[i] === QUOTE || out.bytes[i] === BACKSLASH) return -1;
   out.bytes[out.length++] = QUOTE;
   return last;
 }
 
-/** @param at after the opening quote */
-function appendString(b: Buffer, at: number, end: number, rule: CellRule): number {
+/** Starts after the opening quote, and stops where the closing quote should be. */
+function appendString(json: Buffer, at: number, end: number, rule: CellRule): number {
   switch (rule.form) {
     case CELL.text: {
-      const close = appendText(b, at, end);
-      return close - at > rule.limit || (close === at && !rule.mayBeEmpty && !rule.isArray)
-        ? -1
-        : close;
+      const close = appendText(json, at, end);
+      const isTooLong = close - at > rule.limit;
+      const standsForNull = close === at && !rule.mayBeEmpty && !rule.isArray;
+      return isTooLong || standsForNull ? -1 : close;
     }
     case CELL.decimal:
-      return appendDecimal(b, at, rule);
+      return appendDecimal(json, at, rule);
     case CELL.date:
-      return append(b, at, skipDate(b, at));
+      return append(json, at, skipDate(json, at));
     case CELL.timestamp:
-      return append(b, at, skipTimestamp(b, at, rule.limit));
+      return append(json, at, skipTimestamp(json, at, rule.limit));
     case CELL.instant:
-      return append(b, at, skipOffset(b, skipTimestamp(b, at, rule.limit)));
+      return append(json, at, skipOffset(json, skipTimestamp(json, at, rule.limit)));
     case CELL.uuid:
-      return append(b, at, skipUuid(b, at));
+      return append(json, at, skipUuid(json, at));
     case CELL.time:
-      return append(b, at, skipTime(b, at, rule.limit));
+      return append(json, at, skipTime(json, at, rule.limit));
     case CELL.interval:
-      return append(b, at, skipInterval(b, at, rule.limit));
+      return append(json, at, skipInterval(json, at, rule.limit));
     case CELL.hex:
-      return append(b, at, skipHex(b, at));
+      return append(json, at, skipHex(json, at));
     case CELL.base64:
-      return appendBase64(b, at, end);
+      return appendBase64(json, at, end);
     default:
       return -1;
   }
 }
 
-function appendText(b: Buffer, at: number, end: number): number {
+/** Copies a string up to its closing quote, and turns the escapes of JSON into those of COPY. */
+function appendText(json: Buffer, at: number, end: number): number {
   const to = out.bytes;
   let length = out.length;
   let i = at;
@@ -264,12 +282,14 @@ function appendText(b: Buffer, at: number, end: number): number {
     const plain = copyPlainText(input, i, out.view, length);
     i += plain;
     length += plain;
-    if (i >= end || b[i] === QUOTE) break;
-    let byte = b[i++];
+    if (i >= end || json[i] === QUOTE) break;
+    let byte = json[i++];
     if (byte < SPACE) return -1;
     if (byte === BACKSLASH) {
-      if (b[i] === LETTER_U) {
-        const escapes = UNICODE_ESCAPES.exec(b.toString('latin1', i - 1, i + 11))?.[0];
+      if (json[i] === LETTER_U) {
+        const escapes = UNICODE_ESCAPES.exec(
+          json.toString('latin1', i - 1, i - 1 + SURROGATE_PAIR_BYTES),
+        )?.[0];
         if (escapes === undefined) return -1;
         const character: string = JSON.parse(`"${escapes}"`);
         i += escapes.length - 1;
@@ -278,7 +298,9 @@ function appendText(b: Buffer, at: number, end: number): number {
           length += to.write(character, length);
           continue;
         }
-      } else byte = JSON_ESCAPES[b[i++]];
+      } else {
+        byte = JSON_ESCAPES[json[i++]];
+      }
       if (byte === 0) return -1;
       if (COPY_ESCAPES[byte] !== 0) {
         to[length++] = BACKSLASH;
@@ -291,20 +313,21 @@ function appendText(b: Buffer, at: number, end: number): number {
   return i;
 }
 
-function appendBase64(b: Buffer, at: number, end: number): number {
-  const close = b.indexOf(QUOTE, at);
+/** Writes the bytes in PostgreSQL's hex format. Node skips invalid base64, so a round trip checks it. */
+function appendBase64(json: Buffer, at: number, end: number): number {
+  const close = json.indexOf(QUOTE, at);
   if (close < 0 || close > end) return -1;
-  const text = b.toString('latin1', at, close);
+  const text = json.toString('latin1', at, close);
   const bytes = Buffer.from(text, 'base64');
   if (bytes.toString('base64') !== text) return -1;
   out.length += out.bytes.write(`\\\\x${bytes.toString('hex')}`, out.length, 'latin1');
   return close;
 }
 
-function appendDecimal(b: Buffer, at: number, { limit, places }: CellRule): number {
-  const point = skipInteger(b, at);
-  const end = skipFraction(b, point, limit);
-  if (append(b, at, end) < 0) return -1;
+function appendDecimal(json: Buffer, at: number, { limit, places }: CellRule): number {
+  const point = skipInteger(json, at);
+  const end = skipFraction(json, point, limit);
+  if (append(json, at, end) < 0) return -1;
   if (end === point && places > 0) out.bytes[out.length++] = DOT;
   for (let n = Math.max(0, end - point - 1); n < places; n++) out.bytes[out.length++] = ZERO;
   return end;
@@ -315,22 +338,24 @@ function appendNull(): void {
   out.bytes[out.length++] = LETTER_N;
 }
 
-function append(b: Buffer, at: number, end: number): number {
+/** Copies the bytes up to `end`. An `end` of -1 copies nothing, and is passed on. */
+function append(json: Buffer, at: number, end: number): number {
   const to = out.bytes;
   let length = out.length;
-  for (let i = at; i < end; i++) to[length++] = b[i];
+  for (let i = at; i < end; i++) to[length++] = json[i];
   out.length = length;
   return end;
 }
 
-function appendEscaped(b: Buffer, at: number, end: number): number {
+/** Copies nested JSON as it is written, with the escapes that COPY needs. */
+function appendEscaped(json: Buffer, at: number, end: number): number {
   const to = out.bytes;
   let length = out.length;
   for (let i = at; i < end; i++) {
-    const isSpecial = b[i] === BACKSLASH || b[i] <= CR;
-    if (isSpecial && b[i] === TAB) return -1; // it may mark JSON's null
+    const isSpecial = json[i] === BACKSLASH || json[i] <= CR;
+    if (isSpecial && json[i] === TAB) return -1; // it may mark JSON's null
     if (isSpecial) to[length++] = BACKSLASH;
-    to[length++] = isSpecial ? COPY_ESCAPES[b[i]] : b[i];
+    to[length++] = isSpecial ? COPY_ESCAPES[json[i]] : json[i];
   }
   out.length = length;
   return end;

@@ -1,8 +1,12 @@
 """Turns the changes of a table into the results of a sink with `apply=True`, and marks where transactions end.
 
-1. Both work without state: each batch says whether it belongs to a transaction, and a marker ends that.
+Such a sink is a mirror. `{"op": "update", "before": null, "after": {"id": 1, "n": 2}}` gives it the row
+`{"id": 1, "n": 2}`, and a deletion gives it `Delete({"id": 1})`. A change may also have "notes": further members for
+what its JSON cannot express, such as which nulls are JSON's null and not SQL's. A table gets them as `$exact`.
+
+1. Neither operator has state: each batch says whether it belongs to a transaction, and a marker ends that.
 2. Directly after the source, a change is still text. Its row is passed on as it is, so no number is rounded.
-3. A table keeps the large values that an update did not change. Those in the change were read later, and may be newer.
+3. A table keeps the large values that an update left `unchanged`. The source read those later, so they may be too new.
 4. A change that fails on its way to a mirror ends the run. As a dead letter, it would leave the mirror different.
 5. A batch in which PostgreSQL reports only whole new rows is not parsed: cutting off the envelopes leaves its results.
 """
@@ -36,6 +40,7 @@ if TYPE_CHECKING:
 _decoder = JSONDecoder(parse_float=Digits, parse_int=Digits)
 _EXPECTED = "apply=True takes changes, which are dictionaries with 'op', 'before' and 'after'"
 _NOTES = frozenset(('unchanged', 'jsonNulls', 'arrays', 'sqlTypes'))
+# For a note on the new row, the name of the same note on the old row.
 _OLD_NOTES = {'jsonNulls': 'oldJsonNulls', 'arrays': 'oldArrays'}
 _OPERATIONS = ('snapshot', 'insert', 'update', 'delete', 'truncate')
 # The end of one change and the start of the next, as `changeJson` of the PostgreSQL source writes them.
@@ -70,7 +75,7 @@ class Transactions(Operator):
         return False
 
     def take_copy(self, data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
-        """The same for a snapshot in the text of COPY."""
+        """Like `take_text`, for a snapshot in the text of COPY."""
         return False
 
     def check(self, failure: Failure, operators: Sequence[Operator]) -> None:
@@ -79,22 +84,29 @@ class Transactions(Operator):
 
 class Mirror(Transactions):
     @cached_property
+    def _is_table(self) -> bool:
+        return bool(self.terms.get('isTable'))
+
+    @cached_property
     def _is_typed(self) -> bool:
+        """Whether a source converts its values to Python's types, such as `Decimal`."""
         return any(source.form.typed for source in self.context.graph.sources if source in self._upstream)
 
     @cached_property
     def _is_keyless(self) -> bool:
-        return bool(self.terms.get('isTable')) and not self.sink.key
+        return self._is_table and not self.sink.key
 
     @cached_property
     def _debezium(self) -> DebeziumChanges:
-        return DebeziumChanges(keeps_missing=bool(self.terms.get('isTable')))
+        return DebeziumChanges(keeps_missing=self._is_table)
 
     def check(self, failure: Failure, operators: Sequence[Operator]) -> None:
         if self._is_typed and isinstance(failure.error, SourceValueError):
             raise UnsupportedError(f'{failure.error}. A mirror leaves out no change') from None
-        failed = failure.retry and failure.retry[0]
-        if not self.context.is_retried and any(one.name == failed and one.node in self._upstream for one in operators):
+        if self.context.is_retried:
+            return
+        failed_step = failure.retry and failure.retry[0]
+        if any(operator.name == failed_step and operator.node in self._upstream for operator in operators):
             problem = f'{Place(failure).role} failed on {shown(failure.record)} ({cause_of(failure)})'
             raise UnsupportedError(f'{problem}, and a mirror leaves out no change') from failure.error
 
@@ -104,16 +116,23 @@ class Mirror(Transactions):
         return [BEGIN, TRUNCATE] if is_replaced else super().signals(notice)
 
     def take_text(self, source: Source, data: bytes, count: int) -> bool:
-        """(5)"""
+        """Cuts the envelopes off a batch of whole new rows, without parsing it (5)."""
         is_postgres = (source.path or '').startswith(('postgres://', 'postgresql://'))
-        if not (is_postgres and self.terms.get('isTable') and self.sink.key and self.sink.is_typed) or self._is_typed:
+        is_keyed_table = self._is_table and self.sink.key and self.sink.is_typed
+        needs_records = self._is_typed or self.context.tap is not None
+        if not is_postgres or not is_keyed_table or needs_records:
             return False
-        if self.context.tap is not None or data.count(b'}}\n') != count:  # a change with notes ends with a list
+        if data.count(b'}}\n') != count:  # a change with notes ends with a list
             return False
+        # The prefix lets the pattern match the first change too.
         rows, found = re.subn(_BETWEEN_NEW_ROWS, b'\n', b'}\n' + data)
-        labels = [dumps(name, ensure_ascii=False).encode() + b':' for name in self.sink.key]
-        if found != count or any(rows.count(label) < count or label + b'null' in rows for label in labels):
+        if found != count:
             return False
+        for name in self.sink.key:
+            label = dumps(name, ensure_ascii=False).encode() + b':'
+            if rows.count(label) < count or label + b'null' in rows:
+                return False  # the key may be missing or null, which `_key` reports
+        # This drops the line feed of the prefix, and the brace that closes the last envelope.
         self.sink.write_lines(count, rows[1:-2] + b'\n', self.sink.default_types)
         return True
 
@@ -124,13 +143,13 @@ class Mirror(Transactions):
         for place, name in enumerate(types):
             null_cell = rb'\n(?:[^\t]*\t){%d}\\N' % place
             if name in self.sink.key and b'\\' in data and re.search(null_cell, b'\n' + data):
-                return False  # `_key` reports it
+                return False  # a key is null, which `_key` reports
         self.sink.write_lines(count, data, 'copy' + dumps(types))
         return True
 
     def push(self, side: int, chunk: Chunk) -> None:
         results: list[Any] = []
-        picks: list[int] = []
+        picks: list[int] = []  # for each result, the index of its change
         failed = []
         for index, change in enumerate(chunk.values):
             try:
@@ -148,67 +167,90 @@ class Mirror(Transactions):
             self.sink.push(side, chunk.derive(results, lambda: picks, TOGETHER))
 
     def _of_text(self, line: str) -> list[Any]:
-        """(2)"""
+        """The results of a change that is still text. Its rows keep their spelling (2)."""
         if line.strip() in ('', 'null'):
             return []
         change, texts = _members(line)
         if change.get('op') not in _OPERATIONS:
             return self._results(change)
-        results = self._results(change, False)
+        results = self._results(change, has_steps=False)
         if isinstance(results[0], OldRow):
-            notes = self._old_notes(change, False)
+            notes = self._old_notes(change, has_steps=False)
             start = f'{dumps(notes)[:-1]},' if notes else '{'
             results[0] = OldRow(start + texts['before'][1:])
         if change['op'] not in ('delete', 'truncate'):
             results[-1] = texts['after']
-            if self.terms.get('isTable') and not _NOTES.isdisjoint(change):
-                notes = self._exact(change, False)
-                row = {name: dumps(note) for name, note in notes.items()} | _members(texts['after'])[1]
-                kept = (item for item in row.items() if item[0] not in change.get('unchanged', ()))  # (3)
-                results[-1] = '{' + ','.join(f'{dumps(name)}:{text}' for name, text in kept) + '}'
+            if self._is_table and not _NOTES.isdisjoint(change):
+                results[-1] = self._with_notes(texts['after'], change)
         return results
 
+    def _with_notes(self, row: str, change: Mapping[str, Any]) -> str:
+        """The text of a new row with the notes of its change, and without the values that the table keeps (3)."""
+        notes = self._exact(change, has_steps=False)
+        _, fields = _members(row)
+        members = {name: dumps(note) for name, note in notes.items()} | fields
+        unchanged = change.get('unchanged', ())
+        kept = [f'{dumps(name)}:{text}' for name, text in members.items() if name not in unchanged]
+        return '{' + ','.join(kept) + '}'
+
     def _results(self, change: Any, has_steps: bool = True) -> list[Any]:
-        if not (isinstance(change, dict) and change.get('op') in _OPERATIONS):
-            if (change := self._debezium.convert(change)) is None:
-                return []
+        """The results of a parsed change. With `has_steps`, the user's code may have altered it."""
         if not isinstance(change, dict) or change.get('op') not in _OPERATIONS:
-            raise ValueError(f"{_EXPECTED}; change the row in change['after'], and return the change")
+            change = self._debezium.convert(change)
+            if change is None:
+                return []
+            if not isinstance(change, dict) or change.get('op') not in _OPERATIONS:
+                raise ValueError(f"{_EXPECTED}; change the row in change['after'], and return the change")
         op = change['op']
         if self._is_typed:
             from ..formats.non_finite import with_names
 
             change = with_names(change, True)
         if op == 'truncate':
-            if not (self.terms.get('isTable') and 'sqlTypes' in change):
-                return [TRUNCATE]
-            return [Signal(TRUNCATE.name, b'%s\t%s' % (TRUNCATE.code, dumps(change['sqlTypes']).encode()))]
+            return [self._truncation(change)]
         if self._is_keyless:
-            before = change['before']
-            olds: list[Any] = [OldRow({**self._old_notes(change, has_steps), **before})] if before else []
-            return olds if op == 'delete' else [*olds, {**self._exact(change, has_steps), **change['after']}]
+            return self._keyless_results(change, has_steps)
         if op == 'delete':
             return [Delete(self._key(change, 'before'))]
         key = self._key(change, 'after')
-        old = self._key(change, 'before') if op == 'update' and change.get('before') is not None else key
+        has_old_row = op == 'update' and change.get('before') is not None
+        old_key = self._key(change, 'before') if has_old_row else key
         notes = self._exact(change, has_steps)
         row = {**notes, **change['after']} if notes else change['after']
-        return [row] if old is key or text_of(old) == text_of(key) else [Moved(old), row]
+        if has_old_row and text_of(old_key) != text_of(key):
+            return [Moved(old_key), row]
+        return [row]
+
+    def _truncation(self, change: Mapping[str, Any]) -> Signal:
+        """Before a new copy of the source, a table also learns the types of that copy's columns."""
+        if not (self._is_table and 'sqlTypes' in change):
+            return TRUNCATE
+        return Signal(TRUNCATE.name, b'%s\t%s' % (TRUNCATE.code, dumps(change['sqlTypes']).encode()))
+
+    def _keyless_results(self, change: Mapping[str, Any], has_steps: bool) -> list[Any]:
+        """A table without a key deletes one copy of the old row, and inserts the new one."""
+        results: list[Any] = []
+        if change['before']:
+            results.append(OldRow({**self._old_notes(change, has_steps), **change['before']}))
+        if change['op'] != 'delete':
+            results.append({**self._exact(change, has_steps), **change['after']})
+        return results
 
     def _old_notes(self, change: Mapping[str, Any], has_steps: bool) -> dict[str, Any]:
+        """Like `_exact`, for the old row."""
         lists = {name: change[old] for name, old in _OLD_NOTES.items() if old in change}
         return self._exact({'after': change['before'], **lists}, has_steps)
 
     def _exact(self, change: Mapping[str, Any], has_steps: bool) -> dict[str, Any]:
-        """The member that tells a table what JSON cannot express; see src/connectors/sql/batch-writer.ts."""
-        if not (self.terms.get('isTable') and ('jsonNulls' in change or 'arrays' in change or 'sqlTypes' in change)):
+        """The member that tells a table what JSON cannot express; see src/connectors/sql/mirrored-values.ts."""
+        if not (self._is_table and ('jsonNulls' in change or 'arrays' in change or 'sqlTypes' in change)):
             return {}
         row = change['after']
-        arrays = {
-            name: text
-            for name, as_list, text in change.get('arrays', ())
-            if not has_steps or text_of(row.get(name)) == text_of(record(as_list))  # no step has changed it
-        }
+        arrays = {}
+        for name, as_list, text in change.get('arrays', ()):
+            # PostgreSQL's own text of an array is valid only while no step has changed the list.
+            if not has_steps or text_of(row.get(name)) == text_of(record(as_list)):
+                arrays[name] = text
         types = {'sqlTypes': change['sqlTypes']} if 'sqlTypes' in change else {}
         return {'$exact': {'jsonNulls': change.get('jsonNulls', []), 'arrays': arrays, **types}}
 
@@ -226,7 +268,9 @@ class Mirror(Transactions):
 
 def _members(text: str) -> tuple[dict[str, Any], dict[str, str]]:
     """The members of a JSON object, as values and as they are written."""
-    values, texts, at = {}, {}, _skip(text, 0, '{')
+    values = {}
+    texts = {}
+    at = _skip(text, 0, '{')
     while True:
         name, at = _decoder.raw_decode(text, at)
         start = _skip(text, at, ':')
