@@ -138,3 +138,16 @@ testUnless(
     ]);
   },
 );
+
+testUnless(postgresMissing, 'upserts replace existing rows with the same values', async (t) => {
+  for (const size of SIZES)
+    await server.sql(`CREATE TABLE upserted_${size} (LIKE plain_few INCLUDING ALL);
+      INSERT INTO upserted_${size} (id, escapes) SELECT id, 'old' FROM plain_${size} WHERE id % 2 = 0`);
+  await runBoth(
+    t,
+    `rainstorm.sql('FROM t', t=rainstorm.jsonl(url('plain'))).to(url('upserted'), key='id', keep='last')`,
+  );
+  await compare(t, 'upserted');
+  const textsOf = (table: string) => server.sql(`SELECT id, escapes FROM ${table} ORDER BY id`);
+  t.deepEqual(await textsOf('upserted_many'), await textsOf('plain_many'));
+});
