@@ -1,9 +1,15 @@
+/**
+ * The counts that a task reports to the leader, and partly stores in its log. They form one flat
+ * map of numbers, so a count for each stage or field has that number in its name, as in `sent2`.
+ */
 import type { NamedCount } from '../operator/index.ts';
 
 /** Every log record repeats all counts, so the number of user-defined counters is limited. */
 const COUNTERS_MAX = 50;
 /** The longest name of a count that the control log can read back. */
 const NAME_CHARS_MAX = 64;
+/** How much of the end of a longer name is kept. */
+const NAME_TAIL_CHARS = 20;
 
 /**
  * `missing0` counts the output records that lacked the first field of a consumer's `keyBy`, and so
@@ -18,7 +24,10 @@ export interface StreamCounts {
   readonly [name: `${string}.${'in' | 'out' | 'late' | 'silent'}` | `counted.${string}`]: number;
 }
 
-/** `slots2`: the newest slot table of stage 2 that is in force at the task, when that is not the first one. */
+/**
+ * `slots2`: the newest slot table of stage 2 that is in force at the task, when that is not the
+ * first one.
+ */
 export interface SlotVersions {
   readonly [name: `slots${number}`]: number;
 }
@@ -119,12 +128,13 @@ export function addCounted(counts: StreamCounts, counted: readonly NamedCount[])
   const sums: Record<string, number> = {};
   const before: Readonly<Record<string, number>> = { ...counts };
   let room = counted.length === 0 ? 0 : COUNTERS_MAX - Object.keys(before).filter(isCounter).length;
-  for (const [whole, by] of counted) {
-    const name = shortened(whole);
+  for (const [fullName, increase] of counted) {
+    const name = shortened(fullName);
     const isNew = isCounter(name) && !(name in before) && !(name in sums);
     if (isNew) room -= 1;
-    const known = isNew && room < 0 ? 'counted.other names' : name;
-    sums[known] = Math.max(0, Math.round((sums[known] ?? before[known] ?? 0) + by));
+    const key = isNew && room < 0 ? 'counted.other names' : name;
+    const previous = sums[key] ?? before[key] ?? 0;
+    sums[key] = Math.max(0, Math.round(previous + increase));
   }
   return sums;
 }
@@ -132,7 +142,8 @@ export function addCounted(counts: StreamCounts, counted: readonly NamedCount[])
 /** Keeps both ends, which say what kind of count it is. */
 function shortened(name: string): string {
   if (name.length <= NAME_CHARS_MAX) return name;
-  return `${name.slice(0, NAME_CHARS_MAX - 21)}…${name.slice(-20)}`.toWellFormed();
+  const head = name.slice(0, NAME_CHARS_MAX - NAME_TAIL_CHARS - 1);
+  return `${head}…${name.slice(-NAME_TAIL_CHARS)}`.toWellFormed();
 }
 
 function isCounter(name: string): boolean {

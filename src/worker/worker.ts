@@ -1,5 +1,6 @@
 /**
  * The worker of a node: runs the attempts that the leader orders, and reports their state.
+ * An attempt is one run of a task, numbered by its epoch. A term is the tenure of one leader.
  *
  * Invariants
  * W1  Orders from a term older than the highest one seen are ignored.
@@ -130,8 +131,16 @@ export class Worker {
     };
   }
 
+  #activeAttempts(): Running[] {
+    return [...this.#running.values()].filter(({ task }) => !hasEnded(task));
+  }
+
+  #attemptsOf(job: string): Running[] {
+    return [...this.#running.values()].filter(({ attempt }) => attempt.job === job);
+  }
+
   get load(): WorkerLoad {
-    const running = [...this.#running.values()].filter(({ task }) => !hasEnded(task));
+    const running = this.#activeAttempts();
     return {
       tasks: running.length,
       tuplesInPerSecond: running.reduce((sum, { rates }) => sum + rates.in, 0),
@@ -139,7 +148,7 @@ export class Worker {
     };
   }
 
-  /** What was done on this node. */
+  /** The cumulative counts of each stage on this node, for metrics. */
   get totals(): readonly StageTotals[] {
     return this.#totals.all(this.#options.clock.now());
   }
@@ -155,39 +164,35 @@ export class Worker {
   }
 
   get gauges(): StageGauges[] {
-    const live = [...this.#running.values()].filter(({ task }) => !hasEnded(task));
+    const live = this.#activeAttempts();
     return sumGauges(live.map((running) => ({ ...placeOf(running), counts: running.task.counts })));
   }
 
   /** The watermark of each task that runs here and has one, with the names of its job and stage. */
   get watermarks(): (TaskWatermark & Pick<StageTotals, 'job' | 'stage'>)[] {
-    return [...this.#running.values()].flatMap(({ task, ...running }) => {
-      return task.watermark && !hasEnded(task) ? { ...placeOf(running), ...task.watermark } : [];
+    return this.#activeAttempts().flatMap(({ task, ...running }) => {
+      return task.watermark ? { ...placeOf(running), ...task.watermark } : [];
     });
   }
 
   /** The most frequent keys of a job's tasks on this node. */
   hotKeys(job: string): (HotKey & { readonly task: string })[] {
-    const running = [...this.#running.values()].filter(({ attempt }) => attempt.job === job);
-    return running.flatMap(({ plan, attempt, task }) => {
+    return this.#attemptsOf(job).flatMap(({ plan, attempt, task }) => {
       return task.hotKeys().map((hot) => ({ task: taskName(plan, attempt), ...hot }));
     });
   }
 
   /** The latest outputs of a job's tasks here. A call starts or extends sampling. */
   samples(job: string): (OutputSample & { readonly stage: number })[] {
-    const running = [...this.#running.values()].filter(({ attempt }) => attempt.job === job);
-    return running.flatMap(({ attempt: { stage }, task }) => {
+    return this.#attemptsOf(job).flatMap(({ attempt: { stage }, task }) => {
       return (task.samples?.() ?? []).map((sample) => ({ stage, ...sample }));
     });
   }
 
   /** The time and state of each query in each of a job's tasks here. */
   queryFigures(job: string): QueryFigures[] {
-    const running = [...this.#running.values()].filter(({ attempt }) => attempt.job === job);
-    return running.flatMap((each) =>
-      hasEnded(each.task) ? [] : (each.task.queries?.figures ?? []),
-    );
+    const active = this.#attemptsOf(job).filter(({ task }) => !hasEnded(task));
+    return active.flatMap(({ task }) => task.queries?.figures ?? []);
   }
 
   /** Kills the process group of the operator with this pid; null if no task here owns it. */
@@ -252,18 +257,16 @@ export class Worker {
     await this.#peers.close();
   }
 
+  /** Whether to follow an order of this term (W1). A new leader is sent all reports (W3). */
   #obeys(connection: Connection, { term }: { term: number }): boolean {
     if (this.#closed) return false;
     if (term < this.#term) {
-      this.#options.log.warn('ignored an order from a stale term', {
-        term,
-        newest: this.#term,
-      });
+      this.#options.log.warn('ignored an order from a stale term', { term, newest: this.#term });
       return false;
     }
-    const isNew = this.#leader === null || term > this.#term;
+    const isNewLeader = this.#leader === null || term > this.#term;
     this.#term = term;
-    if (isNew) {
+    if (isNewLeader) {
       this.#leader = connection;
       for (const running of this.#running.values()) this.#reportSoon(running);
     }
@@ -276,7 +279,7 @@ export class Worker {
     const existing = this.#running.get(key);
     if (existing !== undefined && existing.attempt.epoch >= epoch)
       return this.#reportSoon(existing);
-    const before = this.#drop(key);
+    const previousStopped = this.#drop(key);
     const attempt = { job, stage, index, epoch };
     const plan = planJob(job, decodeJobSpec(order.spec));
     const consumers = consumerTasks(plan, stage);
@@ -289,7 +292,7 @@ export class Worker {
     const running: Running = {
       attempt,
       plan,
-      task: this.#make(plan, attempt, diagnostics),
+      task: this.#createTask(plan, attempt, diagnostics),
       diagnostics,
       noted: null,
       outage: null,
@@ -302,7 +305,7 @@ export class Worker {
     this.#reportSoon(running);
     this.#keepReporting();
     this.#options.log.info('attempt started', { attempt: attemptName(plan, attempt) });
-    before
+    previousStopped
       .then(() => running.task.start())
       .catch((error: unknown) =>
         this.#options.log.error('an attempt could not start', { reason: reasonOf(error) }),
@@ -310,7 +313,7 @@ export class Worker {
   }
 
   /** Writes the start and the end of an attempt to its diagnostic log, once each. */
-  #note(running: Running): void {
+  #logStateChange(running: Running): void {
     const { task, diagnostics, noted, rates } = running;
     if (task.state === noted) return;
     running.noted = task.state;
@@ -319,11 +322,11 @@ export class Worker {
       running.totalled ??= task.counts;
       diagnostics.started(task.pids(), task.operator);
     }
-    if (hasEnded(task)) this.#total(running);
+    if (hasEnded(task)) this.#addToTotals(running);
     if (hasEnded(task)) diagnostics.ended(task.fault === null ? task.state : task.fault.message);
   }
 
-  #total(running: Running, counts = running.task.counts): void {
+  #addToTotals(running: Running, counts = running.task.counts): void {
     const { totalled: before, plan, attempt } = running;
     if (before === null) return;
     running.totalled = counts;
@@ -331,7 +334,7 @@ export class Worker {
     this.#totals.add(placeOf(running), { before, counts, ...at });
   }
 
-  #make(plan: JobPlan, attempt: Attempt, diagnostics: TaskDiagnostics): Task {
+  #createTask(plan: JobPlan, attempt: Attempt, diagnostics: TaskDiagnostics): Task {
     const key = keyOf(attempt);
     const context: TaskContext = {
       plan,
@@ -348,7 +351,7 @@ export class Worker {
       changed: () => {
         const running = this.#running.get(key);
         if (running?.attempt !== attempt) return;
-        this.#note(running);
+        this.#logStateChange(running);
         this.#reportSoon(running);
       },
     };
@@ -360,9 +363,7 @@ export class Worker {
     this.#hub.routesChanged();
   }
 
-  /**
-   * Gives a stage's new slot table to its producers, and to its tasks, which wake if given keys.
-   */
+  /** Gives a stage's new assignment of keys to its producers and to its own tasks. */
   #repartition({ job, stage, version, table: bytes }: TaskSlots): void {
     const table = decodeSlots(bytes);
     for (const { attempt, plan, task } of this.#running.values()) {
@@ -384,8 +385,7 @@ export class Worker {
     if (mode === 'drain') return running.task.drain();
     if (mode !== 'now') return running.task.hold(mode === 'hold');
     void this.#drop(key);
-    const others = [...this.#running.values()].some(({ attempt }) => attempt.job === order.job);
-    if (!others) this.#routes.forget(order.job);
+    if (this.#attemptsOf(order.job).length === 0) this.#routes.forget(order.job);
   }
 
   /** Removes the attempt; resolves when its resources are released. */
@@ -393,7 +393,7 @@ export class Worker {
     const before = this.#stopping.get(key) ?? Promise.resolve();
     const running = this.#running.get(key);
     if (running === undefined) return before;
-    this.#total(running);
+    this.#addToTotals(running);
     this.#running.delete(key);
     const stopped = Promise.all([before, running.task.stop()]).then(() => {
       if (running.task.state === 'stopped') running.diagnostics.ended('stopped');
@@ -404,6 +404,7 @@ export class Worker {
     return stopped;
   }
 
+  /** Finds the task to which a producer wants to open a channel. */
   #consumer(open: ChannelOpen): Consumer {
     const { job, toStage, toIndex, fromStage, fromIndex } = open;
     const running = this.#running.get(keyOf({ job, stage: toStage, index: toIndex }));
@@ -421,7 +422,7 @@ export class Worker {
     running.reportDue = true;
     queueMicrotask(() => {
       running.reportDue = false;
-      this.#send(running, running.task.counts, { isPeriodic: false });
+      this.#sendReport(running, running.task.counts, { isPeriodic: false });
     });
   }
 
@@ -433,14 +434,14 @@ export class Worker {
         running.task.look?.();
         const { counts } = running.task;
         running.rates.measure(counts, this.#options.clock.now());
-        this.#total(running, counts);
-        if (!running.reportDue) this.#send(running, counts, { isPeriodic: true });
+        this.#addToTotals(running, counts);
+        if (!running.reportDue) this.#sendReport(running, counts, { isPeriodic: true });
       }
       if (this.#running.size > 0) this.#keepReporting();
     });
   }
 
-  #send(running: Running, counts: TaskCounts, { isPeriodic }: { isPeriodic: boolean }): void {
+  #sendReport(running: Running, counts: TaskCounts, { isPeriodic }: { isPeriodic: boolean }): void {
     const report = reportOf(running, counts, this.#options.taskLogPath(running.attempt));
     if (running.idleReports.admits(report, isPeriodic)) this.#leader?.send(report);
   }

@@ -134,6 +134,6 @@ export function regularPositions(queueBytes: number): readonly Patch[] {
       from: 'SOURCE_QUEUE_BYTES = 4 * 1024 * 1024',
       to: `SOURCE_QUEUE_BYTES = ${queueBytes}`,
     },
-    { file, from: isFull, to: `${isFull} || log.isLogging` },
+    { file, from: isFull, to: `${isFull} || live.log.isLogging` },
   ];
 }

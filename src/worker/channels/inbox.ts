@@ -1,6 +1,11 @@
 /**
  * The receiving side of a task: the channels from all its producers, and the queued blocks.
  *
+ * A producer is an upstream task, and numbers its records 1, 2, 3, ... The network side calls
+ * `open`, `data` and `end`, which drop duplicates and reject superseded attempts. The task calls
+ * `take` for the next batch, and `committed` once that is durable, which acknowledges it. A "turn"
+ * is a producer's switch to a new slot table, the assignment of keys to tasks, during a rescale.
+ *
  * Invariants
  * I1  The blocks of one producer are dequeued in sequence order. `input-queue.ts` chooses among
  *     producers.
@@ -38,7 +43,10 @@ export interface InboundLink {
   endAck(): void;
   /** All input routed by slot tables before `version` has taken effect. */
   turned(version: number): void;
-  /** The newest event time of some splits, in microseconds. Only for a producer that sends split notices. */
+  /**
+   * The newest event time of some splits, in microseconds. Only for a producer that sends split
+   * notices.
+   */
   hint?(newest: Readonly<Record<string, number>>): void;
   /** The consumer needs no further record. */
   satisfied?(): void;
@@ -105,10 +113,8 @@ export class Inbox {
       caughtUpSeq: Number.POSITIVE_INFINITY,
     }));
     const bytes = (options.windowScale ?? 1) * INBOX_BYTES;
-    this.#credit = Math.max(
-      CREDIT_BYTES_MIN,
-      Math.floor(bytes / Math.max(1, this.#producers.length - this.#unread.length)),
-    );
+    const senders = Math.max(1, this.#producers.length - this.#unread.length);
+    this.#credit = Math.max(CREDIT_BYTES_MIN, Math.floor(bytes / senders));
     this.#arrived = options.arrived;
     this.broken = options.broken;
     this.#rejected = options.rejected ?? (() => undefined);
@@ -138,7 +144,7 @@ export class Inbox {
     return this.#queue.hasLargeBatch;
   }
 
-  /** Everything up to this number is durable of producer `producer`. */
+  /** The highest sequence number from `producer` whose effects are durable. */
   committedSeq(producer: number): number {
     return this.#producers[producer].receiver.committedSeq;
   }
@@ -284,7 +290,7 @@ export class Inbox {
     this.#queue.pause(producers);
   }
 
-  /** Acknowledges the inputs of a batch that has become durable (R2, I4). */
+  /** Acknowledges the inputs of a batch that has become durable (I4). */
   committed(inputs: readonly ConsumedInput[]): void {
     for (const { producer, fromEpoch, lastSeq, ended } of inputs) {
       const entry = this.#producers[producer];

@@ -1,13 +1,19 @@
 /**
- * The blocks that wait in an inbox, and which of them go to the operator next. Pure.
+ * Queues the blocks of records that a task has received, and forms the operator's next batch.
+ *
+ * Each producer (upstream task) has a lane with its blocks, followed by its end. `take` merges the
+ * oldest blocks of the open lanes. A lane is closed while it waits for its turn, or while the
+ * operator has paused it, as a join does with an input that runs ahead. This file does no I/O.
  *
  * Invariants
- *   Q1  The items of one producer leave in order, and its end leaves last. Among the producers that may be taken, the
- *       oldest item leaves first.
- *   Q2  A producer that follows others is taken only after their ends.
- *   Q3  A block with a split notice or with retried letters is a batch of its own, and so is an end marker.
- *   Q4  Pausing cannot deadlock the job. A paused producer is left alone only while the operator waits for another one,
- *       and while backpressure on it cannot reach a producer that is awaited.
+ *   Q1  The items of one producer leave in order, and its end leaves last. Among the producers that
+ *       may be taken, the oldest item leaves first.
+ *   Q2  A producer in one of the `sequences` is taken only after the ends of those before it.
+ *   Q3  A block with a split notice or with retried letters is a batch of its own, and so is an end
+ *       marker.
+ *   Q4  Pausing cannot deadlock the job. A paused producer is left alone only while the operator
+ *       waits for another one, and while backpressure on it cannot reach a producer that is
+ *       awaited.
  */
 import type { SequencedBlock } from '../../kernels/index.ts';
 import {
@@ -39,14 +45,17 @@ export interface InboxBatch {
   readonly bytes: number;
   /** The batch is only the end of a producer, and the operator is to be notified of it. */
   readonly isEndMarker?: boolean;
-  /** It is the marker of no producer, and all producers have ended. */
+  /** Set only in `CLOSING`: all producers have ended. */
   readonly isClosing?: true;
-  /** It is the marker of no producer, and all producers have caught up. */
+  /** Set only in `CAUGHT_UP`: all producers have caught up. */
   readonly isCaughtUp?: true;
   readonly retried?: RetriedFrom | undefined;
 }
 
-/** The end marker of no producer. A query may have postponed its results for a batch that will never come again. */
+/**
+ * An empty batch that lets a query emit the results that it has postponed. After a recovery, no
+ * other batch may ever come.
+ */
 export const RESTORED: InboxBatch = {
   blocks: [],
   inputs: [],
@@ -90,9 +99,9 @@ export interface InputRules {
   readonly separatesProducers?: boolean;
   /** The producers whose ends the operator is notified of, except for the last one to end. */
   readonly marked?: readonly number[];
-  /** By producer, a number that it shares with those that backpressure on it could reach (Q4). */
+  /** A group number for each producer. Backpressure can spread within a group (Q4). */
   readonly components?: readonly number[];
-  /** By each producer that sends the records of other sources: all inputs of the operator that it sends. */
+  /** For each producer that reads several sources, the inputs of the operator that it feeds. */
   readonly shared?: ReadonlyMap<number, readonly number[]>;
 }
 
@@ -232,11 +241,11 @@ function isComplete({ hasEnded, items }: Lane): boolean {
   return items.length === 0 ? hasEnded : items.at(-1)?.item.kind === 'end';
 }
 
+/** Whether a block must be a batch of its own (Q3). A notice with only a layout does not count. */
 function isAlone({ bytes, retried }: QueuedBlock): boolean {
   const { layout: _, ...notice } = noticeOf(bytes) ?? { layout: undefined };
-  return (
-    retried !== undefined || isRowBlock(bytes) || isMarker(bytes) || Object.keys(notice).length > 0
-  );
+  const hasNotice = Object.keys(notice).length > 0;
+  return retried !== undefined || isRowBlock(bytes) || isMarker(bytes) || hasNotice;
 }
 
 /** A batch has one layout. */
@@ -244,9 +253,14 @@ function haveSameLayout(a: Uint8Array, b: Uint8Array): boolean {
   return JSON.stringify(noticeOf(a)?.layout) === JSON.stringify(noticeOf(b)?.layout);
 }
 
-/** The size of equal parts of at most `most`. With a small rest, processes that alternate would get unequal work. */
+/**
+ * The size that divides `count` records into equal batches of at most `most`: 110 with a limit of
+ * 100 gives 55. Batches of 100 and 10 would give alternating processes unequal work.
+ */
 function evenPart(count: number, most: number): number {
-  return count <= most ? most : Math.ceil(count / Math.ceil(count / most));
+  if (count <= most) return most;
+  const batches = Math.ceil(count / most);
+  return Math.ceil(count / batches);
 }
 
 /** A batch under construction. */

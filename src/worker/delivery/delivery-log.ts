@@ -1,4 +1,7 @@
-/** The log of a sink's delivery. Each entry is the whole state, as JSON; only the newest counts. */
+/**
+ * The durable record of how much of a sink's output log has reached an external system. It is a
+ * HyDFS file in which each entry is the whole state as a line of JSON, so only the last one counts.
+ */
 import { text as readText } from 'node:stream/consumers';
 import { type FileSystem, type FileWriter, lengthOf } from '../../hydfs/index.ts';
 import { deliveryFileName, type SinkRef } from '../../job/index.ts';
@@ -7,8 +10,9 @@ import { deliveryFileName, type SinkRef } from '../../job/index.ts';
 const TRIM_BYTES = 4 * 1024 * 1024;
 
 export interface DeliveryState {
-  /** The output log has arrived up to this offset, which is after so many results. */
+  /** The output log has arrived up to this byte offset. */
   readonly delivered: number;
+  /** The number of results before that offset. */
   readonly results: number;
   /** The state set by the control lines before `delivered` (`LogPosition`). */
   readonly types?: string | undefined;
@@ -17,17 +21,20 @@ export interface DeliveryState {
   readonly pending: number | null;
   /** The numbers of the undelivered results that the destination has rejected. */
   readonly skipped: readonly number[];
-  /** How many it has ever rejected. */
+  /** How many results the destination has rejected in total. */
   readonly rejected: number;
-  /** The newest of these, whose dead letters may be missing. */
+  /** The latest rejections, until their dead letters are known to have been written. */
   readonly letters: readonly { readonly result: number; readonly reason: string }[];
-  /** For the lead of a group, or in a new version: the next commit needs results that are not in the output logs yet. */
+  /**
+   * For the lead of a group, or in a new version: the next commit needs results that are not in the
+   * output logs yet.
+   */
   readonly awaitsInput?: boolean;
   /** Only in a new version: the ends of the first batches of this sink or its group (`rehearsal.ts`). */
   readonly rehearsed?: readonly number[];
-  /** How long the latest batch took to arrive. A source that rests leaves time for that. */
+  /** How long the latest batch took to arrive. A source that batches its input allows for that. */
   readonly tookMs?: number;
-  /** See `DestinationOptions`. */
+  /** A value that the connector has stored for itself; see `DestinationOptions`. */
   readonly remembered: unknown;
 }
 
@@ -55,7 +62,7 @@ export async function readDelivery(
   return state;
 }
 
-/** The same for a client, which reads bytes and no entries. It reads all that has not been trimmed. */
+/** Like `readDelivery`, for a client, which cannot read single entries and so reads the whole log. */
 export async function readDeliveryAsClient(
   fs: Pick<FileSystem, 'stat' | 'read'>,
   sink: SinkRef,
@@ -64,7 +71,8 @@ export async function readDeliveryAsClient(
   if (!(await lengthOf(fs, name))) return START;
   const { trimmedTo: from, length: to } = await fs.stat(name);
   const text = await readText(fs.read(name, { from, to }));
-  return JSON.parse(text.slice(text.trimEnd().lastIndexOf('\n') + 1)) as DeliveryState;
+  const lastLineStart = text.trimEnd().lastIndexOf('\n') + 1;
+  return JSON.parse(text.slice(lastLineStart)) as DeliveryState;
 }
 
 export class DeliveryLog {
@@ -91,20 +99,20 @@ export class DeliveryLog {
     return log;
   }
 
-  /** Not called again before it has resolved. @throws FENCED */
+  /** Appends the state with `change` applied. Calls must not overlap. @throws FENCED */
   async write(change: Partial<DeliveryState>): Promise<void> {
     const state = { ...this.state, ...change };
     const entry = Buffer.from(`${JSON.stringify(state)}\n`);
-    const { length: bytes } = entry;
     const { name } = this.#writer;
-    this.#untrimmed += bytes;
-    const before = this.#untrimmed < TRIM_BYTES ? null : (await this.#fs.stat(name)).length;
+    this.#untrimmed += entry.length;
+    const isTrimDue = this.#untrimmed >= TRIM_BYTES;
+    const lengthBefore = isTrimDue ? (await this.#fs.stat(name)).length : null;
     this.#seq += 1;
     await this.#writer.append({ seq: this.#seq, parts: [entry] });
     this.state = state;
-    if (before === null) return;
+    if (lengthBefore === null) return;
     this.#untrimmed = 0;
     // The entry before stays too, since `readDelivery` may have just taken the length.
-    await this.#fs.trim(name, before - 1);
+    await this.#fs.trim(name, lengthBefore - 1);
   }
 }

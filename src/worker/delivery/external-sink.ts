@@ -1,10 +1,15 @@
 /**
- * The `TaskSink` of an external sink that commits by itself.
+ * Ties a task to the delivery of its results to an external system, such as a table or a topic.
+ *
+ * All tasks of the stage append their results to one output log in HyDFS, and a `Delivery` copies
+ * that log to the system. The task polls `end` and `pause` until they return true. Sinks that
+ * commit together with others use `grouped-sink.ts` instead.
  *
  * 1. The first task runs the delivery. It finishes only when the other tasks have left their end
  *    markers and everything has been delivered, so the job ends when delivery does.
- * 2. Every task stops taking input while too much is undelivered, which bounds disk use in an outage. An open
- *    transaction does not count, because only more input can end it. Nor does a wait for other outputs (`rehearsal.ts`).
+ * 2. Every task stops taking input while too much is undelivered, which bounds disk use in an
+ *    outage. An open transaction does not count, because only more input can end it. Nor does a
+ *    wait for other outputs (`rehearsal.ts`).
  */
 import {
   type BatchLimits,
@@ -40,10 +45,10 @@ import { backlogBytesMax, deliveryHost, type TaskSink } from './task-sink.ts';
 
 export type { TaskSink };
 
-/** Between two looks for missing end markers. */
-const MARKER_MS = 50;
+/** How often the first task checks for the end markers of the others. */
+const MARKER_POLL_MS = 50;
 
-type Wait = 'ahead' | 'begun' | 'done';
+type Progress = 'not-begun' | 'begun' | 'done';
 
 export class ExternalSink implements TaskSink {
   isBacklogged = false;
@@ -60,8 +65,8 @@ export class ExternalSink implements TaskSink {
   #log: DeliveryLog | null = null;
   #delivery: Delivery | null = null;
   #delivered: Promise<void> | null = null;
-  #end: Wait = 'ahead';
-  #pause: Wait = 'ahead';
+  #end: Progress = 'not-begun';
+  #pause: Progress = 'not-begun';
 
   private constructor(context: TaskContext, events: PortEvents, limits: BatchLimits) {
     this.#context = context;
@@ -87,7 +92,7 @@ export class ExternalSink implements TaskSink {
       return GroupedSink.open(context, events, output, limits);
     const sink = new ExternalSink(context, events, limits);
     if (attempt.index === 0) await sink.#startDelivery(bound);
-    sink.#own(sink.#watchBacklog());
+    sink.#runInBackground(sink.#watchBacklog());
     return sink;
   }
 
@@ -106,19 +111,19 @@ export class ExternalSink implements TaskSink {
   }
 
   end({ dead = 0 }: { readonly dead?: number }): boolean {
-    if (this.#end === 'ahead') {
+    if (this.#end === 'not-begun') {
       // A job that has dead letters and no result fails (`leader/only-failed.ts`).
       const { plan } = this.#context;
       if (dead > 0 && sinksOf(plan).length === 1) this.#delivery?.keepRowsUnlessReplaced();
       this.#end = 'begun';
-      this.#own(this.#finish());
+      this.#runInBackground(this.#finish());
     }
     return this.#end === 'done';
   }
 
   pause(): boolean {
     this.#delivery?.driver.hurry();
-    if (this.#pause === 'ahead') this.#pause = 'begun';
+    if (this.#pause === 'not-begun') this.#pause = 'begun';
     this.#looks.wake();
     return this.#delivery === null || this.#pause === 'done';
   }
@@ -129,7 +134,8 @@ export class ExternalSink implements TaskSink {
   }
 
   async #startDelivery(bound: BoundSink): Promise<void> {
-    const [{ fs }, { epoch }] = [this.#context.services, this.#context.attempt];
+    const { fs } = this.#context.services;
+    const { epoch } = this.#context.attempt;
     this.#log = await DeliveryLog.open(fs, this.#output, epoch);
     this.#delivery = new Delivery({
       output: this.#output,
@@ -142,10 +148,11 @@ export class ExternalSink implements TaskSink {
       signal: this.#stop.signal,
     });
     this.#delivered = this.#delivery.run();
-    this.#own(this.#delivered);
+    this.#runInBackground(this.#delivered);
   }
 
-  #own(work: Promise<void>): void {
+  /** Lets `close` wait for background work, and fails the task if that work fails before then. */
+  #runInBackground(work: Promise<void>): void {
     const failed = (error: unknown): void => {
       if (!this.#stop.signal.aborted) this.#events.broken(error);
     };
@@ -156,25 +163,26 @@ export class ExternalSink implements TaskSink {
   async #watchBacklog(): Promise<void> {
     const { fs, clock } = this.#context.services;
     const { signal } = this.#stop;
-    const most = backlogBytesMax(this.#limits);
-    // Only the first task knows whether a transaction is open.
-    const unseen = isUpsert(this.#output.sink) ? TRANSACTION_BYTES_MAX : 0;
+    const bytesMax = backlogBytesMax(this.#limits);
+    // Only the first task knows the size of an open transaction. The others assume the largest.
+    const assumedOpenBytes = isUpsert(this.#output.sink) ? TRANSACTION_BYTES_MAX : 0;
     let delivered = 0;
     while (!signal.aborted) {
       const isPausing = this.#pause === 'begun';
       const { length } = await fs.stat(outputFileName(this.#output));
       this.#backlog.reached(length, clock.now());
       let state = this.#log?.state;
-      if (length - delivered > most) state ??= await readDelivery(fs, this.#output);
+      if (length - delivered > bytesMax) state ??= await readDelivery(fs, this.#output);
       delivered = state?.delivered ?? delivered;
-      const open = this.#delivery?.driver.openBytes ?? unseen;
-      const waiting = state && awaitsOtherOutputs(state) ? 0 : length - delivered - open;
-      const isBacklogged = waiting > most;
+      const openBytes = this.#delivery?.driver.openBytes ?? assumedOpenBytes;
+      const waitingBytes = state && awaitsOtherOutputs(state) ? 0 : length - delivered - openBytes;
+      const isBacklogged = waitingBytes > bytesMax;
       const hasChanged = isBacklogged !== this.isBacklogged;
       this.isBacklogged = isBacklogged;
-      if (isPausing && waiting <= 0) this.#pause = 'done';
+      if (isPausing && waitingBytes <= 0) this.#pause = 'done';
       if (hasChanged || isPausing) this.#events.progressed();
-      await this.#looks.next(length === delivered && this.#pause !== 'begun');
+      const isIdle = length === delivered && this.#pause !== 'begun';
+      await this.#looks.next(isIdle);
     }
   }
 
@@ -185,13 +193,13 @@ export class ExternalSink implements TaskSink {
     const { plan, attempt, services } = this.#context;
     const { fs, clock } = services;
     const { signal } = this.#stop;
-    const round = await this.#round();
+    const round = await this.#retryRound();
     const markerOf = (index: number): string => writerEndFileName(this.#output, index, round);
     if (this.#delivery === null) await fs.create(markerOf(attempt.index), attempt.job);
     else {
       for (const { index } of tasksOf(plan, attempt.stage).slice(1)) {
         while ((await lengthOf(fs, markerOf(index))) === null) {
-          await sleep(clock, MARKER_MS, signal);
+          await sleep(clock, MARKER_POLL_MS, signal);
           signal.throwIfAborted();
         }
       }
@@ -203,12 +211,17 @@ export class ExternalSink implements TaskSink {
   }
 
   /** How often `dlq retry` reopened the stage before this attempt: each time, its tasks end again. */
-  async #round(): Promise<number> {
+  async #retryRound(): Promise<number> {
     const { attempt, services } = this.#context;
     const key = `${attempt.stage}/${attempt.index}`;
     try {
       const entries = await readRetries(services.fs.read(retriesFileName(attempt.job)));
-      return entries.filter(({ tasks }) => key in tasks && tasks[key][0] < attempt.epoch).length;
+      const earlier = entries.filter(({ tasks }) => {
+        if (!(key in tasks)) return false;
+        const [epochAtRetry] = tasks[key];
+        return epochAtRetry < attempt.epoch;
+      });
+      return earlier.length;
     } catch (error) {
       if (isFault(error, 'FILE_MISSING')) return 0;
       throw error;

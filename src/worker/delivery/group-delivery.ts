@@ -1,12 +1,21 @@
 /**
- * Delivers the sinks of a group (`job/commit-groups.ts`) in common transactions. It runs in the task of the lead, and has
- * that task's epoch for all of them. D1, D2 and D5 of `delivery.ts` hold for each sink, and:
+ * Delivers several sinks (`job/commit-groups.ts`) in common transactions, so that their tables are
+ * always consistent with each other. It runs in the task of the first sink, the "lead".
  *
- *   G1  A commit ends at a mark in the lead's log. Each other sink ends at its own mark that belongs to the last one which
- *       named it, so a quiet sink is neither awaited nor written.
- *   G2  No sink is inside a transaction at that point. A process that has restarted in one may write such a mark.
- *   G3  A pending batch that has not arrived is forgotten, because a crash may have logged only some of a commit's.
- *   G4  The lead's log says when the group waits for input. No sink may then hold its input back.
+ * Each sink has an output log, in which "marks" show where a commit may end. A mark in the lead's
+ * log names the other sinks that have changed, and each of those has a matching mark:
+ *
+ *   lead:    rows  mark(B)  rows  mark()  rows  mark(B)
+ *   sink B:  rows  mark                   rows  mark
+ *
+ * Each sink also has a delivery log with its progress. D1, D2 and D5 of `delivery.ts` apply, and:
+ *
+ *   G1  A commit ends at a mark of the lead, and in each other sink at the last matching mark. So a
+ *       sink without changes is neither awaited nor written.
+ *   G2  No sink is inside a source transaction there. A restarted process may write a mark in one.
+ *   G3  Pending batches that did not arrive are forgotten, because a crash may have logged only
+ *       some of the batches of a commit.
+ *   G4  The lead's delivery log says when the group waits for input. No sink may then backpressure.
  */
 import {
   asRetryable,
@@ -24,7 +33,7 @@ import type { DeliveryLog } from './delivery-log.ts';
 import { awaitsOtherOutputs, Rehearsal } from './rehearsal.ts';
 import { appending, type DeliveryOptions, SinkProgress } from './sink-progress.ts';
 
-/** The sinks share `heldBytes`, but each may hold this much. */
+/** The sinks divide the memory limit `heldBytes` among them, but each may use this much. */
 const HELD_BYTES_MIN = 512 * 1024;
 
 export class GroupDelivery {
@@ -39,6 +48,7 @@ export class GroupDelivery {
   /** Made again for each connection, since a shorter batch may end in what a driver has staged. */
   #sinks: readonly SinkProgress[] = [];
   #isComplete = false;
+  /** The delivery is waiting for the lead's next mark. */
   #awaitsLead = false;
 
   constructor(members: readonly DeliveryOptions[]) {
@@ -87,12 +97,15 @@ export class GroupDelivery {
   async #connect(): Promise<Connection<GroupDestination>> {
     const [{ bound, host, signal }] = this.#members;
     const group = present(bound.side.group, 'the connector of a group opens it');
-    // A zombie is fenced here, before it can disturb its successor at the destination.
+    // This write fails in a superseded attempt, before it can disturb its successor's connection.
     await this.#log.write({ awaitsInput: false });
-    return connect({ signal, log: host.log }, (own) =>
+    return connect({ signal, log: host.log }, (connectionSignal) =>
       group.open(
         this.#members.map((member, i) => {
-          return { context: member.bound.context(host, own), writer: this.#sinks[i].writer() };
+          return {
+            context: member.bound.context(host, connectionSignal),
+            writer: this.#sinks[i].writer(),
+          };
         }),
       ),
     );
@@ -115,15 +128,16 @@ export class GroupDelivery {
     await destination.confirm(sinks.map(({ log }) => log.state.delivered));
   }
 
+  /** Writes one transaction. `batches` has null for each sink without new results. */
   async #commit(destination: GroupDestination, batches: (LogBatch | null)[]): Promise<void> {
     const sinks = this.#sinks;
-    const forEach = (work: (sink: SinkProgress, batch: LogBatch) => Promise<void>) =>
+    const forEachBatch = (work: (sink: SinkProgress, batch: LogBatch) => Promise<void>) =>
       Promise.all(batches.map((batch, i) => batch && work(sinks[i], batch)));
     const given = batches.map((batch, i) => batch && sinks[i].withoutSkipped(batch));
     const ends = batches.map((batch, i) => batch?.to ?? sinks[i].log.state.delivered);
     await this.#rehearsal.awaitTurn(ends, () => destination.rehearse(given));
     // Each batch is logged as pending before it is appended (D2).
-    await forEach(({ log }, { to }) => log.write({ pending: to, awaitsInput: false }));
+    await forEachBatch(({ log }, { to }) => log.write({ pending: to, awaitsInput: false }));
     const appended = appending(this.#members[0].signal, () => destination.append(given));
     await appended.catch(async (error: unknown) => {
       await this.#rehearsal.appendFailed(error);
@@ -131,32 +145,41 @@ export class GroupDelivery {
       if (asRetryable(error)?.kind === 'timeout') this.#size.halve(count, 'timeout');
       throw error;
     });
-    await forEach((sink, batch) => sink.arrived(batch));
+    await forEachBatch((sink, batch) => sink.arrived(batch));
     this.#size.arrived();
   }
 
-  /** Waits for the next commit, and returns where each sink's share ends (G1); null once all are committed. */
+  /**
+   * Waits for the next commit, and returns where each sink's share ends (G1); null once all are
+   * committed.
+   */
   async #nextEnds(): Promise<readonly number[] | null> {
-    return this.#rehearsal.ends ?? (await this.#nextMarks())?.map(({ offset }) => offset) ?? null;
+    const rehearsed = this.#rehearsal.ends;
+    if (rehearsed) return rehearsed;
+    const marks = await this.#nextMarks();
+    return marks?.map(({ offset }) => offset) ?? null;
   }
 
+  /** Waits for enough marks to commit, and adds those already logged until the commit is full. */
   async #nextMarks(): Promise<LogPosition[] | null> {
     const sinks = this.#sinks;
     const ends = sinks.map(({ driver, log }) => driver.advance(log.state.delivered));
     const results = sinks.map(() => 0);
     for (let marks = 0; ; marks++) {
       // A commit may end only where no sink is inside a transaction (G2).
-      const isWhole = marks > 0 && ends.every(({ inTransaction }) => !inTransaction);
-      if (isWhole && this.#isFull(ends, results)) return ends;
-      const lead = await (isWhole
+      const canCommit = marks > 0 && ends.every(({ inTransaction }) => !inTransaction);
+      if (canCommit && this.#isFull(ends, results)) return ends;
+      const lead = await (canCommit
         ? sinks[0].driver.nextMark(ends[0].offset, 'peek')
         : this.#awaitMark(0, ends[0].offset));
       if (lead === null) return marks > 0 ? ends : null;
-      [ends[0], results[0]] = [lead.end, lead.results];
+      ends[0] = lead.end;
+      results[0] = lead.results;
       for (const number of lead.sinks) {
         const i = present(this.#indexes.get(number), 'a mark names sinks of its group');
         const mark = present(await this.#awaitMark(i, ends[i].offset), 'only the lead completes');
-        [ends[i], results[i]] = [mark.end, mark.results];
+        ends[i] = mark.end;
+        results[i] = mark.results;
       }
     }
   }

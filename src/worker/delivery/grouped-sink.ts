@@ -1,9 +1,14 @@
 /**
- * What `external-sink.ts` does, for a sink that commits together with others. Its stage has one task.
+ * Ties a task to the delivery of a sink that commits in one transaction with other sinks.
  *
- * 1. The task of the lead runs the delivery of the group. The others read their progress from their delivery logs.
+ * Each sink of the group has one task, an output log with its results, and a delivery log that
+ * records how far they have been delivered. The first sink is the "lead". A task polls `end` and
+ * `pause` until they return true. `external-sink.ts` does the same for a sink on its own.
+ *
+ * 1. The lead's task delivers for the whole group. The others read their delivery logs.
  * 2. A task finishes when its own output log has been delivered.
- * 3. A task stops taking input while too much is undelivered, unless the group waits for input.
+ * 3. A task stops taking input while too much is undelivered. The exception is a "starved" group,
+ *    which cannot commit until it gets more input.
  */
 import { type BatchLimits, boundSink } from '../../connectors/index.ts';
 import { present } from '../../core/index.ts';
@@ -16,10 +21,10 @@ import { DeliveryLog, type DeliveryState, readDelivery } from './delivery-log.ts
 import { GroupDelivery } from './group-delivery.ts';
 import { backlogBytesMax, deliveryHost, type TaskSink } from './task-sink.ts';
 
-/** While nothing depends on a sink's progress but its counts, that is read only once in so many looks. */
+/** While only the displayed counts need it, the delivery log is read once in this many polls. */
 const LOOKS_PER_READ = 5;
 
-type Wait = 'ahead' | 'begun' | 'done';
+type Progress = 'not-begun' | 'begun' | 'done';
 
 export class GroupedSink implements TaskSink {
   isBacklogged = false;
@@ -36,8 +41,8 @@ export class GroupedSink implements TaskSink {
   /** Only in the lead's task. */
   #lead: { log: DeliveryLog; delivery: GroupDelivery; delivered: Promise<void> } | null = null;
   #lastRead: Pick<DeliveryState, 'delivered' | 'results'> = { delivered: 0, results: 0 };
-  #end: Wait = 'ahead';
-  #pause: Wait = 'ahead';
+  #end: Progress = 'not-begun';
+  #pause: Progress = 'not-begun';
 
   private constructor(
     context: TaskContext,
@@ -63,11 +68,11 @@ export class GroupedSink implements TaskSink {
     const sink = new GroupedSink(context, events, output, limits);
     if (sink.#group[0].name === output.name) await sink.#startDelivery();
     else sink.#lastRead = await readDelivery(context.services.fs, output);
-    sink.#own(sink.#watch());
+    sink.#runInBackground(sink.#watch());
     return sink;
   }
 
-  /** Each commit of the group has a mark in the log of its lead. */
+  /** Only the lead reports this, because its log has a mark for each commit of the group. */
   get undeliveredSince(): number | null {
     return this.#lead && this.#backlog.oldestAfter(this.#lead.log.state.delivered);
   }
@@ -81,16 +86,16 @@ export class GroupedSink implements TaskSink {
   }
 
   end(): boolean {
-    if (this.#end === 'ahead') {
+    if (this.#end === 'not-begun') {
       this.#end = 'begun';
       this.#looks.wake();
-      if (this.#lead !== null) this.#own(this.#finish(this.#lead));
+      if (this.#lead !== null) this.#runInBackground(this.#finish(this.#lead));
     }
     return this.#end === 'done';
   }
 
   pause(): boolean {
-    if (this.#pause === 'ahead') this.#pause = 'begun';
+    if (this.#pause === 'not-begun') this.#pause = 'begun';
     this.#looks.wake();
     return this.#pause === 'done';
   }
@@ -101,7 +106,8 @@ export class GroupedSink implements TaskSink {
   }
 
   async #startDelivery(): Promise<void> {
-    const [{ fs }, { epoch }] = [this.#context.services, this.#context.attempt];
+    const { fs } = this.#context.services;
+    const { epoch } = this.#context.attempt;
     const host = deliveryHost(this.#context, this);
     const shared = { limits: this.#limits, epoch, fs, host, signal: this.#stop.signal };
     const members = await Promise.all(
@@ -112,10 +118,11 @@ export class GroupedSink implements TaskSink {
     );
     const delivery = new GroupDelivery(members);
     this.#lead = { log: members[0].deliveryLog, delivery, delivered: delivery.run() };
-    this.#own(this.#lead.delivered);
+    this.#runInBackground(this.#lead.delivered);
   }
 
-  #own(work: Promise<void>): void {
+  /** Lets `close` wait for background work, and fails the task if that work fails before then. */
+  #runInBackground(work: Promise<void>): void {
     const failed = (error: unknown): void => {
       if (!this.#stop.signal.aborted) this.#events.broken(error);
     };
@@ -129,32 +136,48 @@ export class GroupedSink implements TaskSink {
     this.#events.progressed();
   }
 
-  /** Compares the output log with the progress (2, 3). */
+  /** Polls how much is undelivered, to apply backpressure and to complete a pause or the end (2, 3). */
   async #watch(): Promise<void> {
     const { fs, clock } = this.#context.services;
-    const [{ signal }, lead, most] = [this.#stop, this.#lead, backlogBytesMax(this.#limits)];
+    const { signal } = this.#stop;
+    const lead = this.#lead;
+    const bytesMax = backlogBytesMax(this.#limits);
     for (let look = 0; !signal.aborted; look++) {
-      const [isPausing, isEnding] = [this.#pause === 'begun', this.#end === 'begun'];
+      // Note the requests before the length, so that it covers all that was written before them.
+      const isPausing = this.#pause === 'begun';
+      const isEnding = this.#end === 'begun';
       const { length } = await fs.stat(outputFileName(this.#output));
       this.#backlog.reached(length, clock.now());
-      const known = length - this.#lastRead.delivered;
-      const isDue = isPausing || isEnding || known > most || look % LOOKS_PER_READ === 0;
+
+      const waitingAtMost = length - this.#lastRead.delivered;
+      const isUrgent = isPausing || isEnding || waitingAtMost > bytesMax;
+      const needsRead = waitingAtMost > 0 && (isUrgent || look % LOOKS_PER_READ === 0);
       if (lead !== null) this.#lastRead = lead.log.state;
-      else if (known > 0 && isDue) this.#lastRead = await readDelivery(fs, this.#output);
-      const waiting = length - this.#lastRead.delivered;
-      const isStarved = (waiting > most || (isPausing && waiting > 0)) && (await this.#isStarved());
+      else if (needsRead) this.#lastRead = await readDelivery(fs, this.#output);
+
+      const waitingBytes = length - this.#lastRead.delivered;
+      const isDelivered = waitingBytes <= 0;
+      const isOverLimit = waitingBytes > bytesMax;
+      const wouldBlock = isOverLimit || (isPausing && !isDelivered);
+      const isStarved = wouldBlock && (await this.#isStarved());
       const wasBacklogged = this.isBacklogged;
-      this.isBacklogged = waiting > most && !isStarved;
-      if (isPausing && (lead?.delivery.hasCommitted(length) ?? (waiting <= 0 || isStarved)))
-        this.#pause = 'done';
-      if (isEnding && lead === null && waiting <= 0) this.#end = 'done';
+      this.isBacklogged = isOverLimit && !isStarved;
+
+      if (isPausing) {
+        const canPause =
+          lead === null ? isDelivered || isStarved : lead.delivery.hasCommitted(length);
+        if (canPause) this.#pause = 'done';
+      }
+      if (isEnding && lead === null && isDelivered) this.#end = 'done';
       if (isPausing || isEnding || wasBacklogged !== this.isBacklogged) this.#events.progressed();
-      await this.#looks.next(waiting <= 0 && this.#pause !== 'begun' && this.#end !== 'begun');
+      const isIdle = isDelivered && this.#pause !== 'begun' && this.#end !== 'begun';
+      await this.#looks.next(isIdle);
     }
   }
 
   async #isStarved(): Promise<boolean> {
     const { fs } = this.#context.services;
-    return (this.#lead?.log.state ?? (await readDelivery(fs, this.#group[0]))).awaitsInput === true;
+    const leadState = this.#lead?.log.state ?? (await readDelivery(fs, this.#group[0]));
+    return leadState.awaitsInput === true;
   }
 }

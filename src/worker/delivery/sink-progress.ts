@@ -1,4 +1,10 @@
-/** How far the output log of one sink has arrived. The invariants are those of `delivery.ts`. */
+/**
+ * Tracks how much of one sink's results has arrived at its destination, an external system.
+ *
+ * The results are in an output log, which `driver` cuts into batches. The delivery log, `log`,
+ * holds two offsets into it: `delivered`, and the end of a `pending` batch that may or may not have
+ * arrived. `delivery.ts` and `group-delivery.ts` use this class; the former states D1 to D6.
+ */
 import {
   type BatchLimits,
   type BoundSink,
@@ -16,6 +22,7 @@ import { type JobSink, type JobWarning, outputFileName } from '../../job/index.t
 import { storeWarnings } from '../tasks/store-warnings.ts';
 import type { DeliveryLog } from './delivery-log.ts';
 
+/** The output log is trimmed each time this much more has been delivered. */
 const TRIM_BYTES = 4 * 1024 * 1024;
 
 export interface DeliveryOptions {
@@ -41,7 +48,8 @@ export class SinkProgress {
 
   constructor(options: DeliveryOptions) {
     const { output, limits, deliveryLog, fs, host, signal } = options;
-    const [{ delivered, types, inTransaction }, { heldBytes }] = [deliveryLog.state, limits];
+    const { delivered, types, inTransaction } = deliveryLog.state;
+    const { heldBytes } = limits;
     this.#options = options;
     this.log = deliveryLog;
     this.#isReplacing =
@@ -65,7 +73,11 @@ export class SinkProgress {
     return pending === null ? null : this.driver.batchTo(pending);
   }
 
-  /** The destination must be at the logged offset or at the end of the pending batch (D2). True for the latter. */
+  /**
+   * Compares the log with a destination after connecting (D2). True if the pending batch had
+   * arrived.
+   * @param held the offset that the destination has stored; null if it stores none
+   */
   async recover(held: number | null): Promise<boolean> {
     const { delivered, pending } = this.log.state;
     if (held === null || held === delivered) return false;
@@ -82,9 +94,12 @@ export class SinkProgress {
 
   /** The next batch as the destination gets it: without the results that it has rejected. */
   withoutSkipped(batch: LogBatch): DeliveryBatch {
-    const [{ from, to }, { skipped, results }] = [batch, this.log.state];
+    const { from, to } = batch;
+    const { skipped, results } = this.log.state;
+    // `skipped` numbers results across the whole output, but a block counts from its own first.
     const skippedFrom = (first: number) => new Set(skipped.map((number) => number - first));
     if (batch.isStaged) {
+      // It is too large for memory, so the destination reads it in parts.
       const parts = async function* () {
         let first = results;
         for await (const block of batch.parts()) {
@@ -107,6 +122,7 @@ export class SinkProgress {
     };
   }
 
+  /** Logs a batch as delivered. Warns if it unexpectedly ends inside a source transaction. */
   async arrived({ to, end, count }: LogBatch): Promise<void> {
     const { fs, output, bound, limits } = this.#options;
     const { types, inTransaction } = end;

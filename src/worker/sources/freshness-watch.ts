@@ -1,6 +1,10 @@
 /**
- * Keeps the `Rest` of a source up to date with the job's freshness, and with the time that its sinks take. Both are read
- * from HyDFS, so it does not matter on which nodes the command and the sinks run.
+ * Polls the two figures that limit how long a source may delay records in order to batch them.
+ *
+ * The job's freshness is how old its results may be, and `rainstorm update` can change it at any
+ * time. The sinks use up part of that time to deliver results. Both figures go to the source's
+ * `Rest`, which computes the delay. They are read from HyDFS, so it does not matter on which nodes
+ * the command and the sinks run.
  */
 import { boundSink } from '../../connectors/index.ts';
 import { processEnvironment, reasonOf, sleep } from '../../core/index.ts';
@@ -19,10 +23,13 @@ import { readDelivery } from '../delivery/delivery-log.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import type { Rest } from './rest.ts';
 
-const LOOK_MS = 1000;
-/** The slowest of so many deliveries predicts the next. */
+const POLL_MS = 1000;
+/** The next delivery is assumed to be as slow as the slowest of this many recent ones. */
 const DELIVERIES_KEPT = 3;
-/** The source cannot time a query behind another stage, so it leaves that query this share of the freshness. */
+/**
+ * The source cannot time a query behind another stage, so it leaves that query this share of the
+ * freshness.
+ */
 const LATER_QUERY_SHARE = 0.4;
 
 export class FreshnessWatch {
@@ -57,7 +64,7 @@ export class FreshnessWatch {
   async run(signal: AbortSignal, looked: () => void): Promise<void> {
     const { services, log } = this.#context;
     for (;;) {
-      await sleep(services.clock, LOOK_MS, signal);
+      await sleep(services.clock, POLL_MS, signal);
       if (signal.aborted) return;
       // While a replica is unavailable, the previous values are good enough.
       await this.look().catch((error: unknown) => {
@@ -77,6 +84,7 @@ export class FreshnessWatch {
     this.#rest.onwardMs = laterQueryMs + Math.max(0, ...this.#deliveriesMs);
   }
 
+  /** Records how long the slowest sink took, if anything was delivered since the last look. */
   async #lookAtSinks(): Promise<void> {
     const { fs } = this.#context.services;
     const states = await Promise.all(this.#sinks.map((sink) => readDelivery(fs, sink)));
@@ -88,6 +96,7 @@ export class FreshnessWatch {
   }
 }
 
+/** Whether a sink is external. Of sinks that commit together, only the first runs the delivery. */
 function runsDelivery(output: JobSink): boolean {
   if (boundSink(output) === null) return false;
   return output.sink.committedBy === undefined || commitGroupOf(output)[0].name === output.name;

@@ -1,4 +1,14 @@
-/** Reads a source one step at a time, and sends what it finds. `source-task.ts` decides when, and states the invariants. */
+/**
+ * Performs the reads of a source task. `source-task.ts` decides when to read.
+ *
+ * One step asks the source for as many records as the rate limit allows, and has one of four
+ * results:
+ *
+ *   records      They are sent to the consumers.
+ *   waiting      A followed source has nothing now. Wait until more arrives or a clock tick is due.
+ *   unfinished   The last record is still being written, so the task ends the stream before it.
+ *   (otherwise)  The source has ended.
+ */
 import type { Timer } from '../../core/index.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import type { TaskLife } from '../tasks/task-life.ts';
@@ -8,7 +18,7 @@ import type { SourceSide } from './source-side.ts';
 interface ReadingTask {
   readonly life: TaskLife<SourceSide>;
   readonly meter: SourceMeter;
-  /** There may be something to read again. */
+  /** Called when there may be something to read again. */
   readonly resume: () => void;
 }
 
@@ -23,12 +33,12 @@ export class ReadSteps {
   readonly #task: ReadingTask;
   /** The source has nothing to read now, and will call `arrived` when it has. */
   #isWaiting = false;
-  /** More has arrived since `take` was called, so its `waiting` may be out of date. */
+  /** More has arrived during `take`, so a result of `waiting` may be out of date. */
   #hasArrived = false;
-  /** Runs until the next record is due. */
-  #timer: Timer | null = null;
+  /** Runs until the rate limit allows the next record. */
+  #pacingTimer: Timer | null = null;
   /** Asks a waiting source again, for a clock tick. */
-  #tick: Timer | null = null;
+  #tickTimer: Timer | null = null;
 
   constructor(context: TaskContext, task: ReadingTask) {
     this.#context = context;
@@ -37,13 +47,13 @@ export class ReadSteps {
 
   /** Whether the next record has yet to arrive, or is not due. */
   get mustWait(): boolean {
-    return this.#isWaiting || this.#timer !== null;
+    return this.#isWaiting || this.#pacingTimer !== null;
   }
 
   /** Ties the timers to the life of the attempt. */
   start(): void {
-    this.#task.life.own(() => this.#timer?.cancel());
-    this.#task.life.own(() => this.#tick?.cancel());
+    this.#task.life.own(() => this.#pacingTimer?.cancel());
+    this.#task.life.own(() => this.#tickTimer?.cancel());
   }
 
   arrived(): void {
@@ -53,33 +63,37 @@ export class ReadSteps {
   }
 
   stopPacing(): void {
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#pacingTimer?.cancel();
+    this.#pacingTimer = null;
   }
 
-  /** One step: wait until a record is due, or send some, or learn that there is none. */
+  /** Reads and sends at most `room` records, or starts to wait if there are none. */
   async step(live: SourceSide, room: number): Promise<void> {
     const { source, log, pacer } = live;
     const due = pacer.due();
     if (due === 0) return this.#wakeIn(pacer.wait());
-    const most = Math.min(due, room, live.recordsAlike, await this.#allowed(live));
-    this.#tick?.cancel();
+    const recordsMax = Math.min(due, room, live.recordsAlike, await this.#reservedRecords(live));
+    this.#tickTimer?.cancel();
+    // The clocks note the time before the read: its result says nothing about what arrives later.
     for (const notices of live.marks.notices) notices.asking(this.#context.services.clock.wall());
     live.clock?.asking();
     this.#hasArrived = false;
-    const since = live.lag?.unreadSince ?? 0;
-    const step = await source.take(log.current.line, most);
+    const unreadSince = live.lag?.unreadSince ?? 0;
+    const step = await source.take(log.current.line, recordsMax);
     if (this.#task.life.phase.kind !== 'running') return;
     if (step.kind === 'records') live.send(step);
     live.sendClock(live.clock?.after(step));
-    live.lag?.took(step, since);
-    live.wasRead(step, since);
+    live.lag?.took(step, unreadSince);
+    live.wasRead(step, unreadSince);
     if (step.kind === 'records') {
       this.#task.meter.countRead(live);
       return pacer.emitted(step.count);
     }
-    if (step.kind === 'waiting') live.sendMarkers();
-    if (step.kind === 'waiting' && source.splits?.isBlocked === true) return;
+    if (step.kind === 'waiting') {
+      live.sendMarkers();
+      // A blocked source waits for its consumers' read hints, so it has not reached its end.
+      if (source.splits?.isBlocked === true) return;
+    }
     this.sawEnd = true;
     this.#task.meter.sawEnd();
     if (step.kind === 'waiting') this.#wait(live);
@@ -87,22 +101,25 @@ export class ReadSteps {
     else this.hasEnded = true;
   }
 
+  /** Waits for more input, but only until the next clock tick is due. */
   #wait({ marks, clock }: SourceSide): void {
     this.#isWaiting = !this.#hasArrived;
     const delaysMs = [...marks.notices, clock].flatMap((ticker) => ticker?.tickInMs ?? []);
     if (delaysMs.length === 0) return;
-    this.#tick = this.#context.services.clock.timer(Math.min(...delaysMs), () => this.arrived());
+    this.#tickTimer = this.#context.services.clock.timer(Math.min(...delaysMs), () =>
+      this.arrived(),
+    );
   }
 
-  /** How many records may be sent now; at-least-once sources need a logged reservation (F5). */
-  async #allowed({ log }: SourceSide): Promise<number> {
+  /** An at-least-once source may read only as far as it has logged (F5 of `source-task.ts`). */
+  async #reservedRecords({ log }: SourceSide): Promise<number> {
     const { plan, services } = this.#context;
     return plan.spec.exactlyOnce ? Number.MAX_SAFE_INTEGER : log.reserved(services.clock.now());
   }
 
   #wakeIn(delayMs: number): void {
-    this.#timer = this.#context.services.clock.timer(delayMs, () => {
-      this.#timer = null;
+    this.#pacingTimer = this.#context.services.clock.timer(delayMs, () => {
+      this.#pacingTimer = null;
       this.#task.resume();
     });
   }

@@ -1,12 +1,16 @@
 /**
- * Keeps a source's records from its queries while they rest (`rest.ts`), in one of two ways.
+ * Holds back a source's records during a rest, and then sends them to the queries together.
  *
- * 1. Usually the source is read and logged as ever, and only the delivery waits. So a request is still answered at once,
- *    a rotated file is not missed, and notices have the times that they would have had without a rest.
- * 2. A source that reports its `intake` is not read, which also saves a log entry and a batch for each transaction.
- *    If it has to send clock ticks, it is read once for each, and (1) applies to what it gives.
- * 3. Whatever waits for the records ends the rest: a stop, a pause, a savepoint, `verify --source`, or a source that
- *    needs read hints.
+ * A rest is a deliberate delay that batches a slow source: with a freshness of 5 s, ten records a
+ * second cost one flush every few seconds. `rest.ts` computes its length, and this gate applies it.
+ *
+ * 1. Most sources are read and logged as usual, and only the delivery to the channels waits. So a
+ *    request is still answered at once, a rotated file is not missed, and notices keep their times.
+ * 2. A source with an `intake` can safely be left unread, which also saves a log entry and a batch
+ *    for each transaction. If it has to send clock ticks, it is read once for each tick, and the
+ *    records of that read are held as in (1).
+ * 3. The rest ends at once if anything waits for the records: a stop, a pause, a savepoint,
+ *    `verify --source`, or a source that needs read hints.
  */
 import type { Source } from '../../connectors/index.ts';
 import type { Clock, Timer } from '../../core/index.ts';
@@ -26,13 +30,14 @@ export interface RestGateOptions {
   /** The source sends the time, even without records (2). */
   readonly hasTicks: boolean;
   readonly deliver: (output: WalOutput) => void;
-  /** The rest may be over. */
+  /** Called by a timer when the rest may be over. */
   readonly due: () => void;
 }
 
 export class RestGate {
   readonly rest = new Rest();
   readonly #options: RestGateOptions;
+  /** When each unacknowledged release was sent, to measure how long the queries take. */
   readonly #rounds: Unacked;
   #held: WalOutput[] = [];
   #heldBytes = 0;
@@ -49,17 +54,20 @@ export class RestGate {
     this.#rounds = new Unacked([...options.ports.values()]);
   }
 
-  /** Whether the source has changes that it would have given by now, but for the rest. A stop reads them first. */
+  /** Whether the rest has left changes unread in the source. A stop must read them first. */
   get owesRead(): boolean {
     return this.#owesRead;
   }
 
-  /** Whether unacknowledged records are merely waiting here, so that the source must not wait for their query. */
+  /** Whether records are held here. If so, missing acknowledgements do not mean a slow query. */
   get isHolding(): boolean {
     return this.#held.length > 0;
   }
 
-  /** Call it after every event. @param isHurried see (3) */
+  /**
+   * Must be called after every event of the task.
+   * @param isHurried something waits for the records, so the rest must end (3)
+   */
   progressed(isHurried: boolean): void {
     const now = this.#options.clock.now();
     this.#isHurried = isHurried;
@@ -74,7 +82,8 @@ export class RestGate {
     const leftMs = this.#leftMs();
     const untilTickMs = hasTicks ? this.#readAt + TICK_MS - clock.now() : leftMs;
     const waitMs = Math.min(leftMs, untilTickMs);
-    if (source.intake?.oldestCommitAt === undefined || waitMs <= 0) return true;
+    const hasDeferrableChanges = source.intake?.oldestCommitAt !== undefined;
+    if (!hasDeferrableChanges || waitMs <= 0) return true;
     this.#owesRead = true;
     this.#wakeIn(waitMs);
     return false;
@@ -98,7 +107,7 @@ export class RestGate {
     this.#releaseIfDue();
   }
 
-  /** The records that were last passed date from `since`. They may already have waited for a whole rest, unread. */
+  /** Notes the wall time of the records last given to `pass`, which may have waited unread. */
   passedRecordsOf(since: number): void {
     if (this.#held.length === 0) return;
     this.#heldSince = Math.min(this.#heldSince, since);
@@ -109,9 +118,11 @@ export class RestGate {
     this.#timer?.timer.cancel();
   }
 
+  /** How much longer the rest lasts; 0 if it is over. */
   #leftMs(): number {
     const { clock, source } = this.#options;
-    const [now, { intake }] = [clock.now(), source];
+    const now = clock.now();
+    const { intake } = source;
     this.rest.received(intake?.receivedBytes ?? source.bytesRead, now);
     // Anything that waits for the records ends the rest (3).
     if (this.#isHurried || intake?.isAwaited) return 0;
@@ -125,12 +136,15 @@ export class RestGate {
     if (this.#held.length === 0) return;
     const leftMs = this.#leftMs();
     if (leftMs > 0) return this.#wakeIn(leftMs);
-    const [released, now] = [this.#held, this.#options.clock.now()];
-    [this.#held, this.#heldBytes] = [[], 0];
+    const released = this.#held;
+    const now = this.#options.clock.now();
+    this.#held = [];
+    this.#heldBytes = 0;
     this.#heldSince = Number.POSITIVE_INFINITY;
     const lastSeqs = new Map(released.map((out) => [out.consumer, out.firstSeq + out.count - 1]));
     const hasRecords = released.some(({ block }) => !isMarker(block));
-    if (hasRecords && this.rest.sent(now)) {
+    const isTrickle = hasRecords && this.rest.sent(now);
+    if (isTrickle) {
       const seqs = [...this.#options.ports.keys()].map((consumer) => lastSeqs.get(consumer) ?? 0);
       this.#rounds.add(now, seqs);
     }
@@ -140,7 +154,8 @@ export class RestGate {
   #wakeIn(delayMs: number): void {
     const { clock, due } = this.#options;
     const at = clock.now() + delayMs;
-    if (this.#timer !== null && this.#timer.at <= at + 1) return;
+    const firesSoonEnough = this.#timer !== null && this.#timer.at <= at + 1;
+    if (firesSoonEnough) return;
     this.#timer?.timer.cancel();
     const timer = clock.timer(Math.ceil(delayMs), () => {
       this.#timer = null;

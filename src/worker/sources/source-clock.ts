@@ -1,17 +1,25 @@
 /**
- * Tells the queries that read `now()` up to which time a followed source has been read. Their clock follows the
- * earliest of these times, so a backlog holds it back (`runtime/query/job_clock.py` in the Python package).
- * A query with `lookup()` learns in the same way that its table has caught up (`table_backlogs.py`).
+ * Tells the queries that read `now()` up to which time a followed source has been read. Their clock
+ * follows the earliest of these times, so a backlog holds it back (`runtime/query/job_clock.py` in
+ * the Python package). A query with `lookup()` learns in the same way that its table has caught up
+ * (`table_backlogs.py`).
+ *
+ * For example, at 12:00:05 a followed file has 900 bytes. That is an "end". Once the task has sent
+ * those bytes, it sends a marker with `readUntil` 12:00:05. A "step" is one read of the source.
  *
  * Invariants
- *   C1  `readUntil: T` follows every record that the source had at T. An empty buffer does not prove that, so the task
- *       asks the source for its end once a second, and reports the time of an end that it has reached.
- *   C2  The source need not ever be idle. While the task is behind, several ends wait to be reached.
+ *   C1  `readUntil: T` follows every record that the source had at T. An empty buffer does not
+ *       prove that, so the task asks the source for its end once a second, and reports the time of
+ *       an end that it has reached.
+ *   C2  The source need not ever be idle. While the task is behind, several ends wait to be
+ *       reached.
  *   C3  The times are logged with the records, and so are the same in every attempt.
- *   C4  Each attempt first sends `startedAt`, by which a query knows that the end of this input may be a mere stop.
- *   C5  A table in `lookup()` sends `failedAt` after each failure, even while a `take` is pending. Its query then waits
- *       for a later `readUntil`.
- *   C6  A stop releases the rows that wait for such a table, so the table is first read up to the time of the stop.
+ *   C4  Each attempt first sends `startedAt`, by which a query knows that the end of this input may
+ *       be a mere stop.
+ *   C5  A table in `lookup()` sends `failedAt` after each failure, even while a `take` is pending.
+ *       Its query then waits for a later `readUntil`.
+ *   C6  A stop releases the rows that wait for such a table, so the table is first read up to the
+ *       time of the stop.
  */
 import { findEnd, type Source, type SourceEnd, type SourceStep } from '../../connectors/index.ts';
 import { type Fault, reasonOf } from '../../core/index.ts';
@@ -65,11 +73,12 @@ export class SourceOutages {
   readonly isAwaited: boolean;
   readonly #context: TaskContext;
   readonly #events: OutageEvents;
-  /** Those that have not been stored. */
+  /** The warnings to store at the first outage. */
   readonly #warnings: string[];
 
   constructor(context: TaskContext, events: OutageEvents) {
-    const [{ spec }, { index }] = [context.plan, context.attempt];
+    const { spec } = context.plan;
+    const { index } = context.attempt;
     const readers = clockReaders(spec, { index });
     this.#context = context;
     this.#events = events;
@@ -80,7 +89,7 @@ export class SourceOutages {
       this.#warnings.push(`now() stands still ${meanwhile}`);
   }
 
-  /** Takes the place of the task's own. */
+  /** Wraps `TaskContext.waitsFor`: the source reports an outage, or with null its end. */
   waitsFor(reason: Fault | null): void {
     const { waitsFor, log, services } = this.#context;
     waitsFor?.(reason);
@@ -119,9 +128,9 @@ export class SourceClock {
   #steps = 0;
   #isAsking = false;
   #hasFailed = false;
-  /** In whole ticks. */
+  /** When the source was last asked for its end, rounded down to a tick. */
   #askedAt: number | null = null;
-  #reported: number | null = null;
+  #reportedUntil: number | null = null;
   #stoppedAt: number | null = null;
   #reportedFailure: number | null = null;
 
@@ -138,7 +147,10 @@ export class SourceClock {
     return TICK_MS - (this.#wall % TICK_MS);
   }
 
-  /** The first notice of each attempt. It tells a query that the end of this input may be only a stop (C4). */
+  /**
+   * The first notice of each attempt. It tells a query that the end of this input may be only a
+   * stop (C4).
+   */
   get start(): ClockNotice {
     return { startedAt: this.#wall };
   }
@@ -147,7 +159,9 @@ export class SourceClock {
   allowsStop(): boolean {
     const { isAwaited, failedAt } = this.#options.outages;
     this.#stoppedAt ??= wholeTicks(this.#wall);
-    return !isAwaited || (this.#reported ?? 0) >= Math.max(this.#stoppedAt, failedAt ?? 0);
+    if (!isAwaited) return true;
+    const mustReadUntil = Math.max(this.#stoppedAt, failedAt ?? 0);
+    return (this.#reportedUntil ?? 0) >= mustReadUntil;
   }
 
   /** The failure that has yet to be reported, if there is one (C5). */
@@ -158,15 +172,17 @@ export class SourceClock {
     return { failedAt };
   }
 
-  /** Call it before each `take`. The source answers in the background. */
+  /** Call it before each read. Once in each tick, it asks for the source's end in the background. */
   asking(): void {
     this.#steps += 1;
-    const [{ source, found }, wall] = [this.#options, this.#wall];
+    const { source, found } = this.#options;
+    const wall = this.#wall;
     if (this.#isAsking || wholeTicks(wall) === this.#askedAt) return;
-    [this.#isAsking, this.#askedAt] = [true, wholeTicks(wall)];
+    this.#isAsking = true;
+    this.#askedAt = wholeTicks(wall);
     void findEnd(source, wall)
       .then(
-        (end) => this.#await(end),
+        (end) => this.#addEnd(end),
         (error: unknown) => this.#logFailure(error),
       )
       .then(() => {
@@ -180,6 +196,7 @@ export class SourceClock {
     if (step.kind === 'end') return { readUntil: this.#wall, isFinal: true };
     const { isReachable, splits } = this.#options.source;
     const isIdle = step.kind === 'waiting' && isReachable !== false && splits?.isBlocked !== true;
+    // An empty read proves that an end was reached only if it began after that end was found.
     const last = this.#ends.findLastIndex(({ end, foundAfter }) =>
       end.isReached(isIdle && this.#steps > foundAfter),
     );
@@ -187,12 +204,12 @@ export class SourceClock {
     const { at, isExact } = this.#ends[last].end;
     const readUntil = isExact ? at : wholeTicks(at);
     this.#ends.splice(0, last + 1);
-    if (readUntil === this.#reported) return null;
-    this.#reported = readUntil;
+    if (readUntil === this.#reportedUntil) return null;
+    this.#reportedUntil = readUntil;
     return { readUntil };
   }
 
-  /** @param line the number of the next record */
+  /** One marker with the notice for each query that needs it. `line` numbers the next record. */
   markers(clock: ClockNotice, line: number): RoutedBlock[] {
     return this.#readers.map(({ source, consumer }) => {
       const named = source === this.#options.context.attempt.index ? {} : { source };
@@ -204,7 +221,7 @@ export class SourceClock {
     return Math.floor(this.#options.context.services.clock.wall());
   }
 
-  #await(end: SourceEnd | null): void {
+  #addEnd(end: SourceEnd | null): void {
     this.#hasFailed = false;
     if (end === null) return;
     if (this.#ends.length === ENDS_MAX) this.#ends = this.#ends.filter((_, i) => i % 2 === 0);

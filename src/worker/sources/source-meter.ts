@@ -5,13 +5,15 @@ import type { TaskContext } from '../tasks/task-context.ts';
 import { TimeSpent } from '../tasks/time-spent.ts';
 import type { SourceSide } from './source-side.ts';
 
-/** How often the size of the source is looked at. */
+/** The least time between two questions to the source about its backlog. */
 const LOOK_MS = 1000;
 
 interface ReadSoFar {
   readonly records: number;
   readonly bytes: number;
+  /** For each field that the job names, how many records lacked it. */
   readonly missing: readonly number[];
+  /** The records of the other tables that this task reads over the same connection. */
   readonly tables?: TableCounts;
 }
 
@@ -19,10 +21,10 @@ export class SourceMeter {
   readonly time: TimeSpent;
   readonly #context: TaskContext;
   #warnings = 0;
-  /** For `counts`, also when the attempt is over. */
+  /** A copy of the progress, because `counts` is still called after the source has been closed. */
   #read: ReadSoFar = { records: 0, bytes: 0, missing: [] };
-  #unread = 0;
-  #lag: Pick<TaskCounts, 'unreadRecords'> = {};
+  #unreadBytes = 0;
+  #unreadRecords: Pick<TaskCounts, 'unreadRecords'> = {};
   #lookedAt = Number.NEGATIVE_INFINITY;
 
   constructor(context: TaskContext) {
@@ -30,6 +32,7 @@ export class SourceMeter {
     this.time = new TimeSpent(context.services.clock);
   }
 
+  /** @param live null before the source is open, and after the attempt is over */
   counts(live: SourceSide | null): TaskCounts {
     const ports = live?.ports ?? [];
     const warnings = Math.max(this.#warnings, live?.source.warnings ?? 0);
@@ -42,29 +45,29 @@ export class SourceMeter {
       ...unackedCounts(ports),
       resent: ports.reduce((sum, port) => sum + port.resent, 0),
       bytes: this.#read.bytes,
-      unread: this.#unread,
-      ...(this.#unread > 0 && live?.source.intake && { unreadLog: this.#unread }),
+      unread: this.#unreadBytes,
+      ...(this.#unreadBytes > 0 && live?.source.intake && { unreadLog: this.#unreadBytes }),
       ...(live?.source.rejected === undefined ? {} : { rejected: live.source.rejected }),
       ...(live?.source.copying === undefined ? {} : { copying: live.source.copying }),
       ...(warnings > 0 && { warnings }),
-      ...this.#lag,
+      ...this.#unreadRecords,
       ...this.time.counts,
     };
   }
 
-  /** A missing source is reported by the read itself. */
+  /** Refreshes the backlog in the background. Errors are ignored, because a read reports them. */
   look(live: SourceSide, now: number): void {
     if (now - this.#lookedAt < LOOK_MS) return;
     this.#lookedAt = now;
     live.source.unreadRecords?.().then(
       (unreadRecords) => {
-        if (unreadRecords !== undefined) this.#lag = { unreadRecords };
+        if (unreadRecords !== undefined) this.#unreadRecords = { unreadRecords };
       },
       () => undefined,
     );
     live.source.unreadBytes().then(
       (bytes) => {
-        this.#unread = bytes;
+        this.#unreadBytes = bytes;
         live.lag?.sawUnread(bytes);
       },
       () => undefined,
@@ -76,13 +79,14 @@ export class SourceMeter {
   }
 
   sawEnd(): void {
-    this.#unread = 0;
+    this.#unreadBytes = 0;
   }
 
+  /** Copies the current progress from the task's log. */
   countRead({ source, log }: SourceSide): void {
-    const { line, missing = [], tables: shares = {} } = log.current;
+    const { line, missing = [], tables: recordsByTable = {} } = log.current;
     const tables = Object.fromEntries(
-      Object.entries(shares).map(([n, count]) => [`table${n}`, count]),
+      Object.entries(recordsByTable).map(([number, count]) => [`table${number}`, count]),
     );
     const { recordsBefore = 0 } = this.#context.plan.spec.sources[this.#context.attempt.index];
     this.#read = { records: line - recordsBefore, bytes: source.bytesRead, missing, tables };

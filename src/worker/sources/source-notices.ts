@@ -1,16 +1,26 @@
 /**
  * Attaches split notices and clock ticks to the blocks of a source that is read for event time.
  *
+ * A split is one file or partition of a source. The consumer's watermark depends on all open
+ * splits, so a notice says which split a block is from, and which have opened, closed or been
+ * drained (read to their present end). A tick carries the wall clock, by which the consumer finds
+ * idle splits. A marker is a block with a notice and no data. In return, consumers send hints with
+ * the event time of each split, so that the source can read the one that is furthest behind.
+ *
  * Invariants
  *   N1  A change of a split is logged in the same entry as the position that includes it.
- *   N2  `now` is the time at which the source was asked, and a split counts as drained only if the source still
- *       said so afterwards. Time spent in backpressure or recovery therefore never looks like silence. Nor does
- *       the wait for a server or for the next listing: such a source adds the time of its last answer, `checkedAt`.
- *   N3  Only Python parts that keep order get notices and markers. Other consumers see plain blocks.
- *   N4  The rows of a snapshot wait in the consumer to be sorted. What one marker releases commits in one log entry,
- *       so a snapshot is followed by a number of markers that grows with its size.
- *   N5  After a pause, such as that of a suspended process, a source knows only what it had heard before. It gets
- *       `PAUSE_MS` to hear the rest before the next tick, which would otherwise make that input late.
+ *   N2  `now` is the time at which the source was asked, and a split counts as drained only if the
+ *       source still said so afterwards. Time spent in backpressure or recovery therefore never
+ *       looks like silence. Nor does the wait for a server or for the next listing: such a source
+ *       adds the time of its last answer, `checkedAt`.
+ *   N3  Only Python parts that keep order get notices and markers. Other consumers see plain
+ *       blocks.
+ *   N4  The rows of a snapshot wait in the consumer to be sorted. What one marker releases commits
+ *       in one log entry, so a snapshot is followed by a number of markers that grows with its
+ *       size.
+ *   N5  After a pause, such as that of a suspended process, a source knows only what it had heard
+ *       before. It gets `PAUSE_MS` to hear the rest before the next tick, which would otherwise
+ *       make that input late.
  */
 import { type Source, type SourceRecords, Splits } from '../../connectors/index.ts';
 import { type JobPlan, sourceReaders, stageSpecOf } from '../../job/index.ts';
@@ -19,14 +29,17 @@ import { markerBlock, type SplitNotice, withNotice } from '../../tuples/index.ts
 import type { ChannelPort } from '../channels/output-port.ts';
 
 const TICK_MS = 1000;
-/** A waiting source is asked at every tick. Within this time, Kafka's source has an answer or says that it has none. */
+/**
+ * A waiting source is asked at every tick. Within this time, Kafka's source has an answer or says
+ * that it has none.
+ */
 const PAUSE_MS = 3500;
 /** Far below the limit of a log entry, because steps may enlarge the rows. */
 const RELEASE_BYTES = 16 * 1024 * 1024;
 
 export interface SourceNoticesOptions {
   readonly plan: JobPlan;
-  /** of the source */
+  /** The index of the source in the job. */
   readonly index: number;
   readonly source: Source;
   readonly ports: readonly ChannelPort[];
@@ -42,8 +55,9 @@ export class SourceNotices {
   readonly #ports: readonly ChannelPort[];
   /** For each port that gets notices (N3), the sequence number of its last record. */
   readonly #lastSeqs = new Map<number, number>();
-  /** The wall clock when the source was last asked, and in the last notice. */
+  /** The wall clock when the source was last read. */
   #askedAt = 0;
+  /** The value of `#askedAt` in the last notice. */
   #stampedAt = Number.NEGATIVE_INFINITY;
   /** When the source was first asked after the last pause (N5). */
   #resumedAt = Number.NEGATIVE_INFINITY;
@@ -67,9 +81,10 @@ export class SourceNotices {
 
   /** The source has records, but needs the consumers' hints to choose among them. */
   get isBlocked(): boolean {
-    if ([...this.#lastSeqs].every(([consumer, seq]) => this.#ports[consumer].ackedSeq >= seq)) {
-      this.#splits.acknowledged();
-    }
+    const isAllAcked = [...this.#lastSeqs].every(
+      ([consumer, seq]) => this.#ports[consumer].ackedSeq >= seq,
+    );
+    if (isAllAcked) this.#splits.acknowledged();
     return this.#splits.isBlocked;
   }
 
@@ -92,6 +107,7 @@ export class SourceNotices {
     const { blocks, split = this.#soleSplit, isUnordered } = step;
     const order = isUnordered ? { unordered: true } : {};
     if (this.#source.splits === undefined) this.#sole.open(split);
+    // New splits are announced in a consumer's first block, and other changes after its last.
     const { opened, ...closing } = this.#splits.takeChanges(split);
     const stamp = this.#stamp();
     const seqs = new Map<number, number>();
@@ -111,7 +127,7 @@ export class SourceNotices {
     for (const [consumer, seq] of seqs) this.#lastSeqs.set(consumer, seq);
     this.#splits.sent();
     const markers = [...this.#lastSeqs.keys()].flatMap((consumer) => {
-      // a step may have had no records for it, such as only a header
+      // A consumer that got no block, as when only a header was read, learns of new splits here.
       const notice = { ...(!seqs.has(consumer) && opened && { opened }), ...closing };
       return isEmpty(notice) ? [] : [this.#marker(consumer, { ...notice, ...stamp }, line)];
     });
@@ -138,16 +154,18 @@ export class SourceNotices {
     }
     const changes = this.#splits.takeChanges();
     const isDue = this.#ticks && Math.abs(this.#askedAt - this.#stampedAt) >= TICK_MS;
-    if (isEmpty(changes) && !(isDue && this.#splits.mayBeIdle)) return [];
+    const needsTick = isDue && this.#splits.mayBeIdle;
+    if (isEmpty(changes) && !needsTick) return [];
     const notice = { ...changes, ...this.#stamp() };
     return [...this.#lastSeqs.keys()].map((consumer) => this.#marker(consumer, notice, line));
   }
 
-  /** A connector that reconnects may replace its own. */
+  /** Not cached, because a connector may replace its `splits` when it reconnects. */
   get #splits(): Splits {
     return this.#source.splits ?? this.#sole;
   }
 
+  /** The times for a notice (N2). Any notice counts as a tick. */
   #stamp(): Pick<SplitNotice, 'now' | 'checkedAt'> {
     this.#stampedAt = this.#askedAt;
     if (!this.#ticks) return {};

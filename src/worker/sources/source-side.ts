@@ -1,255 +1,40 @@
-/** What a running source task works with: its source, its log and its channels. */
-
-import {
-  openSource,
-  type Source,
-  type SourceRecords,
-  type SourceStep,
-  type TableRecords,
-} from '../../connectors/index.ts';
-import { failpoint, spareBytes } from '../../core/index.ts';
-import type { FileWriter } from '../../hydfs/index.ts';
-import {
-  consumerTasks,
-  type JobWarning,
-  queriesOf,
-  queryStagesOf,
-  sourcesReadBy,
-  stageSpecOf,
-  upstreamOf,
-  walFileName,
-} from '../../job/index.ts';
+/**
+ * The open resources of a running source task, and the path by which its records leave.
+ *
+ * `send` numbers the records for each consumer, records the progress in the task's log, and hands
+ * the blocks to the ports, which are the sending ends of the channels. If the log has to store the
+ * records, they are delivered only once it has. Markers take the same path. They carry no data, but
+ * a notice such as the time. Throughout, `line` is the number of records read so far.
+ *
+ * `open-source-side.ts` creates it, and `source-task.ts` drives it.
+ */
+import type { Source, SourceRecords, SourceStep, TableRecords } from '../../connectors/index.ts';
+import { failpoint } from '../../core/index.ts';
 import type { RoutedBlock, WalOutput } from '../../kernels/index.ts';
 import { type ClockNotice, isMarker } from '../../tuples/index.ts';
-import { ChannelPort, type PortEvents } from '../channels/output-port.ts';
-import { OutputSlots, type SlotChange } from '../channels/output-slots.ts';
-import { decodeLogMeta } from '../commits/log-meta.ts';
-import { rebuildingFrom } from '../state/rebuilding-from.ts';
-import { scriptStarter } from '../tasks/start-script.ts';
-import { storeWarnings } from '../tasks/store-warnings.ts';
-import type { TaskContext } from '../tasks/task-context.ts';
-import { FreshnessWatch } from './freshness-watch.ts';
-import { OutputLog } from './output-log.ts';
-import { Pacer, sourceRates } from './pacer.ts';
-import { PositionLog } from './position-log.ts';
-import { RestGate } from './rest-gate.ts';
-import { clockReaders, SourceClock, SourceOutages } from './source-clock.ts';
-import { SourceLag } from './source-lag.ts';
+import type { ChannelPort } from '../channels/output-port.ts';
+import type { OutputSlots, SlotChange } from '../channels/output-slots.ts';
+import type { FreshnessWatch } from './freshness-watch.ts';
+import type { Pacer } from './pacer.ts';
+import type { RestGate } from './rest-gate.ts';
+import type { SourceClock } from './source-clock.ts';
+import type { SourceLag } from './source-lag.ts';
 import type { SourceLog } from './source-log.ts';
-import { SourceMarks } from './source-marks.ts';
-import { SourceRoutes } from './source-routes.ts';
-import { readSourceLog, type SourceLogState, type SourceProgress } from './source-state.ts';
-import { type TableReader, tableReader, withVersion } from './table-notices.ts';
-import { TransactionPace } from './transaction-pace.ts';
+import type { SourceMarks } from './source-marks.ts';
+import type { SourceRoutes } from './source-routes.ts';
+import type { SourceProgress } from './source-state.ts';
+import { type TableReader, withVersion } from './table-notices.ts';
+import type { TransactionPace } from './transaction-pace.ts';
 
-export interface SourceSideEvents extends PortEvents {
-  /** `release` runs when the attempt is over. */
-  own(release: () => void | Promise<void>): void;
-  /** It has stored a warning. */
-  warned(): void;
-  /** The source may have more. */
-  arrived(): void;
-}
-
-/** Numbers that the consumers know from earlier attempts. */
-interface Numbered {
-  readonly placed: readonly number[];
-  /** logged records that a consumer may lack */
-  readonly outputs: readonly WalOutput[];
-}
-
-/**
- * Opens the log of a source task, which fences every older attempt, then opens the source at the
- * logged position.
- * @throws FENCED, SOURCE_MISSING, SOURCE_UNREADABLE, SOURCE_CHANGED
- */
-export async function openSourceSide(
-  context: TaskContext,
-  events: SourceSideEvents,
-): Promise<SourceSide> {
-  const { plan, attempt, services } = context;
-  const { fs, clock } = services;
-  const name = walFileName(attempt);
-  const writer = await fs.openWriter(name, 'task', attempt.epoch, { create: true });
-  failpoint('source.recovering');
-  const from = decodeLogMeta(writer.position.meta);
-  const { state: known, outputs } = await readSourceLog(fs, name, from);
-  const routes = new SourceRoutes(plan, attempt.index, known?.slots ?? []);
-  const over = new AbortController();
-  events.own(() => over.abort());
-  const { arrived, warned } = events;
-  const warn = (warning: JobWarning) => storeWarnings(fs, plan.id, [warning]).then(warned);
-  const outages = new SourceOutages(context, { warn, failed: arrived });
-  const start = { known, routes, arrived, warn, outages, signal: over.signal };
-  const source = await openSourceAt(context, start);
-  events.own(() => source.close());
-  const state = known ?? beginningOf(context, source);
-  const { index } = attempt;
-  const hasSplits = plan.spec.sources[index].splits !== undefined;
-  // notices depend on timing, so they cannot be made again
-  const hasClock = clockReaders(plan.spec, attempt).length > 0;
-  const isReplayable = source.isReplayable && !hasSplits && !hasClock;
-  const log = await openLog(context, { isReplayable, writer, from, state });
-  if (known === null) await log.begin();
-  const { placed } = state.progress;
-  const ports = openPorts(context, { placed, outputs, isReplayable }, events);
-  const slots = new OutputSlots({ plan, stage: attempt.stage, ports, assigned: state.slots });
-  events.own(() => {
-    for (const port of ports) port.close();
-  });
-  const table = tableReader(plan, index);
-  const rates = sourcesReadBy(plan.spec, index).map((each) => sourceRates(plan.spec)[each]);
-  const isPaced = table === null && !rates.includes(0);
-  const pacer = new Pacer(clock, isPaced ? rates.reduce((sum, rate) => sum + rate, 0) : 0);
-  const queried = ports.filter(
-    ({ toStage }) => queriesOf(plan.spec, stageSpecOf(plan, toStage)).length > 0,
-  );
-  const { broken } = events;
-  const isFollowed = sourcesReadBy(plan.spec, index).some((each) => plan.spec.sources[each].follow);
-  const resting = isFollowed
-    ? await openRest(context, { source, ports, over: over.signal }, events)
-    : null;
-  return new SourceSide({
-    index,
-    source,
-    marks: new SourceMarks({ plan, index, source, ports }),
-    clock: hasClock ? new SourceClock({ context, source, ports, outages, found: arrived }) : null,
-    table,
-    log,
-    ports,
-    slots,
-    routes,
-    pacer,
-    transactions: new TransactionPace(queried),
-    resting,
-    lag: isFollowed ? new SourceLag(clock, source, ports) : null,
-    outputs,
-    broken,
-  });
-}
-
-interface Resting {
+/** Delays a slow source's records in order to batch them for its queries; see `rest.ts`. */
+export interface Resting {
   readonly gate: RestGate;
   readonly watch: FreshnessWatch;
 }
 
-/** Null unless the source feeds a query. */
-async function openRest(
-  context: TaskContext,
-  { source, ports, over }: { source: Source; ports: readonly ChannelPort[]; over: AbortSignal },
-  events: SourceSideEvents,
-): Promise<Resting | null> {
-  const { plan, attempt, services } = context;
-  const { spec } = plan;
-  const queryStages = queryStagesOf(spec, attempt.index);
-  if (queryStages.length === 0) return null;
-  const onTheWay = queryStages.flatMap((stage) => [...upstreamOf(spec.stages, stage), stage]);
-  const hasIdleTicks = sourcesReadBy(spec, attempt.index).some(
-    (i) => spec.sources[i].splits?.ticks,
-  );
-  const gate = new RestGate({
-    clock: services.clock,
-    source,
-    ports: new Map([...ports.entries()].filter(([, { toStage }]) => onTheWay.includes(toStage))),
-    hasTicks: hasIdleTicks || clockReaders(spec, attempt).length > 0,
-    deliver: (output) => deliver(ports, output),
-    due: events.progressed,
-  });
-  events.own(() => gate.close());
-  const watch = new FreshnessWatch(context, gate.rest);
-  await watch.look();
-  watch.run(over, events.progressed).catch(events.broken);
-  return { gate, watch };
-}
-
-function deliver(ports: readonly ChannelPort[], output: WalOutput): void {
+export function deliver(ports: readonly ChannelPort[], output: WalOutput): void {
   failpoint('source.before-send');
   ports[output.consumer].deliver(output.firstSeq, output.count, output.block);
-}
-
-interface SourceStart {
-  readonly known: SourceLogState | null;
-  readonly routes: SourceRoutes;
-  readonly arrived: () => void;
-  readonly warn: (warning: JobWarning) => Promise<void>;
-  readonly outages: SourceOutages;
-  readonly signal: AbortSignal;
-}
-
-function openSourceAt(
-  context: TaskContext,
-  { known, routes, arrived, warn, outages, signal }: SourceStart,
-): Promise<Source> {
-  const { plan, attempt, services, log } = context;
-  const { fs, kernels, clock } = services;
-  const from = known?.progress.position ?? null;
-  const until = known?.stopAt?.position ?? null;
-  return openSource({
-    plan,
-    index: attempt.index,
-    fs,
-    kernels,
-    clock,
-    log,
-    routes: routes.routes,
-    routesOf: (other) => routes.of(other),
-    from,
-    until,
-    arrived,
-    epoch: attempt.epoch,
-    signal,
-    waitsFor: (reason) => outages.waitsFor(reason),
-    env: services.environmentOf?.(plan.id),
-    startScript: scriptStarter(context),
-    warn,
-  });
-}
-
-function beginningOf({ plan, attempt }: TaskContext, { position }: Source): SourceLogState {
-  const consumers = consumerTasks(plan, attempt.stage);
-  const placed = new Array<number>(consumers.length).fill(0);
-  const progress = { position, line: 0, placed };
-  return { progress, stopAt: null, reach: 0, slots: [], isOver: false };
-}
-
-interface LogParts {
-  readonly isReplayable: boolean;
-  readonly writer: FileWriter;
-  readonly from: number;
-  readonly state: SourceLogState;
-}
-
-async function openLog(
-  { services: { fs, kernels } }: TaskContext,
-  { isReplayable, writer, from, state }: LogParts,
-): Promise<SourceLog> {
-  const { length } = await fs.stat(writer.name);
-  return isReplayable
-    ? new PositionLog({ fs, writer, length, state })
-    : new OutputLog({ fs, writer, kernels, length, from, state });
-}
-
-function openPorts(
-  { plan, attempt }: TaskContext,
-  { placed, outputs, isReplayable }: Numbered & Pick<Source, 'isReplayable'>,
-  events: PortEvents,
-): ChannelPort[] {
-  const done = (bytes: Uint8Array): void => spareBytes.give(bytes);
-  return consumerTasks(plan, attempt.stage).map(({ stage: toStage, index: toIndex }, port) => {
-    const placedSeq = placed[port];
-    const first = outputs.find(({ consumer }) => consumer === port);
-    return new ChannelPort({
-      toStage,
-      toIndex,
-      deliveredSeq: first === undefined ? placedSeq : first.firstSeq - 1,
-      placedSeq,
-      consumerRemembers: plan.spec.exactlyOnce,
-      replayable: true,
-      // a log that holds them may still be read from memory
-      done: isReplayable && rebuildingFrom(plan, toStage) !== 'log' ? done : undefined,
-      events,
-    });
-  });
 }
 
 interface SourceSideParts {
@@ -286,11 +71,13 @@ export class SourceSide {
   readonly lag: SourceLag | null;
   readonly #index: number;
   readonly #routes: SourceRoutes;
+  /** Null unless the source is a lookup table that can be reloaded. */
   readonly #table: TableReader | null;
-  /** Resolves when all that was taken was given to the channels. */
+  /** Resolves when all that was read has been logged and passed on. */
   sent: Promise<void> = Promise.resolve();
   readonly #broken: (error: unknown) => void;
-  #outputs: readonly WalOutput[];
+  /** The records that an earlier attempt logged, until `redeliver` has sent them. */
+  #recoveredOutputs: readonly WalOutput[];
 
   constructor(parts: SourceSideParts) {
     const { source, log, ports, slots, routes, pacer, outputs, broken } = parts;
@@ -307,7 +94,7 @@ export class SourceSide {
     this.transactions = parts.transactions;
     this.resting = parts.resting;
     this.lag = parts.lag;
-    this.#outputs = outputs;
+    this.#recoveredOutputs = outputs;
     this.#broken = broken;
   }
 
@@ -318,8 +105,8 @@ export class SourceSide {
 
   /** Sends again what the log holds and consumers may lack. */
   redeliver(): void {
-    this.#deliver(this.#outputs);
-    this.#outputs = [];
+    this.#deliver(this.#recoveredOutputs);
+    this.#recoveredOutputs = [];
   }
 
   /** How many records, from the next one on, are routed by the same slot tables. */
@@ -350,7 +137,10 @@ export class SourceSide {
     this.transactions.sent(step);
   }
 
-  /** Call it after each `take`, once its records and markers have been sent. @param since their wall time */
+  /**
+   * Reports a read to the rest gate. Call it once the read's records and markers have been sent.
+   * @param since the wall time from which those records date
+   */
   wasRead({ kind }: SourceStep, since: number): void {
     if (this.resting === null) return;
     const { gate } = this.resting;
@@ -371,7 +161,10 @@ export class SourceSide {
     if (notice) this.#sendMarkers((line) => this.clock?.markers(notice, line) ?? []);
   }
 
-  /** It keeps the logged position, because a pending `take` may have moved that of the source. */
+  /**
+   * Notifies the queries of a failure of the source, if there is a new one. The marker has the
+   * logged position, because a pending read may already have moved the source's own.
+   */
   sendFailure(): void {
     const { clock, log } = this;
     const notice = clock?.takeFailure();
@@ -379,7 +172,7 @@ export class SourceSide {
       this.#sendMarkers((line) => clock.markers(notice, line), log.current.position);
   }
 
-  /** Sends none if the end may have been sent. */
+  /** Sends the markers that `make` returns, unless the end of the stream may have been sent. */
   #sendMarkers(make: (line: number) => RoutedBlock[], position = this.source.position): void {
     const { log } = this;
     if (log.isOver || log.stopAt !== null) return;
@@ -405,8 +198,8 @@ export class SourceSide {
       line: before.line + records,
       placed: ports.map((port) => port.placedSeq),
       missing: missing.map((count, i) => (before.missing?.[i] ?? 0) + count),
-      ...(hasMarkers && { markers: this.#markersAfter(blocks) }),
-      ...this.#tablesAfter(step.tables ?? []),
+      ...(hasMarkers && { markers: this.#markerCountsAfter(blocks) }),
+      ...this.#tableCountsAfter(step.tables ?? []),
     };
     const logged = log.record({ outputs, progress, bytes });
     if (logged === null) return this.#deliver(outputs);
@@ -417,13 +210,15 @@ export class SourceSide {
     this.sent.catch(this.#broken);
   }
 
-  #markersAfter(blocks: readonly RoutedBlock[]): readonly number[] {
+  /** How many markers each consumer has been sent, including those in `blocks`. */
+  #markerCountsAfter(blocks: readonly RoutedBlock[]): readonly number[] {
     const markers = [...(this.log.current.markers ?? this.ports.map(() => 0))];
     for (const { consumer, bytes } of blocks) if (isMarker(bytes)) markers[consumer] += 1;
     return markers;
   }
 
-  #tablesAfter(shares: readonly TableRecords[]): Pick<SourceProgress, 'tables'> {
+  /** Where one task reads several tables, the new record count of each table but its own. */
+  #tableCountsAfter(shares: readonly TableRecords[]): Pick<SourceProgress, 'tables'> {
     const tables = { ...this.log.current.tables };
     for (const { source, count } of shares) {
       if (source !== this.#index) tables[source] = (tables[source] ?? 0) + count;

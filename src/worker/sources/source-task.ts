@@ -3,7 +3,12 @@
  *
  * If the source and the slot table reproduce the same records, its log holds only positions
  * (`position-log.ts`). If the source cannot be re-read, the log holds the records too
- * (`output-log.ts`), and F1, F2 and F5 are not needed. `source-side.ts` opens everything.
+ * (`output-log.ts`), and F1, F2 and F5 are not needed. `open-source-side.ts` opens everything.
+ *
+ * Every event calls `#resume`, which decides what happens next. The leader can ask for a stop (or
+ * drain), which ends the stream for good; a pause, after which a later attempt continues; or a
+ * hold, which suspends reading for a while. The slot table assigns keys to the tasks of a stage,
+ * and changes when that stage is rescaled.
  *
  * Invariants
  * F1  A position is logged only when the consumers have acknowledged everything before it. The next
@@ -26,9 +31,11 @@
  * F9  A stop, a pause or a hold first reads the rest of a transaction that a sink waits for.
  * F10 Once no consumer needs further records, the source ends as it does for a stop.
  * F11 If a query holds its results behind another stage, the source reports when it has caught up
- *     (`tasks/catch-up.ts`), and a stop waits for that. A bounded source has caught up only at its end.
+ *     (`tasks/catch-up.ts`), and a stop waits for that. A bounded source has caught up only at its
+ *     end.
  * F12 Small transactions wait in the source while a query is behind (`transaction-pace.ts`).
- * F13 A trickle waits while its queries rest (`rest-gate.ts`). A stop, a pause or a hold first sends what has waited.
+ * F13 A trickle waits while its queries rest (`rest-gate.ts`). A stop, a pause or a hold first
+ *     sends what has waited.
  */
 import { type Fault, failpoint } from '../../core/index.ts';
 import { isHeldBehindStage, isPipe, sourceReaders } from '../../job/index.ts';
@@ -40,9 +47,10 @@ import type { Doing, SlotVersions, TaskCounts } from '../counts.ts';
 import type { HotKey } from '../tasks/hot-keys.ts';
 import type { Task, TaskContext, TaskState } from '../tasks/task-context.ts';
 import { TaskLife } from '../tasks/task-life.ts';
+import { openSourceSide } from './open-source-side.ts';
 import { ReadSteps } from './read-steps.ts';
 import { SourceMeter } from './source-meter.ts';
-import { openSourceSide, type SourceSide } from './source-side.ts';
+import type { SourceSide } from './source-side.ts';
 
 /** Bytes that the channels of one source keep before it stops reading. */
 const SOURCE_QUEUE_BYTES = 8 * 1024 * 1024;
@@ -51,6 +59,7 @@ const PAUSE_MS = 1000;
 /** The least that a held source reads at once, because the next records may go to other consumers. */
 const HELD_RECORDS_MIN = 16;
 
+/** Whether no consumer needs further records, as when a query has reached its LIMIT. */
 function isSatisfied(ports: SourceSide['ports']): boolean {
   return ports.length > 0 && ports.every((port) => port.isSatisfied);
 }
@@ -66,13 +75,13 @@ export class SourceTask implements Task {
   #asked: 'nothing' | 'pause' | 'drain' = 'nothing';
   /** By stage, the newest slot table that the leader has announced. */
   readonly #announced = new Map<number, SlotChange>();
-  #isTurning = false;
+  #isSwitchingTable = false;
   #isStopPrepared = false;
   /** Null if no downstream stage can scale out. */
   readonly #pace: QueuePace | null;
   readonly #queueBytesMax: number;
   /** It has yet to report that it has caught up (F11). */
-  #owesReport: boolean;
+  #owesCatchUpReport: boolean;
   readonly operator = 'source';
 
   constructor(context: TaskContext) {
@@ -90,7 +99,7 @@ export class SourceTask implements Task {
     const scale = Math.max(1, ...readers.map((stage) => windowScale(plan, stage)));
     this.#queueBytesMax = scale * SOURCE_QUEUE_BYTES;
     const { follow, file } = plan.spec.sources[attempt.index];
-    this.#owesReport = (follow || isPipe(file)) && isHeldBehindStage(plan.spec);
+    this.#owesCatchUpReport = (follow || isPipe(file)) && isHeldBehindStage(plan.spec);
   }
 
   get state(): TaskState {
@@ -120,8 +129,10 @@ export class SourceTask implements Task {
   look(): void {
     const { phase } = this.#life;
     const now = this.#context.services.clock.now();
-    if (phase.kind === 'running' && phase.live.resting?.gate.owesRead) this.#resume(); // a backlog may have arrived
-    if (phase.kind === 'running') this.#meter.look(phase.live, now);
+    if (phase.kind !== 'running') return;
+    // A backlog may have arrived, which ends a rest.
+    if (phase.live.resting?.gate.owesRead) this.#resume();
+    this.#meter.look(phase.live, now);
   }
 
   pids(): readonly number[] {
@@ -217,28 +228,37 @@ export class SourceTask implements Task {
     live.lag?.progressed();
     const gate = live.resting?.gate;
     gate?.progressed(this.#isHurried(live));
-    if (this.#owesReport && !this.#isReading) this.#reportIfCaughtUp(live);
-    if (this.#isTurning || this.#turns(live)) return;
+    if (this.#owesCatchUpReport && !this.#isReading) this.#reportIfCaughtUp(live);
+    if (this.#isSwitchingTable || this.#switchSlotTable(live)) return;
     if (log.isStopping) return; // nothing is read beyond a stop that is being logged (F3)
     // Once no consumer needs more records, the source ends as it does for a stop (F10).
     if (this.#asked === 'nothing' && isSatisfied(ports)) this.#asked = 'drain';
     // A stop, pause or hold first reads the rest of a transaction (F9) and what has waited (F13).
     const mustRead = live.marks.isInTransaction || gate?.owesRead === true;
     const asked = mustRead ? 'nothing' : this.#asked;
-    const owesLine = asked === 'drain' && this.#owesLastLine(live);
-    const canEnd = live.source.canEnd !== false && !this.#owesReport && !owesLine;
-    const ends =
-      (asked === 'drain' && canEnd && live.clock?.allowsStop() !== false) ||
-      this.#reads.isUnfinished;
-    if (ends && log.stopAt === null && this.#hasCaughtUp(live)) return this.#stopHere(live);
+    const ends = (asked === 'drain' && this.#canStop(live)) || this.#reads.isUnfinished;
+    if (ends && log.stopAt === null && this.#hasResentAll(live)) return this.#stopHere(live);
     if (asked === 'pause') {
       const isBusy = this.#isReading || log.isLogging;
       if (!isBusy && ports.every((port) => port.isFlushed)) this.#life.drained();
       return;
     }
     if (this.#reads.hasEnded) return this.#endStream(live);
-    if (this.#life.isHeld && this.#hasCaughtUp(live) && !mustRead) return;
+    if (this.#life.isHeld && this.#hasResentAll(live) && !mustRead) return;
     live.sendFailure();
+    this.#readIfAllowed(live, now);
+  }
+
+  /** Whether the source has sent everything that has to precede a stop. */
+  #canStop(live: SourceSide): boolean {
+    if (this.#owesLastLine(live) || live.source.canEnd === false || this.#owesCatchUpReport)
+      return false;
+    return live.clock?.allowsStop() !== false;
+  }
+
+  /** Starts the next read, unless one is under way or backpressure forbids it. */
+  #readIfAllowed(live: SourceSide, now: number): void {
+    const gate = live.resting?.gate;
     if (this.#isReading || this.#reads.mustWait) return;
     if (live.queuedBytes > this.#queueBytesMax) return; // the channels are full (F4)
     if (gate?.allowsRead() === false) return; // a trickle waits while its queries rest (F13)
@@ -246,7 +266,7 @@ export class SourceTask implements Task {
     // Small transactions wait in the source while a query is behind (F12).
     if (isQueryBehind && !live.marks.isInTransaction) return;
     if (live.marks.notices.some(({ isBlocked }) => isBlocked)) return;
-    const room = this.#pace?.room(sentTo(ports), now) ?? Number.MAX_SAFE_INTEGER;
+    const room = this.#pace?.room(sentTo(live.ports), now) ?? Number.MAX_SAFE_INTEGER;
     if (room === 0) return; // enough work is queued downstream (F7)
     this.#isReading = true;
     this.#resumeAfter(
@@ -259,11 +279,11 @@ export class SourceTask implements Task {
   /** Whether something waits for the records that a rest would keep (F13). */
   #isHurried({ marks, source }: SourceSide): boolean {
     const isEnding = this.#asked !== 'nothing' || this.#reads.hasEnded || this.#reads.isUnfinished;
-    const isMoving = this.#life.isHeld || this.#isTurning || source.isInTransaction === true;
+    const isMoving = this.#life.isHeld || this.#isSwitchingTable || source.isInTransaction === true;
     return isEnding || isMoving || marks.notices.some(({ isBlocked }) => isBlocked);
   }
 
-  /** A stop counts the last line of a finished file, although it has no line end. A held source reads nothing. */
+  /** Whether a stop must first read a file's last line, which has no line end. A held source cannot. */
   #owesLastLine({ source }: SourceSide): boolean {
     return this.#isStopPrepared && !this.#life.isHeld && source.owesLastLine === true;
   }
@@ -272,7 +292,7 @@ export class SourceTask implements Task {
   #reportIfCaughtUp({ source, ports }: SourceSide): void {
     const { plan, attempt } = this.#context;
     if (plan.spec.sources[attempt.index].isReread && source.isPastFirstEnd === false) return;
-    this.#owesReport = false;
+    this.#owesCatchUpReport = false;
     for (const port of ports) port.catchUp();
   }
 
@@ -280,24 +300,24 @@ export class SourceTask implements Task {
     if (resting?.gate.owesRead && !this.#isReading) return 'waiting';
     if (this.#reads.mustWait || this.#reads.hasEnded) return 'waiting';
     if (this.#isReading) return 'working';
-    return this.#isTurning || log.isStopping ? 'syncing' : 'heldBack';
+    return this.#isSwitchingTable || log.isStopping ? 'syncing' : 'heldBack';
   }
 
   /** Switches to a newly announced slot table (F6). True if nothing else may happen now. */
-  #turns(live: SourceSide): boolean {
+  #switchSlotTable(live: SourceSide): boolean {
     const { log, slots } = live;
     const next = [...this.#announced.values()].find(
       ({ stage, version }) => version > slots.version(stage),
     );
     if (next === undefined || log.isStopping || log.isOver) return false;
     const { exactlyOnce } = this.#context.plan.spec;
-    if (exactlyOnce && !this.#hasCaughtUp(live)) return false;
+    if (exactlyOnce && !this.#hasResentAll(live)) return false;
     if (this.#isReading || log.isLogging) return true; // the pending work resumes when done
     const turning = live.turn(next);
     if (turning === null) return false;
-    this.#isTurning = true;
+    this.#isSwitchingTable = true;
     const turned = turning.then(() => {
-      this.#isTurning = false;
+      this.#isSwitchingTable = false;
       this.#context.changed();
     });
     this.#resumeAfter(turned);
@@ -312,12 +332,15 @@ export class SourceTask implements Task {
   }
 
   /** True when this attempt has sent again what earlier ones had sent (F3, F5). */
-  #hasCaughtUp({ ports, log }: SourceSide): boolean {
+  #hasResentAll({ ports, log }: SourceSide): boolean {
     if (!this.#context.plan.spec.exactlyOnce) return this.#reads.sawEnd || log.hasRepeatedAll;
     return ports.every((port) => port.placedSeq >= port.takenSeq);
   }
 
-  /** A savepoint waits for each record that a held source sends, so it reads little more than it must repeat. */
+  /**
+   * The most records to read at once. A savepoint waits for each record that a held source sends,
+   * so such a source reads little more than it has to resend.
+   */
   #heldRoom({ ports, marks, resting }: SourceSide): number {
     if (!this.#life.isHeld || marks.isInTransaction || resting?.gate.owesRead)
       return Number.MAX_SAFE_INTEGER;
@@ -340,14 +363,13 @@ export class SourceTask implements Task {
     if (this.#isReading) return;
     this.#life.enter({ kind: 'ending', live });
     failpoint('source.end');
+    const pending = [live.source.confirm(), live.sent];
+    // No slot table (F6) and no marker (F8) may follow the end, even in a later attempt.
+    const mustLogEnd =
+      feedsElastic(this.#context) || live.marks.notices.length > 0 || live.clock !== null;
+    if (mustLogEnd) pending.push(live.log.finish());
     this.#resumeAfter(
-      Promise.all([
-        live.source.confirm(),
-        live.sent,
-        ...(feedsElastic(this.#context) || live.marks.notices.length > 0 || live.clock !== null
-          ? [live.log.finish()]
-          : []), // log the end first (F6, F8)
-      ]).then(() => {
+      Promise.all(pending).then(() => {
         for (const port of live.ports) port.end();
         this.#endsGiven = true;
       }),

@@ -3,6 +3,9 @@
  * a snapshot, in a file beside it, replaces all older changes. So the log stays short, and recovery
  * time does not grow with the age of the job.
  *
+ * In a `StateSnapshot`, `from` and `to` are its bytes in the snapshot file, and `offset` and `seq`
+ * are the position in the log at which it was started.
+ *
  * N1  A snapshot is taken in parts between batches, while the log grows. Recovery applies all
  *     changes from the log offset at which the snapshot started. Reapplying a change that it
  *     already contains is harmless: each change holds absolute values, and all later ones follow.
@@ -48,7 +51,7 @@ export interface StateSnapshotsOptions {
 }
 
 /** What a snapshot is taken from. */
-interface Maker {
+interface SnapshotSource {
   readonly operator: Operator;
   /** Calls back when all batches so far are in the log, and before the next one is. */
   between(change: () => void): void;
@@ -60,7 +63,7 @@ export class StateSnapshots {
   readonly #costMin: number;
   #seq: number;
   #length: number;
-  #isMaking = false;
+  #isTaking = false;
   /** The last snapshot that was started was valid (N7). */
   #mayExtend = false;
   /** A state move is in progress. */
@@ -68,7 +71,7 @@ export class StateSnapshots {
   /** The number of state moves so far. */
   #moves = 0;
   /** Settles when the newest snapshot is checkpointed and older ones are trimmed. */
-  #naming: Promise<void> = Promise.resolve();
+  #checkpointed: Promise<void> = Promise.resolve();
 
   constructor(options: StateSnapshotsOptions) {
     this.#options = options;
@@ -85,17 +88,19 @@ export class StateSnapshots {
   get storedBytes(): number {
     const { end, snapshot } = this.#options.log;
     const { offset, from, to } = snapshot ?? { offset: 0, from: 0, to: 0 };
-    return to - from + end.offset - offset;
+    const snapshotBytes = to - from;
+    const logBytes = end.offset - offset;
+    return snapshotBytes + logBytes;
   }
 
   /** Begins a snapshot when one is due; called after each commit. */
-  progressed(maker: Maker): void {
-    if (this.#isMaking || this.#isSuspended || !this.#isDue) return;
-    this.#isMaking = true;
-    this.#make(maker)
+  progressed(source: SnapshotSource): void {
+    if (this.#isTaking || this.#isSuspended || !this.#isDue) return;
+    this.#isTaking = true;
+    this.#takeSnapshot(source)
       .catch(this.#options.broken)
       .finally(() => {
-        this.#isMaking = false;
+        this.#isTaking = false;
       });
   }
 
@@ -116,18 +121,12 @@ export class StateSnapshots {
     const { context, log } = this.#options;
     await whenDurable();
     const { fs } = context.services;
-    await this.#naming; // no later snapshot can trim this one until the operator is restored
+    await this.#checkpointed; // no later snapshot can trim this one until the operator is restored
     const { snapshot } = log;
-    for await (const state of snapshot === null
-      ? []
-      : snapshotParts(fs, context.attempt, snapshot)) {
-      yield { state };
-    }
-    for await (const entry of appendsFrom(
-      fs,
-      walFileName(context.attempt),
-      snapshot?.offset ?? 0,
-    )) {
+    const parts = snapshot === null ? [] : snapshotParts(fs, context.attempt, snapshot);
+    for await (const state of parts) yield { state };
+    const entries = appendsFrom(fs, walFileName(context.attempt), snapshot?.offset ?? 0);
+    for await (const entry of entries) {
       for (const state of decodeRecord(entry.data).changes ?? []) yield { state };
     }
   }
@@ -137,11 +136,12 @@ export class StateSnapshots {
     const { end, snapshot } = this.#options.log;
     if (snapshot?.code !== this.#options.context.plan.spec.code?.id) return true;
     const since = snapshot ?? { offset: 0, seq: 1, from: 0, to: 0 };
-    const cost = end.offset - since.offset + this.#recordCost * (end.seq - since.seq);
-    return cost >= Math.max(this.#costMin, snapshot?.resident ?? since.to - since.from);
+    const logCost = end.offset - since.offset + this.#recordCost * (end.seq - since.seq);
+    const snapshotCost = snapshot?.resident ?? since.to - since.from;
+    return logCost >= Math.max(this.#costMin, snapshotCost);
   }
 
-  async #make({ operator, between }: Maker): Promise<void> {
+  async #takeSnapshot({ operator, between }: SnapshotSource): Promise<void> {
     const { log } = this.#options;
     const { restarts } = operator;
     const moves = this.#moves;
@@ -149,8 +149,11 @@ export class StateSnapshots {
     const mayExtend = this.#mayExtend;
     this.#mayExtend = false;
     let from = this.#length;
+    // The bytes of keys that are in memory, which every increment repeats (N7).
     let resident: number | undefined;
-    for (let written = Promise.resolve(); ; ) {
+    // Each part is written while the operator produces the next one.
+    let written = Promise.resolve();
+    for (;;) {
       const part = (await operator.states?.(mayExtend)) ?? null;
       await written;
       if (part === null) return; // the process has died or postponed it (N4); ask again later
@@ -172,19 +175,17 @@ export class StateSnapshots {
     };
     await new Promise<void>((resolve, reject) => {
       between(() => {
-        if (operator.restarts !== restarts || this.#moves !== moves || log.hasLast)
-          resolve(); // discard the snapshot (N2, N5, N6)
-        else {
-          this.#mayExtend = true;
-          this.#naming = this.#name(snapshot);
-          this.#naming.then(resolve, reject);
-        }
+        const isStale = operator.restarts !== restarts || this.#moves !== moves || log.hasLast;
+        if (isStale) return resolve(); // discard the snapshot (N2, N5, N6)
+        this.#mayExtend = true;
+        this.#checkpointed = this.#checkpoint(snapshot);
+        this.#checkpointed.then(resolve, reject);
       });
     });
   }
 
   /** Checkpoints `snapshot`, then trims older ones from the file (N3). */
-  async #name(snapshot: StateSnapshot): Promise<void> {
+  async #checkpoint(snapshot: StateSnapshot): Promise<void> {
     const { context, log, writer } = this.#options;
     await log.snapshotMade(snapshot);
     await context.services.fs.trim(writer.name, snapshot.from);
@@ -198,15 +199,17 @@ export class StateSnapshots {
 }
 
 /**
- * The appends of a log from byte `from` on, while the log may be trimmed up to that byte. Seeking reads the segments
- * before it, so it starts again if a trim removes one of them.
+ * The appends of a log from byte `from` on, while the log may be trimmed up to that byte. Seeking
+ * reads the segments before it, so it starts again if a trim removes one of them.
  */
 export async function* appendsFrom(
   fs: Pick<FileSystem, 'entries' | 'stat'>,
   name: string,
   from: number,
 ): AsyncGenerator<FileEntry> {
-  for (let hasBegun = false, seenTrim = -1; ; ) {
+  let hasBegun = false;
+  let seenTrim = -1;
+  for (;;) {
     try {
       for await (const entry of fs.entries(name, { fromOffset: from })) {
         if (entry.kind !== 'append' || entry.offset < from) continue;

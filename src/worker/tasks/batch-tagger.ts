@@ -1,4 +1,10 @@
-/** Makes the tags of the batches of a Python stage, and of its `end` frame. */
+/**
+ * Computes the tags of a batch: the metadata that a Python process gets along with the records,
+ * such as their producer and position. `operator/batch-tags.ts` documents each tag.
+ *
+ * There are four kinds of batch: a signal to a query from the task itself, the end of a producer,
+ * retried dead letters, and ordinary blocks.
+ */
 
 import type { Clock } from '../../core/index.ts';
 import type { StageSpec } from '../../job/index.ts';
@@ -13,7 +19,7 @@ import { firstRecordNumber } from './record-numbers.ts';
 export interface BatchTaggerOptions {
   readonly stage: StageSpec;
   readonly clock: Clock;
-  /** Null unless the stage runs a part. */
+  /** Null unless the stage runs a part of a Python file. */
   readonly outputs: PartOutputs | null;
   /** How many of the task's producers are sources; they come first. */
   readonly sources: number;
@@ -36,7 +42,8 @@ export class BatchTagger {
   tags(batch: InboxBatch, position: number, routes: TupleRoutes | null): BatchTags | undefined {
     const { stage, outputs, shared, generation, clock } = this.#options;
     if (outputs === null) return formerMarks(stage, routes);
-    if (batch.inputs.length === 0) {
+    const isSignal = batch.inputs.length === 0;
+    if (isSignal) {
       const closing = batch.isClosing && { closing: batch.isClosing };
       const caughtUp = batch.isCaughtUp && { caughtUp: batch.isCaughtUp };
       const why = { ...closing, ...caughtUp };
@@ -50,12 +57,9 @@ export class BatchTagger {
       ...(generation !== undefined && { generation }),
     };
     if (isEndMarker === true) {
-      return {
-        ...tags,
-        input: shared.get(tags.input)?.[0] ?? tags.input,
-        marker: true,
-        ended: true,
-      };
+      // The end of a producer that reads several sources is reported for the first of them.
+      const input = shared.get(tags.input)?.[0] ?? tags.input;
+      return { ...tags, input, marker: true, ended: true };
     }
     if (retried !== undefined) {
       const { isPayload, layout } = retried;
@@ -82,6 +86,7 @@ export class BatchTagger {
     return line === undefined ? tags : { ...tags, line };
   }
 
+  /** The tags of the `end` frame, which every batch has too: how to route the results by key. */
   end(routes: TupleRoutes | null): Pick<BatchTags, 'slots'> {
     const slots = routes === null ? undefined : this.#options.outputs?.slots(routes);
     return slots === undefined ? {} : { slots };

@@ -1,4 +1,11 @@
-/** What the producers of a task are to the part of a Python file that it runs. */
+/**
+ * Builds the `open` frame for a stage's Python process from the job's plan. `PartOpening` documents
+ * its members.
+ *
+ * A Python file is planned as parts, one for each stage, and `part.of` identifies the file. The
+ * file refers to its sources by name. `part.inputs` maps each name to what really feeds it: sources
+ * of the job (`numbers`), or other stages. Stage 0 has one task for each source of the job.
+ */
 import { present } from '../../core/index.ts';
 import {
   ALL_ROWS,
@@ -26,17 +33,16 @@ import { fixedCsvLayout } from '../../kernels/index.ts';
 import type { OpenedInput, PartOpening, RecordsFormat } from '../../operator/index.ts';
 import { producerTasks } from './producers.ts';
 
-/** The `part` and `inputs` of the `open` frame; undefined if the stage runs no part. */
+/** Undefined if the stage runs no part of a Python file. */
 export function partOpening(plan: JobPlan, stage: number): PartOpening | undefined {
   const { part } = stageSpecOf(plan, stage);
   if (part === undefined) return undefined;
   const outputs = part.outputs.map(({ kind, name }) => ({ kind, name }));
   const read = sourcesOfStage(plan.spec, stage);
-  const inputs = producerTasks(plan, stage).map((from) =>
-    from.stage === 0 && !read.includes(from.index)
-      ? null
-      : openedInput(plan, { stage, part }, from),
-  );
+  const inputs = producerTasks(plan, stage).map((from) => {
+    const isUnreadSource = from.stage === 0 && !read.includes(from.index);
+    return isUnreadSource ? null : openedInput(plan, { stage, part }, from);
+  });
   const { code, stages, pythonApi, dataFormat } = plan.spec;
   const names = stages.flatMap((each) => (each.part?.of === part.of ? each.part.name : []));
   const reloaded = reloadedSources(plan, part);
@@ -80,9 +86,14 @@ function transactionsOf(plan: JobPlan, stage: number): Pick<PartOpening, 'transa
   return terms.length === 0 ? {} : { transactions: Object.fromEntries(terms) };
 }
 
-function reloadedSources({ spec }: JobPlan, { of }: StagePart): string[] {
-  return spec.stages
-    .flatMap(({ part }) => (part?.of === of ? part.inputs : []))
+/** The inputs of all parts of the file to which a part belongs. */
+function inputsOfFile({ spec }: JobPlan, { of }: StagePart): StagePart['inputs'] {
+  return spec.stages.flatMap(({ part }) => (part?.of === of ? part.inputs : []));
+}
+
+function reloadedSources(plan: JobPlan, part: StagePart): string[] {
+  const { spec } = plan;
+  return inputsOfFile(plan, part)
     .filter(({ numbers }) => numbers.some((source) => spec.sources[source].reload !== undefined))
     .map(({ source }) => source);
 }
@@ -94,18 +105,18 @@ function isUnbounded({ follow, file }: SourceSpec): boolean {
 /** The sources of the Python file of `part` that get records from a source of the job which `matches`. */
 function sourcesFedBy(
   plan: JobPlan,
-  { of }: StagePart,
+  part: StagePart,
   matches: (source: SourceSpec) => boolean,
 ): string[] {
   const { spec } = plan;
-  const inputs = spec.stages.flatMap(({ part }) => (part?.of === of ? part.inputs : []));
-  const fed = inputs.filter(({ numbers, stages }) => {
+  const fed = inputsOfFile(plan, part).filter(({ numbers, stages }) => {
     const upstream = stages.flatMap((name) => sourcesReaching(spec, stageNamed(plan, name)));
     return [...numbers, ...upstream].some((source) => matches(spec.sources[source]));
   });
   return [...new Set(fed.map(({ source }) => source))];
 }
 
+/** Describes the producer `from`: another part of the same file, another stage, or a source. */
 function openedInput(
   plan: JobPlan,
   { stage, part }: { stage: number; part: StagePart },
@@ -126,8 +137,11 @@ function openedInput(
     return { source, name, records: { format: 'lines' }, bounded, splits: false, ...relayed };
   }
   const { file, splits, readBy, follow, recordsBefore, isReread } = spec.sources[from.index];
-  const isLoaded = isReread === true || (follow && readBy !== undefined);
-  const hasSnapshot = isLoaded && recordsBefore === undefined && !spec.code?.dropped?.length;
+  // A rebuilt query's input, or a followed table, begins with a snapshot of the existing rows. That
+  // does not apply to a job that continues from an earlier position, or has dropped state.
+  const beginsWithSnapshot = isReread === true || (follow && readBy !== undefined);
+  const isFromStart = recordsBefore === undefined && !spec.code?.dropped?.length;
+  const hasSnapshot = beginsWithSnapshot && isFromStart;
   return {
     source,
     name: file,

@@ -1,6 +1,11 @@
 /**
  * The core of a stage task: runs blocks through the operator and commits the staged batches.
  *
+ *   prepare (encode the input) -> submit -> answer -> stage (encode the outputs) -> commit
+ *
+ * Several batches are under way at once. Two promise chains keep them in order: `#lastSubmit` for
+ * the operator, and `#lastPlaced` for the log.
+ *
  * Invariants
  * P1  Batches are submitted to the operator and committed in the order they were taken, however
  *     long their kernels take and whichever process answers first.
@@ -39,7 +44,7 @@ import { OperatorPace } from './operator-pace.ts';
 
 /** Input bytes of batches that are in the operator or on their way to the log. */
 export const PIPELINE_BYTES = 6 * 1024 * 1024;
-/** Logging the state that less input leaves behind takes only a few milliseconds. */
+/** With less pending input than this, logging the resulting state takes only milliseconds. */
 const BACKLOG_BYTES = 1024 * 1024;
 /** Target size of one batch's answers: far below the limit of a log entry. */
 const ANSWER_BYTES = 8 * 1024 * 1024;
@@ -84,6 +89,7 @@ export class Pipeline {
   readonly #pace: OperatorPace;
   #lastSubmit: Promise<unknown> = Promise.resolve();
   #lastPlaced: Promise<void> = Promise.resolve();
+  /** The batches between `run` and durability, and their input bytes. */
   #running = 0;
   #bytes = 0;
   /** Batches that the operator has not fully answered. */
@@ -204,6 +210,10 @@ export class Pipeline {
     this.#commit({ staged, finished: batch, answer: null });
   }
 
+  /**
+   * Runs a batch through the operator, and commits each part of its answer.
+   * @param before resolves when all earlier batches have been given to the log
+   */
   async #operate(
     batch: InboxBatch,
     before: Promise<void>,
@@ -246,14 +256,14 @@ export class Pipeline {
         count: tuples,
         tags: sample === undefined ? tags : { ...tags, sample },
       };
-      return { part: this.#take(this.#options.operator.submit(batch), tags) };
+      return { part: this.#trackAnswer(this.#options.operator.submit(batch), tags) };
     });
     this.#lastSubmit = submitted;
     return submitted;
   }
 
   /** Counts each part as pending as soon as the operator returns it (P5). */
-  #take(given: Promise<BatchAnswer>, tags: BatchTags | undefined): Promise<BatchAnswer> {
+  #trackAnswer(given: Promise<BatchAnswer>, tags: BatchTags | undefined): Promise<BatchAnswer> {
     const taken = given.then((part): BatchAnswer => {
       this.#givenNotDurable += 1;
       const { answers, rest } = part;
@@ -262,14 +272,14 @@ export class Pipeline {
       this.#continuedInputs = part.isContinued === true ? count : 0;
       if (part.isContinued === true) return part;
       // What a marker releases says nothing about the size of other answers.
-      if (tags?.marker !== true)
-        this.#answerBytes = Math.max(
-          answers.length / Math.max(1, count),
-          (this.#answerBytes ?? 0) / 2,
-        );
+      if (tags?.marker !== true) {
+        // The estimate rises at once, but falls by at most half with each answer.
+        const bytesPerInput = answers.length / Math.max(1, count);
+        this.#answerBytes = Math.max(bytesPerInput, (this.#answerBytes ?? 0) / 2);
+      }
       this.#pace.answered(count, part.overheadMs);
       this.#options.answered(part.feedback);
-      return rest === null ? part : { ...part, rest: this.#take(rest, tags) };
+      return rest === null ? part : { ...part, rest: this.#trackAnswer(rest, tags) };
     });
     taken.catch(() => {}); // `#operate` sees the error when it awaits this part
     return taken;
@@ -277,18 +287,19 @@ export class Pipeline {
 
   #commit(placement: Placement): void {
     if (this.#broken) throw new StoppedPipeline();
+    // A producer's end has no answer, and joins the entry that is being collected, if there is one.
     const isContinued = placement.answer?.isContinued ?? this.#continued.length > 0;
     this.#continued.push(placement);
     if (isContinued) return; // the rest of its answer follows (P6)
     const placements = this.#continued.splice(0);
     const staged = combineStaged(placements.map((each) => each.staged));
     this.#options.strategy.commit(staged).then(
-      () => this.#durable(staged, placements),
+      () => this.#onDurable(staged, placements),
       (error: unknown) => this.#fail(error),
     );
   }
 
-  #durable({ inputs, outputs }: StagedBatch, placements: readonly Placement[]): void {
+  #onDurable({ inputs, outputs }: StagedBatch, placements: readonly Placement[]): void {
     for (const { answer, finished } of placements) {
       if (answer !== null) this.#givenNotDurable -= 1;
       if (finished === null) continue;

@@ -1,4 +1,7 @@
-/** What a stage task reports about its work: counts, samples and hot keys. */
+/**
+ * Gathers what a stage task reports about its work: record counts, the size of its state, samples
+ * of its output and its most frequent ("hot") keys. The web UI and `rainstorm tasks` show them.
+ */
 
 import type { InputFeedback, Operator } from '../../operator/index.ts';
 import type { InboxBatch } from '../channels/input-queue.ts';
@@ -15,8 +18,9 @@ import type { TaskOutputs } from './task-outputs.ts';
 import { TimeSpent } from './time-spent.ts';
 
 interface CountedTask {
+  /** The delivery to an external system, if this task has one. */
   readonly external: TaskSink | null;
-  /** The newest slot table of its own stage. */
+  /** The newest slot table of the task's stage, which assigns each slot of keys to a task. */
   readonly share: SlotChange | null;
   readonly isEnding: boolean;
 }
@@ -38,10 +42,12 @@ export class StageMeter {
 
   counts(live: Live, { external, share, isEnding }: CountedTask): TaskCounts {
     const { inbox, outputs, operator, slots } = live;
-    const own: TaskCounts & { readonly warnings?: number } = countsFrom(outputs.strategy.counts);
-    const warnings = (own.warnings ?? 0) + (external?.warnings ?? 0);
+    const committed: TaskCounts & { readonly warnings?: number } = countsFrom(
+      outputs.strategy.counts,
+    );
+    const warnings = (committed.warnings ?? 0) + (external?.warnings ?? 0);
     return {
-      ...own,
+      ...committed,
       ...external?.counts,
       ...(warnings > 0 && { warnings }),
       duplicates: inbox.duplicates,
@@ -61,18 +67,19 @@ export class StageMeter {
   ): Pick<TaskCounts, 'stateKeys' | 'stateBytes'> {
     if (states === null) return {};
     // A task that has lost all its slots gets no further batch, so its operator cannot report that.
-    const isEmpty = share?.table.includes(this.#context.attempt.index) === false;
-    const stateKeys = isEmpty ? 0 : this.#stateKeys;
+    const hasNoSlots = share?.table.includes(this.#context.attempt.index) === false;
+    const stateKeys = hasNoSlots ? 0 : this.#stateKeys;
     return { stateBytes: states.storedBytes, ...(stateKeys !== undefined && { stateKeys }) };
   }
 
+  /** Records the figures that the operator has sent along with an answer. */
   hear({ keys, samples, queries }: InputFeedback): void {
     if (samples !== undefined) this.samples.addSteps(samples);
     if (queries !== undefined) this.queries.add(queries);
     this.#stateKeys = keys ?? this.#stateKeys;
   }
 
-  /** Samples hot keys. Records that go to a stream as text have no keys. */
+  /** Samples the keys of a batch. A Python stream gets its records as text, without keys. */
   look({ blocks }: InboxBatch, operator: Operator | null | undefined): void {
     if (blocks.length === 0 || operator?.form === 'records') return;
     this.hotKeys.take(blocks[0].bytes, this.#context.services.clock.now());

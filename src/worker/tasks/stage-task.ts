@@ -1,5 +1,11 @@
 /**
- * A task of an operator stage: receive, run, commit, acknowledge, send.
+ * One attempt of a task that runs an operator.
+ *
+ *   channels -> inbox -> pipeline (operator, then commit) -> outputs (channels or a sink)
+ *
+ * `start` recovers from the task's log and connects these parts. After that, every event calls
+ * `#resume`, which feeds the pipeline and checks whether the task is done. A marker is a batch
+ * without records that signals something to a SQL query, such as the end of its input.
  *
  * Invariants
  * T1  The log (or sink) is opened with this attempt's epoch before it is read. That fences older
@@ -71,7 +77,7 @@ export class StageTask implements Task {
   readonly #meter: StageMeter;
   #retries: TaskRetries | null = null;
   /** The producers from which the operator wants nothing for now. */
-  #paused: readonly number[] = [];
+  #pausedProducers: readonly number[] = [];
   #external: TaskSink | null = null;
   /** Null without a query. */
   #markers: QueryMarkers | null = null;
@@ -148,13 +154,13 @@ export class StageTask implements Task {
       if (this.#life.over) return;
       outputs.redeliver();
       const live = outputs.recovered.isOver
-        ? this.#ended(outputs)
+        ? this.#withoutOperator(outputs)
         : await this.#startOperator(outputs, await command);
       await outputs.ready();
       if (this.#life.over) return;
       this.#life.enter({ kind: 'running', live });
       this.#resume();
-      await this.#takeLetters(live);
+      await this.#retryDeadLetters(live);
     } catch (error) {
       this.#fail(error);
     }
@@ -201,7 +207,7 @@ export class StageTask implements Task {
   }
 
   /** Feeds the retried dead letters into the inbox. */
-  async #takeLetters({ inbox }: Live): Promise<void> {
+  async #retryDeadLetters({ inbox }: Live): Promise<void> {
     if (this.#retries === null || this.#retries.letters === 0) return;
     const feed = new RetryFeed(this.#context, this.#retries, inbox);
     this.#life.own(() => feed.close());
@@ -224,14 +230,16 @@ export class StageTask implements Task {
   }
 
   /** An earlier attempt consumed all input; only outputs remain to be delivered. */
-  #ended(outputs: TaskOutputs): Live {
-    return { ...this.#receive(outputs), outputs, operator: null, pipeline: null };
+  #withoutOperator(outputs: TaskOutputs): Live {
+    return { ...this.#openInputs(outputs), outputs, operator: null, pipeline: null };
   }
 
   async #startOperator(outputs: TaskOutputs, command: OperatorCommand): Promise<Live> {
     const { plan, attempt, services } = this.#context;
     this.operator = command.argv.join(' ');
-    let [inbox, pipeline]: [Inbox | null, Pipeline | null] = [null, null];
+    // The operator's recovery refers to these two, which can be created only after it has started.
+    let inbox: Inbox | null = null;
+    let pipeline: Pipeline | null = null;
     const { moves, recovered } = outputs;
     const inputLog = await openInputLog(this.#context, outputs, command);
     const operator: Operator = makeStageOperator(this.#context, {
@@ -252,9 +260,11 @@ export class StageTask implements Task {
     moves?.use(operator);
     if (queriesOf(plan.spec, stageSpecOf(plan, attempt.stage)).length > 0)
       this.#markers = new QueryMarkers(operator, recovered.isFresh && !plan.spec.savepoint);
-    const { inbox: opened, slots } = this.#receive(outputs);
+    const { inbox: opened, slots } = this.#openInputs(outputs);
     inbox = opened;
     const hasSteps = stageSpecOf(plan, attempt.stage).part !== undefined;
+    const snapshotIfDue = () =>
+      outputs.states?.progressed({ operator, between: (change) => pipeline?.between(change) });
     pipeline = new Pipeline({
       work: new BatchWork(this.#context, outputs, operator.form),
       operator,
@@ -265,7 +275,7 @@ export class StageTask implements Task {
       inputLog,
       ...(hasSteps && { sampleRound: () => this.#meter.samples.round }),
       answered: (feedback) => {
-        if (feedback !== undefined) this.#hear(feedback, opened);
+        if (feedback !== undefined) this.#applyFeedback(feedback, opened);
         this.#lag?.answered(feedback?.unflushed === true);
         if (this.#markers) this.#markers.hasParts = feedback?.postponed === true;
         this.#resume();
@@ -279,26 +289,25 @@ export class StageTask implements Task {
         const form = shape.kind === 'lines' ? shape.log : shape.kind;
         this.#context.diagnostics.emitted(staged, form);
         if (!hasSteps) this.#meter.samples.addOutputs(staged, form);
-        outputs.states?.progressed({ operator, between: (change) => pipeline?.between(change) });
+        snapshotIfDue();
         failpoint('task.acked-not-sent');
         this.#resume();
       },
       broken: (error) => this.#fail(error),
     });
-    if (plan.spec.code !== undefined) {
-      outputs.states?.progressed({ operator, between: (change) => pipeline?.between(change) });
-    }
+    const wasUpdated = plan.spec.code !== undefined;
+    if (wasUpdated) snapshotIfDue();
     return { inbox: opened, outputs, operator, pipeline, slots };
   }
 
-  #hear(feedback: InputFeedback, inbox: Inbox): void {
+  #applyFeedback(feedback: InputFeedback, inbox: Inbox): void {
     this.#meter.hear(feedback);
-    this.#paused = feedback.paused;
+    this.#pausedProducers = feedback.paused;
     this.watermark = feedback.watermark ?? this.watermark;
     inbox.hint(feedback);
   }
 
-  #receive(outputs: TaskOutputs): Pick<Live, 'inbox' | 'slots'> {
+  #openInputs(outputs: TaskOutputs): Pick<Live, 'inbox' | 'slots'> {
     return openInputs(this.#context, outputs, {
       retries: this.#retries,
       announced: this.#announced,
@@ -312,15 +321,43 @@ export class StageTask implements Task {
   #resume(): void {
     const { phase } = this.#life;
     if (phase.kind !== 'running' && phase.kind !== 'ending') return;
-    const { inbox, outputs, pipeline, slots } = phase.live;
+    const { live } = phase;
+    const { inbox, outputs, pipeline, slots } = live;
+    const isRunning = phase.kind === 'running';
     outputs.strategy.progressed();
-    slots.progressed(inbox, this.#isSettled(phase.live));
-    if (phase.kind === 'running' && pipeline !== null) slots.takeNewest(pipeline);
-    inbox.pause(slots.isTurning || this.#life.isHeld ? [] : this.#paused);
-    const takes = this.#pause.allowsInput;
-    if (takes && phase.kind === 'running') this.#sendMarker(phase.live);
-    while (takes && pipeline !== null && !pipeline.full && !this.#isBackpressured(outputs)) {
+    slots.progressed(inbox, this.#mayMoveState(live));
+    if (isRunning && pipeline !== null) slots.takeNewest(pipeline);
+    // While keys move or the job is held, all input must flow, whatever the operator prefers.
+    inbox.pause(slots.isTurning || this.#life.isHeld ? [] : this.#pausedProducers);
+
+    const { allowsInput } = this.#pause;
+    if (allowsInput) {
+      if (isRunning) this.#sendMarker(live);
+      this.#feedPipeline(live);
+      if (isRunning && this.#closesEarly(live)) this.#sendClosingMarker(live);
+    }
+    this.#meter.time.enter(doingOf(live, () => this.#isBackpressured(outputs)));
+
+    const isIdle = (inbox.empty || !allowsInput) && (pipeline?.idle ?? true);
+    const hasInputEnded = inbox.finished && slots.isOver;
+    if (!isRunning) {
+      this.#finishIfDelivered(live);
+    } else if (allowsInput && isIdle && hasInputEnded) {
+      if (this.#markers?.hasParts) return; // the end waits for the rest of a large flush (T10)
+      const sentMarker = this.#sendClosingMarker(live);
+      if (!sentMarker) this.#end(live);
+    } else if (this.#pause.hasBegun && isIdle && outputs.isFlushed) {
+      const isDelivering = this.#external?.pause() === false;
+      if (!isDelivering) this.#life.drained();
+    }
+  }
+
+  /** Moves batches from the inbox to the operator while there is room for them. */
+  #feedPipeline({ inbox, outputs, pipeline, slots }: Live): void {
+    if (pipeline === null) return;
+    while (!pipeline.full && !this.#isBackpressured(outputs)) {
       if (this.#markers?.hasParts || this.#catchUp.holdsInput) break;
+      // While the operator has enough to do, small inputs collect into a larger batch.
       if (pipeline.isSupplied && !inbox.hasLargeBatch) break;
       const batch = inbox.take(pipeline.tuplesMax);
       if (batch === null) break;
@@ -328,23 +365,17 @@ export class StageTask implements Task {
       this.#meter.look(batch, this.#life.live?.operator);
       pipeline.run(batch, slots.arrival(batch));
     }
-    if (takes && phase.kind === 'running' && this.#closesEarly(phase.live)) this.#close(phase.live);
-    this.#meter.time.enter(doingOf(phase.live, () => this.#isBackpressured(outputs)));
-    const worked = (inbox.empty || !takes) && (pipeline?.idle ?? true);
-    const isOver = inbox.finished && slots.isOver;
-    if (phase.kind === 'running' && takes && worked && isOver) {
-      if (!this.#markers?.hasParts && !this.#close(phase.live)) this.#end(phase.live);
-    } else if (phase.kind === 'ending') {
-      if (!this.#endsGiven || !outputs.isFlushed || this.#external?.end(this.counts) === false)
-        return;
-      this.#life.enter({ kind: 'finished', counts: this.counts });
-    } else if (this.#pause.hasBegun && worked && outputs.isFlushed) {
-      if (this.#external?.pause() !== false) this.#life.drained();
-    }
   }
 
-  /** Only a keyed task moves state, and so has to wait for its query (T10). */
-  #isSettled({ pipeline }: Live): boolean {
+  /** Finishes once the consumers, and any external sink, have all of the output (T4). */
+  #finishIfDelivered({ outputs }: Live): void {
+    if (!this.#endsGiven || !outputs.isFlushed) return;
+    const isDelivering = this.#external?.end(this.counts) === false;
+    if (!isDelivering) this.#life.enter({ kind: 'finished', counts: this.counts });
+  }
+
+  /** State may move to another task only when the query, if any, has nothing postponed (T10). */
+  #mayMoveState({ pipeline }: Live): boolean {
     if (this.#markers === null || this.#moves === null || pipeline === null) return true;
     return pipeline.idle && this.#markers.isSettled;
   }
@@ -352,21 +383,29 @@ export class StageTask implements Task {
   /** Lets a query emit what it has postponed (T9, T10), or has held until now. */
   #sendMarker({ inbox, pipeline, outputs }: Live): void {
     if (pipeline === null) return;
-    const [markers, paused, isIdle] = [this.#markers, this.#paused, pipeline.idle];
+    const markers = this.#markers;
+    const paused = this.#pausedProducers;
+    const isIdle = pipeline.idle;
     this.#catchUp.progressed({ inbox, paused, ports: outputs.ports, markers, isIdle });
     const marker = markers?.next(isIdle && !this.#isBackpressured(outputs));
     if (marker) pipeline.run(marker);
   }
 
-  /** Whether a query should learn of the end together with its last input, which it then need not log as state. */
+  /**
+   * Whether a query should learn of the end together with its last input, which it then need not
+   * log as state.
+   */
   #closesEarly({ inbox, pipeline }: Live): boolean {
     const { exactlyOnce } = this.#context.plan.spec; // otherwise a producer may start again
     const isWaiting = this.#markers?.hasParts || this.#catchUp.holdsInput;
     return exactlyOnce && !isWaiting && inbox.isExhausted && pipeline?.hasBacklog === true;
   }
 
-  /** Tells a query that no input follows. False if there is no need: a keyed task learns it from its last round. */
-  #close({ pipeline }: Live): boolean {
+  /**
+   * Notifies a query that no input follows, and returns whether a marker was sent. A task whose
+   * state can move needs none, because it learns of the end from its last round.
+   */
+  #sendClosingMarker({ pipeline }: Live): boolean {
     const marker = this.#moves === null && this.#markers?.closing();
     if (marker) pipeline?.run(marker);
     return Boolean(marker);

@@ -1,4 +1,7 @@
-/** What every task is given: its identity, the services of its node, and its callbacks. */
+/**
+ * The interfaces between the worker and its tasks. `TaskContext` is what one attempt of a task is
+ * given, and `Task` is what source tasks and stage tasks implement.
+ */
 import type { Clock, Fault, Logger, Random } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { Attempt, JobPlan } from '../../job/index.ts';
@@ -40,7 +43,7 @@ export interface TaskServices {
   readonly log: Logger;
   /** Makes the operator command of a stage. */
   resolveOperator(plan: JobPlan, stage: number): Promise<OperatorCommand>;
-  /** For a job whose scripts can be edited under it: the operator's `checkLoaded`. */
+  /** Makes the check that a new process has loaded the job's code, and not a later edit of it. */
   loadedCodeCheck?(plan: JobPlan, broken: (error: unknown) => void): CodeCheck | undefined;
   /** The environment that holds a job's secrets, if it is not that of this process. */
   environmentOf?(job: string): Readonly<Record<string, string | undefined>> | undefined;
@@ -86,7 +89,7 @@ export interface Task {
   readonly state: TaskState;
   readonly fault: Fault | null;
   readonly counts: TaskCounts;
-  /** Of a stage that runs steps in event time. */
+  /** Its progress in event time, if its stage has steps that use that. */
   readonly watermark?: { readonly at: number | null; readonly heldBy: string } | null;
   /** Null unless it is running, and its job follows a source. */
   readonly lag: TaskLag | null;
