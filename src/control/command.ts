@@ -6,6 +6,9 @@
  *
  * Kinds and fields are append-only: an old log is read by a new program. Whatever is read from a
  * disk or a peer goes through `entrySchema` first, so `apply` sees well-formed commands only.
+ *
+ * The `hydfs-` commands place replicated files. Each file belongs to a point of a hash ring, and
+ * each point has a versioned list of the stores that hold it. `state.ts` applies all commands.
  */
 import { z } from 'zod';
 import { type JobState, jobStates } from './job-edges.ts';
@@ -17,7 +20,7 @@ const NAME_CHARS_MAX = 1024;
 export const REASON_CHARS_MAX = 8192;
 /** Longest name of a task's count, in characters. */
 const COUNT_NAME_CHARS_MAX = 64;
-/** Copies that may be wished for. */
+/** The highest replication factor. */
 export const COPIES_MAX = 8;
 /** Stores in one list of a configuration: all copies may have to move to other stores at once. */
 export const REPLICAS_MAX = 2 * COPIES_MAX;
@@ -28,7 +31,7 @@ const TABLE_BYTES = 2048;
 
 const uint = z.int().nonnegative();
 const id = z.string().min(1).max(NAME_CHARS_MAX);
-/** Milliseconds since 1970 by the leader's clock; for people. */
+/** Milliseconds since 1970 by the leader's clock. */
 const at = z.number().nonnegative();
 const term = uint;
 const stage = uint;
@@ -36,7 +39,7 @@ const index = uint;
 
 const store = z.string().min(1).max(STORE_CHARS_MAX);
 const point = uint.max(RING_POINTS - 1);
-/** Numbers of stores, by their place in the command's list: ids would make an entry six times as long. */
+/** Indexes into the command's `stores`. Repeating the ids would make an entry six times as long. */
 const storeNumbers = z.array(uint).max(REPLICAS_MAX);
 /** Points and the versions that they must have. */
 const pointVersions = z
@@ -52,18 +55,20 @@ const pointsSchema = z
     term,
     stores: z.array(store).max(RING_POINTS),
     changes: z.array(pointChange).min(1).max(RING_POINTS),
-    /** Points that get their first holders are fresh: whoever makes a file there says `hydfs-used` first. */
+    /** Marks newly placed points as fresh: `hydfs-used` must precede the first file there. */
     fresh: z.literal(true).optional(),
     at,
   })
   .refine(({ stores }) => new Set(stores).size === stores.length, 'a store is listed twice')
   .refine(
     ({ stores, changes }) =>
-      changes.every(([, , replicas, joining]) => areStores([...replicas, ...joining], stores)),
+      changes.every(([, , replicas, joining]) =>
+        areDistinctIndexes([...replicas, ...joining], stores),
+      ),
     'a change names a store twice, or one that is not listed',
   );
 
-function areStores(numbers: readonly number[], stores: readonly string[]): boolean {
+function areDistinctIndexes(numbers: readonly number[], stores: readonly string[]): boolean {
   return new Set(numbers).size === numbers.length && numbers.every((n) => n < stores.length);
 }
 
@@ -78,14 +83,14 @@ export const causeSchema = z.strictObject({
   source: index.optional(),
   /** Whether the failed task has stored a request for wider types. */
   needsTypes: z.boolean().optional(),
-  /** Nothing got through the job, so it cannot resume. */
+  /** Every record failed, so the job can only start over. */
   hasOnlyFailed: z.literal(true).optional(),
 });
 
 /** Named totals of a task: tuples in, out, filtered, ... */
 export const countsSchema = z.record(z.string().max(COUNT_NAME_CHARS_MAX), z.number());
 
-/** `counts` with names that fit an entry. Users name their steps and counters, at any length. */
+/** Shortens names that are too long for an entry. Users name their steps and counters freely. */
 export function storableCounts(counts: Counts): Counts {
   const half = COUNT_NAME_CHARS_MAX / 2;
   const stored = new Map<string, number>();
@@ -137,6 +142,7 @@ export const commandSchema = z.discriminatedUnion('kind', [
     cause: causeSchema.optional(),
     at,
   }),
+  /** Starts the next attempt of a task on `node`. */
   z.strictObject({ kind: z.literal('assign'), term, job: id, stage, index, node: id, at }),
   z.strictObject({
     kind: z.literal('task-done'),
@@ -148,6 +154,7 @@ export const commandSchema = z.discriminatedUnion('kind', [
     counts: countsSchema,
     at,
   }),
+  /** A new slot table, which assigns the keys of a stage to its tasks. */
   z.strictObject({
     kind: z.literal('slots'),
     term,
@@ -157,7 +164,7 @@ export const commandSchema = z.discriminatedUnion('kind', [
     table: tableSchema,
     at,
   }),
-  /** As many tasks are to share the keys of a stage. */
+  /** Sets the number of tasks to which a stage is to be rescaled. */
   z.strictObject({
     kind: z.literal('stage-tasks'),
     term,
@@ -167,8 +174,8 @@ export const commandSchema = z.discriminatedUnion('kind', [
     at,
   }),
   /**
-   * A job at rest goes on, and these stages take inputs in again: entry number `retry` of its retries has
-   * taken effect, with so many dead letters.
+   * Reopens `stages` of an ended or suspended job for `dlq retry`. `retry` numbers the job's
+   * retries from 1, and `letters` is the number of dead letters in this one.
    */
   z.strictObject({
     kind: z.literal('job-reopen'),
@@ -196,23 +203,24 @@ export const commandSchema = z.discriminatedUnion('kind', [
     at,
   }),
   pointsSchema,
+  /** A joining store now has all the files of these points. */
   z.strictObject({
     kind: z.literal('hydfs-caught-up'),
     term,
     store,
     points: pointVersions,
-    /** The node that filled it: what it said has no effect once another has taken its place. */
+    /** The node that filled the store. The command is refused if that node has been replaced. */
     by: id.optional(),
     at,
   }),
   z.strictObject({ kind: z.literal('hydfs-used'), term, points: pointVersions, at }),
+  /** The store's replica of a point has failed. */
   z.strictObject({
     kind: z.literal('hydfs-unfit'),
     term,
     store,
     point,
     version: uint,
-    /** For people. */
     reason: z.string().max(REASON_CHARS_MAX),
     at,
   }),
@@ -244,8 +252,8 @@ export type Refusal =
   | 'last-replica';
 
 /**
- * What applying a command came to. `epoch` is set by `assign`; `replaced` by a `node-admit` that
- * took the address of older nodes; `of` names what stood in the way.
+ * The result of applying a command. `assign` sets `epoch`, and `node-admit` lists the older nodes
+ * that it has `replaced`. In a refusal, `of` names the job, node, state or version that caused it.
  */
 export type Outcome =
   | { readonly ok: true; readonly epoch?: number; readonly replaced?: readonly string[] }

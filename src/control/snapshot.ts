@@ -1,5 +1,5 @@
 /**
- * The whole state as bytes, and back.
+ * Encodes the cluster's control state as a CBOR snapshot, and restores it. The format, in CDDL:
  *
  *   snapshot = { version: 1, term, index, cluster, nodes: [* bstr], jobs: [* bstr], ? hydfs: bstr }
  *              ; each bstr is the CBOR of a record
@@ -8,12 +8,13 @@
  *   hydfs    = { copies, stores: [* id], points: [* [point, version, [+ n], [* n]]], ? fresh: [* point] }
  *              ; n is the place of a store in the list
  *
- * 1. `restore(snapshot(state))` equals `state`, the order of its maps included: the oldest ended job
- *    stays the next to be forgotten.
+ * 1. `restore(snapshot(state))` equals `state`, the order of its maps included: the oldest ended
+ *    job stays the next to be forgotten.
  * 2. Bytes that do not fit the schema are refused whole.
- * 3. Records are nested as byte strings, so that the codec's limit of items holds for one record and
- *    not for the cluster.
- * 4. What was added to the format may be missing in bytes of an older program.
+ * 3. Records are nested as byte strings, so that the codec's limit of items holds for one record
+ *    and not for the cluster.
+ * 4. A field that was added later has a default, so that the snapshots of older releases still
+ *    load.
  */
 import { z } from 'zod';
 import { decodeCbor, encodeCbor } from '../wire/index.ts';
@@ -65,17 +66,19 @@ const jobSchema = z.strictObject({
   retried: uint.default(0),
 });
 
-const numbers = z.array(uint);
+const storeIndexes = z.array(uint);
 const hydfsSchema = z
   .strictObject({
     copies: uint,
     stores: z.array(z.string()),
-    points: z.array(z.tuple([uint.max(RING_POINTS - 1), uint, numbers, numbers])),
+    points: z.array(z.tuple([uint.max(RING_POINTS - 1), uint, storeIndexes, storeIndexes])),
     fresh: z.array(uint.max(RING_POINTS - 1)).default([]),
   })
   .refine(
     ({ stores, points }) =>
-      points.flatMap((each) => [...each[2], ...each[3]]).every((n) => n < stores.length),
+      points
+        .flatMap(([, , replicas, joining]) => [...replicas, ...joining])
+        .every((n) => n < stores.length),
     'a point names a store that is not listed',
   );
 

@@ -1,27 +1,28 @@
 /**
- * The state of the cluster and how a command changes it.
+ * The state machine of the control log: the cluster's nodes, jobs and task assignments, and how
+ * each command changes them. An epoch numbers the attempts of a task, and a higher one fences the
+ * lower. `hydfs-state.ts` has the part about replicated files.
  *
- * 1. `apply` is a function of its arguments only: the same entries give the same state on every
- *    voter and at every replay. Times come inside the commands.
- * 2. A state is never changed in place; whoever holds one holds a consistent picture.
+ * 1. `apply` is pure: the same entries give the same state on every voter and at every replay.
+ *    Times come inside the commands.
+ * 2. A state is never changed in place, so any reference to one is a consistent snapshot.
  * 3. A command of a term below the newest seen is refused: a deposed leader decides nothing.
- * 4. Epochs of a task grow by exactly one at each `assign` (and see 10) and never fall, not even over snapshots,
- *    failures or a change of leader. Only this file gives them out.
- * 5. Among live jobs a name appears once, except in a job and the new version that its spec says `replaces` it.
- *    A job id is used once, as long as it is remembered.
+ * 4. A task's epoch grows by one at each `assign` (see also 10 and 11), and never falls. Only this
+ *    file assigns epochs.
+ * 5. Live jobs have distinct names, except for a job and the new version that `replaces` it. The id
+ *    of a job in the state cannot be used again.
  * 6. `task-done` counts only for the newest epoch of the task, and once. A job is finished or
  *    stopped only when each task that was ever assigned is done.
- * 7. A node that comes back is another node: admitting one removes the older ones of its place, which
- *    is its address, what stands before `#` in its id (the rest is made at each start), and the store
- *    of its files. Admitted again without a store, a node keeps the one that it has.
- * 8. A job that has once been `stopping` is draining until its end: suspended or failed on the way and
- *    resumed, it stops again, and it is never finished.
- * 9. Ended jobs are remembered up to `JOBS_ENDED_MAX`; then the one that ended first is forgotten.
- * 10. A job that has ended or rests takes inputs in again by `job-reopen` alone, each retry once and in order.
- *    Its tasks at these stages are not done any more, and their epochs grow: an attempt from before, wherever it
- *    may live, has no right to go on. A job that was to be stopped is stopped in the end.
- * 11. No attempt outlives its spec: epochs grow when a job leaves `updating`, or is updated at rest.
- * What holds of replicated files is in `hydfs-state.ts`.
+ * 7. A restarted node has a new id. Admitting it removes the nodes with the same address, the same
+ *    store, or the same id before `#`. A node that is admitted again without a store keeps its own.
+ * 8. A job that has been `stopping` stays draining. If it is suspended or fails and then resumes,
+ *    it continues to stop, and never becomes finished.
+ * 9. At most `JOBS_ENDED_MAX` ended jobs are kept; those that ended first are dropped.
+ * 10. Dead letters are retried only by `job-reopen`, each retry once and in order. The tasks of its
+ *    stages are no longer done, and get new epochs. A draining job ends as stopped again.
+ * 11. No attempt outlives its spec: epochs grow when a job leaves `updating`, or is updated while
+ *     it
+ *    is not running.
  */
 import { unreachable } from '../core/index.ts';
 import type { Command, Counts, JobCause, Outcome, Refusal } from './command.ts';
@@ -43,7 +44,7 @@ export interface NodeRecord {
 export interface TaskRecord {
   readonly stage: number;
   readonly index: number;
-  /** Of the newest attempt. */
+  /** The epoch of its newest attempt. */
   readonly epoch: number;
   readonly node: string;
   readonly assignedAt: number;
@@ -65,9 +66,9 @@ export interface JobRecord {
   readonly fingerprint: string;
   readonly state: JobState;
   readonly reason: string | null;
-  /** Null also beside a reason that was stored without one. */
+  /** The reason as a code. Earlier releases stored a reason without one. */
   readonly cause: JobCause | null;
-  /** It was to be stopped once what has been read has taken effect. */
+  /** A stop has been requested, which first processes all that has been read (8). */
   readonly draining: boolean;
   readonly submittedAt: number;
   readonly startedAt: number | null;
@@ -75,10 +76,11 @@ export interface JobRecord {
   /** By `taskKey`. */
   readonly tasks: ReadonlyMap<string, TaskRecord>;
   readonly slots: ReadonlyMap<number, SlotsRecord>;
-  /** How many tasks are to share the keys of a stage, where somebody has said so since the job began. */
+  /** The requested number of tasks for each stage that has been rescaled. */
   readonly wishes: ReadonlyMap<number, number>;
-  /** How often dead letters were taken in again, and how many. */
+  /** How many times dead letters were retried. */
   readonly retries: number;
+  /** How many dead letters those retries had in total. */
   readonly retried: number;
 }
 
@@ -87,7 +89,7 @@ export interface ControlState {
   readonly term: number;
   /** Number of entries applied. */
   readonly index: number;
-  /** What tells this cluster from others: the id of the first node that it has admitted. */
+  /** Identifies the cluster: the id of the first node that it has admitted. */
   readonly cluster: string | null;
   readonly nodes: ReadonlyMap<string, NodeRecord>;
   readonly jobs: ReadonlyMap<string, JobRecord>;
@@ -132,15 +134,15 @@ function decide(state: ControlState, command: Command): Step {
     case 'job-submit':
       return submit(state, command);
     case 'job-state':
-      return move(state, command);
+      return changeJobState(state, command);
     case 'assign':
       return assign(state, command);
     case 'task-done':
-      return done(state, command);
+      return finishTask(state, command);
     case 'slots':
-      return slots(state, command);
+      return setSlots(state, command);
     case 'stage-tasks':
-      return wish(state, command);
+      return setTaskCount(state, command);
     case 'job-reopen':
       return reopen(state, command);
     case 'job-update':
@@ -158,7 +160,7 @@ function decide(state: ControlState, command: Command): Step {
   }
 }
 
-type Of<K extends Command['kind']> = Extract<Command, { kind: K }>;
+type CommandOf<K extends Command['kind']> = Extract<Command, { kind: K }>;
 
 function accept(state: ControlState, facts: { epoch?: number; replaced?: string[] } = {}): Step {
   return { state, outcome: { ok: true, ...facts } };
@@ -172,7 +174,7 @@ function withJob(state: ControlState, job: JobRecord): ControlState {
   return { ...state, jobs: new Map(state.jobs).set(job.job, job) };
 }
 
-function admit(state: ControlState, command: Of<'node-admit'>): Step {
+function admit(state: ControlState, command: CommandOf<'node-admit'>): Step {
   const { node, address, cores, at } = command;
   const nodes = new Map(state.nodes);
   const store = command.store ?? nodes.get(node)?.store ?? null;
@@ -198,13 +200,13 @@ function placeOf(node: string): string {
   return node.split('#', 1)[0];
 }
 
-function remove(state: ControlState, { node }: Of<'node-remove'>): Step {
+function remove(state: ControlState, { node }: CommandOf<'node-remove'>): Step {
   const nodes = new Map(state.nodes);
   if (!nodes.delete(node)) return refuse(state, 'no-such-node', node);
   return accept({ ...state, nodes });
 }
 
-function submit(state: ControlState, command: Of<'job-submit'>): Step {
+function submit(state: ControlState, command: CommandOf<'job-submit'>): Step {
   const { job, name, spec, fingerprint, at } = command;
   if (state.jobs.has(job)) return refuse(state, 'job-exists', job);
   const owner = rivalOf(state, command);
@@ -230,15 +232,17 @@ function submit(state: ControlState, command: Of<'job-submit'>): Step {
   return accept(forgetOldest(withJob(state, record)));
 }
 
-/** The live job that keeps `one` from having its name (5), or null. */
+/** Another live job with the same name that is not a version of `claimant` (5), or null. */
 function rivalOf(
   { jobs }: ControlState,
-  one: Pick<JobRecord, 'job' | 'name' | 'spec'>,
+  claimant: Pick<JobRecord, 'job' | 'name' | 'spec'>,
 ): JobRecord | null {
   for (const other of jobs.values()) {
-    const isOwn =
-      other.job === one.job || other.job === one.spec.replaces || other.spec.replaces === one.job;
-    if (other.name === one.name && isLive(other.state) && !isOwn) return other;
+    const isSameJobOrVersion =
+      other.job === claimant.job ||
+      other.job === claimant.spec.replaces ||
+      other.spec.replaces === claimant.job;
+    if (other.name === claimant.name && isLive(other.state) && !isSameJobOrVersion) return other;
   }
   return null;
 }
@@ -247,13 +251,13 @@ function forgetOldest(state: ControlState): ControlState {
   const ended = [...state.jobs.values()].filter((job) => !isLive(job.state));
   if (ended.length <= JOBS_ENDED_MAX) return state;
   const jobs = new Map(state.jobs);
-  // by their ends: one that has run for long may have been submitted before all others
+  // Sort by end, not by submission, so that a long job is not dropped as soon as it ends.
   ended.sort((a, b) => (a.endedAt ?? 0) - (b.endedAt ?? 0));
   for (const job of ended.slice(0, ended.length - JOBS_ENDED_MAX)) jobs.delete(job.job);
   return { ...state, jobs };
 }
 
-function move(state: ControlState, command: Of<'job-state'>): Step {
+function changeJobState(state: ControlState, command: CommandOf<'job-state'>): Step {
   const { job: id, from, to, reason, cause, at } = command;
   const job = state.jobs.get(id);
   if (job === undefined) return refuse(state, 'no-such-job', id);
@@ -275,29 +279,32 @@ function move(state: ControlState, command: Of<'job-state'>): Step {
     draining: job.draining || to === 'stopping',
     startedAt: to === 'starting' ? (job.startedAt ?? at) : job.startedAt,
     endedAt: isLive(to) ? null : at,
-    tasks: job.state === 'updating' ? superseded(job) : job.tasks,
+    tasks: job.state === 'updating' ? withNewEpochs(job) : job.tasks,
   };
   return accept(withJob(state, next));
 }
 
-function update(state: ControlState, { job: id, spec, fingerprint }: Of<'job-update'>): Step {
+function update(
+  state: ControlState,
+  { job: id, spec, fingerprint }: CommandOf<'job-update'>,
+): Step {
   const job = state.jobs.get(id);
   if (job === undefined) return refuse(state, 'no-such-job', id);
   const to = afterUpdate(job.state);
   if (to === null) return refuse(state, 'illegal-transition', job.state);
-  const tasks = to === 'updating' ? job.tasks : superseded(job);
+  const tasks = to === 'updating' ? job.tasks : withNewEpochs(job);
   return accept(withJob(state, { ...job, spec, fingerprint, state: to, tasks }));
 }
 
 /** The tasks of a job whose present attempts must not continue (11). */
-function superseded({ tasks }: JobRecord): JobRecord['tasks'] {
+function withNewEpochs({ tasks }: JobRecord): JobRecord['tasks'] {
   return new Map(
     [...tasks].map(([key, task]) => [key, task.done ? task : { ...task, epoch: task.epoch + 1 }]),
   );
 }
 
 /** Reopens an ended or suspended job for its next retry. New epochs fence the earlier attempts (10). */
-function reopen(state: ControlState, command: Of<'job-reopen'>): Step {
+function reopen(state: ControlState, command: CommandOf<'job-reopen'>): Step {
   const { job: id, retry, letters, stages } = command;
   const job = state.jobs.get(id);
   if (job === undefined) return refuse(state, 'no-such-job', id);
@@ -322,7 +329,10 @@ function reopen(state: ControlState, command: Of<'job-reopen'>): Step {
   return accept(withJob(state, next));
 }
 
-function assign(state: ControlState, { job: id, stage, index, node, at }: Of<'assign'>): Step {
+function assign(
+  state: ControlState,
+  { job: id, stage, index, node, at }: CommandOf<'assign'>,
+): Step {
   const job = state.jobs.get(id);
   if (job === undefined) return refuse(state, 'no-such-job', id);
   if (!isLive(job.state)) return refuse(state, 'job-not-live', job.state);
@@ -335,7 +345,7 @@ function assign(state: ControlState, { job: id, stage, index, node, at }: Of<'as
   return accept(withJob(state, { ...job, tasks: new Map(job.tasks).set(key, task) }), { epoch });
 }
 
-function done(state: ControlState, command: Of<'task-done'>): Step {
+function finishTask(state: ControlState, command: CommandOf<'task-done'>): Step {
   const job = state.jobs.get(command.job);
   if (job === undefined) return refuse(state, 'no-such-job', command.job);
   if (!isLive(job.state)) return refuse(state, 'job-not-live', job.state);
@@ -347,7 +357,10 @@ function done(state: ControlState, command: Of<'task-done'>): Step {
   return accept(withJob(state, { ...job, tasks }));
 }
 
-function slots(state: ControlState, { job: id, stage, version, table }: Of<'slots'>): Step {
+function setSlots(
+  state: ControlState,
+  { job: id, stage, version, table }: CommandOf<'slots'>,
+): Step {
   const job = state.jobs.get(id);
   if (job === undefined) return refuse(state, 'no-such-job', id);
   if (!isLive(job.state)) return refuse(state, 'job-not-live', job.state);
@@ -359,14 +372,17 @@ function slots(state: ControlState, { job: id, stage, version, table }: Of<'slot
   return accept(withJob(state, { ...job, slots: all }));
 }
 
-function wish(state: ControlState, { job: id, stage, tasks }: Of<'stage-tasks'>): Step {
+function setTaskCount(
+  state: ControlState,
+  { job: id, stage, tasks }: CommandOf<'stage-tasks'>,
+): Step {
   const job = state.jobs.get(id);
   if (job === undefined) return refuse(state, 'no-such-job', id);
   if (!isLive(job.state)) return refuse(state, 'job-not-live', job.state);
   return accept(withJob(state, { ...job, wishes: new Map(job.wishes).set(stage, tasks) }));
 }
 
-function forget(state: ControlState, { job: id }: Of<'job-forget'>): Step {
+function forget(state: ControlState, { job: id }: CommandOf<'job-forget'>): Step {
   const job = state.jobs.get(id);
   if (job === undefined) return refuse(state, 'no-such-job', id);
   if (isLive(job.state)) return refuse(state, 'job-live', job.state);
@@ -376,7 +392,7 @@ function forget(state: ControlState, { job: id }: Of<'job-forget'>): Step {
 }
 
 function decideHydfs(state: ControlState, command: HydfsCommand): Step {
-  // what a process said that has ended: the next one of its store may fill anew
+  // Ignore the claim of a node that has been replaced, because its successor may fill the store anew.
   if (command.kind === 'hydfs-caught-up' && command.by !== undefined) {
     if (!state.nodes.has(command.by)) return refuse(state, 'no-such-node', command.by);
   }

@@ -1,16 +1,16 @@
 /**
- * The ways to the other voters.
+ * The connections from one Raft voter to the others.
  *
- * 1. Each voter sends on connections that it has made itself, one to each other voter, and receives
- *    on those that were made to it; so a message is never answered by waiting for one way only.
- * 2. Nothing waits for a way that is closed: what cannot be sent is dropped, and the agreement sends
- *    again what matters. While a connection is being made, a few messages are kept.
- * 3. A way that fails is tried again, later each time.
- * 4. A voter is known by its id. Where it is, membership knows sooner than the log: after all nodes got
- *    new addresses nobody can lead, and so write them into the log, before the voters have met.
- * 5. Who asks and is no member that is known here (a leader that adds this voter, a voter that was
- *    removed) is answered on the connection that it asked on. So is a voter to which no way is open: a
- *    leader at a new address may have found this voter, which does not know that address yet.
+ * 1. A voter normally sends on the connections that it has opened, one to each other voter, and
+ *    receives on those that the others have opened.
+ * 2. Sending never waits. A message that cannot be sent is dropped, because Raft repeats what
+ *    matters. A few messages are queued while a connection is being opened.
+ * 3. A failed connection is retried with exponential backoff.
+ * 4. An address from the membership protocol overrides the one in the log. If all nodes have moved,
+ *    they must reach each other before a leader can write the new addresses to the log.
+ * 5. Without an open connection to a voter, a message goes back over the one on which that voter
+ *    was last heard. This reaches a sender that is not a known member, such as a leader that is
+ *    adding this voter, and one whose new address is not known yet.
  */
 import {
   between,
@@ -25,12 +25,12 @@ import type { Member, RaftMessage } from './raft/index.ts';
 
 /** Messages kept while a connection is made: those of one election and the entries after it. */
 const KEPT_MAX = 32;
-/** A peer that has left so much unread gets nothing more for now. */
+/** Messages are dropped while a connection has this much unsent. */
 const QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 const RETRY_MS = 50;
 const RETRY_MS_MAX = 1_000;
 
-type Way =
+type Link =
   | { readonly kind: 'waiting'; readonly timer: Timer; readonly failures: number }
   | { readonly kind: 'dialling'; readonly abort: AbortController; readonly kept: RaftMessage[] }
   | { readonly kind: 'open'; readonly connection: Connection };
@@ -42,16 +42,17 @@ export interface LinksOptions {
   readonly log: Logger;
   /** Serves a connection that was made. */
   readonly handler: (connection: Connection) => Pick<ConnectionHandler, 'message'>;
-  /** What was sent to voter `id` lately may be lost. */
+  /** Called when recent messages to voter `id` may have been lost. */
   readonly lost: (id: string) => void;
 }
 
 export class VoterLinks {
   readonly #options: LinksOptions;
-  readonly #ways = new Map<string, { readonly address: string; way: Way }>();
+  readonly #links = new Map<string, { readonly address: string; link: Link }>();
+  /** The connection on which each voter was last heard (5). */
   readonly #heard = new Map<string, Connection>();
   /** Addresses of voters by id, as membership tells them (4). */
-  readonly #moved = new Map<string, string>();
+  readonly #newAddresses = new Map<string, string>();
   #closed = false;
 
   constructor(options: LinksOptions) {
@@ -60,20 +61,23 @@ export class VoterLinks {
 
   /** Voter `id` is at `address` (4). */
   found(id: string, address: string): void {
-    this.#moved.set(id, address);
+    this.#newAddresses.set(id, address);
   }
 
   /** Sends `message` to `to`, or drops it (2). */
   send(to: Member, message: RaftMessage): void {
     if (this.#closed) return;
-    const member = { ...to, address: this.#moved.get(to.id) ?? to.address };
-    const known = this.#ways.get(member.id);
+    const member = { ...to, address: this.#newAddresses.get(to.id) ?? to.address };
+    const known = this.#links.get(member.id);
     if (known !== undefined && known.address !== member.address) this.#forget(member.id);
-    const way = this.#ways.get(member.id)?.way ?? this.#dial(member, 0);
-    if (way.kind === 'open') {
-      if (way.connection.queuedBytes < QUEUE_BYTES_MAX) way.connection.send(message);
-    } else if (this.#heard.has(member.id)) this.answer(member.id, message);
-    else if (way.kind === 'dialling' && way.kept.length < KEPT_MAX) way.kept.push(message);
+    const link = this.#links.get(member.id)?.link ?? this.#dial(member, 0);
+    if (link.kind === 'open') {
+      if (link.connection.queuedBytes < QUEUE_BYTES_MAX) link.connection.send(message);
+    } else if (this.#heard.has(member.id)) {
+      this.answer(member.id, message);
+    } else if (link.kind === 'dialling' && link.kept.length < KEPT_MAX) {
+      link.kept.push(message);
+    }
   }
 
   /** Voter `id` has said something on `connection`. */
@@ -94,9 +98,9 @@ export class VoterLinks {
     }
   }
 
-  /** Ends the ways to all but `ids`. */
+  /** Closes the connections to all voters but `ids`. */
   keepOnly(ids: ReadonlySet<string>): void {
-    for (const id of [...this.#ways.keys()]) if (!ids.has(id)) this.#forget(id);
+    for (const id of [...this.#links.keys()]) if (!ids.has(id)) this.#forget(id);
   }
 
   close(): void {
@@ -105,33 +109,33 @@ export class VoterLinks {
     this.#heard.clear();
   }
 
-  #dial(member: Member, failures: number): Way {
-    const way: Way = { kind: 'dialling', abort: new AbortController(), kept: [] };
+  #dial(member: Member, failures: number): Link {
+    const link: Link = { kind: 'dialling', abort: new AbortController(), kept: [] };
     const { id, address } = member;
-    this.#ways.set(id, { address, way });
-    this.#options.transport.connect(address, way.abort.signal).then(
-      (connection) => this.#opened(member, way, connection),
+    this.#links.set(id, { address, link });
+    this.#options.transport.connect(address, link.abort.signal).then(
+      (connection) => this.#opened(member, link, connection),
       (error: unknown) => {
-        if (this.#ways.get(id)?.way === way) this.#retry(member, failures + 1, error);
+        if (this.#links.get(id)?.link === link) this.#retry(member, failures + 1, error);
       },
     );
-    return way;
+    return link;
   }
 
-  #opened(member: Member, way: Extract<Way, { kind: 'dialling' }>, connection: Connection): void {
-    const entry = this.#ways.get(member.id);
-    if (entry?.way !== way) return connection.close();
-    const open: Way = { kind: 'open', connection };
-    entry.way = open;
+  #opened(member: Member, link: Extract<Link, { kind: 'dialling' }>, connection: Connection): void {
+    const entry = this.#links.get(member.id);
+    if (entry?.link !== link) return connection.close();
+    const open: Link = { kind: 'open', connection };
+    entry.link = open;
     const { message } = this.#options.handler(connection);
     const closed = (reason: Fault | null): void => {
       this.left(connection);
-      if (this.#ways.get(member.id)?.way !== open) return;
+      if (this.#links.get(member.id)?.link !== open) return;
       this.#retry(member, 1, reason);
       this.#options.lost(member.id);
     };
     connection.serve({ message, closed });
-    for (const kept of way.kept) connection.send(kept);
+    for (const kept of link.kept) connection.send(kept);
   }
 
   /** Reconnects after a delay that grows with each failure (3). */
@@ -140,17 +144,17 @@ export class VoterLinks {
     const { id, address } = member;
     const longest = Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** (failures - 1));
     const timer = clock.timer(between(random, longest / 2, longest + 1), () => {
-      if (this.#ways.get(id)?.way.kind === 'waiting') this.#dial(member, failures);
+      if (this.#links.get(id)?.link.kind === 'waiting') this.#dial(member, failures);
     });
     if (failures === 1) log.debug('a voter cannot be reached', { voter: id, reason: `${reason}` });
-    this.#ways.set(id, { address, way: { kind: 'waiting', timer, failures } });
+    this.#links.set(id, { address, link: { kind: 'waiting', timer, failures } });
   }
 
   #forget(id: string): void {
-    const way = this.#ways.get(id)?.way;
-    this.#ways.delete(id);
-    if (way?.kind === 'waiting') way.timer.cancel();
-    if (way?.kind === 'dialling') way.abort.abort(new Error('the voter is no longer needed'));
-    if (way?.kind === 'open') way.connection.close();
+    const link = this.#links.get(id)?.link;
+    this.#links.delete(id);
+    if (link?.kind === 'waiting') link.timer.cancel();
+    if (link?.kind === 'dialling') link.abort.abort(new Error('the voter is no longer needed'));
+    if (link?.kind === 'open') link.connection.close();
   }
 }

@@ -1,22 +1,31 @@
-/** Faults: errors with a code and one finished sentence for a person; the rows are in `fault-table.ts`. */
+/**
+ * Faults are errors with a code, and a message that is ready to be shown to the user.
+ *
+ *   throw fault('FILE_MISSING', { name: 'orders' });
+ *
+ * `fault-table.ts` has a template for each code, with placeholders such as `{name}`. The types
+ * below derive the required parameters from the template, so the compiler notices a missing one.
+ */
 import type { FaultDomain } from './fault-row.ts';
 import { faultTable } from './fault-table.ts';
 
 export type FaultCode = keyof typeof faultTable;
 
+/** The placeholders of a template: `'cannot read {path}: {reason}'` gives `'path' | 'reason'`. */
 type ParameterNames<S extends string> = S extends `${string}{${infer Name}}${infer Rest}`
   ? Name | ParameterNames<Rest>
   : never;
 
-/** The parameters that the sentence of `C` needs. */
+/** The parameters that the template of `C` needs. */
 export type FaultParameters<C extends FaultCode> = {
   readonly [K in ParameterNames<(typeof faultTable)[C]['says']>]: string | number;
 };
 
-/** Ends a parameter that is a sentence of its own, but not an ellipsis or a path such as `.` or `out/.`. */
+/** A period that ends a sentence, unlike that of an ellipsis or of a path such as `out/.`. */
 const FULL_STOP = /(?<=[^\s./])\.$/;
+/** `{name}`, and the semicolon after it if there is one. */
+const PLACEHOLDER = /\{(\w+)\}(;?)/g;
 
-/** A fault with a code from `faultTable`; `message` is the finished sentence. */
 export class Fault extends Error {
   override readonly name = 'Fault';
   readonly code: FaultCode;
@@ -27,7 +36,7 @@ export class Fault extends Error {
     parameters: Readonly<Record<string, string | number>>,
     cause?: unknown,
   ) {
-    super(sentence(code, parameters), cause === undefined ? undefined : { cause });
+    super(formatMessage(code, parameters), cause === undefined ? undefined : { cause });
     this.code = code;
     this.parameters = parameters;
   }
@@ -62,7 +71,7 @@ export function isFault(error: unknown, code?: FaultCode): error is Fault {
   return error instanceof Fault && (code === undefined || error.code === code);
 }
 
-/** The message of whatever was thrown, for the `{reason}` of a sentence. */
+/** The message of whatever was thrown, for the `{reason}` of a template. */
 export function reasonOf(error: unknown): string {
   if (lacksOpenFiles(error)) return 'this process has too many open files: raise `ulimit -n`';
   if (error instanceof RangeError && error.message === 'Array buffer allocation failed') {
@@ -78,13 +87,18 @@ export function lacksOpenFiles(error: unknown): boolean {
 }
 
 /**
- * Any sentence may end with a position in a file, two releases that did not understand each other, and further faults.
- * A node of an earlier release may lack a parameter.
+ * Fills in the template of `code`. Any message may have three suffixes: a position in a file, a
+ * note on incompatible releases, and further faults. A missing parameter is left empty, because a
+ * fault from a node of an earlier release may lack one.
  */
-function sentence(code: FaultCode, parameters: Readonly<Record<string, string | number>>): string {
-  const says = `${faultTable[code].says}{position}{releases}{also}`;
-  return says.replace(/\{(\w+)\}(;?)/g, (_, name: string, semicolon: string) => {
+function formatMessage(
+  code: FaultCode,
+  parameters: Readonly<Record<string, string | number>>,
+): string {
+  const template = `${faultTable[code].says}{position}{releases}{also}`;
+  return template.replace(PLACEHOLDER, (_, name: string, semicolon: string) => {
     const value = String(parameters[name] ?? '');
+    // Avoid ".;" where the value is a sentence of its own.
     return semicolon ? `${value.replace(FULL_STOP, '')};` : value;
   });
 }

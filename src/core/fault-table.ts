@@ -443,5 +443,4 @@ export const faultTable = {
     exit: 1,
     says: 'an entry in a task log is corrupt and was rejected ({problem}); run `rainstorm verify` on the job to find the affected log',
   },
-  ...operatorFaults,
 } as const satisfies Record<string, FaultRow>;

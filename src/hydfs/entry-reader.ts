@@ -1,4 +1,11 @@
-/** Reads the entries of an open file from its log, and follows new ones (O2 and O3 of `open-file.ts`). */
+/**
+ * Reads an open HyDFS file, as raw log entries, as a range of bytes, or as decoded entries.
+ *
+ * A file is stored as a log in which each open and each append is an entry. A `Cursor` pairs the
+ * index of an entry with its byte offset in the file. `entries` yields only committed entries, and
+ * can follow the file as it grows. Followers get new entries from memory where possible. These are
+ * the invariants O2 and O3 of `open-file.ts`.
+ */
 import { fault, isFault } from '../core/index.ts';
 import type { SegmentedLog } from '../storage/index.ts';
 import { type Cursor, entryOf, toEntry } from './file-entry.ts';
@@ -14,13 +21,14 @@ interface ReadFile {
   readonly offsets: SegmentOffsets;
   /** The entries before this index are committed. */
   readonly committedIndex: () => number;
-  /** Resolves when all inherited entries are committed. */
+  /** Resolves when the entries that were replayed or copied from another store are committed. */
   readonly inherited: () => Promise<void>;
   /** True once entry `index` is committed; false if `signal` aborts or the log closes first. */
   readonly news: (index: number, signal: AbortSignal | undefined) => Promise<boolean>;
 }
 
-const DURABLE = (): number => Number.POSITIVE_INFINITY;
+/** An end index for reading all that is durable in the log. */
+const NO_END = (): number => Number.POSITIVE_INFINITY;
 
 export class EntryReader {
   readonly #file: ReadFile;
@@ -31,6 +39,7 @@ export class EntryReader {
     this.#file = file;
   }
 
+  /** The undecoded entries from log index `from` on, for replication. */
   async *rawEntries(from: number, signal: AbortSignal | undefined): AsyncGenerator<RawEntry> {
     try {
       yield* this.#file.log.read(from, signal);
@@ -39,10 +48,11 @@ export class EntryReader {
     }
   }
 
+  /** The file's contents from byte `from` up to, but not including, byte `to`. */
   async *bytes(from: number, to: number, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
     try {
       const at = await this.#file.offsets.cursorBefore(from);
-      for await (const { offset, data } of this.#stored(at, signal, DURABLE)) {
+      for await (const { offset, data } of this.#readFromLog(at, signal, NO_END)) {
         const piece = data.subarray(Math.max(0, from - offset), Math.max(0, to - offset));
         if (piece.length > 0) yield piece;
         if (offset + data.length >= to) return;
@@ -63,9 +73,11 @@ export class EntryReader {
       const at = await this.#file.offsets.cursorBefore(from);
       const entries = follow
         ? this.#follow(at, signal)
-        : this.#stored(at, signal, () => this.#file.committedIndex());
+        : this.#readFromLog(at, signal, () => this.#file.committedIndex());
       for await (const entry of entries) {
-        if (entry.offset + entry.data.length > from || entry.offset >= from) yield entry;
+        const overlaps = entry.offset + entry.data.length > from;
+        // An entry without data overlaps nothing, but is wanted if it lies exactly at `from`.
+        if (overlaps || entry.offset >= from) yield entry;
       }
     } catch (error) {
       if (!isFault(error, 'LOG_TRIMMED')) throw error;
@@ -76,7 +88,7 @@ export class EntryReader {
   }
 
   /** The durable entries from `at` to before index `end()`; advances `at`. */
-  async *#stored(
+  async *#readFromLog(
     at: Cursor,
     signal: AbortSignal | undefined,
     end: () => number,
@@ -90,24 +102,27 @@ export class EntryReader {
     }
   }
 
-  /** Like `#stored`, then new entries as they commit, from memory where possible (O3). */
+  /** Like `#readFromLog`, then new entries as they commit, from memory where possible (O3). */
   async *#follow(at: Cursor, signal: AbortSignal | undefined): AsyncGenerator<FileEntry> {
     const follower = this.#recent.join(at.index);
     const end = (): number => this.#file.committedIndex();
-    const kept = (): FileEntry | null => this.#recent.get(at.index, end());
+    const nextInMemory = (): FileEntry | null => this.#recent.get(at.index, end());
     try {
       while (!signal?.aborted) {
-        const entry = kept();
+        const entry = nextInMemory();
         if (entry !== null) {
           at.index += 1;
           at.offset = entry.offset + entry.data.length;
           yield entry;
         } else if (at.index < end()) {
-          for await (const stored of this.#stored(at, signal, end)) {
+          for await (const stored of this.#readFromLog(at, signal, end)) {
             yield stored;
-            if (kept() !== null) break;
+            if (nextInMemory() !== null) break;
           }
-        } else if (!(await this.#file.news(at.index, signal))) return;
+        } else {
+          const hasMore = await this.#file.news(at.index, signal);
+          if (!hasMore) return;
+        }
         this.#recent.passed(follower, at.index);
       }
     } finally {
@@ -118,8 +133,9 @@ export class EntryReader {
   /** Caches a new entry for followers; copies anonymous data, which the caller still owns. */
   remember(request: FileRequest, parts: readonly Uint8Array[], at: Cursor): void {
     if (!this.#recent.wanted) return;
-    const single = parts.length === 1 && request.kind === 'append' && request.writer !== ANONYMOUS;
-    const entry = entryOf(request, single ? parts[0] : Buffer.concat(parts), at);
+    const canShare =
+      parts.length === 1 && request.kind === 'append' && request.writer !== ANONYMOUS;
+    const entry = entryOf(request, canShare ? parts[0] : Buffer.concat(parts), at);
     if (entry !== null) this.#recent.keep(entry);
   }
 

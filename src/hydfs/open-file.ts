@@ -1,5 +1,10 @@
 /**
- * An open file: the core's rules applied to a log.
+ * An open HyDFS file on this node's disk.
+ *
+ * The file is a log of requests: its creation, each writer's open, and each append. The "core"
+ * (`file-state.ts`) decides whether a request is new, a duplicate, or from a fenced writer, and
+ * this class logs the new ones. Each segment of the log begins with a snapshot of the file's state.
+ * On a cluster's primary, a "gate" replicates each entry and reports when the replicas have it.
  *
  * O1 A request is decided, placed (given its log index) and applied synchronously, so entries are
  *    in call order and a new segment's snapshot never includes that segment's first entry.
@@ -8,8 +13,9 @@
  *    writer's last entry is committed, and an open once everything before it is.
  * O3 Followers get new entries from memory (`recent-entries.ts`), but only once they are committed.
  * O4 A request is decided the same way at replay and on every replica, or the log is corrupt.
- * O5 A request passes the gate in the tick in which it is placed (G1, G2). Inherited entries
- *    (replayed or copied in) bypassed it, so the first caller to need them awaits their commit.
+ * O5 A request passes the gate in the tick in which it is placed (G1, G2 of `stored-files.ts`).
+ *    "Inherited" entries, which were replayed or copied in, bypassed it, so the first caller to
+ *    need them awaits their commit.
  */
 import { assert, failpoint, fault, type Logger, orAborted, type Random } from '../core/index.ts';
 import {
@@ -57,6 +63,7 @@ export interface OpenFileOptions {
 interface Parts {
   readonly log: SegmentedLog;
   readonly state: FileState;
+  /** The byte offset at which each segment begins, by the index of its first entry. */
   readonly offsets: Map<number, number>;
 }
 
@@ -70,14 +77,14 @@ export class OpenFile implements StoredFile {
   readonly #committed = new CommittedPosition();
   #gate: ReplicaGate | null = null;
   /** Entries before this index were not placed under the current gate. */
-  #inherited = 0;
+  #inheritedEnd = 0;
 
   /** Opens the file in `dir`; null when there is none (its creation may have been interrupted). */
   static async load(options: OpenFileOptions): Promise<OpenFile | null> {
     if ((await options.disk.list(options.dir)).length === 0) return null;
     const offsets = new Map<number, number>();
     let state: FileState = emptyFile('', 0);
-    const header = (): Uint8Array => snapshot(state, offsets, log.nextIndex);
+    const header = (): Uint8Array => segmentHeader(state, offsets, log.nextIndex);
     const log: SegmentedLog = await SegmentedLog.open({ ...options, header });
     if (log.header === null) {
       await log.close();
@@ -100,7 +107,7 @@ export class OpenFile implements StoredFile {
    */
   static begin(options: OpenFileOptions, state: FileState): OpenFile {
     const offsets = new Map<number, number>();
-    const header = (): Uint8Array => snapshot(state, offsets, log.nextIndex);
+    const header = (): Uint8Array => segmentHeader(state, offsets, log.nextIndex);
     const log: SegmentedLog = SegmentedLog.create({ ...options, header });
     return new OpenFile(options, { log, state, offsets });
   }
@@ -156,7 +163,7 @@ export class OpenFile implements StoredFile {
   /** Sets the gate for subsequent entries. */
   set gate(gate: ReplicaGate | null) {
     this.#gate = gate;
-    this.#inherited = this.#log.nextIndex;
+    this.#inheritedEnd = this.#log.nextIndex;
   }
 
   /** Places the create entry; resolves when it is committed. @throws the gate's faults */
@@ -167,14 +174,19 @@ export class OpenFile implements StoredFile {
 
   /** True when all inherited entries are committed (O5). */
   get hasInherited(): boolean {
-    return this.#committed.now.index >= this.#inherited && this.#committed.now.index > 0;
+    return this.#committed.now.index >= this.#inheritedEnd && this.#committed.now.index > 0;
   }
 
   /** Resolves when all inherited entries are committed, which is usually at once (O5). */
   async inherited(): Promise<void> {
     this.#committedNow();
     if (this.hasInherited) return;
-    await this.#whenCommitted(Math.max(this.#inherited, 1) - 1);
+    await this.#whenCommitted(this.#lastInheritedIndex);
+  }
+
+  /** The create entry, at index 0, always counts as inherited. */
+  get #lastInheritedIndex(): number {
+    return Math.max(this.#inheritedEnd, 1) - 1;
   }
 
   /** Logs a writer's new epoch and returns its position. @throws FENCED */
@@ -199,15 +211,16 @@ export class OpenFile implements StoredFile {
     throw await this.#refusal(outcome, request);
   }
 
+  /** Appends entries that were copied from another replica, and waits until they are durable. */
   async copyIn(index: number, payloads: readonly Payload[]): Promise<void> {
     assert(index === this.#log.nextIndex, 'copies are placed where the file ends');
     let durable = Promise.resolve();
     for (const payload of payloads) {
-      const entry = this.#checked(payload.parts, this.#log.nextIndex);
+      const entry = this.#decodeAccepted(payload.parts, this.#log.nextIndex);
       durable = this.#log.place(payload).durable;
-      this.#applied(entry);
+      this.#applyCopied(entry);
     }
-    this.#inherited = this.#log.nextIndex;
+    this.#inheritedEnd = this.#log.nextIndex;
     this.#committed.join(this.#log.durableIndex);
     await durable;
     if (this.#gate === null) this.#committedNow();
@@ -227,10 +240,11 @@ export class OpenFile implements StoredFile {
   async snapshotAt(firstIndex: number): Promise<Uint8Array> {
     const { name, createdAt } = this.state;
     if (firstIndex === 0) return encodeSnapshot(emptyFile(name, createdAt));
-    if (firstIndex < this.#log.nextIndex) await this.#durable(firstIndex);
+    if (firstIndex < this.#log.nextIndex) await this.#whenEntryDurable(firstIndex);
     return this.#log.headerOf(firstIndex);
   }
 
+  /** Checksums of the entries from index `from` to `to`, by which replicas are compared. */
   async *sums(from: number, to: number, signal?: AbortSignal): AsyncGenerator<BlockSum> {
     await this.whenDurable();
     const end = Math.min(to, this.#log.durableIndex);
@@ -241,7 +255,7 @@ export class OpenFile implements StoredFile {
   async whenDurable(): Promise<void> {
     const { nextIndex, durableIndex, failure } = this.#log;
     if (failure !== null) throw failure;
-    if (nextIndex > durableIndex) await this.#durable(nextIndex - 1);
+    if (nextIndex > durableIndex) await this.#whenEntryDurable(nextIndex - 1);
   }
 
   /** Bytes below this offset were trimmed. */
@@ -277,10 +291,10 @@ export class OpenFile implements StoredFile {
   /** Waits until entry `index` is committed. @throws the gate's faults, or the log's */
   async #whenCommitted(index: number): Promise<void> {
     const gate = this.#gate;
-    if (gate === null) return this.#durable(index);
+    if (gate === null) return this.#whenEntryDurable(index);
     // -1 stands for an entry before the replayed ones, which is therefore inherited
-    const last = index < 0 ? Math.max(this.#inherited, 1) - 1 : index;
-    await Promise.all([this.#durable(last), gate.committed(last)]);
+    const last = index < 0 ? this.#lastInheritedIndex : index;
+    await Promise.all([this.#whenEntryDurable(last), gate.committed(last)]);
     this.#committed.upTo(last + 1);
   }
 
@@ -293,18 +307,18 @@ export class OpenFile implements StoredFile {
 
   async #replay(): Promise<void> {
     for await (const { index, payload } of this.#log.replay()) {
-      const { request } = this.#checked([payload], index);
+      const { request } = this.#decodeAccepted([payload], index);
       this.#offsets.noteReplayed(index, this.state.length);
       this.#core.apply(this.state, request, index);
     }
-    this.#inherited = this.#log.nextIndex;
+    this.#inheritedEnd = this.#log.nextIndex;
     this.#committed.mark({ index: this.#log.nextIndex, length: this.state.length });
   }
 
   /**
    * Decodes and validates an entry accepted earlier, here or elsewhere (O4). @throws LOG_CORRUPT
    */
-  #checked(payload: readonly Uint8Array[], index: number): DecodedEntry {
+  #decodeAccepted(payload: readonly Uint8Array[], index: number): DecodedEntry {
     const entry = readable(this.#dir, payload, (parts) => decodeParts(this.state, parts));
     const outcome = this.#core.decide(this.state, entry.request);
     if (outcome.kind === 'logged') return entry;
@@ -331,7 +345,7 @@ export class OpenFile implements StoredFile {
   }
 
   /** Applies an entry that was just copied in from another replica. */
-  #applied({ request, data }: DecodedEntry): void {
+  #applyCopied({ request, data }: DecodedEntry): void {
     const index = this.#log.nextIndex - 1;
     const offset = this.state.length;
     this.#core.apply(this.state, request, index);
@@ -339,7 +353,7 @@ export class OpenFile implements StoredFile {
     this.#reader.remember(request, data, { index, offset });
   }
 
-  async #durable(index: number): Promise<void> {
+  async #whenEntryDurable(index: number): Promise<void> {
     if (await this.#log.waitFor(index)) return;
     throw fault('LOG_CLOSED', { path: this.state.name });
   }
@@ -367,7 +381,12 @@ export class OpenFile implements StoredFile {
   }
 }
 
-function snapshot(state: FileState, offsets: Map<number, number>, nextIndex: number): Uint8Array {
+/** Encodes the header of a new segment, and records the byte offset at which that begins. */
+function segmentHeader(
+  state: FileState,
+  offsets: Map<number, number>,
+  nextIndex: number,
+): Uint8Array {
   offsets.set(nextIndex, state.length);
   return encodeSnapshot(state);
 }

@@ -1,10 +1,11 @@
 /**
- * Which nodes may run a job while a cluster has several releases.
+ * Checks which nodes support what during a rolling upgrade, when a cluster runs several releases.
+ * Each connected node (`links`) reports its features; `job/features.ts` lists them.
  *
- * 1. A task is assigned only to a node that supports every feature of its job. The leader's own node
- *    always does, because it could decode the job.
- * 2. A leader of an earlier release assigns tasks without looking. If it gave one to a node that
- *    ignores fields of the job, the output may be wrong already, so the job fails.
+ * 1. A task is assigned only to a node that supports every feature of its job. The leader's own
+ *    node always does, because it could decode the job.
+ * 2. A leader of an earlier release does not check that. If it gave a task to a node that ignores
+ *    fields of the job, the output may be wrong already, so the job fails.
  */
 import type { ControlLog } from '../control/index.ts';
 import { fault } from '../core/index.ts';
@@ -35,13 +36,13 @@ export function canRun(node: NodeFacts, spec: JobSpec): boolean {
   return node.version === undefined || supportsAll(node, featuresOf(spec));
 }
 
-/** Why the output of the job cannot be trusted (2); null when all of its tasks were understood. */
+/** The failure for a job with tasks on nodes that lack its features (2); null if it has none. */
 export function misplacedTasks(job: JobTurn): Ending | null {
   const { spec } = job.plan;
   const incapable = [...job.turn.state.links.values()].filter((node) => !canRun(node, spec));
   if (incapable.length === 0) return null;
   const used = new Set([...job.record.tasks.values()].map(({ node }) => node));
-  // A task that runs already has read its log.
+  // A running task has already read its log, so the log's format is no obstacle.
   const needed = featuresOf(spec).filter((feature) => feature !== TASK_LOG_FEATURE);
   const shortfall = shortfallOf(
     incapable.filter(({ node }) => used.has(node)),
@@ -55,7 +56,10 @@ export function canRescale({ turn }: JobTurn): boolean {
   return [...turn.state.links.values()].every((node) => supportsAll(node, [CONTROL_LOG_FEATURE]));
 }
 
-/** Whether every node is known to decode a job's cause. A voter that is down may return with an earlier release. */
+/**
+ * Whether the control log may store the `cause` of a job's end, which earlier releases cannot
+ * decode. Every node and voter must be connected, because one that is down may have such a release.
+ */
 export function mayStoreCauses(
   { links, control }: LeaderState,
   { members }: Pick<ControlLog, 'members'>,
@@ -67,6 +71,8 @@ export function mayStoreCauses(
 }
 
 /**
+ * Throws unless every node is known to support `feature`.
+ *
  * A node that is admitted but not connected may be of any release. It soon connects or is removed,
  * and clients retry CONTROL_UNAVAILABLE.
  */

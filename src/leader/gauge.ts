@@ -1,15 +1,16 @@
 /**
- * How fast a task is and what it spends its time with, by what its attempt reports.
+ * Derives a task's speed, and how it spends its time, from the cumulative counts that it reports.
  *
- * Shares are those of the last seconds: each second changes them by a part, so that people can read them.
+ * The counts are compared over spans of about a second. The results are smoothed with an
+ * exponential moving average, so that the displayed figures do not jump.
  */
 import type { Counts } from '../control/index.ts';
 import type { TaskLag } from '../wire/index.ts';
 import type { WatermarkView } from './watermarks.ts';
 
-/** Over so much time a share is measured: less says little, because reports come in between. */
+/** The shortest span. Over a shorter one, the timing of the reports would distort the result. */
 const SPAN_MS = 1000;
-/** How much the newest second changes a share; the first ones all count the same. */
+/** The weight of the newest span in the average. The first few spans are weighted equally. */
 const WEIGHT_MIN = 0.3;
 
 /** Shares of the time, from 0 to 1, in which a task did this; see `Doing` of the worker. */
@@ -21,9 +22,9 @@ export interface TimeShares {
 }
 
 /**
- * How far an attempt is. The one thing in a state that is changed in place: reports that say nothing
- * else come from every task several times a second, nothing is decided by them, and copying maps of
- * all attempts for each would cost the square of their number.
+ * The latest figures of an attempt. This is the only part of the leader's state that is changed in
+ * place. Every task reports several times a second, and copying the map of all attempts for each
+ * report would take quadratic time.
  */
 export interface Gauge {
   counts: Counts;
@@ -33,9 +34,9 @@ export interface Gauge {
   /** Share of the last second or so in which the operator had something to do. */
   busy: number;
   time: TimeShares | null;
-  /** Tuples a second that the task has taken lately. */
+  /** Records consumed per second. */
   taking: number;
-  /** Bytes a second that a source gets. */
+  /** For a source, the bytes that arrive per second, whether or not they have been read. */
   arriving: number;
   watermark?: WatermarkView | null;
   lag?: TaskLag | null;
@@ -68,24 +69,27 @@ export function measure(gauge: Gauge, counts: Counts, at: number): void {
   }
   const ms = at - before.at;
   if (ms < SPAN_MS) return;
-  const grown = (...names: readonly string[]): number =>
+  const increaseOf = (...names: readonly string[]): number =>
     names.reduce((sum, name) => sum + (counts[name] ?? 0) - (before.counts[name] ?? 0), 0);
   gauge.spans += 1;
   const weight = Math.max(WEIGHT_MIN, 1 / gauge.spans);
   const smoothed = (old: number, now: number): number => old + weight * (now - old);
   const { time } = gauge;
   const shareNow = (doing: keyof TimeShares): number => {
-    return smoothed(time?.[doing] ?? 0, shareOf(grown(doing), ms));
+    return smoothed(time?.[doing] ?? 0, shareOf(increaseOf(doing), ms));
   };
-  gauge.busy = shareOf(grown('busy'), ms);
+  gauge.busy = shareOf(increaseOf('busy'), ms);
   gauge.time = {
     working: shareNow('working'),
     heldBack: shareNow('heldBack'),
     waiting: shareNow('waiting'),
     syncing: shareNow('syncing'),
   };
-  gauge.taking = Math.max(0, smoothed(gauge.taking, (grown('in') * 1000) / ms));
-  gauge.arriving = Math.max(0, smoothed(gauge.arriving, (grown('bytes', 'unread') * 1000) / ms));
+  gauge.taking = Math.max(0, smoothed(gauge.taking, (increaseOf('in') * 1000) / ms));
+  gauge.arriving = Math.max(
+    0,
+    smoothed(gauge.arriving, (increaseOf('bytes', 'unread') * 1000) / ms),
+  );
   gauge.span = { at, counts };
 }
 

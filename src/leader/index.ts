@@ -58,13 +58,7 @@ export {
 } from './state.ts';
 export { type LeaderStep, step } from './step.ts';
 export { ABSENT_MS, type LeaderOptions, type NodeLink } from './step-driver.ts';
-export {
-  hadOnlyFailed,
-  isResting,
-  type JobView,
-  type StageView,
-  type TaskView,
-  viewJob,
-} from './views.ts';
+export type { JobView, StageView, TaskView } from './view-types.ts';
+export { hadOnlyFailed, isResting, viewJob } from './views.ts';
 export { WATCH_MS } from './watchers.ts';
 export { describeWatermark, type WatermarkView } from './watermarks.ts';

@@ -1,3 +1,10 @@
+/**
+ * Access to one job during a turn. A turn is one step of the leader's state machine: it handles an
+ * input, and collects the new state and the effects to carry out.
+ *
+ * A job has a `record`, which is durable in the control log and changes only through proposed
+ * commands, and a `run`, which is in this leader's memory and is replaced on each change.
+ */
 import {
   isLive,
   type JobRecord,
@@ -15,13 +22,12 @@ import type { Turn } from './turn.ts';
 
 /** Lines of a job's log that are kept in memory; the log file has them all. */
 export const EVENTS_KEPT = 256;
-/** Characters of a line that is kept: all that are kept fit one frame. */
+/** A kept line is truncated to this length, so that all of them fit one network frame. */
 const TEXT_CHARS_MAX = 1024;
 
 /** A task of a known job. */
 export type TaskPlace = Pick<TaskRef, 'stage' | 'index'>;
 
-/** The part of a turn that concerns one job. */
 export class JobTurn {
   readonly turn: Turn;
   readonly id: string;
@@ -76,12 +82,12 @@ export class JobTurn {
     this.turn.setRun({ ...this.run, attempts });
   }
 
-  /** The nodes that the next attempt of a task is not to have, if there are others. */
+  /** The nodes that the next attempt of a task should avoid. */
   unfitFor({ stage, index }: TaskPlace): readonly string[] {
     return this.run.past.get(taskKey(stage, index))?.unfit ?? [];
   }
 
-  /** Forgets an attempt; its counts and its log stay with the task, and the nodes `unfit` for it. */
+  /** Removes an attempt. Its counts, its log file and the nodes to avoid are kept for the task. */
   dropAttempt(attempt: AttemptRecord, unfit: readonly string[] = []): void {
     const key = taskKey(attempt.stage, attempt.index);
     const { attempts: before, past } = this.run;
@@ -112,6 +118,7 @@ export class JobTurn {
     );
   }
 
+  /** Adds an event to the job's log. */
   note(event: Omit<JobEvent, 'at'>): void {
     const full = { at: this.turn.at, ...event };
     const kept = { ...full, text: truncate(full.text, TEXT_CHARS_MAX) };
@@ -120,20 +127,21 @@ export class JobTurn {
     this.turn.effects.push({ kind: 'note', job: this.id, event: full });
   }
 
-  /** A line about an attempt, with where and what it is; `why` may have lines of its own. */
+  /** Logs an event of an attempt: "TASK started (attempt 1, vm ADDRESS, pid 7, ...): WHY". */
   noteTask(kind: JobEvent['kind'], attempt: AttemptRecord, says: string, why?: string): void {
     const { epoch, node, pids, operator, logFile } = attempt;
     const task = taskName(this.plan, attempt);
     const vm = this.addressOf(node);
-    const pid = pids.length === 0 ? '' : `, pid ${pids.join(' ')}`;
-    const what = operator === '' ? '' : `, operator ${operator}`;
-    const where = logFile === '' ? '' : `, log ${logFile}`;
-    const facts = `attempt ${epoch}, vm ${vm}${pid}${what}${where}`;
-    const text = `${task} ${says} (${facts})${why === undefined ? '' : `: ${why}`}`;
+    const facts = [`attempt ${epoch}`, `vm ${vm}`];
+    if (pids.length > 0) facts.push(`pid ${pids.join(' ')}`);
+    if (operator !== '') facts.push(`operator ${operator}`);
+    if (logFile !== '') facts.push(`log ${logFile}`);
+    let text = `${task} ${says} (${facts.join(', ')})`;
+    if (why !== undefined) text += `: ${why}`;
     this.note({ kind, text, vm, task, epoch, pids, operator, logFile });
   }
 
-  /** Where `node` is; of one that is gone, its id tells: that is its address, `#` and its boot id. */
+  /** The address of `node`. For one that is gone, it is taken from its id, `address#boot`. */
   addressOf(node: string): string {
     const { control, links } = this.turn.state;
     return control.nodes.get(node)?.address ?? links.get(node)?.address ?? node.split('#')[0];

@@ -1,7 +1,11 @@
 /**
- * What the rest of a node can tell and ask the leader. `step-driver.ts` does the work.
+ * The leader's interface to the rest of a node: it takes news about nodes and tasks, takes requests
+ * about jobs, and shows their state. `step-driver.ts` does the scheduling.
  *
- * A request (submit, stop, ...) resolves when its decision is durable; the work follows.
+ * A request, such as `submit` or `stop`, resolves when the control log has stored the decision. The
+ * tasks follow later. A job is "resting" if it is finished, stopped, cancelled, failed or
+ * suspended. Some operations suspend a job briefly and hide that from watchers. Other requests for
+ * that job wait for them with `whenShown`.
  */
 import type { ControlLog } from '../control/index.ts';
 import { fault } from '../core/index.ts';
@@ -12,7 +16,8 @@ import type { Ending } from './causes.ts';
 import { Requests, type StopMode, type SubmitOptions } from './requests.ts';
 import type { NodeFacts } from './state.ts';
 import { type LeaderOptions, type NodeLink, StepDriver } from './step-driver.ts';
-import { type JobView, type TaskView, viewJob, viewTasks } from './views.ts';
+import type { JobView, TaskView } from './view-types.ts';
+import { viewJob, viewTasks } from './views.ts';
 import type { Watchers } from './watchers.ts';
 
 /** Runs jobs; see `index.ts` for its use. */
@@ -23,7 +28,7 @@ export class Leader {
   readonly #requests: Requests;
 
   /**
-   * A leader over `control`; with `hold`, once every job rests.
+   * Creates a leader. With `hold`, resolves once the jobs that were live are resting.
    * @throws Fault CONTROL_UNAVAILABLE when `control` is not led from here
    */
   static async open(options: LeaderOptions): Promise<Leader> {
@@ -50,12 +55,12 @@ export class Leader {
     });
   }
 
-  /** `node` can be talked to. `running`: the attempts that it still runs, none when it is fresh. */
+  /** @param running the attempts that the node still runs; none if it has just started */
   nodeConnected(node: NodeFacts, link: NodeLink, running: readonly Attempt[] = []): void {
     this.#driver.nodeConnected(node, link, running);
   }
 
-  /** The way to `node` is gone, for now; it counts as dead after `absentMs`. */
+  /** The connection to `node` is lost. Unless it returns, it counts as dead after `absentMs`. */
   nodeDisconnected(node: string): void {
     this.#driver.nodeDisconnected(node);
   }
@@ -70,13 +75,13 @@ export class Leader {
     this.#driver.feed({ kind: 'home', name, node });
   }
 
-  /** What `node` says about an attempt. */
+  /** Takes a node's report on one attempt of a task. */
   report(node: string, report: TaskReport): void {
     this.#driver.feed({ kind: 'report', node, report });
   }
 
   /**
-   * Makes `spec` a job, or goes on with `resumeOf`; resolves with the job's id once that is durable.
+   * Creates a job from `spec`, or resumes `options.resumeOf`. Resolves with the job's id.
    * @throws Fault JOB_NAME_TAKEN, JOB_EXISTS, JOB_UNKNOWN, JOB_CHANGED, JOB_STATE_REFUSED
    */
   submit(spec: JobSpec, options: SubmitOptions = {}): Promise<string> {
@@ -84,8 +89,8 @@ export class Leader {
   }
 
   /**
-   * Ends a job; resolves when that is decided. `drain`: the sources end where they are and what has
-   * been read takes effect; `now`: nothing is waited for. One that has ended stays as it is.
+   * Ends a job, unless it has ended. With `drain`, the sources stop reading and all that they have
+   * read takes effect. With `now`, the job is cancelled without waiting.
    * @throws Fault JOB_UNKNOWN, JOB_STATE_REFUSED
    */
   async stop(job: string, mode: StopMode, ending?: Ending): Promise<void> {
@@ -93,13 +98,16 @@ export class Leader {
     return this.#requests.stop(job, mode, ending);
   }
 
-  /** Cancels a job, even a failed one, and runs `work` once it has ended. `watch` shows it at work until then. */
+  /** Cancels a job, even a failed one, and then runs `work`. Watchers see the end only after that. */
   async cancelFor<T>(job: string, ending: Ending, work: () => Promise<T>): Promise<T> {
     await this.#watchers.whenShown(job);
     return this.#watchers.hiding(job, () => this.#requests.cancel(job, ending).then(work));
   }
 
-  /** Pauses a job, and cancels it if `check` then holds. Otherwise it continues, and the result is false. */
+  /**
+   * Pauses a job, and cancels it if `check` then holds. Otherwise it continues, and the result is
+   * false.
+   */
   cancelIf(job: string, ending: Ending, check: () => Promise<boolean>): Promise<boolean> {
     return this.whileResting(job, async () => {
       const holds = await check();
@@ -109,8 +117,9 @@ export class Leader {
   }
 
   /**
-   * The sources of `job` read nothing new while `work` runs, unless this node loses touch with them. One at a time.
-   * The hold ends with this node's leadership, and `checkHeld` then throws CONTROL_UNAVAILABLE.
+   * Keeps the sources of `job` from reading while `work` runs, unless this node loses touch with
+   * them. Calls for one job must not overlap. The hold ends with this node's leadership, and
+   * `checkHeld` then throws CONTROL_UNAVAILABLE.
    */
   async whileHeld<T>(job: string, work: (checkHeld: () => void) => Promise<T>): Promise<T> {
     const checkHeld = (): void => {
@@ -126,7 +135,7 @@ export class Leader {
   }
 
   /**
-   * Brings a job to rest so that it can be resumed; resolves when it rests (or has ended meanwhile).
+   * Suspends a job so that it can be resumed. Resolves when it is suspended or has ended.
    * @throws Fault JOB_UNKNOWN, JOB_STATE_REFUSED
    */
   async suspend(job: string): Promise<JobView> {
@@ -135,7 +144,7 @@ export class Leader {
   }
 
   /**
-   * Pauses a job while `work` runs, and resumes it. `watch` shows it at work all the time.
+   * Suspends a job while `work` runs, and resumes it. Watchers do not see the suspension.
    * @throws Fault JOB_UNKNOWN, JOB_STATE_REFUSED; whatever `work` throws
    */
   whileResting<T>(job: string, work: () => Promise<T>): Promise<T> {
@@ -150,8 +159,8 @@ export class Leader {
   }
 
   /**
-   * Goes on with a suspended or failed job; resolves when that is decided. One that was to be stopped
-   * goes on to stop. Nothing happens to one that is at work.
+   * Resumes a suspended or failed job, and leaves a running one alone. A job that was stopping
+   * continues to stop.
    * @throws Fault JOB_UNKNOWN, JOB_NAME_TAKEN, JOB_STATE_REFUSED when it has ended or is being stopped
    */
   resume(job: string): Promise<void> {
@@ -168,7 +177,7 @@ export class Leader {
   }
 
   /**
-   * Has `tasks` tasks share the keys of a stage from now on; resolves when that is decided. The keys follow.
+   * Rescales a stage to `tasks` tasks. The keys move after this has resolved.
    * @throws Fault JOB_UNKNOWN, JOB_STATE_REFUSED, STAGE_UNKNOWN, STAGE_KEEPS_STATE, STAGE_HAS_TIMES,
    *   STAGE_FULL
    */
@@ -196,7 +205,7 @@ export class Leader {
     return viewJob(this.#driver.state, id);
   }
 
-  /** Every job that is remembered, oldest first. */
+  /** Every job in the control state, oldest first. */
   jobs(): JobView[] {
     const views = [...this.#driver.state.control.jobs.keys()].map((id) =>
       viewJob(this.#driver.state, id),
@@ -227,7 +236,7 @@ export class Leader {
     return this.#watchers.whenResting(job);
   }
 
-  /** Leads no more. Jobs and nodes are left as they are; the control log stays open. */
+  /** Stops leading. Jobs and nodes are left as they are; the control log stays open. */
   close(): void {
     this.#driver.end(fault('CONTROL_UNAVAILABLE', { reason: 'closed' }));
   }

@@ -1,28 +1,30 @@
 /**
- * The stage that a job waits for: the last one that works nearly all the time while more waits in front of it
- * than it does in a moment, or its producer is held back.
+ * Finds a job's bottleneck (its "limit"), and estimates how many tasks that stage would need.
+ *
+ * The bottleneck is the last stage that is busy nearly all the time and has a backlog, which means
+ * a long input queue or a backpressured producer. Stage 0 holds the sources.
  */
 
 import { inputStages, queuedFor, sentTo } from './stage-graph.ts';
-import type { StageView } from './views.ts';
+import type { StageView } from './view-types.ts';
 
-/** A stage that works so much of the time does what it can. */
+/** A stage that is busy for this share of the time is saturated. */
 const WORKING_MIN = 0.9;
-/** One task has the most frequent keys when it works so much more of the time than the others do. */
-const CLEARLY_MORE = 0.25;
-/** The producer waits for its consumer now and then, also when that keeps up. */
+/** The keys are skewed if one task's busy share exceeds the mean of the others by this much. */
+const SKEW_MIN = 0.25;
+/** Less backpressure than this share of the time occurs even when the consumer keeps up. */
 const HELD_BACK_MIN = 0.05;
-/** So much of the work of a second may always wait. */
-const WAITING_S = 1;
+/** A queue with up to this many seconds of work is normal. */
+const QUEUE_SECONDS_MAX = 1;
 
 export interface Limit {
   /** Its place among the stages of the job. */
   readonly stage: number;
-  /** One of its tasks has the keys that come most often; the others have time. */
+  /** Only one task is saturated, because it has the most frequent keys. */
   readonly isOneTask: boolean;
   /** How many tasks share its work. */
   readonly tasks: number;
-  /** How many would keep up with what comes; null where all is there already, or more tasks do not help. */
+  /** How many tasks would keep up; null if the input has no rate, or more tasks would not help. */
   readonly needed: number | null;
 }
 
@@ -33,12 +35,12 @@ export function limitOf(stages: readonly StageView[]): Limit | null {
     if (time === undefined || !hasBacklog(stages, stage)) continue;
     if (time.working < WORKING_MIN && busiest < WORKING_MIN) continue;
     const count = sharing ?? tasks;
-    const isWhole = time.working >= WORKING_MIN || !hasBusyTask(stages[stage], count);
+    const isOneTask = time.working < WORKING_MIN && hasBusyTask(stages[stage], count);
     return {
       stage,
-      isOneTask: !isWhole,
+      isOneTask,
       tasks: count,
-      needed: isWhole ? neededTasks(stages, stage, count) : null,
+      needed: isOneTask ? null : neededTasks(stages, stage, count),
     };
   }
   return null;
@@ -51,17 +53,19 @@ function hasBusyTask(
 ): boolean {
   if (count === 1) return false;
   const others = (busy * count - busiest) / (count - 1);
-  return busiest - others >= CLEARLY_MORE;
+  return busiest - others >= SKEW_MIN;
 }
 
 function hasBacklog(stages: readonly StageView[], stage: number): boolean {
   const isHeldBack = inputStages(stages, stage).some(
     (input) => (stages[input].time?.heldBack ?? 0) >= HELD_BACK_MIN,
   );
-  return isHeldBack || queuedFor(stages, stage) > Math.max(1, stages[stage].rate * WAITING_S);
+  return (
+    isHeldBack || queuedFor(stages, stage) > Math.max(1, stages[stage].rate * QUEUE_SECONDS_MAX)
+  );
 }
 
-/** What a tuple costs times how many come: those of the source, and what the stages between make of them. */
+/** tasks = seconds per record * source records per second * records at this stage per source record */
 function neededTasks(stages: readonly StageView[], stage: number, count: number): number | null {
   const [{ wanted = 0 }] = stages;
   const cost = costOf(stages[stage]);
@@ -70,19 +74,21 @@ function neededTasks(stages: readonly StageView[], stage: number, count: number)
   return needed > count ? needed : null;
 }
 
-/** Milliseconds that a task works for one tuple; null while none is taken. */
+/** Milliseconds of work per record; null while the stage consumes none. */
 export function costOf({ time, speed = 0, sharing, tasks }: StageView): number | null {
   if (time === undefined || speed < 1e-3) return null;
   return (time.working * (sharing ?? tasks) * 1000) / speed;
 }
 
 /**
- * How many tuples come to a stage for one of the source: what each stage in front of it makes of one input. What was
- * read and still waits between them must not count, else a long queue would look like a filter.
+ * How many records reach `stage` for each source record: 0.1 behind a filter that keeps a tenth. It
+ * multiplies each stage's ratio of outputs to inputs. Dividing this stage's total by that of the
+ * source would make a long queue look like a filter.
  */
 export function tuplesOfOne(stages: readonly StageView[], stage: number): number {
   if (stage === 0) return 1;
   const read = stages[0].counts.out ?? 0;
+  // The result for each stage so far. Stages are numbered so that producers come first.
   const arriving = [1];
   const sent = (from: number, to: number): number => {
     if (from === 0) return read === 0 ? 1 : (stages[to].sourceRecords ?? read) / read;
@@ -95,7 +101,10 @@ export function tuplesOfOne(stages: readonly StageView[], stage: number): number
   return arriving[stage];
 }
 
-/** For each stage after the source, how many source records have not passed it, including unread ones. An estimate. */
+/**
+ * For each stage after the source, how many source records have not passed it, including unread
+ * ones. An estimate.
+ */
 export function backlogsOf(stages: readonly StageView[]): number[] {
   const counts = stages.at(0)?.counts ?? {};
   const { in: read = 0, bytes = 0, unread = 0, unreadLog = 0, unreadRecords = 0 } = counts;

@@ -1,22 +1,22 @@
 /**
- * When a job has failed because nothing got through it.
+ * Fails a job in which every record failed, such as one with a typo in its script.
  *
- * 1. That is so when every input of some stage became a dead letter, in all its tasks together, and the job
- *    is done, comes to rest or is ended by a fault. One input that got through, or was filtered out, is
- *    enough against it. Rows without text are no inputs.
- * 2. Counts of an at-least-once stage are those of its last attempts. They prove this only where there
- *    was one attempt of each task.
- * 3. Nor does anything follow while a task has not told its counts, as to a leader that has just begun.
- * 4. The reason says what went wrong with the first of them. Its letter is read before the job ends, once
- *    for each leader; without it the job fails all the same.
- * 5. There is nothing to resume then: the job is run anew, over all its tuples, and nothing is doubled. A
- *    job that only rested would go on behind the inputs that failed, and lack them for ever.
- * 6. A job that is done has failed, too, when it has no result and a stream of the Python package has dead letters.
- *    So does the file without an engine: a typo behind an aggregate costs each result, and no input.
- *    With several sinks, those count that the stream's output reaches.
- * 7. Starting over discards the results of all sinks. So a stage that records can bypass counts only when the job
- *    is done and its sources can be read again.
- * 8. A job that is done has also failed when its external sources or sinks rejected every record.
+ * Normally a failed record becomes a dead letter, and the job continues. Without this check, such a
+ * job would end successfully with an empty output. It runs when a job ends or is suspended.
+ *
+ * 1. A stage is a "barrier" if all of its inputs, over all tasks, became dead letters. One input
+ *    that was processed or filtered out disproves that. Blank rows and markers are not inputs.
+ * 2. The counts of an at-least-once stage cover only the last attempts, so they are evidence only
+ *    if each task had a single attempt.
+ * 3. Nothing is concluded until every task has reported its counts to this leader.
+ * 4. The error quotes the first dead letter, which is read before the job ends. If it cannot be
+ *    read, the job fails anyway.
+ * 5. Such a job starts over when it is run again. Resuming would skip the failed records for good.
+ * 6. A finished job also fails if a Python stream has dead letters and none of the sinks that it
+ *    feeds has a result. A typo after an aggregate fails every result, but no input.
+ * 7. Starting over discards the results of all sinks. So a stage that records can bypass counts
+ *    only when the job is done and its sources can be read again.
+ * 8. A finished job also fails if its external sources or sinks rejected every record.
  */
 
 import { type Counts, taskKey } from '../control/index.ts';
@@ -42,7 +42,10 @@ import { type Ending, jobFailure } from './causes.ts';
 import { taskCounts } from './counts.ts';
 import type { JobTurn } from './job-turn.ts';
 
-/** Fails the job when nothing got through; false when something did, and another end is right. */
+/**
+ * Returns false if some record got through, so that the job may end normally. Otherwise the first
+ * call asks for the first dead letter, and a later one fails the job once that has been read (4).
+ */
 export function failWithoutResults(job: JobTurn): boolean {
   const barrier = barrierOf(job) ?? resultlessStream(job) ?? rejectingEnd(job);
   if (barrier === undefined) return false;
@@ -51,17 +54,17 @@ export function failWithoutResults(job: JobTurn): boolean {
     job.turn.setRun({ ...job.run, firstLetter: 'asked' });
     job.turn.effects.push({ kind: 'read-letter', job: job.id, stage: barrier.name });
   } else if (firstLetter !== 'asked') {
-    job.moveTo('failed', inVain(jobFailure(reasonFor(job, barrier, firstLetter.found))));
+    job.moveTo('failed', asOnlyFailed(jobFailure(reasonFor(job, barrier, firstLetter.found))));
   }
   return true;
 }
 
-/** `failure`, which also says so if nothing had got through before (5). */
+/** Marks another failure as not resumable if no record had got through before it (5). */
 export function withOnlyFailed(job: JobTurn, failure: Ending): Ending {
-  return barrierOf(job) === undefined ? failure : inVain(failure);
+  return barrierOf(job) === undefined ? failure : asOnlyFailed(failure);
 }
 
-function inVain({ reason, cause }: Ending): Ending {
+function asOnlyFailed({ reason, cause }: Ending): Ending {
   return { reason: `nothing got through: ${reason}`, cause: { ...cause, hasOnlyFailed: true } };
 }
 
@@ -71,26 +74,34 @@ interface RejectingEnd {
   readonly rejected: number;
 }
 
-/** The end that rejected records, when a job that can be read again is done and no result has arrived (8). */
+/**
+ * The end that rejected records, when a job that can be read again is done and no result has
+ * arrived (8).
+ */
 function rejectingEnd(job: JobTurn): RejectingEnd | undefined {
   const { plan } = job;
-  if (!job.isAllDone || plan.spec.sources.some(({ follow }) => follow)) return undefined;
+  if (!job.isAllDone || isFollowed(plan)) return undefined;
   const countsAt = (stage: number): Counts[] =>
     tasksOf(plan, stage).map((task) => countsOfTask(job, task));
   const writers = sinksOf(plan).flatMap(({ stage }) => countsAt(stage));
   const rejected = sumOf(writers, 'rejected');
-  if (rejected > 0)
-    return sumOf(writers, 'out') <= rejected && sumOf(writers, 'delivered') === 0
-      ? { name: 'sink', rejected }
-      : undefined;
+  if (rejected > 0) {
+    const rejectedAll = sumOf(writers, 'out') <= rejected && sumOf(writers, 'delivered') === 0;
+    return rejectedAll ? { name: 'sink', rejected } : undefined;
+  }
   const unreadable = sumOf(countsAt(0), 'rejected');
   const isEmpty = unreadable > 0 && sumOf(countsAt(0), 'in') === 0;
   return isEmpty ? { name: 'source', rejected: unreadable } : undefined;
 }
 
+function isFollowed({ spec }: JobPlan): boolean {
+  return spec.sources.some(({ follow }) => follow);
+}
+
+/** The first stage all of whose inputs failed (1, 7). */
 function barrierOf(job: JobTurn): PlannedStage | undefined {
   const { plan } = job;
-  const canStartOver = job.isAllDone && !plan.spec.sources.some(({ follow }) => follow);
+  const canStartOver = job.isAllDone && !isFollowed(plan);
   return plan.stages.find(
     (stage) => deadInputs(job, stage) > 0 && (canStartOver || !isBypassed(plan, stage.index)),
   );
@@ -111,7 +122,7 @@ function deadInputs(job: JobTurn, stage: PlannedStage): number {
   if (reported === null) return 0;
   const taken = sumOf(reported, 'in') - sumOf(reported, 'marks');
   const dead = sumOf(reported, 'dead');
-  // a stream has results of what got through, and more dead letters than inputs when results fail
+  // A Python stream's results can fail too, so equal counts alone do not prove that all inputs did.
   const hasResults = isStream(job, stage) && sumOf(reported, 'out') > sumOf(reported, 'sentMarks');
   return taken === dead && !hasResults ? dead : 0;
 }
@@ -120,12 +131,12 @@ function deadInputs(job: JobTurn, stage: PlannedStage): number {
 function resultlessStream(job: JobTurn): PlannedStage | undefined {
   const { plan } = job;
   if (!job.isAllDone) return undefined;
-  const isFollowed = plan.spec.sources.some(({ follow }) => follow);
   return plan.stages.find((stream) => {
     if (!isStream(job, stream) || deadOf(job, stream) === 0) return false;
-    if (isFollowed && isBypassed(plan, stream.index)) return false;
+    if (isFollowed(plan) && isBypassed(plan, stream.index)) return false;
     return sinksOf(plan).every(({ stage }) => {
-      if (![stage, ...upstreamOf(plan.spec.stages, stage)].includes(stream.index)) return true;
+      const isFedByStream = [stage, ...upstreamOf(plan.spec.stages, stage)].includes(stream.index);
+      if (!isFedByStream) return true;
       const reported = countsOf(job, stageOf(plan, stage));
       return reported !== null && sumOf(reported, 'out') === 0;
     });
@@ -175,7 +186,8 @@ function whatFailed(
     const what = isBypassed(job.plan, stage.index) ? 'a branch of the job' : 'the job';
     return `${what} produced no results, and ${dead} ${dead === 1 ? 'record' : 'records'} failed in ${name}`;
   }
-  return `${count === 1 ? 'the only input' : `all ${count} inputs`} of ${name} failed`;
+  const inputs = count === 1 ? 'the only input' : `all ${count} inputs`;
+  return `${inputs} of ${name} failed`;
 }
 
 function reasonFor(
@@ -183,10 +195,10 @@ function reasonFor(
   barrier: PlannedStage | RejectingEnd,
   letter: DeadLetterLine | null,
 ): string {
-  const says = whatFailed(job, barrier, letter);
-  if (letter === null) return says;
+  const summary = whatFailed(job, barrier, letter);
+  if (letter === null) return summary;
   return [
-    `${says} (${causeOf(letter)})`,
+    `${summary} (${causeOf(letter)})`,
     `The first was ${inputOf(withoutTimes(letter, job.plan.spec.stages), job.plan.spec)}`,
     ...traceLines(letter),
     'Fix the cause and run the same command again; the job will start over',

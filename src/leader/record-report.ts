@@ -1,6 +1,10 @@
 /**
- * What a node's report changes: a report counts only for the attempt that is believed to live. One that
- * is over by itself is let go all the same: its node keeps it until then.
+ * Applies a worker's report on an attempt, which is one run of a task, to the leader's state.
+ *
+ * Only reports on a task's current attempt count. Most of them just update its figures or its
+ * phase. If the attempt was fenced, or failed because of the cluster or its node, the task is
+ * rescheduled. Any other failure fails the job. A worker keeps an ended attempt until the leader
+ * releases it with `letGo`.
  */
 import { sinksOf, stageSpecOf, taskName } from '../job/index.ts';
 import {
@@ -17,11 +21,15 @@ import { coresOf, letGo } from './tasks.ts';
 import type { Turn } from './turn.ts';
 import { watermarkView } from './watermarks.ts';
 
-/** The attempt is over without a fault of the job: somebody newer has its log, or it was ended. */
-const OVER: ReadonlySet<string> = new Set(['fenced', 'stopped']);
+/** The attempt has ended through no fault of the job: a newer one has its log, or it was stopped. */
+const ENDED_STATES: ReadonlySet<string> = new Set(['fenced', 'stopped']);
 
-/** States in which an attempt knows what its task has done. */
-const COUNTED: ReadonlySet<string> = new Set<AttemptPhase>(['running', 'drained', 'finished']);
+/** The states in which an attempt has recovered, and so knows the counts of its task. */
+const RECOVERED_STATES: ReadonlySet<string> = new Set<AttemptPhase>([
+  'running',
+  'drained',
+  'finished',
+]);
 
 const PHASES: ReadonlySet<string> = new Set<AttemptPhase>([
   'starting',
@@ -31,16 +39,16 @@ const PHASES: ReadonlySet<string> = new Set<AttemptPhase>([
   'finished',
 ]);
 
-/** Takes `report` of `node`, when it is of the newest attempt and from where that runs. */
 export function recordReport(turn: Turn, node: string, report: TaskReport): void {
   const job = jobTurn(turn, report.job);
   const attempt = job?.attempt(report);
   if (job === null || attempt === undefined) return;
   if (attempt.epoch !== report.epoch || attempt.node !== node) return;
   const state = taskStateFromWire(report.state);
-  if (OVER.has(report.state)) replace(job, withFacts(attempt, report, job.turn.at), report.state);
+  if (ENDED_STATES.has(report.state))
+    reschedule(job, withReport(attempt, report, job.turn.at), report.state);
   else if (report.state === 'failed')
-    recordFailure(job, withFacts(attempt, report, job.turn.at), report);
+    recordFailure(job, withReport(attempt, report, job.turn.at), report);
   else if (isPhase(state)) recordPhase(job, attempt, report, state);
 }
 
@@ -48,51 +56,60 @@ function recordPhase(
   job: JobTurn,
   attempt: AttemptRecord,
   report: TaskReport,
-  said: AttemptPhase,
+  reported: AttemptPhase,
 ): void {
-  const phase = attempt.phase === 'finished' ? attempt.phase : said;
-  const heard = withFacts(attempt, report, job.turn.at);
+  const phase = attempt.phase === 'finished' ? attempt.phase : reported;
+  const updated = withReport(attempt, report, job.turn.at);
   job.turn.changed(job.id);
-  if (heard === attempt && phase === attempt.phase) return;
-  const next = { ...heard, phase };
+  if (updated === attempt && phase === attempt.phase) return;
+  const next = { ...updated, phase };
   noteProgress(job, attempt, next);
-  const fresh = next.pids.some((pid) => !attempt.pids.includes(pid));
-  job.setAttempt(fresh ? { ...next, gone: [] } : next);
+  const hasNewProcess = next.pids.some((pid) => !attempt.pids.includes(pid));
+  job.setAttempt(hasNewProcess ? { ...next, gone: [] } : next);
 }
 
 function isPhase(state: string): state is AttemptPhase {
   return PHASES.has(state);
 }
 
-/** The attempt as `report` has it: the very same when all that is new are counts. */
-function withFacts(attempt: AttemptRecord, report: TaskReport, at: number): AttemptRecord {
-  const { pids, operator, logFile, rate } = report;
+/** Stores the figures of `report` in the gauge, which is changed in place. Returns the counts. */
+function updateGauge(
+  { gauge }: AttemptRecord,
+  report: TaskReport,
+  at: number,
+): TaskReport['counts'] {
   const { counts: withLag, watermark } = splitWatermark(report.counts);
   const { counts, lag } = splitLag(withLag);
-  // An attempt that has not recovered knows nothing: what was known before still holds.
+  // Until an attempt has recovered, its counts are zero, so keep the previous ones.
   const isCounted =
-    COUNTED.has(taskStateFromWire(report.state)) || (report.state === 'failed' && counts.in > 0);
+    RECOVERED_STATES.has(taskStateFromWire(report.state)) ||
+    (report.state === 'failed' && counts.in > 0);
   if (isCounted) {
-    attempt.gauge.counts = counts;
-    measure(attempt.gauge, counts, at);
+    gauge.counts = counts;
+    measure(gauge, counts, at);
   }
-  attempt.gauge.rate = rate;
-  attempt.gauge.lag = lag;
+  gauge.rate = report.rate;
+  gauge.lag = lag;
   const { fault } = report;
   const isOutage = fault?.code === 'CONNECTOR_WAITING' || fault?.code === 'TABLE_NOT_RELOADED';
   // A failure does not end the outage, or a running command would announce that the connection is back.
-  if (report.state !== 'failed') attempt.gauge.outage = isOutage ? fault.message : null;
-  attempt.gauge.watermark = watermark && watermarkView(watermark, at);
+  if (report.state !== 'failed') gauge.outage = isOutage ? fault.message : null;
+  gauge.watermark = watermark && watermarkView(watermark, at);
+  return counts;
+}
+
+/** Updates `attempt` from `report`. Returns the same object if only its gauge has changed. */
+function withReport(attempt: AttemptRecord, report: TaskReport, at: number): AttemptRecord {
+  const { pids, operator, logFile } = report;
+  const counts = updateGauge(attempt, report, at);
   const completedSlots = completedSlotsIn(counts);
-  const same =
-    [...completedSlots].every(
-      ([stage, version]) => attempt.completedSlots.get(stage) === version,
-    ) &&
-    attempt.operator === operator &&
-    attempt.logFile === logFile &&
-    attempt.pids.length === pids.length &&
-    attempt.pids.every((pid, i) => pid === pids[i]);
-  if (same) return attempt;
+  const hasSameSlots = [...completedSlots].every(
+    ([stage, version]) => attempt.completedSlots.get(stage) === version,
+  );
+  const hasSameOperator = attempt.operator === operator && attempt.logFile === logFile;
+  const hasSamePids =
+    attempt.pids.length === pids.length && attempt.pids.every((pid, i) => pid === pids[i]);
+  if (hasSameSlots && hasSameOperator && hasSamePids) return attempt;
   const lost = attempt.pids.filter((pid) => !pids.includes(pid));
   return { ...attempt, pids, gone: [...attempt.gone, ...lost], operator, logFile, completedSlots };
 }
@@ -103,24 +120,25 @@ function completedSlotsIn(counts: TaskReport['counts']): Map<number, number> {
   return new Map(versions.map(([name, version]) => [Number(name.slice('slots'.length)), version]));
 }
 
+/** Writes the start of a task, or the restart of its operator, to the job's log. */
 function noteProgress(job: JobTurn, before: AttemptRecord, now: AttemptRecord): void {
   const began = before.phase !== 'running' && now.phase === 'running' && before.asked === null;
   if (began && now.epoch === 1) job.noteTask('task-started', now, 'started');
   if (began && now.epoch > 1) job.noteTask('task-restarted', now, 'was restarted');
-  // a program that is given text has a process for each batch
-  const isKept = now.stage > 0 && stageSpecOf(job.plan, now.stage).protocol !== 'text';
-  const fresh = isKept && now.pids.some((pid) => !before.pids.includes(pid));
-  if (!began && fresh && now.gone.length > 0 && now.phase === 'running') {
+  // A text operator starts a process for each batch, so a new pid is no restart there.
+  const isLongLived = now.stage > 0 && stageSpecOf(job.plan, now.stage).protocol !== 'text';
+  const hasNewProcess = isLongLived && now.pids.some((pid) => !before.pids.includes(pid));
+  if (!began && hasNewProcess && now.gone.length > 0 && now.phase === 'running') {
     const gone = now.gone.join(' ');
     job.noteTask('operator-restarted', now, `restarted its operator (previous pid ${gone})`);
   }
 }
 
 /**
- * Faults of the cluster and not of the job: a file had no replicas to serve it for too long, or a node
- * or the leader could not be reached. Another attempt waits as long as this one has, so this is no loop.
+ * Faults of the cluster, such as an unreachable file, node or leader. Rescheduling cannot become a
+ * busy loop, because each attempt waits for some time before it reports one.
  */
-const PASSING: ReadonlySet<string> = new Set([
+const TRANSIENT_FAULTS: ReadonlySet<string> = new Set([
   'FILES_UNREACHABLE',
   'NOT_PRIMARY',
   'REPLICA_NOT_READY',
@@ -132,10 +150,10 @@ const PASSING: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Faults of one node: it lacks a program, a database file, or the space for what the job brought. Each node of the cluster
- * is tried once; when none can, the job fails with what the last one said.
+ * Faults of one node, which lacks a program, a database file or disk space. Each node is tried
+ * once. If none can run the task, the job fails with the last node's error.
  */
-const OF_THE_NODE: ReadonlySet<string> = new Set([
+const NODE_FAULTS: ReadonlySet<string> = new Set([
   'DATABASE_ELSEWHERE',
   'CONNECTOR_NODE_TOO_OLD',
   'OPERATOR_NOT_EXECUTABLE',
@@ -149,26 +167,27 @@ const OF_THE_NODE: ReadonlySet<string> = new Set([
 
 function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: TaskReport): void {
   if (fault?.code === 'FENCED') {
-    replace(job, attempt, 'fenced');
+    reschedule(job, attempt, 'fenced');
     return;
   }
-  if (fault !== null && PASSING.has(fault.code)) {
-    replace(job, attempt, `stopped by a transient error (${wireFaultMessage(fault)})`, [
+  if (fault !== null && TRANSIENT_FAULTS.has(fault.code)) {
+    reschedule(job, attempt, `stopped by a transient error (${wireFaultMessage(fault)})`, [
       attempt.node,
     ]);
     return;
   }
-  if (fault !== null && OF_THE_NODE.has(fault.code)) {
+  if (fault !== null && NODE_FAULTS.has(fault.code)) {
     const unfit = [...job.unfitFor(attempt), attempt.node];
-    if ([...coresOf(job).keys()].some((node) => !unfit.includes(node))) {
-      replace(job, attempt, `rejected by its node (${wireFaultMessage(fault)})`, unfit);
+    const hasUntriedNode = [...coresOf(job).keys()].some((node) => !unfit.includes(node));
+    if (hasUntriedNode) {
+      reschedule(job, attempt, `rejected by its node (${wireFaultMessage(fault)})`, unfit);
       return;
     }
   }
-  const says = fault === null ? 'failed without reporting an error' : wireFaultMessage(fault);
-  job.noteTask('task-failed', attempt, 'failed', says);
+  const message = fault === null ? 'failed without reporting an error' : wireFaultMessage(fault);
+  job.noteTask('task-failed', attempt, 'failed', message);
   letGo(job, attempt);
-  if (job.run.fault !== null) return;
+  if (job.run.fault !== null) return; // the first failure remains the reason
   const cause = {
     kind: 'task-failed',
     needsTypes: fault?.parameters.wider !== undefined,
@@ -179,12 +198,12 @@ function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: TaskRepo
     ({ stage, sink }) => stage === attempt.stage && sink.committedBy !== undefined,
   );
   const namesTable = writesGroup && fault?.code === 'CONNECTOR_FAILED';
-  const reason = namesTable ? says : `${taskName(job.plan, attempt)}: ${says}`;
+  const reason = namesTable ? message : `${taskName(job.plan, attempt)}: ${message}`;
   job.turn.setRun({ ...job.run, fault: { reason, cause } });
 }
 
-/** Forgets an attempt that ended by itself; the task gets another when the job is at work. */
-function replace(
+/** Releases an ended attempt. A running job then starts another, avoiding the `unfit` nodes. */
+function reschedule(
   job: JobTurn,
   attempt: AttemptRecord,
   how: string,

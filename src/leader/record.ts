@@ -1,4 +1,10 @@
-/** How inputs become facts of the leader's state. Nothing is decided here. */
+/**
+ * The first half of the leader's step: updates its state from one input, such as a worker's report
+ * or a command that the control log has applied. `step.ts` then decides what each job needs.
+ *
+ * A `Turn` collects the new state and the effects of the step. A job's "run" is what the leader
+ * keeps about it in memory.
+ */
 
 import {
   type Applied,
@@ -19,9 +25,9 @@ import { freshAttempt, type Input } from './state.ts';
 import { letGo, stopAll } from './tasks.ts';
 import { decisionOf, type Turn } from './turn.ts';
 
-type Moved = Extract<Command, { kind: 'job-state' }>;
+type StateCommand = Extract<Command, { kind: 'job-state' }>;
 
-/** Changes the turn's state by what `input` says; attempts that are lost or done are let go. */
+/** Applies `input` to the turn's state, and releases the attempts that are lost or done. */
 export function record(turn: Turn, input: Input): void {
   switch (input.kind) {
     case 'began':
@@ -75,6 +81,7 @@ function recordSample(turn: Turn, id: string, found: string | null): void {
   if (job !== null) turn.setRun({ ...job.run, sample: { found } });
 }
 
+/** Creates the run of a job. With `hold`, a live job that no node has claimed will be suspended. */
 function openRun(turn: Turn, record: JobRecord, hold: boolean): void {
   const held = hold && isLive(record.state) && !turn.state.homes.has(record.name);
   const blank = {
@@ -92,12 +99,12 @@ function openRun(turn: Turn, record: JobRecord, hold: boolean): void {
     const plan = planJob(record.job, decodeJobSpec(record.spec));
     turn.setRun({ job: record.job, plan, ...blank });
   } catch (error) {
-    if (isLive(record.state)) failUnread(turn, record, reasonOf(error));
+    if (isLive(record.state)) failUndecodable(turn, record, reasonOf(error));
   }
 }
 
-/** A job whose description this program cannot read is not run; its record says why. */
-function failUnread(turn: Turn, { job, state }: JobRecord, reason: string): void {
+/** Fails a job whose stored spec this release cannot decode. */
+function failUndecodable(turn: Turn, { job, state }: JobRecord, reason: string): void {
   const { term } = turn.state;
   const move = { kind: 'job-state', term, job, from: state, to: 'failed', at: turn.at } as const;
   turn.propose({ ...move, ...jobFailure(reason) });
@@ -119,13 +126,15 @@ function recordApplied(turn: Turn, { command, outcome, state: control }: Applied
   forgetFault(turn, command, from);
 }
 
-/** A failed job that goes on, to its end or to a stop, has no fault any more. */
-function forgetFault(turn: Turn, { job: id, to }: Moved, from: JobState | undefined): void {
+/** Clears the fault of a job that starts again or leaves `failed`, or it would fail again at once. */
+function forgetFault(turn: Turn, { job: id, to }: StateCommand, from: JobState | undefined): void {
   const job = jobTurn(turn, id);
-  if (job === null || !(to === 'starting' || from === 'failed')) return;
+  const continues = to === 'starting' || from === 'failed';
+  if (job === null || !continues) return;
   turn.setRun({ ...job.run, fault: null });
 }
 
+/** A proposal is no longer pending once it has been applied, even if it was refused. */
 function forgetPending(turn: Turn, command: Command): void {
   const decision = decisionOf(command);
   if (decision === null || !turn.isPending(decision)) return;
@@ -134,6 +143,7 @@ function forgetPending(turn: Turn, command: Command): void {
   turn.state = { ...turn.state, pending };
 }
 
+/** Brings a job's run in line with an accepted command. */
 function recordDecision(turn: Turn, command: Command, epoch: number): void {
   const { control } = turn.state;
   if (command.kind === 'job-submit') {
@@ -155,12 +165,13 @@ function recordDecision(turn: Turn, command: Command, epoch: number): void {
   if (command.kind === 'assign') job.setAttempt(freshAttempt({ ...command, epoch }));
 }
 
-/** What was found wrong with the job is about inputs that may get through now. */
+/** A retry of dead letters clears the earlier findings, because those records may now succeed. */
 function reopen(job: JobTurn, letters: number): void {
   job.turn.setRun({ ...job.run, fault: null, firstLetter: null, sample: null });
   noteRetry(job, letters);
 }
 
+/** Drops the runs of jobs that the control log no longer has. */
 function forgetRuns(turn: Turn): void {
   const { control, runs } = turn.state;
   const kept = [...runs].filter(([job]) => control.jobs.has(job));

@@ -1,4 +1,7 @@
-/** What clients ask for, as decisions of the control log; refusals become sentences. */
+/**
+ * Turns clients' requests about jobs (submit, stop, resume, ...) into commands of the control log,
+ * and the log's refusals into faults for the user. `leader.ts` documents each request.
+ */
 
 import {
   afterUpdate,
@@ -24,11 +27,27 @@ import {
   storedSpec,
 } from '../job/index.ts';
 import type { Ending } from './causes.ts';
-import { isResting, type JobView } from './views.ts';
+import type { JobView } from './view-types.ts';
+import { isResting } from './views.ts';
 
-/** `drain`: what has been read takes effect first. `now`: nothing is waited for. */
+/** `drain` first processes all that has been read; `now` cancels the job at once. */
 export type StopMode = 'drain' | 'now';
 
+const ACTIVE_STATES: readonly JobState[] = [
+  'submitted',
+  'starting',
+  'running',
+  'finishing',
+  'updating',
+];
+
+/** For each mode, the state to move to, and the states in which the job is already ending. */
+const STOP_MOVES: Readonly<Record<StopMode, { to: JobState; needlessIn: readonly JobState[] }>> = {
+  drain: { to: 'stopping', needlessIn: ['stopping', 'finishing'] },
+  now: { to: 'cancelling', needlessIn: ['cancelling'] },
+};
+
+/** A command without its term and time. The conditional types apply `Omit` to each kind. */
 type DecisionRequest = Command extends infer C
   ? C extends Command
     ? Omit<C, 'term' | 'at'>
@@ -38,15 +57,15 @@ type DecisionRequest = Command extends infer C
 export interface SubmitOptions {
   /** The job's id; a new one by default. */
   readonly id?: string;
-  /** Go on with this job, which must have been started from the same description. */
+  /** Resumes this job, which must have the same fingerprint. */
   readonly resumeOf?: string;
-  /** Of the description as it was given, when `spec` says more; that of `spec` by default. */
+  /** The fingerprint of the job as it was written, if `spec` has been extended since. */
   readonly fingerprint?: string;
 }
 
 export interface RequestsOptions {
   readonly random: Random;
-  readonly propose: (wish: DecisionRequest) => Promise<Outcome>;
+  readonly propose: (command: DecisionRequest) => Promise<Outcome>;
   readonly control: () => ControlState;
   readonly whenResting: (job: string) => Promise<JobView>;
 }
@@ -61,7 +80,7 @@ export class Requests {
   async submit(spec: JobSpec, options: SubmitOptions): Promise<string> {
     const fingerprint = options.fingerprint ?? specFingerprint(spec);
     if (options.resumeOf !== undefined) {
-      const { job, fingerprint: before } = this.#known(options.resumeOf);
+      const { job, fingerprint: before } = this.#recordOf(options.resumeOf);
       if (before !== fingerprint) throw fault('JOB_CHANGED', { job });
       await this.resume(job);
       return job;
@@ -69,8 +88,8 @@ export class Requests {
     const job = options.id ?? uuid(this.#options.random);
     checkStorable(spec);
     const { name } = spec;
-    const wish = { kind: 'job-submit', job, name, spec: storedSpec(spec), fingerprint } as const;
-    const outcome = await this.#options.propose(wish);
+    const command = { kind: 'job-submit', job, name, spec: storedSpec(spec), fingerprint } as const;
+    const outcome = await this.#options.propose(command);
     if (outcome.ok) return job;
     if (outcome.why === 'name-taken') {
       throw fault('JOB_NAME_TAKEN', { name, job: outcome.of ?? name });
@@ -81,13 +100,13 @@ export class Requests {
 
   /** Nothing happens to a job that has ended, also when it ends meanwhile. */
   async stop(job: string, mode: StopMode, ending?: Ending): Promise<void> {
-    const { state } = this.#known(job);
-    const [to, enough] = stopMoves[mode];
-    if (!isLive(state) || enough.includes(state)) return;
+    const { state } = this.#recordOf(job);
+    const { to, needlessIn } = STOP_MOVES[mode];
+    if (!isLive(state) || needlessIn.includes(state)) return;
     try {
       await this.#move(job, to, 'stopped', ending);
     } catch (error) {
-      if (isLive(this.#known(job).state)) throw error;
+      if (isLive(this.#recordOf(job).state)) throw error;
     }
   }
 
@@ -99,7 +118,7 @@ export class Requests {
   }
 
   async suspend(job: string): Promise<JobView> {
-    const { state } = this.#known(job);
+    const { state } = this.#recordOf(job);
     if (state !== 'suspending' && !isResting(state)) {
       await this.#move(job, 'suspending', 'suspended');
     }
@@ -107,25 +126,25 @@ export class Requests {
   }
 
   async resume(job: string): Promise<void> {
-    if (this.#known(job).state === 'suspending') await this.#options.whenResting(job);
-    const { state, draining } = this.#known(job);
-    if (atWork.includes(state)) return;
+    if (this.#recordOf(job).state === 'suspending') await this.#options.whenResting(job);
+    const { state, draining } = this.#recordOf(job);
+    if (ACTIVE_STATES.includes(state)) return;
     await this.#move(job, draining ? 'stopping' : 'starting', 'resumed');
   }
 
   async update(job: string, spec: JobSpec, fingerprint: string): Promise<void> {
-    const wish = { kind: 'job-update', job, spec: storedSpec(spec), fingerprint } as const;
-    const outcome = await this.#options.propose(wish);
+    const command = { kind: 'job-update', job, spec: storedSpec(spec), fingerprint } as const;
+    const outcome = await this.#options.propose(command);
     if (outcome.ok) return;
-    checkUpdatable(this.#known(job));
+    checkUpdatable(this.#recordOf(job));
     throw fault('CONTROL_UNAVAILABLE', { reason: outcome.why });
   }
 
-  /** Nothing is waited for: the leader moves the keys one step after the other. */
+  /** Only records the number of tasks. The leader moves the keys afterwards. */
   async scale(job: string, name: string, tasks: number): Promise<void> {
-    const { state, spec, name: called } = this.#known(job);
-    if (!atWork.includes(state)) {
-      throw fault('JOB_STATE_REFUSED', { job: called, state, wish: 'scaled' });
+    const { state, spec, name: jobName } = this.#recordOf(job);
+    if (!ACTIVE_STATES.includes(state)) {
+      throw fault('JOB_STATE_REFUSED', { job: jobName, state, wish: 'scaled' });
     }
     const plan = planJob(job, decodeJobSpec(spec));
     for (const stage of stagesToScale(plan, name, tasks)) {
@@ -134,6 +153,7 @@ export class Requests {
     }
   }
 
+  /** Changes a job's state. `wish` completes the error "cannot be ...", as in "resumed". */
   async #move(job: string, to: JobState, wish: string, ending?: Ending): Promise<void> {
     const outcome = await this.#options.propose({
       kind: 'job-state',
@@ -143,7 +163,7 @@ export class Requests {
     });
     if (outcome.ok) return;
     if (outcome.why === 'name-taken') {
-      const { name } = this.#known(job);
+      const { name } = this.#recordOf(job);
       throw fault('JOB_NAME_TAKEN', { name, job: outcome.of ?? name });
     }
     if (outcome.why !== 'illegal-transition') {
@@ -152,7 +172,7 @@ export class Requests {
     throw fault('JOB_STATE_REFUSED', { job, state: outcome.of ?? 'elsewhere', wish });
   }
 
-  #known(job: string): JobRecord {
+  #recordOf(job: string): JobRecord {
     const record = this.#options.control().jobs.get(job);
     if (record === undefined) throw fault('JOB_UNKNOWN', { job });
     return record;
@@ -172,7 +192,7 @@ function stagesToScale(plan: JobPlan, name: string, tasks: number): number[] {
   return names.map((each) => elasticStage(plan, each, tasks));
 }
 
-/** The stage called `name`, when `tasks` of its tasks may share its keys. */
+/** The number of the stage called `name`. Throws if it cannot be rescaled to `tasks` tasks. */
 function elasticStage(plan: JobPlan, name: string, tasks: number): number {
   const stage = plan.stages.find((each) => each.index > 0 && each.name === name);
   const job = plan.spec.name;
@@ -181,13 +201,13 @@ function elasticStage(plan: JobPlan, name: string, tasks: number): number {
     throw fault('STAGE_UNKNOWN', { stage: name, job, stages });
   }
   if (isElastic(plan, stage.index) && tasks <= stage.tasks) return stage.index;
-  if (stageSpecOf(plan, stage.index).protocol === 'none') {
-    throw fault('STAGE_PASSES_THROUGH', { stage: name });
-  }
-  if (stageSpecOf(plan, stage.index).times === 'given') {
+
+  // It cannot. The rest of this function finds the most specific explanation.
+  const { protocol, times, part, tasksMax } = stageSpecOf(plan, stage.index);
+  if (protocol === 'none') throw fault('STAGE_PASSES_THROUGH', { stage: name });
+  if (times === 'given') {
     throw fault('STAGE_HAS_TIMES', { stage: name, behind: stageOf(plan, stage.index + 1).name });
   }
-  const { part } = stageSpecOf(plan, stage.index);
   const hasKeyed = plan.spec.stages.some(
     (each) => each.part?.mode === 'keyed' && each.part.of === part?.of,
   );
@@ -195,7 +215,7 @@ function elasticStage(plan: JobPlan, name: string, tasks: number): number {
     throw fault('STAGE_HAS_TIMES', { stage: name, behind: part.of });
   }
   if (part?.mode === 'ordered') throw fault('STAGE_KEEPS_STATE', { stage: part.of });
-  const mayScale = stageSpecOf(plan, stage.index).tasksMax > 0 || plan.spec.autoscale !== false;
+  const mayScale = tasksMax > 0 || plan.spec.autoscale !== false;
   if (stage.kind === 'aggregate' && !(mayScale && canMoveState(plan, stage.index))) {
     throw fault('STAGE_KEEPS_STATE', { stage: name });
   }
@@ -203,19 +223,11 @@ function elasticStage(plan: JobPlan, name: string, tasks: number): number {
   throw fault('STAGE_FULL', { stage: name, job, most, tasks });
 }
 
-const atWork: readonly JobState[] = ['submitted', 'starting', 'running', 'finishing', 'updating'];
-
-/** For each way to stop: where the job is sent, and the live states from which it ends anyway. */
-const stopMoves: Readonly<Record<StopMode, readonly [JobState, readonly JobState[]]>> = {
-  drain: ['stopping', ['stopping', 'finishing']],
-  now: ['cancelling', ['cancelling']],
-};
-
 /** A random UUID (RFC 9562, version 4). */
 function uuid(random: Random): string {
   const bytes = random.bytes(16);
   bytes[6] = (bytes[6] & 0x0f) | 0x40;
   bytes[8] = (bytes[8] & 0x3f) | 0x80;
   const hex = Buffer.from(bytes).toString('hex');
-  return [0, 8, 12, 16, 20].map((at, i, all) => hex.slice(at, all[i + 1])).join('-');
+  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }

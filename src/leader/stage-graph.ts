@@ -1,5 +1,5 @@
 /** The edges between the stages of a `JobView`. */
-import type { StageView } from './views.ts';
+import type { StageView } from './view-types.ts';
 
 type Stages = readonly Pick<StageView, 'from' | 'sourceRecords' | 'counts'>[];
 
@@ -23,7 +23,10 @@ export function resultCount(stages: Stages): number | undefined {
   return known.length === 0 ? undefined : known.reduce((sum, count) => sum + count);
 }
 
-/** How many lines `producer` has sent to stage `stage`. A part with several outputs counts them by consumer. */
+/**
+ * How many lines `producer` has sent to stage `stage`. A part with several outputs counts them by
+ * consumer.
+ */
 export function sentTo({ counts }: Stages[number], stage: number): number {
   return counts[`sent${stage}`] ?? counts.out ?? 0;
 }

@@ -1,8 +1,10 @@
 /**
- * What the leader knows, what it hears and what it does, as values.
+ * The types of the leader's state machine: `step(LeaderState, Input)` gives a new state and
+ * effects.
  *
- * Decisions live in `control` (the log's state, durable). Everything beside it is hearsay that a
- * restart may lose: which nodes are connected, how far each attempt is, what is on its way.
+ * Only `control`, the state of the control log, is durable. A new leader rebuilds the rest from
+ * what the nodes report: which are connected, and how far each attempt is. An attempt is one run of
+ * a task, numbered by its epoch. A slot table assigns the keys of a stage to its tasks.
  */
 
 import type { Applied, Command, ControlState, Counts } from '../control/index.ts';
@@ -12,7 +14,7 @@ import type { Ending } from './causes.ts';
 import { type Gauge, newGauge } from './gauge.ts';
 import type { StageWatch } from './stage-history.ts';
 
-/** What a node says of an attempt; `assigned` and `ordered` come before its first word. */
+/** The state that a node reports for an attempt. `assigned` and `ordered` precede its first report. */
 export type AttemptPhase =
   | 'assigned'
   | 'ordered'
@@ -22,7 +24,7 @@ export type AttemptPhase =
   | 'drained'
   | 'finished';
 
-/** An attempt that is believed to live. */
+/** An attempt that is alive, as far as the leader knows. */
 export interface AttemptRecord {
   readonly stage: number;
   readonly index: number;
@@ -31,15 +33,15 @@ export interface AttemptRecord {
   readonly phase: AttemptPhase;
   /** The stop order that its node has been sent. */
   readonly asked: 'pause' | 'drain' | null;
-  /** What its node knows of its consumers, see `routesStamp`. */
+  /** Identifies the consumers' addresses that its node was last sent; see `routesStamp`. */
   readonly routes: string;
   /** By stage, the version of the newest slot table that its node was told of. */
   readonly slots: ReadonlyMap<number, number>;
-  /** By stage, the version of the slot table for which nothing waits at the attempt any more. */
+  /** By stage, the version of the newest slot table to which the attempt has fully switched. */
   readonly completedSlots: ReadonlyMap<number, number>;
   readonly gauge: Gauge;
   readonly pids: readonly number[];
-  /** Processes that are gone and have nobody in their place yet. */
+  /** The pids of processes that have exited and have not been replaced yet. */
   readonly gone: readonly number[];
   readonly operator: string;
   readonly logFile: string;
@@ -71,11 +73,11 @@ export interface JobEvent {
   readonly logFile?: string;
 }
 
-/** What the attempts of a task that are over have left. */
+/** What is kept of the earlier attempts of a task. */
 export interface PastAttempts {
   readonly counts: Counts;
   readonly logFile: string;
-  /** Nodes where the last ones could not do what others may: they had no way to a file, or no space. */
+  /** Nodes to avoid, because an attempt failed there for a local reason, such as a full disk. */
   readonly unfit: readonly string[];
 }
 
@@ -83,32 +85,32 @@ export interface PastAttempts {
 export interface JobRun {
   readonly job: string;
   readonly plan: JobPlan;
-  /** Found at the start, and to be brought to rest first. */
+  /** The job was live when this leader began, and is to be suspended. */
   readonly held: boolean;
   /** By `taskKey`; tasks that are done have none. */
   readonly attempts: ReadonlyMap<string, AttemptRecord>;
   /** What is left of the attempts before the present one, by `taskKey`. */
   readonly past: ReadonlyMap<string, PastAttempts>;
-  /** The first fault of a task: the job is to fail. */
+  /** The first fault of a task, which will fail the job. */
   readonly fault: Ending | null;
-  /** The first dead letter of the stage that nothing got through, once it was asked for. */
+  /** For the error of a job in which every record failed: the first dead letter. */
   readonly firstLetter: null | 'asked' | { readonly found: DeadLetterLine | null };
-  /** An input of the stage whose `keyBy` names a field that no input has, once it was asked for. */
+  /** For the error about a `keyBy` field that no record has: an example record. */
   readonly sample: null | 'asked' | { readonly found: string | null };
-  /** By stage, what is said when its keys have moved. */
+  /** The rescale that is under way in each stage. */
   readonly moves: ReadonlyMap<number, KeyMove>;
-  /** By stage, what was seen of its load, where the job says `autoscale`. */
+  /** The recent load of each stage, if the job has `autoscale`. */
   readonly watches: ReadonlyMap<number, StageWatch>;
   readonly events: readonly JobEvent[];
 }
 
-/** Keys of a stage that are on their way to other tasks. */
+/** A rescale to `to` tasks, which began at the time `since`. */
 export interface KeyMove {
   readonly to: number;
   readonly since: number;
 }
 
-/** A node that can be talked to. */
+/** A connected node. */
 export interface NodeFacts {
   /** `host:port#boot id` */
   readonly node: string;
@@ -121,8 +123,9 @@ export interface NodeFacts {
 export interface LeaderState {
   readonly term: number;
   readonly control: ControlState;
+  /** The connected nodes, by id. */
   readonly links: ReadonlyMap<string, NodeFacts>;
-  /** By job name, the one node that runs such a job, and no other job. */
+  /** Pins the job of a name to one node, which then runs no other job. */
   readonly homes: ReadonlyMap<string, string>;
   readonly runs: ReadonlyMap<string, JobRun>;
   /** Commands proposed and not applied yet, by what they decide. */
@@ -178,7 +181,7 @@ export type Input = { readonly at: number } & (
 
 export type Order = TaskStart | TaskRoutes | TaskSlots | TaskStop;
 
-/** What a leader does, in this order. */
+/** What the driver has to do after a step, in the order in which the step lists it. */
 export type Effect =
   | { readonly kind: 'propose'; readonly command: Command }
   | { readonly kind: 'order'; readonly node: string; readonly message: Order }
@@ -189,7 +192,7 @@ export type Effect =
   /** The value of any input of a stage is wanted; `sample-read` answers. */
   | { readonly kind: 'read-sample'; readonly job: string; readonly stage: number };
 
-/** The state of a leader that has just been made one; step it with `began` first. */
+/** The state of a new leader. Its first input must be `began`. */
 export function initialState(
   term: number,
   control: ControlState,

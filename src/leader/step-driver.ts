@@ -1,13 +1,15 @@
 /**
- * The driver of `step`: feeds it what happens and carries out what it answers.
+ * Runs the leader's state machine. `step` is a pure function from a state and an input to the next
+ * state and a list of effects. This driver turns events, such as a task's report, into inputs, and
+ * carries out the effects, such as proposing a command or sending an order to a node.
  *
- * 1. Inputs are taken one at a time, in the order they came; an effect that leads to another input
- *    (a node in this very process answers at once) does not interrupt the ones before it.
- * 2. Decisions are seen only as the control log applies them, never when they are proposed.
- * 3. When the control log fails or has another leader, this one has ended: nothing is ordered any
- *    more, and waiting callers get the reason.
- * 4. A node that is known but not connected is given `absentMs`, then it counts as dead; or it is not
- *    for this leader to say (null), and only the control log makes nodes dead.
+ * 1. Inputs are handled one at a time, in order. An effect may cause another input at once, because
+ *    a node in this process answers synchronously. That input waits in the queue.
+ * 2. `step` sees a command only when the control log has applied it, never when it is proposed.
+ * 3. This leader ends when the control log fails or gets another leader. It then sends no more
+ *    orders, and waiting callers get the reason.
+ * 4. A known node that is not connected counts as dead after `absentMs`. If that option is null,
+ *    only the control log declares nodes dead.
  */
 import type { Applied, Command, ControlLog, Outcome, Role } from '../control/index.ts';
 import {
@@ -37,7 +39,7 @@ import { step } from './step.ts';
 import { viewJob } from './views.ts';
 import { Watchers } from './watchers.ts';
 
-/** Without a failure detector, how long a silent node is hoped for: several reconnects. */
+/** Without a failure detector, a node may be absent this long. It allows several reconnects. */
 export const ABSENT_MS = 15_000;
 
 export interface LeaderOptions {
@@ -45,13 +47,13 @@ export interface LeaderOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly random: Random;
-  /** True: jobs that are found live are suspended, and go on when `resume` names them. */
+  /** Suspends the jobs that are live when this leader begins, until `resume` is called for them. */
   readonly hold?: boolean;
   /** See `LeaderState.homes`. A job that has a home is not held. */
   readonly homes?: ReadonlyMap<string, string>;
-  /** How long a silent node is hoped for; null where others decide which nodes are dead. */
+  /** How long a node may be disconnected; null if a failure detector decides instead (4). */
   readonly absentMs?: number | null;
-  /** Hears each line of the job logs. */
+  /** Called for each event that is written to a job's log. */
   readonly noted?: (job: string, event: JobEvent) => void;
   /** Reads the first dead letter of a stage, by name; null when there is none. */
   readonly firstLetter?: (job: string, stage: string) => Promise<DeadLetterLine | null>;
@@ -61,12 +63,13 @@ export interface LeaderOptions {
   readonly ended?: (reason: unknown) => void;
 }
 
-/** The way to a node. */
+/** The connection over which a node gets its orders. */
 export interface NodeLink {
   send(message: Order): void;
 }
 
-type Fact = Input extends infer I ? (I extends Input ? Omit<I, 'at'> : never) : never;
+/** An input without its timestamp. The conditional types apply `Omit` to each kind of input. */
+type UntimedInput = Input extends infer I ? (I extends Input ? Omit<I, 'at'> : never) : never;
 
 export class StepDriver {
   readonly watchers: Watchers;
@@ -80,13 +83,13 @@ export class StepDriver {
   readonly #firstLetter: NonNullable<LeaderOptions['firstLetter']>;
   readonly #sampleInput: NonNullable<LeaderOptions['sampleInput']>;
   readonly #links = new Map<string, NodeLink>();
-  readonly #absent = new Map<string, Timer>();
+  readonly #absenceTimers = new Map<string, Timer>();
   readonly #unsubscribe: readonly (() => void)[];
   readonly #inputs: Input[] = [];
   #state: LeaderState;
   #busy = false;
   #over = false;
-  #lookTimer: Timer | null = null;
+  #loadCheckTimer: Timer | null = null;
 
   /** @throws Fault CONTROL_UNAVAILABLE when `control` is not led from here */
   constructor(options: LeaderOptions) {
@@ -116,7 +119,7 @@ export class StepDriver {
       control.subscribe((applied) => this.#applied(applied)),
       control.onRole((role) => this.#roleChanged(role)),
     ];
-    for (const node of control.state.nodes.keys()) this.#expect(node);
+    for (const node of control.state.nodes.keys()) this.#startAbsenceTimer(node);
     this.feed({ kind: 'began', hold });
   }
 
@@ -129,7 +132,7 @@ export class StepDriver {
   }
 
   nodeConnected(node: NodeFacts, link: NodeLink, running: readonly Attempt[]): void {
-    this.#found(node.node);
+    this.#cancelAbsenceTimer(node.node);
     this.#links.set(node.node, link);
     this.feed({ kind: 'node-connected', facts: node, running });
   }
@@ -137,18 +140,19 @@ export class StepDriver {
   nodeDisconnected(node: string): void {
     this.#links.delete(node);
     this.feed({ kind: 'node-disconnected', node });
-    if (!this.#over) this.#expect(node);
+    if (!this.#over) this.#startAbsenceTimer(node);
   }
 
   nodeLost(node: string): void {
-    this.#found(node);
+    this.#cancelAbsenceTimer(node);
     this.#links.delete(node);
     this.feed({ kind: 'node-dead', node });
   }
 
-  feed(fact: Fact): void {
+  /** Queues an input, and handles the queue unless an outer call is already doing so (1). */
+  feed(event: UntimedInput): void {
     if (this.#over) return;
-    this.#inputs.push({ ...fact, at: this.#clock.wall() });
+    this.#inputs.push({ ...event, at: this.#clock.wall() });
     if (this.#busy) return;
     this.#busy = true;
     try {
@@ -160,14 +164,14 @@ export class StepDriver {
     } finally {
       this.#busy = false;
     }
-    this.#lookAgain();
+    this.#scheduleLoadCheck();
   }
 
-  /** While a job has stages that change by themselves, their load is looked at. */
-  #lookAgain(): void {
-    if (this.#lookTimer !== null || this.#over || !hasAutoscaling(this.#state)) return;
-    this.#lookTimer = this.#clock.timer(LOOK_MS, () => {
-      this.#lookTimer = null;
+  /** While any job has an autoscaling stage, a periodic `look` input makes `step` check its load. */
+  #scheduleLoadCheck(): void {
+    if (this.#loadCheckTimer !== null || this.#over || !hasAutoscaling(this.#state)) return;
+    this.#loadCheckTimer = this.#clock.timer(LOOK_MS, () => {
+      this.#loadCheckTimer = null;
       this.feed({ kind: 'look' });
     });
   }
@@ -200,19 +204,24 @@ export class StepDriver {
   }
 
   #readLetter(job: string, stage: string): void {
-    this.#look('dead letter', job, this.#firstLetter(job, stage), (letter) =>
+    this.#whenRead('dead letter', job, this.#firstLetter(job, stage), (letter) =>
       this.feed({ kind: 'letter-read', job, letter }),
     );
   }
 
   #readSample(job: string, stage: number): void {
-    this.#look('input', job, this.#sampleInput(job, stage), (sample) =>
+    this.#whenRead('input', job, this.#sampleInput(job, stage), (sample) =>
       this.feed({ kind: 'sample-read', job, sample }),
     );
   }
 
-  /** What cannot be read is null: a job that has failed fails without it. */
-  #look<T>(what: string, job: string, reading: Promise<T>, seen: (found: T | null) => void): void {
+  /** Passes on a record that explains a job's failure, or null if it cannot be read. */
+  #whenRead<T>(
+    what: string,
+    job: string,
+    reading: Promise<T>,
+    seen: (found: T | null) => void,
+  ): void {
     reading.then(seen, (error: unknown) => {
       this.#log.warn(`cannot read a sample ${what} of a failed job`, {
         job,
@@ -235,18 +244,19 @@ export class StepDriver {
       .then(report, (error: unknown) => this.end(error));
   }
 
-  /** A node of an earlier release rejects a command with a cause. */
+  /** Removes the `cause` from a command if a node of an earlier release might reject it. */
   decodable(command: Command): Command {
     if (command.kind !== 'job-state' || mayStoreCauses(this.#state, this.#control)) return command;
-    const { cause: _, ...released } = command;
-    return released;
+    const { cause: _, ...withoutCause } = command;
+    return withoutCause;
   }
 
   #applied(applied: Applied): void {
     if (applied.command.kind === 'assign' && applied.outcome.ok) {
       failpoint('leader.assigned-not-started');
     }
-    for (const node of this.#absent.keys()) if (!applied.state.nodes.has(node)) this.#found(node);
+    for (const node of this.#absenceTimers.keys())
+      if (!applied.state.nodes.has(node)) this.#cancelAbsenceTimer(node);
     this.feed({ kind: 'applied', applied });
   }
 
@@ -256,29 +266,30 @@ export class StepDriver {
     this.end(fault('CONTROL_UNAVAILABLE', { reason }));
   }
 
-  #expect(node: string): void {
-    this.#found(node);
+  #startAbsenceTimer(node: string): void {
+    this.#cancelAbsenceTimer(node);
     if (this.#absentMs === null) return;
-    this.#absent.set(
+    this.#absenceTimers.set(
       node,
       this.#clock.timer(this.#absentMs, () => this.nodeLost(node)),
     );
   }
 
-  #found(node: string): void {
-    this.#absent.get(node)?.cancel();
-    this.#absent.delete(node);
+  #cancelAbsenceTimer(node: string): void {
+    this.#absenceTimers.get(node)?.cancel();
+    this.#absenceTimers.delete(node);
   }
 
+  /** Stops leading, and fails all waiting callers with `reason` (3). */
   end(reason: unknown): void {
     if (this.#over) return;
     this.#over = true;
     this.#log.info('this node is no longer the leader', { reason: reasonOf(reason) });
-    for (const off of this.#unsubscribe) off();
-    for (const timer of this.#absent.values()) timer.cancel();
-    this.#lookTimer?.cancel();
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
+    for (const timer of this.#absenceTimers.values()) timer.cancel();
+    this.#loadCheckTimer?.cancel();
     this.holds.close();
-    this.#absent.clear();
+    this.#absenceTimers.clear();
     this.#links.clear();
     this.#inputs.length = 0;
     this.watchers.end(reason);

@@ -1,19 +1,24 @@
 /**
- * How the tasks of a job are kept running. Each function looks at what is and does what is missing,
- * so it can be called after any input, any number of times.
+ * Assigns, starts, connects, pauses and stops the tasks of a job. Each function compares the
+ * present state with the wanted one and does what is missing, so it can be called any number of
+ * times.
  *
- * 1. A task gets its next epoch when it is not done and no live attempt of it is known; what the
- *    control log has assigned to a node that may come back is waited for.
+ * An attempt is one run of a task, numbered by its epoch. It is first assigned to a node in the
+ * control log, then ordered to start, and then reports its own phases. `job.turn` collects the
+ * commands to propose and the orders to send.
+ *
+ * 1. A task gets a new attempt when it is not done and has no live one. If it is assigned to a
+ *    disconnected node that has not been declared dead, the leader waits for that node.
  * 2. `task-start` is sent once for each (task, epoch), after the assignment is durable.
  * 3. Consumers first: a task is started when each of its consumers has reported. So producers never
  *    connect before their consumers exist.
- * 4. Producers are told where their consumers are when all of those are up again.
- * 5. A finished task is recorded after all of its producers are. So while a producer may still have
- *    to send again, those who must acknowledge it are kept, over crashes too.
- * 6. An attempt is let go (`task-stop now`) only when its task is recorded as done, or the job is at
- *    its end, suspended or failed.
- * 7. A task that was told to pause does not go on by itself. A job at work that adopts one, because its
- *    node was away while the job was suspended and resumed, replaces it.
+ * 4. After a consumer has restarted, its producers get the new addresses once all consumers are up.
+ * 5. A finished task is recorded as done only after all of its producers. So a producer that has to
+ *    resend after a crash always finds the consumers that must acknowledge it.
+ * 6. An attempt is released (`task-stop now`) only when its task is recorded as done, or the job
+ *    has ended, is suspended or has failed.
+ * 7. A paused attempt never resumes. A running job may find one, if its node was unreachable while
+ *    the job was suspended and resumed, and then replaces it.
  */
 
 import { storableCounts, taskKey } from '../control/index.ts';
@@ -42,91 +47,94 @@ import { TaskPlacement } from './scheduler.ts';
 import type { AttemptPhase, AttemptRecord, LeaderState } from './state.ts';
 
 /**
- * Assignments of one job that may be on their way into the control log. Entries that commit together are
- * applied in one turn of the event loop, and a thousand of them would delay the leader's heartbeats.
+ * Assignments of one job that may be on their way into the control log. Entries that commit
+ * together are applied in one turn of the event loop, and a thousand of them would delay the
+ * leader's heartbeats.
  */
 export const ASSIGNMENTS_MAX = 64;
 
-/** Phases in which an attempt has not been heard of. */
+/** The phases before an attempt's first report. */
 const SILENT: ReadonlySet<AttemptPhase> = new Set(['assigned', 'ordered']);
 const AT_WORK: ReadonlySet<AttemptPhase> = new Set(['running', 'drained', 'finished']);
 const AT_REST: ReadonlySet<AttemptPhase> = new Set(['drained', 'finished']);
 
-/** Everything that a job in full work needs. */
-export function keepRunning(turn: JobTurn): void {
-  replacePaused(turn);
-  decideSlots(turn);
-  assignTasks(turn);
-  startTasks(turn);
-  sendRoutes(turn);
-  sendSlots(turn);
-  recordFinished(turn);
+/** Does whatever the tasks of a running job need next. */
+export function keepRunning(job: JobTurn): void {
+  replacePaused(job);
+  decideSlots(job);
+  assignTasks(job);
+  startTasks(job);
+  sendRoutes(job);
+  sendSlots(job);
+  recordFinished(job);
 }
 
 /** Replaces the paused attempts of a running job, because they never resume by themselves (7). */
-function replacePaused(turn: JobTurn): void {
-  for (const attempt of turn.run.attempts.values()) {
+function replacePaused(job: JobTurn): void {
+  for (const attempt of job.run.attempts.values()) {
     if (attempt.phase !== 'drained') continue;
-    turn.noteTask(
+    job.noteTask(
       'task-lost',
       attempt,
       'was paused while its node was unreachable and will be rescheduled',
     );
-    letGo(turn, attempt);
+    letGo(job, attempt);
   }
 }
 
-/** True when every task is done or at work. */
-export function allAtWork(turn: JobTurn): boolean {
-  return turn.plan.tasks.every((task) => isIn(AT_WORK, turn.attempt(task)) || turn.isDone(task));
+/** Whether every task has recovered and started, or is done. */
+export function allAtWork(job: JobTurn): boolean {
+  return job.plan.tasks.every((task) => isIn(AT_WORK, job.attempt(task)) || job.isDone(task));
 }
 
 function isIn(phases: ReadonlySet<AttemptPhase>, attempt: AttemptRecord | undefined): boolean {
   return attempt !== undefined && phases.has(attempt.phase);
 }
 
-/** True when `attempt` has said anything. */
+/** Whether `attempt` has sent its first report. */
 export function isUp(attempt: AttemptRecord | undefined): attempt is AttemptRecord {
   return attempt !== undefined && !SILENT.has(attempt.phase);
 }
 
-function assignTasks(turn: JobTurn): void {
-  const { state } = turn.turn;
-  if (turn.run.attempts.size === turn.plan.tasks.length) return;
+function assignTasks(job: JobTurn): void {
+  const { state } = job.turn;
+  if (job.run.attempts.size === job.plan.tasks.length) return;
   const pending = [...state.pending.values()].filter(
-    (command) => command.kind === 'assign' && command.job === turn.id,
+    (command) => command.kind === 'assign' && command.job === job.id,
   ).length;
   if (pending > ASSIGNMENTS_MAX / 2) return;
-  const missing = consumersFirst(turn).filter((task) => needsAttempt(turn, task));
+  const missing = consumersFirst(job).filter((task) => needsAttempt(job, task));
   if (missing.length === 0) return;
-  const placement = new TaskPlacement(turn.id, coresOf(turn), loadOf(state));
+  const placement = new TaskPlacement(job.id, coresOf(job), loadOf(state));
   for (const { stage, index } of missing.slice(0, ASSIGNMENTS_MAX - pending)) {
-    const node = placement.next(turn.unfitFor({ stage, index }));
+    const node = placement.next(job.unfitFor({ stage, index }));
     if (node === null) return;
-    const { at } = turn.turn;
-    turn.turn.propose({ kind: 'assign', term: state.term, job: turn.id, stage, index, node, at });
+    const { at } = job.turn;
+    job.turn.propose({ kind: 'assign', term: state.term, job: job.id, stage, index, node, at });
   }
 }
 
-function consumersFirst(turn: JobTurn): TaskRef[] {
-  return topologicalOrder(turn.plan)
+function consumersFirst(job: JobTurn): TaskRef[] {
+  return topologicalOrder(job.plan)
     .reverse()
-    .flatMap((stage) => tasksOf(turn.plan, stage));
+    .flatMap((stage) => tasksOf(job.plan, stage));
 }
 
-function needsAttempt(turn: JobTurn, task: TaskPlace): boolean {
-  if (turn.attempt(task) !== undefined || turn.isDone(task)) return false;
+function needsAttempt(job: JobTurn, task: TaskPlace): boolean {
+  if (job.attempt(task) !== undefined || job.isDone(task)) return false;
   const key = taskKey(task.stage, task.index);
-  if (turn.turn.isPending(`assign ${turn.id} ${key}`)) return false;
-  const record = turn.taskRecord(task);
+  if (job.turn.isPending(`assign ${job.id} ${key}`)) return false;
+  const record = job.taskRecord(task);
   if (record === undefined) return true;
-  const { control, links } = turn.turn.state;
-  return !control.nodes.has(record.node) || links.has(record.node);
+  const { control, links } = job.turn.state;
+  const mayReturn = control.nodes.has(record.node) && !links.has(record.node);
+  return !mayReturn; // its node may still be running it (1)
 }
 
 /** The cores of each healthy node that supports the job and may run it. */
-export function coresOf({ turn, plan }: JobTurn): Map<string, number> {
-  const { links, control, homes } = turn.state;
+export function coresOf(job: JobTurn): Map<string, number> {
+  const { plan } = job;
+  const { links, control, homes } = job.turn.state;
   const home = homes.get(plan.spec.name);
   const reserved = new Set(homes.values());
   const mayRun = (node: string): boolean =>
@@ -145,28 +153,31 @@ function loadOf(state: LeaderState): Map<string, number> {
   return load;
 }
 
-function startTasks(turn: JobTurn): void {
-  const assigned = byStage(turn, ({ phase }) => phase === 'assigned');
+function startTasks(job: JobTurn): void {
+  const assigned = byStage(job, ({ phase }) => phase === 'assigned');
   if (assigned.size === 0) return;
-  for (const stage of topologicalOrder(turn.plan).reverse()) {
+  for (const stage of topologicalOrder(job.plan).reverse()) {
     const attempts = assigned.get(stage);
-    if (attempts === undefined || !consumersUp(turn, stage)) continue;
-    const shared = startOf(turn, stage);
-    const routes = routesStamp(turn, stage);
-    const sent = attempts
-      .sort((a, b) => a.index - b.index)
-      .filter(({ node, index, epoch }) => turn.turn.order(node, { ...shared, index, epoch }));
-    turn.setAttempts(sent.map((attempt) => ({ ...attempt, phase: 'ordered', routes })));
+    if (attempts === undefined || !consumersUp(job, stage)) continue;
+    const shared = startOf(job, stage);
+    const routes = routesStamp(job, stage);
+    const ordered: AttemptRecord[] = [];
+    for (const attempt of attempts.sort((a, b) => a.index - b.index)) {
+      const { node, index, epoch } = attempt;
+      const wasSent = job.turn.order(node, { ...shared, index, epoch });
+      if (wasSent) ordered.push({ ...attempt, phase: 'ordered', routes });
+    }
+    job.setAttempts(ordered);
   }
 }
 
 /** The attempts that satisfy `wanted`, by stage. */
 function byStage(
-  turn: JobTurn,
+  job: JobTurn,
   wanted: (attempt: AttemptRecord) => boolean,
 ): Map<number, AttemptRecord[]> {
   const stages = new Map<number, AttemptRecord[]>();
-  for (const attempt of turn.run.attempts.values()) {
+  for (const attempt of job.run.attempts.values()) {
     if (!wanted(attempt)) continue;
     const attempts = stages.get(attempt.stage);
     if (attempts === undefined) stages.set(attempt.stage, [attempt]);
@@ -175,98 +186,102 @@ function byStage(
   return stages;
 }
 
-function consumersUp(turn: JobTurn, stage: number): boolean {
-  return consumersOf(turn.plan, stage).every(
+function consumersUp(job: JobTurn, stage: number): boolean {
+  return consumersOf(job.plan, stage).every(
     (consumer) =>
-      turn.record.slots.has(consumer) &&
-      tasksOf(turn.plan, consumer).every((task) => isUp(turn.attempt(task))),
+      job.record.slots.has(consumer) &&
+      tasksOf(job.plan, consumer).every((task) => isUp(job.attempt(task))),
   );
 }
 
 /** What the start orders of all tasks of `stage` have in common. */
-function startOf(turn: JobTurn, stage: number): Omit<TaskStart, 'index' | 'epoch'> {
-  const slots = slotsAfter(turn, stage);
+function startOf(job: JobTurn, stage: number): Omit<TaskStart, 'index' | 'epoch'> {
+  const slots = slotsAfter(job, stage);
   return {
     kind: 'task-start',
-    term: turn.turn.state.term,
-    job: turn.id,
+    term: job.turn.state.term,
+    job: job.id,
     stage,
-    spec: storedSpec(turn.plan.spec),
-    routes: routesTo(turn, consumerTasks(turn.plan, stage)),
+    spec: storedSpec(job.plan.spec),
+    routes: routesTo(job, consumerTasks(job.plan, stage)),
     slots: slots?.table ?? null,
     slotsVersion: slots?.version ?? 0,
   };
 }
 
-/** The slot tables of the stages that `stage` sends to, one behind the other; null when there is none. */
-function slotsAfter(turn: JobTurn, stage: number): { table: Uint8Array; version: number } | null {
-  const tables = consumersOf(turn.plan, stage).map((consumer) =>
-    present(turn.record.slots.get(consumer), 'slots are decided before tasks are started'),
+/** The concatenated slot tables (key assignments) of the consumers of `stage`; null without any. */
+function slotsAfter(job: JobTurn, stage: number): { table: Uint8Array; version: number } | null {
+  const tables = consumersOf(job.plan, stage).map((consumer) =>
+    present(job.record.slots.get(consumer), 'slots are decided before tasks are started'),
   );
   if (tables.length === 0) return null;
   const version = Math.max(...tables.map((each) => each.version));
   return { table: Buffer.concat(tables.map(({ table }) => table)), version };
 }
 
-/** Where `tasks` are: (place in `tasks`, address). */
-function routesTo(turn: JobTurn, tasks: readonly TaskRef[]): [number, string][] {
+/** The address of each of `tasks` that has an attempt, with its index in `tasks`. */
+function routesTo(job: JobTurn, tasks: readonly TaskRef[]): [number, string][] {
   return tasks.flatMap((task, i) => {
-    const attempt = turn.attempt(task);
-    return attempt === undefined ? [] : [[i, turn.addressOf(attempt.node)] as [number, string]];
+    const attempt = job.attempt(task);
+    return attempt === undefined ? [] : [[i, job.addressOf(attempt.node)] as [number, string]];
   });
 }
 
 /** Changes whenever a consumer of `stage` has another attempt: epochs only grow, and so does their sum. */
-function routesStamp(turn: JobTurn, stage: number): string {
+function routesStamp(job: JobTurn, stage: number): string {
   let sum = 0;
-  for (const consumer of consumersOf(turn.plan, stage)) {
-    for (const task of tasksOf(turn.plan, consumer)) sum += turn.attempt(task)?.epoch ?? 0;
+  for (const consumer of consumersOf(job.plan, stage)) {
+    for (const task of tasksOf(job.plan, consumer)) sum += job.attempt(task)?.epoch ?? 0;
   }
   return String(sum);
 }
 
-function sendRoutes(turn: JobTurn): void {
-  const { term } = turn.turn.state;
-  const ordered = byStage(turn, ({ phase }) => phase !== 'assigned');
-  for (const { index: stage } of turn.plan.stages) {
+/** Updates the producers whose consumers have new attempts (4). One order serves a whole node. */
+function sendRoutes(job: JobTurn): void {
+  const ordered = byStage(job, ({ phase }) => phase !== 'assigned');
+  for (const { index: stage } of job.plan.stages) {
     const attempts = ordered.get(stage);
     if (attempts === undefined) continue;
-    const consumers = consumersOf(turn.plan, stage);
-    const stamp = routesStamp(turn, stage);
+    const consumers = consumersOf(job.plan, stage);
+    const stamp = routesStamp(job, stage);
     const behind = attempts.filter(({ routes }) => routes !== stamp);
-    if (behind.length === 0 || consumers.length === 0 || !consumersUp(turn, stage)) continue;
+    if (behind.length === 0 || consumers.length === 0 || !consumersUp(job, stage)) continue;
     const notified = new Set<string>();
-    for (const attempt of behind) {
-      const sent =
-        notified.has(attempt.node) ||
-        consumers.every((consumer) => {
-          const routes = routesTo(turn, tasksOf(turn.plan, consumer));
-          const message = { kind: 'task-routes', term, job: turn.id, stage: consumer, routes };
-          return turn.turn.order(attempt.node, message as TaskRoutes);
-        });
-      if (sent) notified.add(attempt.node);
+    for (const { node } of behind) {
+      if (!notified.has(node) && orderRoutes(job, node, consumers)) notified.add(node);
     }
     const updated = behind.filter(({ node }) => notified.has(node));
-    turn.setAttempts(updated.map((attempt) => ({ ...attempt, routes: stamp })));
+    job.setAttempts(updated.map((attempt) => ({ ...attempt, routes: stamp })));
   }
 }
 
-function attemptsOf(turn: JobTurn, stage: number): AttemptRecord[] {
-  return [...turn.run.attempts.values()].filter((attempt) => attempt.stage === stage);
+/** Sends `node` the addresses of the tasks of `stages`. False if the node is not connected. */
+function orderRoutes(job: JobTurn, node: string, stages: readonly number[]): boolean {
+  const { term } = job.turn.state;
+  for (const stage of stages) {
+    const routes = routesTo(job, tasksOf(job.plan, stage));
+    const message: TaskRoutes = { kind: 'task-routes', term, job: job.id, stage, routes };
+    if (!job.turn.order(node, message)) return false;
+  }
+  return true;
+}
+
+function attemptsOf(job: JobTurn, stage: number): AttemptRecord[] {
+  return [...job.run.attempts.values()].filter((attempt) => attempt.stage === stage);
 }
 
 /** Proposes `task-done` for what has finished, producers first. */
-export function recordFinished(turn: JobTurn): void {
-  const { at, state } = turn.turn;
-  for (const stage of topologicalOrder(turn.plan)) {
-    if (!producersOf(turn.plan, stage).every((producer) => isStageRecorded(turn, producer))) return;
-    for (const { index, epoch, phase, gauge } of attemptsOf(turn, stage)) {
+export function recordFinished(job: JobTurn): void {
+  const { at, state } = job.turn;
+  for (const stage of topologicalOrder(job.plan)) {
+    if (!producersOf(job.plan, stage).every((producer) => isStageRecorded(job, producer))) return;
+    for (const { index, epoch, phase, gauge } of attemptsOf(job, stage)) {
       if (phase !== 'finished') continue;
       const { term } = state;
-      turn.turn.propose({
+      job.turn.propose({
         kind: 'task-done',
         term,
-        job: turn.id,
+        job: job.id,
         stage,
         index,
         epoch,
@@ -277,88 +292,88 @@ export function recordFinished(turn: JobTurn): void {
   }
 }
 
-/** Done, or on its way into the log: what is proposed later is applied later. */
-function isStageRecorded(turn: JobTurn, stage: number): boolean {
-  return tasksOf(turn.plan, stage).every((task) => {
+/** A pending `task-done` counts too, because commands are applied in the order of their proposal. */
+function isStageRecorded(job: JobTurn, stage: number): boolean {
+  return tasksOf(job.plan, stage).every((task) => {
     const key = taskKey(task.stage, task.index);
-    return turn.isDone(task) || turn.turn.isPending(`task-done ${turn.id} ${key}`);
+    return job.isDone(task) || job.turn.isPending(`task-done ${job.id} ${key}`);
   });
 }
 
 /** Tells the sources to end at their present position. */
-export function endSources(turn: JobTurn): void {
-  for (const attempt of turn.run.attempts.values()) {
-    if (stageOf(turn.plan, attempt.stage).kind === 'source') ask(turn, attempt, 'drain');
+export function endSources(job: JobTurn): void {
+  for (const attempt of job.run.attempts.values()) {
+    if (stageOf(job.plan, attempt.stage).kind === 'source') orderStop(job, attempt, 'drain');
   }
 }
 
 /** The sources of reloaded lookup tables have no end of their own; they end when all other sources have. */
-export function endTables(turn: JobTurn): void {
-  const { sources } = turn.plan.spec;
+export function endTables(job: JobTurn): void {
+  const { sources } = job.plan.spec;
   const isTable = ({ index }: TaskPlace): boolean => sources[index].reload !== undefined;
-  if (tasksOf(turn.plan, 0).every((task) => isTable(task) || turn.isDone(task))) endSources(turn);
+  if (tasksOf(job.plan, 0).every((task) => isTable(task) || job.isDone(task))) endSources(job);
 }
 
-/** Asks stage after stage to come to rest, each when those before it have. */
-export function pauseTasks(turn: JobTurn): void {
-  for (const { index: stage } of turn.plan.stages) {
-    if (!producersOf(turn.plan, stage).every((producer) => isStageAtRest(turn, producer))) continue;
-    for (const attempt of attemptsOf(turn, stage)) ask(turn, attempt, 'pause');
+/** Pauses each stage once its producers are at rest, which means paused or finished. */
+export function pauseTasks(job: JobTurn): void {
+  for (const { index: stage } of job.plan.stages) {
+    if (!producersOf(job.plan, stage).every((producer) => isStageAtRest(job, producer))) continue;
+    for (const attempt of attemptsOf(job, stage)) orderStop(job, attempt, 'pause');
   }
 }
 
-function isStageAtRest(turn: JobTurn, stage: number): boolean {
-  return tasksOf(turn.plan, stage).every((task) => isAtRest(turn, task));
+function isStageAtRest(job: JobTurn, stage: number): boolean {
+  return tasksOf(job.plan, stage).every((task) => isAtRest(job, task));
 }
 
-function isAtRest(turn: JobTurn, task: TaskPlace): boolean {
-  const attempt = turn.attempt(task);
-  if (attempt === undefined) return turn.isDone(task);
+function isAtRest(job: JobTurn, task: TaskPlace): boolean {
+  const attempt = job.attempt(task);
+  if (attempt === undefined) return job.isDone(task);
   return AT_REST.has(attempt.phase) && (attempt.asked === 'pause' || attempt.phase === 'finished');
 }
 
 /** True when every stage is at rest, so that nothing is under way between tasks. */
-export function allAtRest(turn: JobTurn): boolean {
-  return turn.plan.tasks.every((task) => isAtRest(turn, task));
+export function allAtRest(job: JobTurn): boolean {
+  return job.plan.tasks.every((task) => isAtRest(job, task));
 }
 
 /**
- * True when rest is not worth waiting for: some task that is not done has nobody to answer, or is
- * still starting or recovering, which may take its operators minutes.
+ * Whether a clean pause is not worth waiting for: an unfinished task has no reachable attempt, or
+ * is still starting or recovering, which may take minutes.
  */
-export function isFarFromRest(turn: JobTurn): boolean {
-  const { links } = turn.turn.state;
-  return turn.plan.tasks.some((task) => {
-    if (turn.isDone(task)) return false;
-    const attempt = turn.attempt(task);
+export function isFarFromRest(job: JobTurn): boolean {
+  const { links } = job.turn.state;
+  return job.plan.tasks.some((task) => {
+    if (job.isDone(task)) return false;
+    const attempt = job.attempt(task);
     return attempt === undefined || !AT_WORK.has(attempt.phase) || !links.has(attempt.node);
   });
 }
 
-function ask(turn: JobTurn, attempt: AttemptRecord, mode: 'pause' | 'drain'): void {
+function orderStop(job: JobTurn, attempt: AttemptRecord, mode: 'pause' | 'drain'): void {
   if (attempt.phase === 'assigned' || attempt.phase === 'finished') return;
   if (attempt.asked === mode) return;
-  if (turn.turn.order(attempt.node, stopOrder(turn, attempt, mode))) {
-    turn.setAttempt({ ...attempt, asked: mode });
+  if (job.turn.order(attempt.node, stopOrder(job, attempt, mode))) {
+    job.setAttempt({ ...attempt, asked: mode });
   }
 }
 
-/** Stops every attempt at once and forgets it: whatever it still says is of a past epoch. */
-export function stopAll(turn: JobTurn): void {
-  for (const attempt of turn.run.attempts.values()) letGo(turn, attempt);
+/** Stops and removes every attempt at once. Any later reports from them are ignored. */
+export function stopAll(job: JobTurn): void {
+  for (const attempt of job.run.attempts.values()) letGo(job, attempt);
 }
 
-/** Ends one attempt. @param unfit nodes that the next one is not to have, if there are others */
-export function letGo(turn: JobTurn, attempt: AttemptRecord, unfit: readonly string[] = []): void {
+/** Stops and removes one attempt. The next one avoids the `unfit` nodes if it can. */
+export function letGo(job: JobTurn, attempt: AttemptRecord, unfit: readonly string[] = []): void {
   if (attempt.phase !== 'assigned') {
-    turn.turn.order(attempt.node, stopOrder(turn, attempt, 'now'));
+    job.turn.order(attempt.node, stopOrder(job, attempt, 'now'));
   }
-  turn.dropAttempt(attempt, unfit);
+  job.dropAttempt(attempt, unfit);
 }
 
-function stopOrder(turn: JobTurn, attempt: AttemptRecord, stop: StopMode): TaskStop {
+function stopOrder(job: JobTurn, attempt: AttemptRecord, stop: StopMode): TaskStop {
   const { stage, index, epoch } = attempt;
-  const { term } = turn.turn.state;
+  const { term } = job.turn.state;
   const mode = stopModeToWire(stop);
-  return { kind: 'task-stop', term, job: turn.id, stage, index, epoch, mode };
+  return { kind: 'task-stop', term, job: job.id, stage, index, epoch, mode };
 }

@@ -1,18 +1,17 @@
-/** What people see of jobs and tasks: plain values, made from the leader's state. */
-import {
-  type Counts,
-  isLive,
-  type JobCause,
-  type JobRecord,
-  type JobState,
-  taskKey,
-} from '../control/index.ts';
+/**
+ * Computes the views of jobs, stages and tasks that commands and the web UI show (`view-types.ts`).
+ *
+ * Each combines two kinds of state. A `JobRecord` is durable, and comes from the control log. A
+ * `JobRun` is what this leader holds in memory: the plan, and a gauge with each attempt's latest
+ * figures. Stage 0 holds the sources. Most helpers return a few optional members, or `{}`, to be
+ * spread into a view.
+ */
+import { type Counts, isLive, type JobRecord, type JobState, taskKey } from '../control/index.ts';
 import { truncate } from '../core/index.ts';
 import {
   isElastic,
   lateCounts,
   producersOf,
-  type StagePart,
   sourcesOfStage,
   stageOf,
   stageSpecOf,
@@ -24,120 +23,23 @@ import {
 import { taskStateToWire } from '../wire/index.ts';
 import { jobCause } from './causes.ts';
 import { sumCounts, taskCounts } from './counts.ts';
-import { type Gauge, meanShares, type TimeShares } from './gauge.ts';
+import { type Gauge, meanShares } from './gauge.ts';
 import type { JobTurn } from './job-turn.ts';
-import { type LagView, viewLag } from './lag.ts';
+import { viewLag } from './lag.ts';
 import { missingFieldRemarks } from './missing-fields.ts';
 import { operatorRemarks } from './operator-remarks.ts';
 import { holdersIn, tasksIn } from './rescale.ts';
 import { shareOf } from './shared-counts.ts';
-import type { AttemptPhase, JobEvent, JobRun, LeaderState } from './state.ts';
-import { lowestWatermark, type WatermarkView } from './watermarks.ts';
+import type { JobRun, LeaderState } from './state.ts';
+import type { JobView, StageView, TaskView } from './view-types.ts';
+import { lowestWatermark } from './watermarks.ts';
 
-/** Of a command line with long arguments, so much is shown. */
+/** A longer command line is truncated. */
 const OPERATOR_CHARS_MAX = 256;
 
-export interface StageView {
-  readonly stage: number;
-  readonly name: string;
-  readonly kind: string;
-  /** The numbers of the stages that it reads; absent when that is just the previous one. */
-  readonly from?: readonly number[];
-  /** How many records its sources have read, if it reads only some of them. */
-  readonly sourceRecords?: number;
-  readonly tasks: number;
-  /** Tasks that are recorded as done. */
-  readonly done: number;
-  readonly counts: Counts;
-  /** Tuples a second, all tasks together. */
-  readonly rate: number;
-  /** Mean share of the last second in which the operators of tasks that have keys had something to do. */
-  readonly busy?: number;
-  /** That of its busiest task. */
-  readonly busiest?: number;
-  /** How many of the tasks share the keys, where that can change while the job runs. */
-  readonly sharing?: number;
-  /** Keys are on their way to other tasks. */
-  readonly moving?: boolean;
-  /** Mean of its tasks that have keys; absent until it was measured. */
-  readonly time?: TimeShares;
-  /** Tuples that its tasks have taken a second, over the last seconds. */
-  readonly speed?: number;
-  /** Of the sources: tuples a second that are appended, or due. Absent where all is there already. */
-  readonly wanted?: number;
-  /** The part of a Python file that it runs; `of` is the stage as the user wrote it. */
-  readonly part?: Pick<StagePart, 'of' | 'mode' | 'steps'>;
-  /** The lowest of its unfinished tasks; absent if it has no steps in event time. */
-  readonly watermark?: WatermarkView;
-}
-
-export interface JobView extends LagView {
-  readonly job: string;
-  readonly name: string;
-  readonly state: JobState;
-  /** Why it failed; null otherwise. */
-  readonly reason: string | null;
-  /** The reason as a code. An older leader sends none, so read it with `jobCause`. */
-  readonly cause?: JobCause;
-  readonly fingerprint: string;
-  /** Milliseconds since 1970; null before. */
-  readonly submittedAt: number;
-  readonly startedAt: number | null;
-  readonly endedAt: number | null;
-  /** Empty for a job whose description cannot be read. */
-  readonly stages: readonly StageView[];
-  /** The last lines of the job log, since this leader began. */
-  readonly events: readonly JobEvent[];
-  /** What to know about the results, a sentence each; absent when there is nothing. */
-  readonly remarks?: readonly string[];
-  /** In the answer to a cancellation: what could not be cleaned up. */
-  readonly warnings?: readonly string[];
-  /** How many of its dead letters were taken in again; absent for none. */
-  readonly retried?: number;
-  /** The external systems that its tasks wait for, one message each; absent when there is none. */
-  readonly outages?: readonly string[];
-  /** The lowest watermark of the stages that read its sources for event time. */
-  readonly watermark?: WatermarkView;
-  /** How many records were dropped as late; absent for none. Those that `late()` or `on_late` got do not count. */
-  readonly late?: number;
-  /** The job of which it is a new version. */
-  readonly replaces?: string;
-  /** It has not replaced that job, which the name therefore still stands for. */
-  readonly isPending?: true;
-}
-
-export interface TaskView {
-  readonly job: string;
-  /** `job/stage[index]` */
-  readonly name: string;
-  readonly stage: number;
-  readonly stageName: string;
-  readonly index: number;
-  /** Address of the node; null before the first assignment. */
-  readonly vm: string | null;
-  readonly pids: readonly number[];
-  readonly operator: string;
-  /** `ended`: with its job, and not done. */
-  readonly state: Exclude<AttemptPhase, 'drained'> | 'quiet' | 'waiting' | 'done' | 'ended';
-  readonly epoch: number;
-  readonly counts: Counts;
-  readonly rate: number;
-  /** Share of the last second in which the operator had something to do; older leaders do not say. */
-  readonly busy?: number;
-  /** What it spends its time with; absent until it was measured. */
-  readonly time?: TimeShares;
-  /** Whether it has keys now, where those can move to other tasks. */
-  readonly hasKeys?: boolean;
-  /** The external system that it waits for, and why. */
-  readonly outage?: string;
-  /** The steps that it runs, if it is a part of a Python file. */
-  readonly steps?: readonly string[];
-  readonly logFile: string;
-}
-
 /**
- * True for a job that failed because nothing got through, or for what it did as a whole: then all its
- * tasks are done. It can be run anew, not resumed.
+ * Whether a failed job can only start over, because resuming cannot help: either every record
+ * failed, or all tasks were already done when the job failed.
  */
 export function hadOnlyFailed(
   job: Pick<JobView, 'state' | 'reason' | 'cause' | 'stages'>,
@@ -147,7 +49,7 @@ export function hadOnlyFailed(
   return state === 'failed' && (jobCause(job)?.hasOnlyFailed === true || isDone);
 }
 
-/** True when the job has ended or is suspended: it will not go on by itself. */
+/** Whether the job has ended or is suspended, and so will not continue by itself. */
 export function isResting(state: JobState): boolean {
   return state === 'suspended' || !isLive(state);
 }
@@ -160,6 +62,7 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
   const { job, name, reason, fingerprint, submittedAt, startedAt, endedAt } = record;
   const stages = run === undefined ? [] : viewStages(state, record, run);
   const cause = jobCause(record);
+  const isActive = run !== undefined && !isResting(record.state);
   return {
     job,
     name,
@@ -176,8 +79,8 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
     ...viewVersion(state, record),
     ...(record.state === 'failed' ? {} : viewOutages(run)),
     ...(record.retried === 0 ? {} : { retried: record.retried }),
-    ...(run === undefined || isResting(record.state) ? {} : jobWatermark(run, stages)),
-    ...(run === undefined || isResting(record.state) ? {} : viewLag(run)),
+    ...(isActive && jobWatermark(run, stages)),
+    ...(isActive && viewLag(run)),
     ...(run === undefined ? {} : viewLate(run, stages)),
   };
 }
@@ -194,6 +97,7 @@ function viewVersion(
 ): Pick<JobView, 'replaces' | 'isPending'> {
   if (typeof replaces !== 'string') return {};
   const old = control.jobs.get(replaces);
+  // A replaced job names its successor by the short id in the cause of its end.
   const isPending = old !== undefined && jobCause(old)?.by !== job.slice(0, 8);
   return { replaces, ...(isPending && { isPending }) };
 }
@@ -286,20 +190,21 @@ function viewInputs(
   return { ...inputs, sourceRecords: counts.out ?? 0 };
 }
 
-/** What a followed source gets counts until the pace of the job is reached. */
+/** The records per second that the job has to handle: its rate limit, or less if fewer arrive. */
 function viewWanted({ plan, attempts }: JobRun, counts: Counts): Pick<StageView, 'wanted'> {
-  const { sources, rate } = plan.spec;
-  const limits = [rate, sources.some((source) => source.rate === 0) ? 0 : sum(sources, 'rate')];
-  const pace = Math.min(...limits.map((limit) => (limit === 0 ? Number.POSITIVE_INFINITY : limit)));
+  const { sources, rate: jobRate } = plan.spec;
+  // A rate of 0 means that there is no limit.
+  const sourcesRate = sources.some((source) => source.rate === 0) ? 0 : sum(sources, 'rate');
+  const pace = Math.min(...[jobRate, sourcesRate].filter((limit) => limit !== 0));
   const isFollowed = sources.some(({ follow }) => follow);
   if (!isFollowed) return Number.isFinite(pace) ? { wanted: pace } : {};
-  const { bytes = 0, in: tuples = 0 } = counts;
-  const arrived = sum(gaugesOf({ attempts }, 0, sources.length), 'arriving');
-  const arriving = bytes === 0 ? 0 : (arrived * tuples) / bytes;
-  return { wanted: Math.min(pace, arriving) };
+  const { bytes = 0, in: records = 0 } = counts;
+  const bytesPerSecond = sum(gaugesOf({ attempts }, 0, sources.length), 'arriving');
+  const recordsPerSecond = bytes === 0 ? 0 : (bytesPerSecond * records) / bytes;
+  return { wanted: Math.min(pace, recordsPerSecond) };
 }
 
-/** The first second is that in which operators start. */
+/** There is no speed until the second measurement, because the first includes the operators' start. */
 function viewSpeed(gauges: readonly Gauge[]): Pick<StageView, 'speed'> {
   return gauges.some(({ spans }) => spans > 1) ? { speed: sum(gauges, 'taking') } : {};
 }
@@ -350,6 +255,7 @@ function plannedOperator({ plan }: JobRun, { stage }: TaskRef): string {
   return truncate([run, ...args].join(' '), OPERATOR_CHARS_MAX);
 }
 
+/** A source that another source's task reads is shown as its share of that task. */
 function viewTask(state: LeaderState, facts: TaskFacts): TaskView {
   const { run, task } = facts;
   const reader = task.stage === 0 ? run.plan.spec.sources[task.index].readBy : undefined;
@@ -362,31 +268,30 @@ function viewTask(state: LeaderState, facts: TaskFacts): TaskView {
 
 function viewAttempts(state: LeaderState, { record, run, task }: TaskFacts): TaskView {
   const key = taskKey(task.stage, task.index);
-  const decided = record.tasks.get(key);
+  const assignment = record.tasks.get(key);
   const attempt = run.attempts.get(key);
   const past = run.past.get(key);
-  const done = decided?.done ?? null;
+  const done = assignment?.done ?? null;
   const steps = run.plan.spec.stages[task.stage - 1]?.part?.steps;
-  const idle = isLive(record.state) ? 'waiting' : 'ended';
+  const stateWithoutAttempt = isLive(record.state) ? 'waiting' : 'ended';
+  const address =
+    assignment && (state.control.nodes.get(assignment.node)?.address ?? assignment.node);
+  const counts =
+    done === null
+      ? taskCounts(past?.counts, attempt?.gauge.counts ?? {})
+      : { ...past?.counts, ...done };
   return {
     job: record.job,
     name: taskName(run.plan, task),
     stage: task.stage,
     stageName: stageOf(run.plan, task.stage).name,
     index: task.index,
-    vm:
-      decided === undefined
-        ? null
-        : (state.control.nodes.get(decided.node)?.address ?? decided.node),
+    vm: address ?? null,
     pids: attempt?.pids ?? [],
     operator: plannedOperator(run, task),
-    state: done === null ? taskStateToWire(attempt?.phase ?? idle) : 'done',
-    epoch: decided?.epoch ?? 0,
-    counts: withRejected(
-      done === null
-        ? taskCounts(past?.counts, attempt?.gauge.counts ?? {})
-        : { ...past?.counts, ...done },
-    ),
+    state: done === null ? taskStateToWire(attempt?.phase ?? stateWithoutAttempt) : 'done',
+    epoch: assignment?.epoch ?? 0,
+    counts: withRejected(counts),
     ...(attempt?.gauge.outage && record.state !== 'failed' ? { outage: attempt.gauge.outage } : {}),
     rate: attempt?.gauge.rate ?? 0,
     busy: attempt?.gauge.busy ?? 0,

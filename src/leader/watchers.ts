@@ -9,7 +9,8 @@
  */
 import type { JobState } from '../control/index.ts';
 import { type Clock, fault, sleep } from '../core/index.ts';
-import { isResting, type JobView } from './views.ts';
+import type { JobView } from './view-types.ts';
+import { isResting } from './views.ts';
 
 /** A few times a second is what a person can follow. */
 export const WATCH_MS = 250;

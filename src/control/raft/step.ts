@@ -1,11 +1,12 @@
 /**
- * One input, its effects.
- *
- *   messages of a higher term make a follower; of a lower one they are refused or ignored
+ * The entry point of the Raft state machine. It dispatches one input, such as a tick, a message or
+ * a proposal, and returns the effects to carry out. A `Turn` holds the state and collects the
+ * effects.
  *
  * 1. `step` is the only way a state changes, and depends on nothing but its arguments (the state's
  *    `Random` included): the same inputs give the same effects.
- * 2. A higher term is believed, except where someone only asks (`pre`).
+ * 2. A message with a higher term makes this voter a follower, unless it is part of a pre-vote. One
+ *    with a lower term is refused or ignored.
  * 3. Messages for another voter, as after a change of address, are ignored.
  */
 import { assert } from '../../core/index.ts';
@@ -33,141 +34,143 @@ import type { RaftState } from './state.ts';
 import { persisted, Turn } from './turn.ts';
 import type { Effects, Input, RaftMessage } from './types.ts';
 
-/** Takes `input` and says what is to be done, in the order of `Effects`. */
+/** Changes `state` in place. The caller carries out the effects in the order given by `Effects`. */
 export function step(state: RaftState, input: Input): Effects {
-  const t = new Turn(state);
-  take(t, input);
-  return t.effects();
+  const turn = new Turn(state);
+  dispatch(turn, input);
+  return turn.effects();
 }
 
-function take(t: Turn, input: Input): void {
-  const { state } = t;
+function dispatch(turn: Turn, input: Input): void {
+  const { state } = turn;
   switch (input.kind) {
     case 'tick':
-      return tick(t);
+      return tick(turn);
     case 'message':
-      return receive(t, input.message);
+      return receive(turn, input.message);
     case 'persisted':
-      return onPersisted(t, input.seq);
+      return onPersisted(turn, input.seq);
     case 'propose':
-      return propose(t, input.id, input.data);
+      return propose(turn, input.id, input.data);
     case 'change':
-      return change(t, input.id, input.change);
+      return change(turn, input.id, input.change);
     case 'read':
-      return read(t, input.id);
+      return read(turn, input.id);
     case 'transfer':
-      return transfer(t, input.to);
+      return transfer(turn, input.to);
     case 'campaign':
-      return campaign(t);
+      return campaign(turn);
     case 'compact':
       return state.log.compact(input.index, input.data, state.limits.keepEntries);
     case 'unreachable':
-      return unreachable(t, input.id);
+      return onUnreachable(turn, input.id);
   }
 }
 
-function tick(t: Turn): void {
-  const { state } = t;
-  expire(t);
-  if (state.role.kind === 'leader') return tickLeader(t);
+function tick(turn: Turn): void {
+  const { state } = turn;
+  expireForwarded(turn);
+  if (state.role.kind === 'leader') return tickLeader(turn);
   state.silent += 1;
-  const alone = votersOf(state.log.members).length === 1 && isVoter(state.log.members, state.id);
-  const idle = state.role.kind === 'follower';
-  if (state.silent > state.patience || (alone && idle)) campaign(t);
+  const hasTimedOut = state.silent > state.patience;
+  // A sole voter has no leader to wait for.
+  const isSoleVoter =
+    votersOf(state.log.members).length === 1 && isVoter(state.log.members, state.id);
+  if (hasTimedOut || (isSoleVoter && state.role.kind === 'follower')) campaign(turn);
 }
 
-/** What was sent on and never answered. */
-function expire(t: Turn): void {
-  const { forwarded, limits } = t.state;
+/** Gives up on requests that were forwarded to the leader and not answered in time. */
+function expireForwarded(turn: Turn): void {
+  const { forwarded, limits } = turn.state;
   for (const [id, ticks] of forwarded) {
     forwarded.set(id, ticks + 1);
     if (ticks < 2 * limits.electionTicks) continue;
     forwarded.delete(id);
-    t.answer({ kind: 'lost', id });
+    turn.answer({ kind: 'lost', id });
   }
 }
 
-function onPersisted(t: Turn, seq: number): void {
-  persisted(t.state, seq);
-  countOwnVote(t);
-  if (t.state.role.kind === 'leader') advance(t);
+function onPersisted(turn: Turn, seq: number): void {
+  persisted(turn.state, seq);
+  countOwnVote(turn);
+  if (turn.state.role.kind === 'leader') advance(turn);
 }
 
-/** Appends to `id` may be lost: what it has is found out anew. */
-function unreachable(t: Turn, id: string): void {
-  const { role } = t.state;
+/** Appends to voter `id` may have been lost, so the leader probes for the end of its log again. */
+function onUnreachable(turn: Turn, id: string): void {
+  const { role } = turn.state;
   const progress = role.kind === 'leader' ? role.progress.get(id) : undefined;
   if (progress?.mode.kind === 'stream') probe(progress, progress.match + 1);
-  if (progress?.mode.kind === 'probe') sendTo(t, id, 'data');
+  if (progress?.mode.kind === 'probe') sendTo(turn, id, 'data');
 }
 
-function receive(t: Turn, message: RaftMessage): void {
-  const { state } = t;
+function receive(turn: Turn, message: RaftMessage): void {
+  const { state } = turn;
   if (message.to !== state.id) return;
-  if (message.term < state.term) return onOld(t, message);
-  if (message.term > state.term && !onlyAsked(message)) newTerm(t, message);
-  current(t, message);
+  if (message.term < state.term) return onStaleMessage(turn, message);
+  if (message.term > state.term && !mayBePreVote(message)) adoptTerm(turn, message);
+  onMessage(turn, message);
 }
 
 /** Whether the message may be part of a pre-vote, whose higher term must not be adopted (2). */
-function onlyAsked(message: RaftMessage): boolean {
-  if (message.kind === 'vote-request') return true; // decides by itself: it may have a leader
+function mayBePreVote(message: RaftMessage): boolean {
+  if (message.kind === 'vote-request') return true; // `onVoteRequest` decides about its term
   return message.kind === 'vote' && message.pre && message.granted;
 }
 
-function newTerm(t: Turn, message: RaftMessage): void {
-  const leads = message.kind === 'log-append' || message.kind === 'log-snapshot';
-  follow(t, message.term, leads ? message.from : null);
+function adoptTerm(turn: Turn, message: RaftMessage): void {
+  const isFromLeader = message.kind === 'log-append' || message.kind === 'log-snapshot';
+  follow(turn, message.term, isFromLeader ? message.from : null);
 }
 
-function onOld(t: Turn, message: RaftMessage): void {
+function onStaleMessage(turn: Turn, message: RaftMessage): void {
   switch (message.kind) {
     case 'vote-request':
-      return refuseVote(t, message);
+      return refuseVote(turn, message);
     case 'log-append':
     case 'log-snapshot':
-      return refuseAppend(t, message.from);
+      return refuseAppend(turn, message.from);
     case 'read-index':
-      return refuseRead(t, message);
+      return refuseRead(turn, message);
     case 'log-propose':
-      return refuseProposal(t, message, 'no-leader');
+      return refuseProposal(turn, message, 'no-leader');
     case 'log-propose-reply':
-      return onProposeReply(t, message);
+      return onProposeReply(turn, message);
     default:
       return;
   }
 }
 
-function current(t: Turn, message: RaftMessage): void {
+function onMessage(turn: Turn, message: RaftMessage): void {
   switch (message.kind) {
     case 'vote-request':
-      return onVoteRequest(t, message);
+      return onVoteRequest(turn, message);
     case 'vote':
-      return onVote(t, message);
+      return onVote(turn, message);
     case 'log-append':
-      fromLeader(t, message);
-      return onAppend(t, message);
+      fromLeader(turn, message);
+      return onAppend(turn, message);
     case 'log-snapshot':
-      fromLeader(t, message);
-      return onSnapshot(t, message);
+      fromLeader(turn, message);
+      return onSnapshot(turn, message);
     case 'log-append-reply':
-      return onAppendReply(t, message);
+      return onAppendReply(turn, message);
     case 'log-snapshot-ack':
-      return onSnapshotAck(t, message);
+      return onSnapshotAck(turn, message);
     case 'timeout-now':
-      return onTimeoutNow(t, message);
+      return onTimeoutNow(turn, message);
     case 'read-index':
-      return onReadIndex(t, message);
+      return onReadIndex(turn, message);
     case 'read-index-reply':
-      return onReadIndexReply(t, message);
+      return onReadIndexReply(turn, message);
     case 'log-propose':
-      return onPropose(t, message);
+      return onPropose(turn, message);
     case 'log-propose-reply':
-      return onProposeReply(t, message);
+      return onProposeReply(turn, message);
   }
 }
 
-function fromLeader(t: Turn, message: LogAppend | LogSnapshot): void {
-  assert(t.state.role.kind !== 'leader', 'a term has one leader');
-  heardLeader(t, message);
+function fromLeader(turn: Turn, message: LogAppend | LogSnapshot): void {
+  assert(turn.state.role.kind !== 'leader', 'a term has one leader');
+  heardLeader(turn, message);
 }

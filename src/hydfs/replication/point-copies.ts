@@ -1,6 +1,14 @@
 /**
- * Keeps the other stores' copies of a point's files up to date, and commits what all required stores have.
- * `primary-point.ts` decides whether this store may do so, and states the invariants.
+ * The primary's side of replication for one point of the hash ring.
+ *
+ * Each HyDFS file belongs to a point, and several stores hold copies of a point's files. The
+ * primary has a link to each of the others. It sends ("pumps") new entries over the links, and an
+ * entry is committed once every required store has acknowledged it. A replica is always required
+ * (`link.counts`). A joining store is first filled with the existing files, and becomes required
+ * when it has caught up. Each link begins with a survey, which asks its store what it already has.
+ *
+ * `primary-point.ts` decides whether this store is the primary, and states the invariants A1 to A7.
+ * R1 is in `replica-link.ts`.
  */
 import type { PointConfig } from '../../control/index.ts';
 import { assert, fault, randomId, reasonOf } from '../../core/index.ts';
@@ -14,7 +22,7 @@ import { type LinkOwner, ReplicaLink } from './replica-link.ts';
 import type { FileExtent, StoredFile } from './stored-files.ts';
 import { SyncWaiters } from './sync-waiters.ts';
 
-/** What depends on the configuration and the phase of the point. */
+/** The callbacks of a link that `PrimaryPoint` answers, because they depend on its phase. */
 type Primary = Pick<LinkOwner, 'point' | 'version' | 'isJoining' | 'lost' | 'refused'>;
 
 export class PointCopies implements LinkOwner {
@@ -48,6 +56,7 @@ export class PointCopies implements LinkOwner {
     return this.#links.get(link.store) === link;
   }
 
+  /** @param fill identifies this attempt to fill a joining store; null for a replica */
   addLink(store: string, fill: number | null): ReplicaLink {
     const link = new ReplicaLink(this.#context, { owner: this, store, fill });
     this.#links.set(store, link);
@@ -64,13 +73,13 @@ export class PointCopies implements LinkOwner {
     }
     for (const store of joining) {
       const link = this.#links.get(store);
-      if (link === undefined) this.addLink(store, this.#fillNumber());
+      if (link === undefined) this.addLink(store, this.#newFillId());
       else this.#host.complete(link);
     }
     for (const file of this.files.values()) this.progress(file);
   }
 
-  /** Keeps serving under the next version (A3): drops the stores that left and syncs new ones. */
+  /** Adopts the next configuration with the same primary (A3): drops old stores and adds new ones. */
   goOn(config: PointConfig): void {
     for (const link of [...this.#links.values()]) {
       const stays = config.replicas.includes(link.store) || config.joining.includes(link.store);
@@ -83,7 +92,7 @@ export class PointCopies implements LinkOwner {
       link.counts = true;
     }
     for (const store of config.joining) {
-      const link = this.#links.get(store) ?? this.addLink(store, this.#fillNumber());
+      const link = this.#links.get(store) ?? this.addLink(store, this.#newFillId());
       // still joining: it is reported again below, once it has caught up
       link.counts = false;
     }
@@ -91,11 +100,11 @@ export class PointCopies implements LinkOwner {
       for (const link of this.#links.values()) link.pump(file);
       this.progress(file);
     }
-    for (const file of [...this.#removing]) this.#removedEverywhere(file);
+    for (const file of [...this.#removing]) this.#finishRemoval(file);
     for (const link of [...this.#links.values()]) this.advanced(link);
   }
 
-  /** Replicates a client's entry that was just placed. */
+  /** Replicates a client's entry, which has just been given `index` in the local log. */
   placed(stored: StoredFile, index: number, payload: Payload): void {
     const { name, createdAt, length } = stored.state;
     const known = this.files.get(name);
@@ -125,7 +134,7 @@ export class PointCopies implements LinkOwner {
     file.phase = { kind: 'removing', removed };
     this.#removing.add(file);
     for (const link of this.#links.values()) link.remove(file.name);
-    this.#removedEverywhere(file);
+    this.#finishRemoval(file);
     return removed.promise;
   }
 
@@ -143,30 +152,34 @@ export class PointCopies implements LinkOwner {
     }
   }
 
-  // callbacks from links
+  // The links call the following methods.
 
   isJoining(store: string): boolean {
     return this.#primary.isJoining(store);
   }
 
+  /** Commits the entries that all required stores have, and frees those that every store has. */
   progress(file: PrimaryFile): void {
-    let counted = file.nextIndex;
-    let passed = file.nextIndex;
+    let ackedByRequired = file.nextIndex;
+    let ackedByAll = file.nextIndex;
     for (const link of this.#links.values()) {
       const acked = link.acked(file);
-      if (link.countsFor(file)) counted = Math.min(counted, acked);
-      passed = Math.min(passed, acked);
+      if (link.countsFor(file)) ackedByRequired = Math.min(ackedByRequired, acked);
+      ackedByAll = Math.min(ackedByAll, acked);
     }
-    const before = file.committedIndex;
-    file.everywhere(counted);
-    file.kept.passed(Math.min(passed, file.durableIndex));
-    if (file.committedIndex < file.everywhereIndex) this.#whenDurable(file);
-    if (file.committedIndex === before) return;
+    const committedBefore = file.committedIndex;
+    file.everywhere(ackedByRequired);
+    file.kept.passed(Math.min(ackedByAll, file.durableIndex));
+    const awaitsLocalSync = file.committedIndex < file.everywhereIndex;
+    if (awaitsLocalSync) this.#resumeFillsWhenDurable(file);
+    if (file.committedIndex === committedBefore) return;
+    // The newly committed entries can now go to the stores that are being filled.
     for (const link of this.#links.values()) if (!link.counts) link.pump(file);
   }
 
+  /** Finishes the removals that waited for `link`, and reports a joining store that has caught up. */
   advanced(link: ReplicaLink): void {
-    for (const file of [...this.#removing]) this.#removedEverywhere(file);
+    for (const file of [...this.#removing]) this.#finishRemoval(file);
     if (!link.counts && link.complete) {
       // it may become a replica at any time, so it is required from this tick on (R1)
       link.counts = true;
@@ -174,6 +187,7 @@ export class PointCopies implements LinkOwner {
     }
   }
 
+  /** Handles a failed read of the local copy. Unless the copy is corrupt, the links retry later. */
   unreadable(file: PrimaryFile, error: unknown): void {
     const facts = { point: this.point, name: file.name, reason: reasonOf(error) };
     this.#context.log.error('cannot read a file that another replica requested', facts);
@@ -196,7 +210,7 @@ export class PointCopies implements LinkOwner {
   }
 
   /** Resumes fills once the entries that every required replica has are durable locally too. */
-  #whenDurable(file: PrimaryFile): void {
+  #resumeFillsWhenDurable(file: PrimaryFile): void {
     const links = (): ReplicaLink[] => [...this.#links.values()].filter((link) => !link.counts);
     if (links().length === 0) return;
     this.#syncWaiters.until(file, () => {
@@ -207,7 +221,7 @@ export class PointCopies implements LinkOwner {
     });
   }
 
-  #fillNumber(): number {
+  #newFillId(): number {
     return Number.parseInt(randomId(this.#context.random, 48), 16);
   }
 
@@ -218,8 +232,11 @@ export class PointCopies implements LinkOwner {
     return file;
   }
 
-  /** The primary removes its copy last, so the file is not reported missing before it is gone. */
-  #removedEverywhere(file: PrimaryFile): void {
+  /**
+   * Removes the local copy if no required store has the file any more. The primary goes last, so
+   * that the file is not reported missing before it is gone.
+   */
+  #finishRemoval(file: PrimaryFile): void {
     if (file.phase.kind !== 'removing' || this.files.get(file.name) !== file) return;
     for (const link of this.#links.values()) {
       if (link.counts && !link.lacks(file.name)) return;

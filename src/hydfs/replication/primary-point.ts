@@ -1,9 +1,14 @@
 /**
- * A ring point whose primary this store is, or may become.
+ * Decides whether this store may act as the primary of one point of the hash ring.
  *
- *   inactive --configuration that names this store first--> surveying --all replicas answered-->
- *   reconciling --the longest copies are local--> active
- *   any --another configuration--> inactive or surveying     any --newer version seen--> fenced
+ * Each HyDFS file belongs to a point. The control log gives each point a versioned configuration,
+ * which lists its replicas with the primary first. The phases are:
+ *
+ *   inactive      The configuration does not name this store first.
+ *   surveying     It does, and this store asks the other replicas which entries they have.
+ *   reconciling   All have answered, and it fetches the entries that it lacks.
+ *   active        It serves clients. `point-copies.ts` replicates their entries.
+ *   fenced        Another store has seen a newer configuration, which this one waits for.
  *
  * A1 Before a primary serves, every replica, and every store that may have become one (R1), has
  *    promised in a session to reject older primaries, and every acknowledged entry is local. Such
@@ -16,8 +21,8 @@
  *    existed between two consecutive versions.
  * A4 A primary that sees a newer version places and acknowledges nothing until it has that
  *    configuration.
- * A5 No file is created on a fresh point: it may be reassigned to stores that do not fetch its
- *    files.
+ * A5 No file is created on a fresh point, whose first use the control log has not recorded yet: it
+ *    may be reassigned to stores that do not fetch its files.
  * A6 A primary whose disk has failed stops serving. If it is not replaced after a delay (the last
  *    replica never is), it retries the inventory of its disk until that succeeds, and starts over.
  * A7 A primary whose copy of a file is shorter than expected starts over: either the disk lost the
@@ -39,6 +44,7 @@ import type { ReplicaLink } from './replica-link.ts';
 import type { FileExtent, StoredFile } from './stored-files.ts';
 import { fetchMissing } from './takeover.ts';
 
+/** Reasons why a file is not ready, for REPLICA_NOT_READY. */
 const MENDING = 'a corrupt replica is being rebuilt';
 const REMOVING = 'it is being removed';
 const FRESH = 'its ring point may be reassigned until its first use is committed';
@@ -91,11 +97,11 @@ export class PrimaryPoint {
     const before = this.#config;
     if (config?.version === before?.version) return;
     this.#config = config;
-    if (config === null || config.replicas[0] !== this.#context.store) {
-      this.#end('inactive');
-    } else if (this.#phase.kind === 'active' && config.version === (before?.version ?? 0) + 1) {
-      this.#copies.goOn(config);
-    } else this.#begin(config);
+    if (config === null || !this.isOurs) return this.#deactivate();
+    // Between consecutive versions there was no other primary, so no survey is needed (A3).
+    const isNextVersion = config.version === (before?.version ?? 0) + 1;
+    if (this.#phase.kind === 'active' && isNextVersion) this.#copies.goOn(config);
+    else this.#startSurvey(config);
   }
 
   /** Stops serving on seeing a newer configuration version (A4). */
@@ -135,8 +141,8 @@ export class PrimaryPoint {
    */
   admit(stored: StoredFile): void {
     if (!this.active) {
-      const first = this.#config?.replicas[0] === this.#context.store;
-      throw first && this.#phase.kind !== 'fenced' ? this.#notReady() : this.#notPrimary();
+      const willServe = this.isOurs && this.#phase.kind !== 'fenced';
+      throw willServe ? this.#notReady() : this.#notPrimary();
     }
     const file = this.files.get(stored.state.name);
     if (file === undefined) {
@@ -158,7 +164,7 @@ export class PrimaryPoint {
       'entries were lost after a disk error; querying the other replicas again',
       facts,
     );
-    if (this.#config !== null) this.#begin(this.#config);
+    if (this.#config !== null) this.#startSurvey(this.#config);
     throw this.#notReady();
   }
 
@@ -226,12 +232,12 @@ export class PrimaryPoint {
    * Starts over after a disk failure (A6), unless only a read failed: other files are unaffected.
    */
   startOver(): void {
-    const isIll = this.active && this.#context.files.hasFailed(this.point);
-    if (!isIll || this.#config === null) return;
+    const hasDiskFailed = this.active && this.#context.files.hasFailed(this.point);
+    if (!hasDiskFailed || this.#config === null) return;
     this.#leaveService();
     const attempt: Attempt = { abort: new AbortController(), found: new Map(), own: null };
     this.#become({ kind: 'surveying', attempt });
-    this.#beginLater(attempt, this.#config);
+    this.#startSurveyLater(attempt, this.#config);
   }
 
   /** Removes a file from all replicas; resolves when none has it. */
@@ -242,7 +248,7 @@ export class PrimaryPoint {
   /** Ends replication on this store. */
   close(): void {
     this.#config = null;
-    this.#end('inactive');
+    this.#deactivate();
   }
 
   get #isNewest(): boolean {
@@ -251,14 +257,15 @@ export class PrimaryPoint {
   }
 
   /** Surveys every store that is or may be a replica, before serving (A1). */
-  #begin(config: PointConfig): void {
+  #startSurvey(config: PointConfig): void {
     this.#leaveService();
     const promised = this.#host.promised(this.point);
     if (promised > config.version) return this.#fence(promised);
     const attempt: Attempt = { abort: new AbortController(), found: new Map(), own: null };
     this.#become({ kind: 'surveying', attempt });
-    const called = this.#host.called(config);
-    for (const store of [...config.replicas.slice(1), ...called]) this.#copies.addLink(store, null);
+    const possibleReplicas = this.#host.called(config);
+    for (const store of [...config.replicas.slice(1), ...possibleReplicas])
+      this.#copies.addLink(store, null);
     this.#ownInventory().then(
       (own) => {
         attempt.own = own;
@@ -278,7 +285,7 @@ export class PrimaryPoint {
     if (this.#phase.kind !== 'surveying' || attempt.own === null) return;
     for (const link of this.links) if (!attempt.found.has(link)) return;
     this.#become({ kind: 'reconciling', attempt });
-    this.#bringHere(attempt, attempt.own).then(
+    this.#fetchMissingEntries(attempt, attempt.own).then(
       (own) => {
         if (!attempt.abort.signal.aborted) this.#activate(attempt, own);
       },
@@ -286,7 +293,10 @@ export class PrimaryPoint {
     );
   }
 
-  async #bringHere(attempt: Attempt, own: readonly FileExtent[]): Promise<readonly FileExtent[]> {
+  async #fetchMissingEntries(
+    attempt: Attempt,
+    own: readonly FileExtent[],
+  ): Promise<readonly FileExtent[]> {
     const { point, version } = this;
     const fetched = await fetchMissing(this.#context, { attempt, own, point, version });
     return fetched ? this.#ownInventory() : own;
@@ -310,14 +320,14 @@ export class PrimaryPoint {
     const facts = { point, version, reason: reasonOf(error) };
     this.#context.log.warn('cannot become the primary of a ring point', facts);
     if (isDiskFault(error)) this.#context.replicaFailed(this.#context.store, point, version, error);
-    this.#beginLater(attempt, this.#config);
+    this.#startSurveyLater(attempt, this.#config);
   }
 
   /** The delay keeps a persistent fault from causing a busy loop. */
-  #beginLater({ abort }: Attempt, config: PointConfig): void {
+  #startSurveyLater({ abort }: Attempt, config: PointConfig): void {
     const { clock, limits } = this.#context;
     clock.timer(limits.retryMsMax, () => {
-      if (!abort.signal.aborted) this.#begin(config);
+      if (!abort.signal.aborted) this.#startSurvey(config);
     });
   }
 
@@ -329,9 +339,9 @@ export class PrimaryPoint {
     this.#copies.clear(() => this.#notPrimary());
   }
 
-  #end(kind: 'inactive'): void {
+  #deactivate(): void {
     this.#leaveService();
-    this.#become({ kind });
+    this.#become({ kind: 'inactive' });
     this.#waiters.refused(() => this.#notPrimary());
   }
 

@@ -1,10 +1,14 @@
 /**
- * The code after `run()` on a cluster (`operator/batch/continuation.ts`).
+ * Runs the code that follows `run()` in a user's Python file, once its cluster job has ended.
  *
- *   A1  The node that has kept a process runs it once the job's files are complete, with or without a client.
- *       What it prints goes to the log of its task.
+ * That code may read variables that the steps have set, so the task's process is kept alive as a
+ * "continuation" (`operator/batch/continuation.ts`).
+ *
+ *   A1  The node that has kept a process runs it once the job's files are complete, with or without
+ *       a client. What it prints goes to the log of its task.
  *   A2  A process whose attempt has been replaced is never run, so no two nodes run the code.
- *   A3  A client asks how the code ended. If it has seen the job end and no node has a process, one is started.
+ *   A3  A client asks how the code ended. If it has seen the job end and no node has a process, one
+ *       is started.
  */
 import { type Clock, type Logger, reasonOf, sleep } from '../../core/index.ts';
 import { planJob, type TaskRef } from '../../job/index.ts';
@@ -13,7 +17,7 @@ import { type Continuation, TaskLog } from '../../operator/index.ts';
 import { type Continuations, checkEnd, dueStages } from '../../worker/index.ts';
 import type { ClusterJobs } from './cluster-jobs.ts';
 
-const AGAIN_MS = 1000;
+const RETRY_MS = 1000;
 
 export interface AfterRunOptions {
   readonly continuations: Continuations;
@@ -23,7 +27,7 @@ export interface AfterRunOptions {
   logPath(task: TaskRef): string;
 }
 
-/** A1, for a job that has ended. Resolves when this node has nothing more to run for it. */
+/** Runs the processes that this node has kept for a job (A1). Retries while its state is unknown. */
 export async function runKept(options: AfterRunOptions, job: string): Promise<void> {
   const { continuations, clock, log } = options;
   while (continuations.of(job).length > 0) {
@@ -31,7 +35,7 @@ export async function runKept(options: AfterRunOptions, job: string): Promise<vo
       return await runWhenComplete(options, job);
     } catch (error) {
       log.warn('cannot tell yet whether a job is complete', { job, reason: reasonOf(error) });
-      await sleep(clock, AGAIN_MS);
+      await sleep(clock, RETRY_MS);
     }
   }
 }
@@ -62,7 +66,11 @@ async function runLogged(
   file.close();
 }
 
-/** A3. False while the code has not ended. @throws AFTER_RUN_FAILED, AFTER_RUN_LOST */
+/**
+ * Answers a client's poll (A3): false while the code has not ended.
+ * @param mayStart whether to start a new process if no node has kept one
+ * @throws AFTER_RUN_FAILED, AFTER_RUN_LOST
+ */
 export async function hasRunAfter(
   options: AfterRunOptions,
   job: string,

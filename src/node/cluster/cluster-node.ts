@@ -1,9 +1,12 @@
 /**
- * One node of a cluster: it finds the others, agrees with them, and answers for itself.
+ * Assembles one node of a cluster, and answers requests about the cluster.
+ *
+ * `openNode` opens the parts in order: the data directory, the sockets, membership (the failure
+ * detector), the control log (Raft), replicated files, and jobs. Only then are connections served.
  *
  * Invariants
- *   C1  Everything begins after the lock of the data directory and after both sockets are bound: a
- *       mistake (port in use, bad key file) is told before anybody else hears of this node.
+ *   C1  The data directory is locked and both sockets are bound before the node joins. So a
+ *       mistake, such as a port in use, is reported before any other node learns of this one.
  *   C2  TCP and UDP use the same port number, and the same keys.
  *   C3  What membership says about the others is a hint for control, never a decision.
  *   C4  What was opened is closed in the opposite order, and only once.
@@ -108,7 +111,7 @@ export class ClusterNode implements ClusterService {
     try {
       return await openNode(options, closers);
     } catch (error) {
-      await Promise.allSettled([closeAll(closers)]); // what failed first is what is told
+      await Promise.allSettled([closeAll(closers)]); // a failure to close must not hide `error`
       throw error;
     }
   }
@@ -180,8 +183,8 @@ export class ClusterNode implements ClusterService {
   }
 
   /**
-   * Tells the others, then ends. Who leads hears that this node is gone before it gets the vote
-   * back, and so does not offer it again.
+   * Leaves the cluster and closes. The node announces its departure before it resigns as a voter,
+   * so that the leader does not make it a voter again.
    */
   async leave(): Promise<void> {
     const { log, clock } = this.#base;
@@ -191,18 +194,18 @@ export class ClusterNode implements ClusterService {
       await this.#membership.leave();
       await this.#control.giveVoteBack();
     } finally {
-      // The answer to whoever asked goes out before the sockets close.
+      // Let the reply to this request go out before the sockets close.
       clock.timer(0, () => void this.close());
     }
   }
 
-  /** Ends without a word to the others. Idempotent. */
+  /** Closes without notifying the other nodes. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= closeAll(this.#base.closers).finally(() => this.#ended.resolve());
     return this.#closing;
   }
 
-  /** Opens what belongs to a made node. */
+  /** Creates the node from its open parts, and starts its command socket and its load reports. */
   static async assemble(base: BaseParts, parts: Parts): Promise<ClusterNode> {
     const node = new ClusterNode(base, parts);
     base.closers.push(await answerCommands(base, node));
@@ -213,11 +216,12 @@ export class ClusterNode implements ClusterService {
 
 async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise<ClusterNode> {
   const base = await openBase(options, closers);
-  const { clock, random, log, boot, keys } = base;
-  const { sync = 'group' } = options;
-  const { disk } = base;
-  const store = await openNodeStore({ disk, root: base.dir.hydfs, sync, clock, random, log });
+  const { disk, dir, clock, random, log, boot, keys } = base;
+  const { sync = 'group', repairBytesPerSecond, threads } = options;
+  const keyed = keys !== null;
+  const store = await openNodeStore({ disk, root: dir.hydfs, sync, clock, random, log });
   closers.push(() => store.files.close());
+
   const bind = formatAddress(options.bind, options.port);
   let control: ClusterControl | null = null;
   let address = options.advertise ?? bind;
@@ -229,15 +233,11 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
     role: 'node',
     term: () => control?.term ?? 0,
   };
-  const transport = new TcpTransport({
-    identity,
-    clock,
-    log,
-    ...(keys === null ? {} : { secure: keyedSockets(() => keys) }),
-  });
+  const security = keyed ? { secure: keyedSockets(() => keys) } : {};
+  const transport = new TcpTransport({ identity, clock, log, ...security });
   const router = new ConnectionRouter(log);
   const { listener, datagrams } = await openNodeSockets(
-    { transport, bind, keyed: keys !== null, log },
+    { transport, bind, keyed, log },
     (connection) => router.accept(connection),
   );
   closers.push(async () => {
@@ -246,6 +246,7 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
   });
   closers.push(() => datagrams.close());
   address = options.advertise ?? listener.address;
+
   const membership = MembershipDriver.start({
     datagrams,
     advertise: address,
@@ -258,9 +259,10 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
     dropRate: options.dropRate,
   });
   closers.push(() => membership.close());
+
   control = await ClusterControl.open({
     disk,
-    dir: base.dir.control,
+    dir: dir.control,
     sync,
     address,
     nodeId: membership.self.id,
@@ -277,7 +279,7 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
     log,
   });
   closers.push(() => control?.close());
-  const { repairBytesPerSecond } = options;
+
   const shared = { control, transport, clock, random, log };
   const files = new ClusterFileParts({
     ...shared,
@@ -288,11 +290,9 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
   });
   closers.push(() => files.close());
   const { fs } = files;
-  const { dir } = base;
-  const { threads } = options;
   const jobs = new JobParts({ dir, control, fs, transport, threads, clock, random, log });
   closers.push(() => jobs.close());
-  const keyed = keys !== null;
+
   closers.push(watchSeeds({ seeds: options.join, keyed, transport, membership, clock, log }));
   const logs = new NodeLogs({
     folder: dir.logs,
@@ -311,6 +311,7 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
   closers.push(() => history.close());
   const releases = new MemberReleases({ membership, transport, clock, log });
   closers.push(() => releases.close());
+
   const parts = { membership, control, files, logs, jobs, history, releases };
   const node = await ClusterNode.assemble(base, parts);
   const answers = {
@@ -321,7 +322,7 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
   return node;
 }
 
-/** What anybody may ask who is let in, here or over the network. */
+/** The requests that every admitted connection may make, whether local or over the network. */
 function answersOf(node: ClusterNode): RpcMethods {
   const cluster = methodsOf<ClusterService>(clusterRequests, () => node);
   return { ...cluster, ...versionMethods(), ...serviceMethods(forAnyRelease(node.service)) };

@@ -1,4 +1,7 @@
-/** The options of a cluster node, and what it opens before any socket: its keys, data directory and logs. */
+/**
+ * The options of a cluster node, and what it opens before any socket: its keys, data directory and
+ * logs.
+ */
 import { mkdir } from 'node:fs/promises';
 import {
   type Clock,
@@ -24,31 +27,32 @@ import {
 import { type ClusterKeys, parseAddress, readKeyFile } from '../../transport/index.ts';
 
 export interface ClusterNodeOptions {
+  /** The path of the data directory. */
   readonly data: string;
-  /** address of this machine to listen on */
+  /** The address of this machine to listen on. */
   readonly bind: string;
-  /** 0 takes a free port */
+  /** 0 picks a free port. */
   readonly port: number;
-  /** `host:port` that others reach this node at; the bound one unless given */
+  /** The `host:port` at which other nodes reach this one. Default: the bound address. */
   readonly advertise?: string | undefined;
-  /** `host:port` of nodes of the cluster; none for its first node */
+  /** The `host:port` of existing nodes; empty for the first node of a cluster. */
   readonly join: readonly string[];
   readonly keyFile: string | null;
   readonly voters: 1 | 3 | 5;
-  /** how many copies of each file the cluster is to have; what has been decided unless given */
+  /** How many copies of each file the cluster keeps. Default: its current setting. */
   readonly copies?: number | undefined;
-  /** a voter that has been dead for so long is replaced; a minute unless given */
+  /** A voter that has been dead this long is replaced. Default: one minute. */
   readonly replaceAfterMs?: number | undefined;
-  /** the most that this node sends for re-replication, in bytes per second */
+  /** Limits what this node sends for re-replication. */
   readonly repairBytesPerSecond?: number | undefined;
-  /** for experiments: the share of membership datagrams that is thrown away */
+  /** For experiments: the share of membership datagrams to drop. */
   readonly dropRate: number;
   readonly sync?: SyncMode;
-  /** threads of the kernel pool; 0 = none; default: see `KernelPool` */
+  /** The threads of the kernel pool, or 0 for none. `KernelPool` has the default. */
   readonly threads?: number | undefined;
   readonly clock?: Clock;
   readonly random?: Random;
-  /** where people read what happens, besides the log file */
+  /** Gets the same messages as the log file, for the user. */
   readonly console: Logger;
 }
 
@@ -62,15 +66,17 @@ export interface BaseParts {
   readonly random: Random;
   readonly log: Logger;
   readonly requests: RequestLogFile;
+  /** A random id that distinguishes this run of the node from earlier ones. */
   readonly boot: string;
   readonly keys: ClusterKeys | null;
   readonly closers: Closer[];
 }
 
+/** Locks the data directory and opens the logs. Adds a function to `closers` to undo each step. */
 export async function openBase(options: ClusterNodeOptions, closers: Closer[]): Promise<BaseParts> {
   const { clock = systemClock, random = systemRandom } = options;
   const keys = options.keyFile === null ? null : await readKeyFile(options.keyFile);
-  for (const seed of options.join) parseAddress(seed);
+  for (const seed of options.join) parseAddress(seed); // rejects a bad address early
   const dir = dataDir(options.data);
   const lock = await lockDataDir(dir.root, { socket: dir.socket });
   closers.push(() => lock.release());

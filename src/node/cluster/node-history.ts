@@ -1,8 +1,9 @@
 /**
- * Nodes that came, went and led, as this node has seen it: a line of JSON each, in its data directory.
+ * Records when nodes joined, left, died or became the leader, for the web UI. Each node keeps its
+ * own history, as JSON Lines in its data directory.
  *
- * 1. Joins and deaths are decided in the control log, with their times. A node that was away hears of it later, and once
- *    more after a restart: what is known is not noted twice.
+ * 1. Joins and deaths come from the control log, with their times. A restart replays that log, so
+ *    an event that is already in the history is skipped.
  * 2. A week is kept, and no more than `EVENTS_MAX` lines.
  */
 import { appendFile, readFile, writeFile } from 'node:fs/promises';
@@ -16,9 +17,9 @@ const EVENTS_MAX = 1000;
 export interface NodeHistoryOptions {
   readonly path: string;
   readonly control: ControlLog;
-  /** whether a node has said that it leaves; otherwise it died */
+  /** Whether a removed node had announced that it was leaving. Otherwise it died. */
   readonly hasLeft: (node: string) => boolean;
-  /** of this node */
+  /** The address of this node. */
   readonly address: string;
   readonly clock: Clock;
   readonly log: Logger;
@@ -28,6 +29,7 @@ export class NodeHistory {
   readonly #options: NodeHistoryOptions;
   readonly #unsubscribe: readonly (() => void)[];
   #events: readonly NodeEvent[] = [];
+  /** The end of a chain of file operations, which keeps them in order. */
   #writing: Promise<void>;
 
   constructor(options: NodeHistoryOptions) {
@@ -46,9 +48,8 @@ export class NodeHistory {
         }
       }),
       control.onRole((role) => {
-        const leads = role.kind === 'leader' ? options.address : null;
-        const node = role.kind === 'follower' ? role.leader : leads;
-        if (node !== null) this.#noteLeader(node);
+        if (role.kind === 'leader') this.#noteLeader(options.address);
+        else if (role.kind === 'follower' && role.leader !== null) this.#noteLeader(role.leader);
       }),
     ];
   }

@@ -1,4 +1,8 @@
-/** Asks the nodes that run tasks about them: the leader has no part in it. */
+/**
+ * Asks the nodes of a cluster directly for what only a task's own node has: logs, samples, hot keys
+ * and processes. Most requests go to all nodes, and leave out those that do not answer in time.
+ * `vm` is the address of a node, or its host name.
+ */
 
 import {
   askVersion,
@@ -32,7 +36,7 @@ export class TaskHosts {
   readonly #options: TaskHostsOptions;
   readonly #over: AbortSignal;
 
-  /** @param over aborts when nothing is asked any more */
+  /** @param over cancels all requests */
   constructor(options: TaskHostsOptions, over: AbortSignal) {
     this.#options = options;
     this.#over = over;
@@ -49,21 +53,22 @@ export class TaskHosts {
     return { files: answers.flat(), silent };
   }
 
-  /** The most frequent keys of its tasks, as far as nodes answer. */
+  /** The most frequent keys of a job's tasks. */
   async hotKeys(job: string): Promise<readonly HotKeyView[]> {
     return (await this.#askAll((host) => host.hotKeys(job))).answers.flat();
   }
 
-  /** The latest outputs of its tasks, from the nodes that answer. */
+  /** The latest outputs of a job's tasks. */
   async samples(job: string): Promise<readonly StageSample[]> {
     return (await this.#askAll((host) => host.samples(job))).answers.flat();
   }
 
-  /** From the nodes that answer. */
+  /** The time and state of a job's queries. */
   async queryFigures(job: string): Promise<readonly QueryFigures[]> {
     return (await this.#askAll((host) => host.queryFigures(job))).answers.flat();
   }
 
+  /** The processes that wait to run a job's code after `run()`, or have run it. */
   async keptProcesses(job: string): Promise<readonly KeptProcessView[]> {
     return (await this.#askAll((host) => host.keptProcesses(job))).answers.flat();
   }
@@ -79,6 +84,7 @@ export class TaskHosts {
     return { ...this.#options, answerMs: ANSWER_MS, over: this.#over };
   }
 
+  /** `answers` is in the order of the nodes, with a hole for each silent one, which `flat` drops. */
   async #askAll<T>(
     work: (host: TaskHost) => Promise<T>,
   ): Promise<{ readonly answers: readonly T[]; readonly silent: FoundLogs['silent'] }> {

@@ -1,4 +1,10 @@
-/** A run whose data directory has another owner. Its tasks, operators and connectors run in this process. */
+/**
+ * Runs a job as a "guest" in a data directory that another process, the "owner", has locked.
+ *
+ * The owner keeps the storage and the leader. The guest runs a worker of its own, so the job's
+ * tasks, operators and connectors stay in the user's process, and it forwards all other requests to
+ * the owner. The owner may change meanwhile, so each request asks `owners` for the current one.
+ */
 import { mkdirSync, rmSync } from 'node:fs';
 import {
   type CopyService,
@@ -57,7 +63,7 @@ export interface GuestRunOptions {
   readonly expected: JobSpec;
   readonly threads?: number | undefined;
   readonly clock: Clock;
-  /** As `OwnerLinkOptions.find`. */
+  /** Finds the next owner after one has exited. */
   find(): Promise<FoundOwner>;
 }
 
@@ -83,11 +89,13 @@ async function openParts(
   const folder = guestFolder(dataDir(data), id);
   const dir = { ...dataDir(data), groupsFile: folder.groupsFile };
   const log = fileLog(dir.nodeLog);
+  // The link to the owner is opened last, but the other parts need it until they are closed.
   let link: OwnerLink | null = null;
   closers.push(() => link?.close());
   mkdirSync(folder.path, { mode: 0o700 });
   closers.push(() => rmSync(folder.path, { recursive: true, force: true }));
   closers.push(await showPresence(dir, id));
+
   const operators = localOperators({ dir, clock, log, expected }, closers);
   const kernels = new KernelPool({ threads, log });
   closers.push(() => kernels.close());
@@ -119,6 +127,7 @@ async function openParts(
     dispatch(connection, [worker.receiverFor(connection)]),
   );
   closers.push(() => channels.close());
+
   const tasks = guestTasks(new NodeTasks({ worker, kernels, dir, vm: 'local' }), commands, clock);
   const receivers = (connection: Connection) => {
     const methods = { ...worker.methods(connection), ...methodsOf(guestTaskRequests, () => tasks) };
@@ -140,7 +149,10 @@ async function openParts(
 
 type SharedCommands = ReturnType<typeof sharedCommands>;
 
-/** One object for equal commands, so that a task gets the process which has described its file to the owner. */
+/**
+ * Maps equal commands to one object. Waiting processes are found by the identity of their command,
+ * and a task should reuse the process that has already described its file to the owner.
+ */
 function sharedCommands() {
   const known = new Map<string, OperatorCommand>();
   return {
@@ -157,6 +169,7 @@ function sharedCommands() {
   };
 }
 
+/** The requests that the owner can make of this guest. */
 function guestTasks(here: NodeTasks, commands: SharedCommands, clock: Clock): GuestTasks {
   return {
     kill: (pid) => here.kill(pid),
@@ -186,7 +199,8 @@ interface GuestParts {
 function runService(parts: GuestParts): RunService {
   const { owners, fs, operators, continuations, kernels, clock, close } = parts;
   const ask = <T>(work: (owner: Owner) => Promise<T>): Promise<T> => withOwner(owners, work);
-  const once = async function* <T>(items: (owner: Owner) => AsyncIterable<T>) {
+  // Unlike `ask`, this does not retry with the next owner, which would repeat items.
+  const streamOnce = async function* <T>(items: (owner: Owner) => AsyncIterable<T>) {
     yield* items(await owners.current());
   };
   const jobs: JobService = {
@@ -198,21 +212,22 @@ function runService(parts: GuestParts): RunService {
     },
     watch: (job, signal) =>
       itemsOfOwner(owners, signal, ({ service }) => service.watch(job, signal)),
-    state: (query) => once(({ service }) => service.state(query)),
-    readLog: (vm, part) => once(({ service }) => service.readLog(vm, part)),
+    state: (query) => streamOnce(({ service }) => service.state(query)),
+    readLog: (vm, part) => streamOnce(({ service }) => service.readLog(vm, part)),
   };
   const copies: CopyService = {
     ...forwarding<CopyService>(copyRequests, (work) =>
       ask(async ({ service }) => work(service.copies)),
     ),
-    readFrom: (address, name) => once(({ service }) => service.copies.readFrom(address, name)),
+    readFrom: (address, name) =>
+      streamOnce(({ service }) => service.copies.readFrom(address, name)),
   };
   return {
     ...nodeService({
       jobs,
       fs,
       copies,
-      logs: { searchLogs: (...args) => once(({ service }) => service.searchLogs(...args)) },
+      logs: { searchLogs: (...args) => streamOnce(({ service }) => service.searchLogs(...args)) },
       figures: { figures: () => ask(({ service }) => service.figures()) },
       close,
     }),
