@@ -1,6 +1,13 @@
 /**
- * Sends the batches of a supervisor to its present process, collects the answers, and gives up an input that
- * kills processes. It upholds L3, L4 and L6 of `process-supervisor.ts`.
+ * Sends queued batches to an operator process and collects its answers, one for each input.
+ *
+ * The queue outlives the processes; a `Session` is the conversation with the current one. Inputs
+ * have places 0, 1, 2, ... across all batches, and a batch's `base` is the place of its first
+ * input. After a crash, `PoisonDetector` limits how much is sent at once until it has isolated the
+ * input that kills the process. That input is marked as dead: it is skipped, and becomes a dead
+ * letter.
+ *
+ * `process-supervisor.ts` states the invariants; L3, L4 and L6 apply here.
  */
 import { BatchQueue } from './batch-queue.ts';
 import type { Exit } from './operator-process.ts';
@@ -12,7 +19,7 @@ import type { Session } from './supervisor-phase.ts';
 import type { DeadInput } from './types.ts';
 
 interface ExchangeEvents {
-  /** A process that owed nothing is about to get input. */
+  /** A process without unanswered inputs is about to get more. */
   readonly asking: () => void;
   /** Answers have been taken from the process. */
   readonly answered: () => void;
@@ -26,7 +33,7 @@ export class BatchExchange {
   readonly #poison: PoisonDetector;
   readonly #deaths: DeathRun;
   /** Place before which every input was answered at some time. */
-  #highest = 0;
+  #answeredUpTo = 0;
 
   constructor(options: SupervisorOptions, events: ExchangeEvents) {
     this.#options = options;
@@ -37,7 +44,7 @@ export class BatchExchange {
 
   /** Whether any process has ever answered an input. */
   get hasAnswers(): boolean {
-    return this.#highest > 0;
+    return this.#answeredUpTo > 0;
   }
 
   /** Collects what is answered, and then sends what may be sent. */
@@ -48,18 +55,22 @@ export class BatchExchange {
   }
 
   #feed(session: Session): void {
-    for (let job = this.queue.toSend(); job !== undefined; job = this.queue.toSend()) {
-      const allowed = this.#poison.allowance(job.base + job.sent, this.queue.answered);
-      const n = Math.min(job.aliveFrom(job.sent), allowed);
-      if (n === 0 || !session.process.canWrite) return;
+    for (let batch = this.queue.toSend(); batch !== undefined; batch = this.queue.toSend()) {
+      const allowed = this.#poison.allowance(batch.base + batch.sent, this.queue.answered);
+      const count = Math.min(batch.aliveFrom(batch.sent), allowed);
+      if (count === 0 || !session.process.canWrite) return;
       if (session.outstanding === 0) this.#events.asking();
-      const tags = job.nextTags(n);
-      session.send(job.send(n), n, tags);
+      const tags = batch.nextTags(count);
+      session.send(batch.send(count), count, tags);
     }
   }
 
-  /** Hands finished batches over; with `torn`, also takes answers of unfinished runs. */
-  collect(session: Session, torn: boolean): void {
+  /**
+   * Moves answers from the session into their batches, and hands over each complete batch. Answers
+   * are taken a whole run at a time, where a run is the sent inputs up to the next dead one.
+   * @param takesPartialRun also take the answers to the first part of a run
+   */
+  collect(session: Session, takesPartialRun: boolean): void {
     for (let { head } = this.queue; head !== undefined; head = this.queue.head) {
       head.passDead();
       if (head.isAnswered) {
@@ -68,18 +79,22 @@ export class BatchExchange {
         continue;
       }
       const run = Math.min(head.aliveFrom(head.answered), head.sent - head.answered);
-      const n = torn ? Math.min(run, session.ready) : run;
-      if (n === 0 || n > session.ready) return;
-      const taken = session.take(n);
+      const count = takesPartialRun ? Math.min(run, session.ready) : run;
+      if (count === 0 || count > session.ready) return;
+      const taken = session.take(count);
       const first = head.answered;
-      head.accept(taken, n);
-      for (const each of taken.dead) this.#bury(head, { ...each, index: first + each.index });
+      head.accept(taken, count);
+      for (const dead of taken.dead) this.#markDead(head, { ...dead, index: first + dead.index });
       this.#events.answered();
-      this.#highest = Math.max(this.#highest, head.base + head.answered);
+      this.#answeredUpTo = Math.max(this.#answeredUpTo, head.base + head.answered);
     }
   }
 
-  /** Takes the last answers of a dead process, and gives up the input that is to blame. False if that is not allowed. */
+  /**
+   * Takes the last answers of a crashed process, and marks the input that caused the crash as dead
+   * if it is known by now.
+   * @returns false if the protocol cannot trace the crash to that input, so the operator has failed
+   */
   blame(session: Session, exit: Exit, reason: string): boolean {
     this.collect(session, true);
     const first = this.queue.answered;
@@ -93,17 +108,17 @@ export class BatchExchange {
         this.#events.fail('OPERATOR_CRASH_UNTRACED', { reason, handling });
         return false;
       }
-      this.#bury(head, { index: first - head.base, reason, trace });
+      this.#markDead(head, { index: first - head.base, reason, trace });
     }
     return true;
   }
 
-  /** Gives an input up; with too many in a row, the operator too. */
-  #bury(job: PendingBatch, dead: DeadInput): void {
+  /** Marks an input as dead. Too many in a row fail the operator, unless they are being retried. */
+  #markDead(batch: PendingBatch, dead: DeadInput): void {
     const { reason, trace } = dead;
-    job.bury(dead);
+    batch.bury(dead);
     this.#options.onEvent({ kind: 'dead-input', reason, trace });
-    const first = this.#deaths.add(job.base + dead.index, dead, () => job.quote(dead.index));
-    if (first !== null && !job.isRetried) this.#events.fail('OPERATOR_CRASHES_ALWAYS', first);
+    const failure = this.#deaths.add(batch.base + dead.index, dead, () => batch.quote(dead.index));
+    if (failure !== null && !batch.isRetried) this.#events.fail('OPERATOR_CRASHES_ALWAYS', failure);
   }
 }

@@ -1,4 +1,10 @@
-/** What the engine says about a batch besides its records, and what a process says back. See `native-proto/batch.md`. */
+/**
+ * The metadata of a batch: the tags that the engine sends to a Python process with the records, and
+ * the feedback that comes back with the results. `native-proto/batch.md` specifies both.
+ *
+ * A producer is an upstream task, a part is a stage of a Python file, and a split is one file or
+ * partition of a source.
+ */
 import type { RecordLayout, SplitNotice } from '../tuples/index.ts';
 
 /** By part name, how the keys of a keyed part are divided among its tasks. */
@@ -36,9 +42,9 @@ export interface BatchTags {
   readonly retry?: true;
   /** The records are ordinary ones that failed before. */
   readonly retried?: true;
-  /** The job's `tableGeneration`. It is a tag, so that replayed input waits for the same versions again. */
+  /** The job's `tableGeneration`, so that replayed input waits for the same lookup tables. */
   readonly generation?: number;
-  /** The wall clock in milliseconds. It is a tag, so that replayed input finds the same wrong clocks. */
+  /** The wall clock in milliseconds, so that a replay finds the same event times implausible. */
   readonly receivedAt?: number;
   /** The round of sampling, while the web UI shows samples. */
   readonly sample?: number;
@@ -69,11 +75,11 @@ export interface ReportedQuery {
   /** The fingerprint of its plan. */
   readonly plan: string;
   readonly total: number;
-  /** For absorbing the batches of each table. */
+  /** The time spent on taking in the batches of each table. */
   readonly tables: readonly number[];
-  /** For each statement of the plan. */
+  /** The time spent in each statement of the plan. */
   readonly statements: readonly number[];
-  /** By store. */
+  /** The number of rows in each store. */
   readonly rows: Readonly<Record<string, number>>;
 }
 
@@ -95,11 +101,11 @@ export interface InputFeedback {
   readonly keys?: number | undefined;
   /** Some output records as text, by step. */
   readonly samples?: Readonly<Record<string, readonly string[]>> | undefined;
-  /** By step. */
+  /** The figures of each query, by the name of its step. */
   readonly queries?: Readonly<Record<string, ReportedQuery>> | undefined;
 }
 
-/** The feedback of two consecutive answers. */
+/** Combines the feedback of two consecutive answers. The later one wins wherever it has a value. */
 export function mergeFeedback(
   earlier: InputFeedback | undefined,
   later: InputFeedback | undefined,

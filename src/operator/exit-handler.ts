@@ -1,6 +1,13 @@
 /**
- * Decides what follows the exit of an operator process: another process, the last answer, or a fault.
- * It upholds L5, L7 and L9 of `process-supervisor.ts`.
+ * Decides what to do when an operator process exits: restart it, accept its final output, or fail.
+ *
+ * That depends on the phase in which its supervisor (`process-supervisor.ts`) was:
+ *
+ *   starting    No input is to blame. Try a few times, then fail.
+ *   replaying   It died while rebuilding its state. Try up to `crashLimit` times.
+ *   running     Look for the input that killed it, and restart. A clean exit is a fault.
+ *   probing     It was silent, so its input was closed. If it answered then, it buffers its output.
+ *   ending      The input has ended, so the exit is expected. Restart only if it was killed.
  */
 import type { BatchExchange } from './batch-exchange.ts';
 import { startedBy } from './command/resolve-operator.ts';
@@ -13,10 +20,10 @@ import type { Session, SupervisorPhase } from './supervisor-phase.ts';
 interface Supervisor {
   readonly phase: () => SupervisorPhase;
   readonly restart: (exit: Exit) => void;
-  /** Hands over the last answer. */
+  /** Hands over the final output of the process. */
   readonly leave: (session: Session) => void;
   readonly close: (session: Session) => void;
-  /** Fails an operator that wrote its answers to its log. */
+  /** Fails the operator if it wrote its answers to its log, and returns whether it did. */
   readonly answersToLog: (session: Session) => boolean;
   readonly fail: Fail;
 }
@@ -27,9 +34,9 @@ export class ExitHandler {
   readonly #supervisor: Supervisor;
   #startFailures = 0;
   #rebuildFailures = 0;
-  #endDeaths = 0;
-  /** What the present process has failed to do in time, which explains its exit better than the signal does. */
-  #overdue: string | null = null;
+  #exitsAfterInput = 0;
+  /** Why the current process timed out, if it did. That explains its exit better than the signal. */
+  #timeoutReason: string | null = null;
 
   constructor(options: SupervisorOptions, exchange: BatchExchange, supervisor: Supervisor) {
     this.#options = options;
@@ -41,8 +48,10 @@ export class ExitHandler {
     return this.#rebuildFailures > 0;
   }
 
+  // The supervisor reports the progress of each process through the following methods.
+
   spawning(): void {
-    this.#overdue = null;
+    this.#timeoutReason = null;
   }
 
   running(): void {
@@ -56,7 +65,7 @@ export class ExitHandler {
 
   /** A start that has timed out is not tried again. */
   timedOut(reason: string): void {
-    this.#overdue = reason;
+    this.#timeoutReason = reason;
     if (this.#supervisor.phase().kind === 'starting') this.#startFailures = START_TRIES;
   }
 
@@ -66,15 +75,17 @@ export class ExitHandler {
     const phase = this.#supervisor.phase();
     if (phase.kind === 'closed' || phase.kind === 'leaving') return this.#supervisor.close(session);
     if (session.protocol.rollback !== undefined) {
-      this.#exchange.queue.takeBack(true); // rerun undelivered batches from the start (L4)
+      this.#exchange.queue.takeBack(true); // rerun undelivered batches from their start
       this.#supervisor.restart({
         ...exit,
         how: `returned to its last commit ${session.protocol.rollback}`,
       });
       return session.wake();
     }
-    if (phase.kind === 'ending') return this.#onEnded(session, exit);
-    if (phase.kind === 'starting' || (!this.#exchange.hasAnswers && neverRead(session, exit))) {
+    if (phase.kind === 'ending') return this.#onExitAfterInput(session, exit);
+    const failedToStart =
+      phase.kind === 'starting' || (!this.#exchange.hasAnswers && neverRead(session, exit));
+    if (failedToStart) {
       this.#onFailedStart(exit, session.process.stderr.all());
       return;
     }
@@ -89,13 +100,14 @@ export class ExitHandler {
       });
       return;
     }
-    this.#onDeath(session, exit);
+    this.#onCrash(session, exit);
   }
 
-  #onFailedStart(exit: Exit, said: string): void {
+  #onFailedStart(exit: Exit, stderr: string): void {
     this.#startFailures += 1;
-    if (this.#startFailures >= startTries(exit) || exit.pid === 0) {
-      const how = this.#overdue ?? startedBy(this.#options.protocol.command, exit, said);
+    const wasNeverSpawned = exit.pid === 0;
+    if (this.#startFailures >= startTries(exit) || wasNeverSpawned) {
+      const how = this.#timeoutReason ?? startedBy(this.#options.protocol.command, exit, stderr);
       this.#supervisor.fail('OPERATOR_START_FAILED', { how });
       return;
     }
@@ -105,7 +117,7 @@ export class ExitHandler {
   #onFailedReplay(session: Session, exit: Exit): void {
     this.#rebuildFailures += 1;
     if (exit.code === 0 || this.#rebuildFailures >= this.#options.crashLimit) {
-      const reason = this.#overdue ?? exit.how;
+      const reason = this.#timeoutReason ?? exit.how;
       this.#supervisor.fail('OPERATOR_REBUILD_FAILED', { inputs: session.sent, reason });
       return;
     }
@@ -113,21 +125,27 @@ export class ExitHandler {
     session.wake();
   }
 
-  #onDeath(session: Session, exit: Exit): void {
-    if (!this.#exchange.blame(session, exit, this.#overdue ?? exit.how)) return;
+  #onCrash(session: Session, exit: Exit): void {
+    const canContinue = this.#exchange.blame(session, exit, this.#timeoutReason ?? exit.how);
+    if (!canContinue) return;
     if (this.#supervisor.phase().kind === 'closed') return;
-    this.#exchange.queue.takeBack(this.#options.rebuild !== null); // stateful: discard answers (L4)
+    // A stateful operator reruns whole batches, so that its answers and state come from one run.
+    const isStateful = this.#options.rebuild !== null;
+    this.#exchange.queue.takeBack(isStateful);
     this.#supervisor.restart(exit);
   }
 
-  #onEnded(session: Session, exit: Exit): void {
+  #onExitAfterInput(session: Session, exit: Exit): void {
     const { rebuild, crashLimit } = this.#options;
-    const killed = exit.signal !== null && this.#overdue === null;
-    const isLost = rebuild === null && session.protocol.hasOutput; // no other process can repeat it
-    this.#endDeaths += 1;
-    if (killed && !isLost && this.#endDeaths < crashLimit) return this.#supervisor.restart(exit);
+    const killed = exit.signal !== null && this.#timeoutReason === null;
+    // Without a way to rebuild its state, no other process could repeat its final output.
+    const isOutputLost = rebuild === null && session.protocol.hasOutput;
+    this.#exitsAfterInput += 1;
+    if (killed && !isOutputLost && this.#exitsAfterInput < crashLimit)
+      return this.#supervisor.restart(exit);
     if (session.answersAtEnd && this.#supervisor.answersToLog(session)) return;
-    const how = this.#overdue ?? session.protocol.faultAtEnd(exit, session.process.stderr.all());
+    const how =
+      this.#timeoutReason ?? session.protocol.faultAtEnd(exit, session.process.stderr.all());
     const remedy = remedyAtEnd(this.#options);
     if (how !== null) return this.#supervisor.fail('OPERATOR_END_FAILED', { how, remedy });
     this.#supervisor.leave(session);

@@ -1,13 +1,17 @@
 /**
- * One operator process: its pipes, the end of its stderr and its exit.
+ * Spawns one operator process, connects its pipes, keeps the end of its stderr and reports its
+ * exit. A Python script may run under the "shim", a wrapper that buffers its output and reports its
+ * status on a pipe of its own.
  *
  * 1. It leads its own process group. When it exits, whatever is left of the group is killed, so its
  *    pipes close and `exited` is called once, after the last byte of stdout, stderr and status.
- * 2. A grandchild that left the group may hold a pipe open: `exited` waits `PIPES_MS`, and longer only
- *    while output arrives. So output that waited in the pipes is read, however slow this program is.
- * 3. Errors on stdin come from a process that is about to exit; its exit says why. Its last answers are still read.
+ * 2. A grandchild that left the group may hold a pipe open: `exited` waits `PIPES_MS`, and longer
+ *    only while output arrives. So output that waited in the pipes is read, however slow this
+ *    program is.
+ * 3. Errors on stdin come from a process that is about to exit; its exit says why. Its last answers
+ *    are still read.
  * 4. Texts given to `write` must not change until they are answered.
- * 5. Of a process with the batch protocol both standard outputs are the log.
+ * 5. The batch protocol uses a socket for inputs and answers, so stdout is logged like stderr.
  */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
@@ -25,18 +29,24 @@ import type { OperatorCommand, TaskLogSink } from './types.ts';
 
 /** How long pipes may stay open after the exit of the process. */
 const PIPES_MS = 1000;
-/** Time to read what is in the pipes. */
-const LOOK_MS = 20;
-/** How often more may come after that: a grandchild may never be silent. */
-const LOOKS_MAX = 500;
+/** After that, the pipes are closed once they have been silent for this long. */
+const SILENCE_MS = 20;
+/** The most such intervals to wait, because a grandchild may never fall silent. */
+const SILENCE_CHECKS_MAX = 500;
 /** From SIGTERM, at which the shim hands over its answers, to SIGKILL. */
 const STOP_MS = 2000;
 
-const BEGAN = 114; // 'r'
-const EXCEPTION = 120; // 'x'
-const STOPPED = 116; // 't'
-const FORGOT = 102; // 'f'
-const QUIET = 113; // 'q'
+// The bytes that the shim writes to its status pipe.
+/** The script has begun to read. */
+const BEGAN = 'r'.charCodeAt(0);
+/** All answers were flushed before an uncaught exception. */
+const EXCEPTION = 'x'.charCodeAt(0);
+/** All answers were flushed after SIGTERM. */
+const STOPPED = 't'.charCodeAt(0);
+/** The script was started again within the process, and has lost its state. */
+const FORGOT = 'f'.charCodeAt(0);
+/** The script keeps reading without having answered anything. */
+const QUIET = 'q'.charCodeAt(0);
 
 /** How a process ended. */
 export interface Exit {
@@ -76,7 +86,7 @@ export interface ProcessOptions {
 
 export class OperatorProcess {
   readonly stderr = new StderrTail();
-  /** Wall time, for comparison with the stamps of files. */
+  /** Wall time, for comparison with the modification times of files. */
   readonly startedAt: number;
   #options: ProcessOptions;
   readonly #child: ChildProcess;
@@ -100,7 +110,7 @@ export class OperatorProcess {
     this.#listen();
   }
 
-  /** Goes on with other callbacks and another log, which is given what the process has written so far. */
+  /** Hands the process to a new owner, whose log first gets the stderr so far. */
   adopt(options: Pick<ProcessOptions, 'owner' | 'groups' | 'log'>): void {
     this.#options = { ...this.#options, ...options };
     options.groups.started(this.pid, this.#directory ?? '');
@@ -117,7 +127,7 @@ export class OperatorProcess {
     return this.pid !== 0 && this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
-  /** A stamp in the future comes from another clock, and does not count. */
+  /** A time in the future comes from another machine's clock, and does not count. */
   wasRunningAt(wallMs: number): boolean {
     return this.startedAt < wallMs && wallMs <= this.#options.clock.wall();
   }
@@ -176,12 +186,13 @@ export class OperatorProcess {
   }
 
   /**
-   * Where inputs go; a process of the batch protocol has a socket for them and for its answers (5). Null when no
-   * pipes could be made: then the process was not started, as its `error` event says.
+   * Where inputs go; a process of the batch protocol has a socket for them and for its answers (5).
+   * Null when no pipes could be made: then the process was not started, as its `error` event says.
    */
   get #input(): Writable | null {
     const { stdio, stdin } = this.#child;
-    return this.#hasSocket ? ((stdio?.[SOCKET_FD] as Duplex | null) ?? null) : (stdin ?? null);
+    if (!this.#hasSocket) return stdin ?? null;
+    return (stdio?.[SOCKET_FD] as Duplex | null) ?? null;
   }
 
   get #hasSocket(): boolean {
@@ -207,9 +218,9 @@ export class OperatorProcess {
       this.#options.owner.output(chunk);
     });
     output?.on('end', () => this.#options.owner.closedStdout());
-    for (const pipe of this.#hasSocket
-      ? [this.#child.stdout, this.#child.stderr]
-      : [this.#child.stderr]) {
+    const { stdout, stderr } = this.#child;
+    const loggedPipes = this.#hasSocket ? [stdout, stderr] : [stderr];
+    for (const pipe of loggedPipes) {
       pipe?.on('data', (chunk: Buffer) => {
         this.stderr.push(chunk);
         this.#options.log?.write(chunk);
@@ -221,8 +232,7 @@ export class OperatorProcess {
       if (chunk.includes(BEGAN)) this.#options.owner.began();
       if (chunk.includes(QUIET)) this.#options.owner.readsOn?.();
     });
-    for (const pipe of [output, this.#child.stdout, this.#child.stderr, status])
-      pipe?.on('error', () => {}); // as for stdin, the exit reports the cause (3)
+    for (const pipe of [output, stdout, stderr, status]) pipe?.on('error', () => {}); // as for stdin, the exit reports the cause (3)
     this.#child.on('exit', () => this.#reap());
     this.#child.on('close', (code, signal) => this.#finish(code, signal));
   }
@@ -230,14 +240,15 @@ export class OperatorProcess {
   #reap(): void {
     signalGroup(this.pid, 'SIGKILL'); // kill the rest of the group, so that the pipes close (1)
     this.#timer?.cancel();
-    this.#timer = this.#options.clock.timer(PIPES_MS, () => this.#look(1));
+    this.#timer = this.#options.clock.timer(PIPES_MS, () => this.#closeWhenSilent(1));
   }
 
-  /** 2: closes the pipes when no output came between two looks. */
-  #look(times: number): void {
+  /** Closes pipes that a grandchild holds open, as soon as no more output arrives (2). */
+  #closeWhenSilent(times: number): void {
     const before = this.#chunks;
-    this.#timer = this.#options.clock.timer(LOOK_MS, () => {
-      if (this.#chunks > before && times < LOOKS_MAX) return this.#look(times + 1);
+    this.#timer = this.#options.clock.timer(SILENCE_MS, () => {
+      if (this.#chunks > before && times < SILENCE_CHECKS_MAX)
+        return this.#closeWhenSilent(times + 1);
       for (const pipe of this.#child.stdio) pipe?.destroy();
       this.#finish(this.#child.exitCode, this.#child.signalCode);
     });
@@ -252,14 +263,14 @@ export class OperatorProcess {
       pid: this.pid,
       code,
       signal,
-      how: this.#how(code, signal),
+      how: this.#describeExit(code, signal),
       began: this.#options.command.shim ? this.hasBegun : null,
       exact: this.#status.includes(EXCEPTION) || this.#status.includes(STOPPED),
       stopped: this.#stopped,
     });
   }
 
-  /** False when that needs more open files than there may be: the next start does it (`reapOrphans`). */
+  /** False if it fails, as when no more files can be opened. `reapOrphans` then removes it later. */
   #removeDirectory(): boolean {
     try {
       if (this.#directory !== null) rmSync(this.#directory, { recursive: true, force: true });
@@ -269,7 +280,7 @@ export class OperatorProcess {
     }
   }
 
-  #how(code: number | null, signal: NodeJS.Signals | null): string {
+  #describeExit(code: number | null, signal: NodeJS.Signals | null): string {
     if (this.#spawnError !== null) {
       const { cwd } = this.#options.command;
       const noFolder = cwd !== '' && !existsSync(cwd);

@@ -1,26 +1,31 @@
 /**
- * One place for an operator process, and the batches that wait for it. Processes come and go; the
- * supervisor stays. What goes over the pipes is up to the protocol (`protocol.ts`).
+ * Keeps one operator process running, feeds it batches, and replaces it when it dies.
  *
- * L1. The n-th answer of a process belongs to the n-th input that it was sent. A fresh process has a
- *     fresh session; an incomplete answer dies with its process.
+ *   down -> starting -> (replaying) -> running -> ending -> leaving -> closed
+ *
+ * A stateful operator replays its stored input or state first. `ending` waits for the output that
+ * follows the end of input, the "last answer", and `leaving` waits only for the exit. A session is
+ * the conversation with one process. `protocol.ts` defines what goes over the pipes,
+ * `batch-exchange.ts` moves the batches, and `exit-handler.ts` decides what follows an exit.
+ *
+ * L1. The n-th answer of a process belongs to the n-th input that it was sent. A new process has a
+ *     new session, so an incomplete answer is dropped with its process.
  * L2. Events record facts and call `#resume()`; only it starts, feeds and collects.
  * L3. Inputs have places 0, 1, 2, ... in the order of `add`; `PoisonDetector` reasons about places.
- * L4. A stateless supervisor keeps answers that were complete when its process died. A stateful supervisor
- *     throws away those of a batch that was not delivered: the batch runs again from its start on
- *     the rebuilt state, so answers and state cannot come from different runs.
- * L5. Where a process says when it begins to read, nothing is sent before that: a death until then is
- *     the script's own fault and not an input's.
- * L6. The very first input goes alone: an operator that answers it twice, or only when more input
- *     comes, is found out before anything else is sent. Where the protocol rules that out, nothing waits for it.
- * L7. When the input has ended, everything up to the exit is the last answer. A process that is killed before that takes its
- *     answer with it, and another one is asked. One that lacks inputs which a predecessor had answered says so (`sawAll`).
- *     Where the protocol has a word for the end, nobody waits for the exit but `kill`, which lets the process leave by itself.
- * L8. A script that reads on although it has answered nothing reads everything before it answers. Where
- *     its inputs are kept, each of them counts as dropped; any output before the end would belong to no
- *     input.
+ * L4. When a stateless process dies, its complete answers are kept. For a stateful one, an
+ *     undelivered batch runs again from its start, so answers and state come from the same run.
+ * L5. If the protocol reports when a process begins to read, nothing is sent before that. A crash
+ *     until then is therefore the script's fault, not an input's.
+ * L6. The very first input is sent alone. That exposes an operator that answers twice, or only when
+ *     more input comes. Protocols in which this cannot happen skip the check.
+ * L7. All output between the end of input and the exit is the last answer. If the process is killed
+ *     meanwhile, a new one is asked, and `sawAll` says whether it has seen all input. If the
+ *     protocol marks the end of the answer, only `kill` waits for the exit, and does not force it.
+ * L8. A script that keeps reading without answering is taken to answer only at the end. That is
+ *     allowed if its inputs can be replayed. Each then counts as dropped, and early output is a
+ *     fault.
  * L9. Faults that a retry cannot cure (wrong protocol, early exit, closed stdout) fail the pool at
- *     once; only `PoisonDetector` gives an input up.
+ *     once. Only `PoisonDetector` turns a crashing input into a dead letter.
  */
 import { assert, fault, present, reasonOf, type Timer } from '../core/index.ts';
 import { BatchExchange } from './batch-exchange.ts';
@@ -58,25 +63,25 @@ export class ProcessSupervisor {
   readonly #exchange: BatchExchange;
   readonly #queue: BatchQueue;
   readonly #exits: ExitHandler;
-  readonly #watch: SilenceTimer;
+  readonly #silence: SilenceTimer;
   #phase: SupervisorPhase = { kind: 'down' };
   #restarts = 0;
-  #started = 0;
-  #probed = false;
+  #spawnCount = 0;
+  #hasProbed = false;
   /** The present process lacks inputs that were answered before it was started. */
-  #forgetful = false;
+  #missedInputs = false;
   #timer: Timer | null = null;
   readonly #running = Promise.withResolvers<void>();
   readonly #gone = Promise.withResolvers<void>();
   /** The last answer, once `finish` was called. */
-  #last: PromiseWithResolvers<LastAnswer> | null = null;
+  #lastAnswer: PromiseWithResolvers<LastAnswer> | null = null;
   #endTags: BatchTags | undefined;
 
   constructor(options: SupervisorOptions) {
     this.#options = options;
     this.#running.promise.catch(() => {}); // start() rejects, everybody else is told by onFailed
     this.#exchange = new BatchExchange(options, {
-      asking: () => this.#watch.progress(),
+      asking: () => this.#silence.progress(),
       answered: () => this.#exits.answered(),
       fail: (code, parameters) => this.#fail(code, parameters),
     });
@@ -89,7 +94,7 @@ export class ProcessSupervisor {
       answersToLog: (session) => this.#answersToLog(session),
       fail: (code, parameters) => this.#fail(code, parameters),
     });
-    this.#watch = new SilenceTimer({
+    this.#silence = new SilenceTimer({
       clock: options.clock,
       isWaiting: () => isWaiting(this.#phase),
       limitMs: () => silenceLimit(this.#phase, options),
@@ -126,12 +131,12 @@ export class ProcessSupervisor {
   }
 
   /** Adds a batch; `onAnswered` follows when a batch has its answers. */
-  add(job: PendingBatch): void {
-    this.#queue.add(job);
+  add(batch: PendingBatch): void {
+    this.#queue.add(batch);
     this.#resume();
   }
 
-  /** Takes in what the process has answered of the first batch, also when that is not all of it. */
+  /** Collects the answers so far, even if they cover only a part of the first batch. */
   takeParts(): void {
     if (this.#phase.kind === 'running') this.#exchange.collect(this.#phase.session, true);
   }
@@ -141,14 +146,14 @@ export class ProcessSupervisor {
     if (this.#phase.kind === 'down') this.#spawn();
   }
 
-  /** Ends the input and gives the last answer (L7). For a supervisor without unanswered input. */
+  /** Ends the input and resolves with the last answer (L7). All input must have been answered. */
   finish(tags?: BatchTags): Promise<LastAnswer> {
     this.#endTags = tags;
     assert(this.#queue.length === 0, 'a supervisor ends when everything is answered');
-    this.#last ??= Promise.withResolvers();
-    this.#last.promise.catch(() => {}); // onFailed tells the pool as well
+    this.#lastAnswer ??= Promise.withResolvers();
+    this.#lastAnswer.promise.catch(() => {}); // onFailed tells the pool as well
     this.#resume();
-    return this.#last.promise;
+    return this.#lastAnswer.promise;
   }
 
   /** Kills the process group, drops what is unanswered, waits until it is gone. */
@@ -161,7 +166,7 @@ export class ProcessSupervisor {
       operator: operatorName(this.#options.protocol.command),
     });
     this.#running.reject(closed);
-    this.#last?.reject(closed);
+    this.#lastAnswer?.reject(closed);
     session?.process.kill();
     if (session === null || session.process.hasEnded) this.#gone.resolve();
     session?.wake();
@@ -176,26 +181,26 @@ export class ProcessSupervisor {
     this.#phase = phase;
     this.#timer?.cancel();
     this.#timer = null;
-    if (phase.kind === 'down' || phase.kind === 'closed') this.#watch.cancel();
+    if (phase.kind === 'down' || phase.kind === 'closed') this.#silence.cancel();
   }
 
   /** The one place that decides what happens next (L2). */
   #resume(): void {
-    const wanted = this.#queue.length > 0 || this.#last !== null;
-    if (this.#phase.kind === 'down' && wanted) this.#spawn();
+    const needsProcess = this.#queue.length > 0 || this.#lastAnswer !== null;
+    if (this.#phase.kind === 'down' && needsProcess) this.#spawn();
     if (this.#phase.kind === 'replaying') this.#phase.session.wake();
     if (this.#phase.kind !== 'running') return;
     const { session } = this.#phase;
     this.#exchange.advance(session);
-    if (this.#last !== null && this.#queue.length === 0) this.#endInput(session);
+    if (this.#lastAnswer !== null && this.#queue.length === 0) this.#endInput(session);
   }
 
   #spawn(): void {
     const { protocol } = this.#options;
     this.#exits.spawning();
-    if (this.#started > 0) this.#restarts += 1;
-    this.#forgetful = this.#options.rebuild === null && this.#exchange.hasAnswers;
-    this.#started += 1;
+    if (this.#spawnCount > 0) this.#restarts += 1;
+    this.#missedInputs = this.#options.rebuild === null && this.#exchange.hasAnswers;
+    this.#spawnCount += 1;
     const session: Session = new ProcessSession(
       protocol.start({
         ...this.#options,
@@ -211,11 +216,12 @@ export class ProcessSupervisor {
       protocol,
     );
     this.#become({ kind: 'starting', session });
-    this.#watch.progress();
+    this.#silence.progress();
     this.#options.onEvent({ kind: 'started', pid: session.process.pid });
     if (!protocol.saysBegin && session.process.pid !== 0) this.#onBegan(session);
   }
 
+  /** The process is ready to read. Checks its code and rebuilds its state, where either is needed. */
   #onBegan(session: Session): void {
     if (this.#phase.kind !== 'starting') return;
     const { rebuild, checkLoaded } = this.#options;
@@ -225,11 +231,13 @@ export class ProcessSupervisor {
     const prepare = async (): Promise<void> => {
       const code = checkLoaded && (await checkLoaded());
       if (!isWanted()) return;
-      // It may have loaded an earlier text. It is replaced only once, because a script may write its own modules.
+      // If a file was saved after the process started, it may have loaded the old text. It is
+      // replaced only once, because a script may write its own modules.
       const isStale = code?.files.some(({ savedAt }) => session.process.wasRunningAt(savedAt));
       if (isStale && !this.#exits.hasFailedReplay) return session.process.kill();
       if (code) session.protocol.pin?.(code);
-      if (rebuild !== null) await session.replay(rebuild(), isWanted, () => this.#watch.progress());
+      if (rebuild !== null)
+        await session.replay(rebuild(), isWanted, () => this.#silence.progress());
       if (isWanted()) this.#run(session);
     };
     prepare().catch((error: unknown) => {
@@ -274,15 +282,18 @@ export class ProcessSupervisor {
     if (this.#phase.kind === 'closed') return;
     if (protocol.hasBegun) this.#onBegan(session);
     const isEnding = this.#phase.kind === 'ending';
-    if (protocol.progress > before) this.#watch.progress();
-    if (protocol.breach !== null) this.#onBreach(session, protocol.breach);
-    else if (isEnding) {
+    if (protocol.progress > before) this.#silence.progress();
+    if (protocol.breach !== null) return this.#onBreach(session, protocol.breach);
+    if (isEnding) {
       if (protocol.hasEnded) this.#leave(session);
-    } else if (protocol.answered > session.sent || session.answersAtEnd)
-      this.#fail('OPERATOR_TOO_MANY_ANSWERS', {});
+      return;
+    }
+    const isUnasked = protocol.answered > session.sent || session.answersAtEnd;
+    if (isUnasked) this.#fail('OPERATOR_TOO_MANY_ANSWERS', {});
     else this.#resume();
   }
 
+  /** The process has violated the protocol, or has refused to continue. */
   #onBreach(session: Session, { answer, line, expected, tooLong, refused }: AnswerBreach): void {
     if (refused !== undefined) return this.#fail(REFUSAL_FAULTS[refused.cause], refused);
     const isEnding = this.#phase.kind === 'ending';
@@ -291,12 +302,12 @@ export class ProcessSupervisor {
     else this.#fail('OPERATOR_PROTOCOL', { line, expected, key });
   }
 
-  /** Without waiting batches, the process is started again with the next one. */
+  /** Replaces a process that was still starting at once, and any other when there is work. */
   #restart(exit: Exit): void {
-    const wanted = this.#phase.kind === 'starting' || this.#phase.kind === 'replaying';
+    const needsProcess = this.#phase.kind === 'starting' || this.#phase.kind === 'replaying';
     this.#become({ kind: 'down' });
     this.#options.onEvent({ kind: 'restarting', restarts: this.#restarts + 1, why: exit.how });
-    if (wanted) this.#spawn();
+    if (needsProcess) this.#spawn();
     else this.#resume();
   }
 
@@ -304,7 +315,7 @@ export class ProcessSupervisor {
 
   #endInput(session: Session): void {
     this.#become({ kind: 'ending', session });
-    this.#watch.progress();
+    this.#silence.progress();
     session.protocol.endInput(this.#endTags);
   }
 
@@ -313,10 +324,11 @@ export class ProcessSupervisor {
     this.#gone.resolve();
   }
 
+  /** Hands over the last answer. A process that the protocol keeps alive passes to the owner. */
   #leave(session: Session): void {
     this.#become({ kind: 'leaving', session });
-    const sawAll = !this.#forgetful && !session.process.hasForgotten;
-    this.#last?.resolve({ ...session.takeLast(), sawAll });
+    const sawAll = !this.#missedInputs && !session.process.hasForgotten;
+    this.#lastAnswer?.resolve({ ...session.takeLast(), sawAll });
     if (!session.protocol.isKept || session.process.hasEnded) return;
     this.#options.keep(session.process);
     this.#close(null);
@@ -325,7 +337,8 @@ export class ProcessSupervisor {
   #onClosedStdout(session: Session): void {
     const isAtWork = ['running', 'replaying'].includes(this.#phase.kind);
     if (this.session !== session || !isAtWork) return;
-    // On a busy machine the first timer fires before an exit is read that came long ago.
+    // Usually the process is exiting. On a busy machine, one timer can fire before that exit is
+    // noticed, so a second one follows.
     this.#timer = this.#options.clock.timer(SUPERVISOR_LIMITS.closedStdoutMs, () => {
       this.#timer = this.#options.clock.timer(SUPERVISOR_LIMITS.exitMs, () => {
         const { unanswered } = this.#queue;
@@ -336,6 +349,7 @@ export class ProcessSupervisor {
 
   // --- silence
 
+  /** The process has been silent for too long. Stops it, unless it may only be buffering output. */
   #onOverdue(): void {
     const session = present(this.session, 'only a process can be silent');
     const { process } = session;
@@ -348,13 +362,13 @@ export class ProcessSupervisor {
     }
     if (shim && !this.#exchange.hasAnswers && this.#answersToLog(session)) return;
     const mayBuffer = !protocol.answersAtOnce && (!shim || !this.#exchange.hasAnswers);
-    if (this.#phase.kind === 'replaying' || this.#probed || !mayBuffer) process.stop();
+    if (this.#phase.kind === 'replaying' || this.#hasProbed || !mayBuffer) process.stop();
     else this.#probe(session);
   }
 
-  /** Once per supervisor: does the operator answer as soon as its input ends? */
+  /** Ends the input to see whether answers then appear, which proves that they were buffered. */
   #probe(session: Session): void {
-    this.#probed = true;
+    this.#hasProbed = true;
     this.#become({ kind: 'probing', session, answered: session.protocol.answered });
     session.protocol.endInput();
     this.#timer = this.#options.clock.timer(SUPERVISOR_LIMITS.bufferProbeMs, () =>

@@ -1,8 +1,10 @@
 /**
- * What the process pool asks of a protocol.
+ * The interface between the pool of operator processes and a wire protocol (`lines/` or `batch/`).
  *
- * The pool numbers inputs, starts processes, keeps answers in order and finds the input that kills an
- * operator. How inputs and answers are written is known only in the folder of the protocol.
+ * The pool numbers inputs, starts processes, keeps answers in order and finds the input that
+ * crashes an operator. Only the protocol knows how inputs and answers are encoded. A `Protocol`
+ * serves all processes of a task, and a `ProtocolSession` serves one. A "dead" input is one that
+ * has failed for good, and a "breach" is output that violates the protocol.
  */
 import type { TextForm } from '../tuples/index.ts';
 import type { BatchTags, InputFeedback } from './batch-tags.ts';
@@ -19,29 +21,28 @@ import type {
   SnapshotPart,
 } from './types.ts';
 
-/** How inputs are written, and how a process is spoken to. */
 export interface Protocol {
   /** Starts a process that speaks this protocol. */
   readonly command: OperatorCommand;
   /** How the texts of inputs and answers are written. */
   readonly form: TextForm;
-  /** True when a process says that it has begun to read; a death before that is its own fault. */
+  /** Whether a process reports that it has begun to read. No input is blamed for a crash before. */
   readonly saysBegin: boolean;
-  /** True when no answer waits in a buffer of the process: silence is never for want of a flush. */
+  /** Whether a process always flushes its answers, so that silence never means buffering. */
   readonly answersAtOnce: boolean;
   /** Dead inputs in a row after which the operator counts as broken. */
   readonly failuresMax: number;
-  /** The answer that stands for an input which was given up. */
+  /** The placeholder answer for a dead input. */
   readonly noAnswer: Buffer;
-  /** The offset behind `inputs` inputs of `text` that begin at `from`. */
+  /** Skips `inputs` inputs from byte `from` of `text`, and returns the offset after them. */
   skip(text: Buffer, from: number, inputs: number, tags?: BatchTags): number;
   /** Inputs [from, until) of a batch whose inputs have no offsets; null if `skip` finds them. */
   cut?(batch: InputBatch, from: number, until: number): Buffer | null;
-  /** What the process was handling and why it is not skipped, if no input of the batch that killed it may be blamed; otherwise null. */
+  /** Null if a crash may be blamed on an input of this batch. Otherwise, why not, for the error. */
   objection?(batch: Pick<InputBatch, 'tags' | 'count'>): string | null;
-  /** The key of an input, for sentences. */
+  /** The key of an input, for error messages. */
   keyOf(input: Buffer, tags?: BatchTags): string;
-  /** An input, for sentences. */
+  /** Describes an input, for error messages. */
   quote(input: Buffer, tags?: BatchTags): string;
   /** Answers that a process wrote to its log by mistake; null when `log` has none. */
   answersIn(log: string): Breach | null;
@@ -92,7 +93,7 @@ export interface AnswerBreach extends Breach {
   readonly refused?: Refusal;
 }
 
-/** Answers of consecutive inputs, and those of the inputs that failed inside the process. */
+/** The answers to consecutive inputs, and which of these inputs failed without a crash. */
 export interface TakenAnswers {
   readonly answers: Uint8Array;
   /** See `ScannedAnswers`; only if they are known. */
@@ -101,7 +102,7 @@ export interface TakenAnswers {
   readonly dead: readonly DeadInput[];
   readonly detached?: readonly DetachedFailure[];
   readonly feedback?: InputFeedback | undefined;
-  /** What they have changed in the operator's state, where it says so. */
+  /** The resulting changes of the operator's state, if it reports them. */
   readonly changes?: readonly Uint8Array[];
   readonly counted?: readonly NamedCount[];
   readonly hasOwnState?: boolean;
@@ -118,12 +119,12 @@ export interface ProtocolSession {
   readonly answered: number;
   /** Rises with every sign that the process works on its inputs. */
   readonly progress: number;
-  /** It is starting or working for a query, for which no record is to blame. */
+  /** The deadline for a record does not apply, because the process is starting or runs a query. */
   readonly isDeadlinePaused?: boolean;
   readonly breach: AnswerBreach | null;
-  /** The input has ended and nothing more will be said: only the exit of the process is missing. */
+  /** The process has sent its final output. */
   readonly hasEnded?: boolean;
-  /** It does not exit then, but waits to run the code after `run()`. */
+  /** After its final output, the process stays alive to run the code after `run()`. */
   readonly isKept?: boolean;
   /** Why the process exits so that another one repeats its uncommitted work. No input is to blame. */
   readonly rollback?: string | undefined;
@@ -132,11 +133,14 @@ export interface ProtocolSession {
   send(text: Buffer, inputs: number, tags?: BatchTags): void;
   /** Has the process fail rather than import another version of these files, and report any others. */
   pin?(code: CheckedCode): void;
-  /** Gives the process what an earlier one has said of its state. */
+  /** Sends the process a part of a snapshot or changelog that an earlier process produced. */
   restore?(state: Buffer): void;
-  /** Resolves when the process has loaded all state that it was given; after the `last`, when it is ready for input. */
+  /**
+   * Resolves when the process has loaded all state that it was given; after the `last`, when it is
+   * ready for input.
+   */
   confirm?(last: boolean): Promise<void>;
-  /** The next part of a snapshot of its state, empty behind the last one. */
+  /** The next part of a snapshot of its state. An empty part ends the snapshot. */
   states?(mayExtend: boolean): Promise<SnapshotPart | null>;
   /** See `Operator.release`. */
   release?(shares: readonly (readonly number[])[]): Promise<ReleasedStates>;

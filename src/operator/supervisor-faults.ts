@@ -1,4 +1,7 @@
-/** The faults of a supervisor that cannot go on. */
+/**
+ * The faults with which a supervisor gives up on its operator. A caller passes the specific
+ * parameters, and `supervisorFault` adds the operator's name and the end of its stderr.
+ */
 import { type Fault, type FaultCode, type FaultParameters, fault } from '../core/index.ts';
 import { operatorName } from './command/resolve-operator.ts';
 import type { Refusal } from './protocol.ts';
@@ -6,7 +9,6 @@ import { startTrace } from './shadowed-module.ts';
 import { quoteTrace } from './stderr-tail.ts';
 import type { OperatorCommand } from './types.ts';
 
-/** The faults that a supervisor ends its pool with. */
 export type SupervisorFault = Extract<
   FaultCode,
   | 'OPERATOR_START_FAILED'
@@ -31,7 +33,7 @@ export type SupervisorFault = Extract<
   | 'OPERATOR_END_FAILED'
 >;
 
-/** The parameters of their sentences besides the operator's name and the end of its stderr. */
+/** The parameters of a fault's message that the caller has to pass. */
 export type SupervisorFaultParameters<C extends SupervisorFault> = Omit<
   FaultParameters<C>,
   'operator' | 'trace' | 'excerpt'
@@ -45,9 +47,10 @@ export type Fail = <C extends SupervisorFault>(
   parameters: SupervisorFaultParameters<C>,
 ) => void;
 
-/** Instead of a key, when no input is answered any more. */
+/** Stands for the record's key in a message about output after the end of input. */
 export const AT_THE_END = '(none: the input had ended)';
 
+/** The fault for each reason that a Python process can give for refusing to continue. */
 export const REFUSAL_FAULTS = {
   state: 'OPERATOR_STATE_REFUSED',
   source: 'OPERATOR_SOURCE_REFUSED',
@@ -60,9 +63,12 @@ export const REFUSAL_FAULTS = {
   types: 'QUERY_TYPE_TOO_NARROW',
 } as const satisfies Record<Refusal['cause'], SupervisorFault>;
 
-/** The reason may end with the line of a query and a caret under it, which the message shows after the remedy. */
+/** The start of DuckDB's excerpt of a query, which has a caret under the error. */
+const QUERY_EXCERPT = /\n+LINE \d+: /;
+
+/** If `reason` ends with an excerpt of a query, that is moved behind the message's advice. */
 export function refusedGraph(operator: string, reason: string): Fault {
-  const at = reason.search(/\n+LINE \d+: /);
+  const at = reason.search(QUERY_EXCERPT);
   if (at === -1) return fault('OPERATOR_GRAPH_REFUSED', { operator, reason, excerpt: '' });
   const problem = reason.slice(0, at).replace(/\.$/, '');
   return fault('OPERATOR_GRAPH_REFUSED', { operator, reason: problem, excerpt: reason.slice(at) });

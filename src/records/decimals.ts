@@ -1,20 +1,20 @@
 /**
- * Finds the columns whose numbers have a decimal comma.
+ * Finds the CSV columns whose numbers have a decimal comma, as in `1.234,56`.
  *
- * 1. Where nobody has said how decimals are written, a column has commas when its texts are such numbers (or words
- *    without digits, as `n/a`) and at least one cannot be read otherwise: `10,5`, `0,125` and `1.234,56` can not, `1,234`
- *    could be a thousand. A column that leaves it open stays text and is named, so that the user can say what is meant.
- * 2. Who has said `,` has said what `1.234` is. That holds for all columns but those that show something else: numbers
- *    with a decimal point, or dates, versions and lists. Single texts that are no such number change nothing.
- * 3. No thousands begin with a zero: `0.125` has a decimal point.
- * 4. Who has said `,` may read files from several countries. Between commas, `"1,200"` beside `3.50` is a thousand: that
- *    table has no decimal commas.
- * 5. Except between semicolons, `2,4` may be a list. Such columns are left to a query, unless the table has a number that
- *    is no list, such as `2,05`.
+ * 1. Without a setting (`decimalsOf`), a column is "sure" if it holds such numbers, apart from
+ *    words like `n/a`, and at least one is unambiguous: `10,5`, `0,125` or `1.234,56`. With only
+ *    numbers like `1,234`, it is "open": it stays text, and the user is asked to choose.
+ * 2. If the user has set `,` (`commaColumns`), `1.234` is a thousand. That applies to all columns
+ *    except those that clearly hold decimal points, dates, versions or lists.
+ * 3. A number with thousands separators never begins with a zero: `0.125` has a decimal point.
+ * 4. A user who has set `,` may still read files from other countries. A comma-separated file with
+ *    `3.50` and no sure column has no decimal commas, so `"1,200"` is a thousand there.
+ * 5. Unless the delimiter is a semicolon, `2,4` may be a list. For a query, such columns stay text,
+ *    unless the file has a number that cannot be a list, such as `2,05`.
  */
 import type { SampleRow } from './sample-rows.ts';
 
-/** Digits, in groups of three or not, and a comma with decimals or not. */
+/** `1234`, `1.234` or `1 234`, optionally followed by a comma and decimals. */
 const DIGITS = String.raw`(?:\d+|[1-9]\d{0,2}(?:[. '\u00a0\u202f]\d{3})+)(?:,\d+)?`;
 const NUMBER = new RegExp(`^[+-]?${DIGITS}$`);
 /** A number with its unit or currency: `1,5 €`. */
@@ -22,33 +22,39 @@ const MEASURE = new RegExp(
   String.raw`^(?:(?:[$€£¥]|[A-Z]{3})[ \u00a0\u202f]?)?[+-]?${DIGITS}(?:[ \u00a0\u202f]?(?:[$€£¥%°]|\p{L}{1,4}\.?))?$`,
   'u',
 );
-const SURE = /,(?:\d{1,2}|\d{4,})$|^[+-]?0,|[. '\u00a0\u202f]\d{3},/;
+/** The comma cannot separate thousands: `1,5`, `1,2345`, `0,125` or `1.234,567`. */
+const SURE_COMMA = /,(?:\d{1,2}|\d{4,})$|^[+-]?0,|[. '\u00a0\u202f]\d{3},/;
+/** The comma cannot separate the items of a list: `2,05` or `1.234,5`. */
 const NO_LIST = /,0\d|[. '\u00a0\u202f]\d{3},/;
-const OPEN = /^[+-]?\d{1,3},\d{3}$/;
+/** `1,234` */
+const AMBIGUOUS_COMMA = /^[+-]?\d{1,3},\d{3}$/;
+/** `1.234`, with one or more groups. */
 const THOUSANDS = /^[+-]?\d{1,3}(?:\.\d{3})+$/;
+/** `1.234.567`, with two or more groups. */
 const MILLIONS = /^[+-]?\d{1,3}(?:\.\d{3}){2,}$/;
-/** Without such a field, no column is sure or open, and the start of a job saves the other tests. */
+/** A quick first test: without such a field, no column can be sure or open. */
 const SUSPECT = /,|^\s*[+-]?\d{1,3}\.\d{3}/;
+/** `1.5` or `1,234.5` */
 const POINT = /^[+-]?(?:\d+|\d{1,3}(?:,\d{3})+)\.\d+$/;
-/** Digits and what stands between them: a date, a time, a version, a list. */
+/** Digits with any separators: a date, a time, a version or a list. */
 const FIGURES = /^[+-]?\d[\d.,:;/'\- \u00a0\u202f]*$/;
 
-/** Texts of a column without any number that make it one of words. */
-const WORDS = 100;
+/** A column with this many values and no number among them is text. */
+const TEXT_VALUES_MIN = 100;
 
 export interface FoundDecimals {
-  /** places from 0 of the columns with a decimal comma */
+  /** The indexes of the columns with a decimal comma. */
   readonly sure: readonly number[];
-  /** places of the columns that leave it open */
+  /** The indexes of the ambiguous columns. */
   readonly open: readonly number[];
 }
 
 type Kind = 'sure' | 'open' | 'thousands' | 'millions' | 'point' | 'other';
 
 /**
- * The columns with a decimal comma where nobody has said so (1).
+ * Detects the columns with a decimal comma, if the user has set nothing (1).
  * @param rows the records of the sample
- * @param delimiter `;` is what programs write that have the comma for decimals
+ * @param delimiter a semicolon suggests decimal commas
  */
 export function decimalsOf(
   rows: readonly SampleRow[],
@@ -68,12 +74,17 @@ export function decimalsOf(
   const mayBeLists = isQuery && delimiter[0] !== ';' && !commas.some(hasNoList);
   const sure = mayBeLists ? [] : commas;
   // 1.234 is a thousand beside decimal commas, and has three decimals beside decimal points
-  const isGerman = sure.length > 0 || (delimiter[0] === ';' && !kinds.includes('point'));
-  const open = placesOf('open', 'millions', ...(isGerman ? (['thousands'] as const) : []));
+  const isCommaLocale = sure.length > 0 || (delimiter[0] === ';' && !kinds.includes('point'));
+  const open = isCommaLocale
+    ? placesOf('open', 'millions', 'thousands')
+    : placesOf('open', 'millions');
   return { sure, open };
 }
 
-/** Whether a number of the column has a decimal point and cannot be read otherwise: `1.5`, but not `1.234`. */
+/**
+ * Whether a number of the column has a decimal point and cannot be read otherwise: `1.5`, but not
+ * `1.234`.
+ */
 export function hasPoint(rows: readonly SampleRow[], column: number): boolean {
   return textsOf(rows, column).some(isPoint);
 }
@@ -91,27 +102,29 @@ function kindOf(texts: readonly string[]): Kind {
   const others = texts.filter((text) => !NUMBER.test(text));
   const measures = others.filter((text) => MEASURE.test(text));
   if (others.some(isPoint)) return 'point';
-  if (others.length - measures.length > numbers.length) return 'other';
-  if (others.some((text) => /\d/.test(text) && !MEASURE.test(text))) return 'other';
-  if (numbers.some((text) => SURE.test(text))) return measures.length === 0 ? 'sure' : 'open';
-  if (numbers.some((text) => OPEN.test(text))) return 'open';
+  const isMostlyText = others.length - measures.length > numbers.length;
+  if (isMostlyText) return 'other';
+  const hasOtherFigures = others.some((text) => /\d/.test(text) && !MEASURE.test(text));
+  if (hasOtherFigures) return 'other';
+  if (numbers.some((text) => SURE_COMMA.test(text))) return measures.length === 0 ? 'sure' : 'open';
+  if (numbers.some((text) => AMBIGUOUS_COMMA.test(text))) return 'open';
   if (numbers.some((text) => MILLIONS.test(text))) return 'millions';
   return numbers.some((text) => THOUSANDS.test(text)) ? 'thousands' : 'other';
 }
 
-/** A column of which something stays as it is although the user has said `,`. */
+/** A column with values that are not converted, although the user has set `,`. */
 export interface LeftColumn {
   readonly column: number;
-  /** the first text of it that is no such number */
+  /** An example of a value that is no number with a decimal comma. */
   readonly text: string;
-  /** whether all of its numbers stay as they are */
+  /** Whether the whole column is left unconverted. */
   readonly isWhole: boolean;
 }
 
 export interface CommaColumns {
-  /** places of the columns whose numbers are read with a decimal comma */
+  /** The indexes of the columns that are read with a decimal comma. */
   readonly read: readonly number[];
-  /** of them, those that have numbers with a comma or with thousands */
+  /** The subset in which the sample has a number with a comma or a thousands separator. */
   readonly shown: readonly number[];
   readonly left: readonly LeftColumn[];
 }
@@ -124,11 +137,11 @@ export function commaColumns(
 ): CommaColumns {
   const texts = Array.from({ length: width }, (_, column) => textsOf(rows, column));
   const point = delimiter[0] === ',' ? pointAmong(texts) : undefined;
-  const columns = texts.map((each, column) => {
-    const found = readWithComma(each);
-    return point !== undefined && found.isRead && found.isShown
-      ? { column, isRead: false, isShown: true, text: point }
-      : { column, ...found };
+  const columns = texts.map((values, column) => {
+    const found = readWithComma(values);
+    const isOverruled = point !== undefined && found.isRead && found.isShown; // rule 4
+    if (isOverruled) return { column, isRead: false, isShown: true, text: point };
+    return { column, ...found };
   });
   const placesOf = (wanted: typeof columns): number[] => wanted.map(({ column }) => column);
   return {
@@ -146,6 +159,7 @@ function pointAmong(columns: readonly (readonly string[])[]): string | undefined
   return kinds.includes('sure') ? undefined : columns.flat().find(isPoint);
 }
 
+/** Judges one column by rule 2. The results correspond to `read`, `shown` and `left`. */
 function readWithComma(texts: readonly string[]): {
   readonly isRead: boolean;
   readonly isShown: boolean;
@@ -157,14 +171,16 @@ function readWithComma(texts: readonly string[]): {
   const figures = others.filter((text) => FIGURES.test(text) && !isPoint(text));
   const measures = others.filter((text) => MEASURE.test(text));
   const withSeparator = numbers.filter((text) => /\d\D/.test(text));
-  const isOther =
-    (figures.length > 0 && figures.length >= withSeparator.length) ||
-    (points.length > 0 && !withSeparator.some((text) => text.includes(',')));
-  const isText = texts.length >= WORDS && numbers.length + measures.length === 0;
+  const isMostlyFigures = figures.length > 0 && figures.length >= withSeparator.length;
+  const hasOnlyPoints = points.length > 0 && !withSeparator.some((text) => text.includes(','));
+  const isText = texts.length >= TEXT_VALUES_MIN && numbers.length + measures.length === 0;
+  const isRead = !isMostlyFigures && !hasOnlyPoints && !isText;
+
+  // An unconverted value is worth reporting only in a column that is mostly numbers.
   const words = others.length - points.length - figures.length - measures.length;
-  const isOfNumbers = numbers.length + measures.length + points.length > words;
+  const isMostlyNumbers = numbers.length + measures.length + points.length > words;
   const isConclusive =
-    isOfNumbers && (points.length > 0 || withSeparator.length + measures.length > 0);
+    isMostlyNumbers && (points.length > 0 || withSeparator.length + measures.length > 0);
   const text = isConclusive ? others.find((each) => /\d/.test(each)) : undefined;
-  return { isRead: !isOther && !isText, isShown: withSeparator.length > 0, text };
+  return { isRead, isShown: withSeparator.length > 0, text };
 }

@@ -1,13 +1,18 @@
 /**
- * How the next file of a table is read: a rotated log, or another file of the same folder. It may repeat
- * the header, have its columns in another order, or have none. Where nobody has said what separates its fields and its
- * decimals, it tells that itself; what it leaves open is as in the first file.
+ * Detects the layout of a later file of a CSV source: a rotated log, or another file of a folder.
  *
- * 1. The next file of a log has a header where a row has half of the known names. Otherwise it goes on with records.
- * 2. The header of a file in a folder or a pattern is found as if it were the only one, also below a title, whatever
- *    its names are. Without one, it has the columns of the first file if it has as many.
- * 3. Texts above texts, without any known name, can be a header or a record. For a job file they are a record. A Python
- *    file takes them for names, as Python alone does: where it needs none of them, that could go unnoticed and is refused.
+ * The first file was examined when the job was submitted, and gave the "known" column names. A
+ * later file may repeat the header, reorder the columns or have no header. Settings that were
+ * detected (`source.found`) are detected again, with those of the first file as the default. For a
+ * folder or pattern, `source.said` has the user's own options, and its `stream` is null for a job
+ * file.
+ *
+ * 1. The next file of a log has a header if one of its first rows has half of the known names.
+ * 2. The header of a file in a folder is found as if that were the only file. Without a header, it
+ *    gets the known names if it has as many columns.
+ * 3. A row of text above more text, without any known name, is ambiguous. A job file reads it as a
+ *    record. A Python file reads it as a header, as it does without the engine. If that file needs
+ *    no particular column, a mistake would go unnoticed, so the input is refused.
  * 4. A first row of the same width, with a value that could be data and no known name, is a record.
  */
 import { fault, truncate } from '../core/index.ts';
@@ -23,8 +28,8 @@ import { isBlankRow, type SampleRow, sampleRows, usualWidth } from './sample-row
 
 /** A row is a header when it has this share of the known names. */
 const KNOWN_SHARE_MIN = 0.5;
-/** What programs write above a table for Excel. */
-const COMMAND = /^sep=[^\r\n]\r?\n/;
+/** A first line such as `sep=;`, which tells Excel the delimiter. */
+const SEPARATOR_HINT = /^sep=[^\r\n]\r?\n/;
 const DECIMAL_COMMA = /\d,\d/;
 /** Characters of a line, or of the names of columns, that are shown. */
 const SHOWN_CHARS_MAX = 80;
@@ -36,11 +41,11 @@ interface Sample {
   readonly isAll: boolean;
 }
 
-/** The sample as one delimiter cuts it. */
-interface Cut {
+/** The sample, parsed with one delimiter. */
+interface ParsedSample {
   readonly delimiter: string;
   readonly rows: readonly SampleRow[];
-  /** where a row has the known names */
+  /** Null unless one of the first rows has the known names. */
   readonly header: Columns | null;
 }
 
@@ -70,57 +75,63 @@ export function fieldsOfFurtherFile(
   if (!isAll && !/[\r\n]/.test(written)) return null;
   const escapes = escapesIn(source, written, isAll);
   const sample = { text: escapes ? doubledQuotes(written) : written, isAll };
-  const lead = found.includes('delimiter') && COMMAND.test(sample.text) ? 1 : 0;
-  const cut = cutOf(source, names, sample, lead);
+  const hintRows = found.includes('delimiter') && SEPARATOR_HINT.test(sample.text) ? 1 : 0;
+  const parsed = parseSample(source, names, sample, hintRows);
   if (said === undefined || said.header === false) {
-    const isRecord = cut.rows.at(lead)?.fields.length === names.length;
+    // This is the next file of a log (1), or the user has given the column names.
+    const isRecord = parsed.rows.at(hintRows)?.fields.length === names.length;
     const given = typeof said?.skip === 'number' ? said.skip : 0;
-    const columns = cut.header ?? { skip: isRecord ? Math.max(lead, given) : skip, header: names };
+    const columns = parsed.header ?? {
+      skip: isRecord ? Math.max(hintRows, given) : skip,
+      header: names,
+    };
     return {
-      delimiter: cut.delimiter,
+      delimiter: parsed.delimiter,
       ...columns,
-      decimal: decimalIn(source, sample, cut, columns),
+      decimal: decimalIn(source, sample, parsed, columns),
     };
   }
-  const columns = ownColumns(source, said, cut);
+  const columns = ownColumns(source, said, parsed);
   checkQuotes(
     source.file,
-    { ...sample, delimiter: cut.delimiter, linesBefore: 0 },
+    { ...sample, delimiter: parsed.delimiter, linesBefore: 0 },
     columns.skip === 'auto' ? 0 : columns.skip,
   );
   checkWidth(source.file, columns.header.length);
   checkNeeded(source, said, columns.header);
-  const decimal = decimalIn(source, sample, cut, columns);
+  const decimal = decimalIn(source, sample, parsed, columns);
   const isAlike = columns.header.join('\n') === names.join('\n');
   const headerRow = isAlike ? source.headerRow : undefined;
-  return { delimiter: cut.delimiter, ...columns, decimal, escapes, headerRow };
+  return { delimiter: parsed.delimiter, ...columns, decimal, escapes, headerRow };
 }
 
-/** The next file of a log has its quotes as the one before. */
+/** Whether quotes are escaped with backslashes. The next file of a log is like the one before. */
 function escapesIn(source: SourceSpec, text: string, isAll: boolean): boolean | undefined {
   const { said, format, found = [], delimiter } = source;
   if (said === undefined || format !== 'csv') return source.escapes;
-  const isOpen = found.includes('delimiter');
-  return escapesQuotes({ ...source, delimiter: isOpen ? 'auto' : delimiter }, text, isAll);
+  const wasDetected = found.includes('delimiter');
+  return escapesQuotes({ ...source, delimiter: wasDetected ? 'auto' : delimiter }, text, isAll);
 }
 
 /**
  * Finds a file's header as if it were the only file (2). Text above text, without any known name,
  * is a record for a job file and a header for a Python file (3).
  */
-function ownColumns(source: SourceSpec, said: CsvOptions, { rows, header }: Cut): Columns {
+function ownColumns(source: SourceSpec, said: CsvOptions, { rows, header }: ParsedSample): Columns {
   const known = Array.isArray(source.header) ? source.header : [];
   const { skip, stream } = said;
   if (stream === null && header !== null) return header;
   const given = skip === 'auto' ? 0 : skip;
-  const table = rowsBehind(rows, given);
+  const table = rowsAfter(rows, given);
   const own = columnsFor({ header: said.header, skip }, table, stream);
   const records = recordsOf(table, own.skip);
   const hasHeader =
     own.hasHeader &&
     (said.header === true || !continuesTable(own, records, known, stream !== null));
   const isHeader = hasHeader && (said.header === true || !isUnclear(own, records, known));
-  if (isHeader || (hasHeader && stream !== null && stream.columns.length > 0)) {
+  // If a Python file needs certain columns, `checkNeeded` will notice a false header (3).
+  const isChecked = stream !== null && stream.columns.length > 0;
+  if (isHeader || (hasHeader && isChecked)) {
     return { skip: given + own.skip, header: own.names };
   }
   if (hasHeader && stream !== null) {
@@ -128,12 +139,12 @@ function ownColumns(source: SourceSpec, said: CsvOptions, { rows, header }: Cut)
     const names = truncate(known.join(', '), SHOWN_CHARS_MAX);
     throw fault('SOURCE_HEADER_UNCLEAR', { source: source.file, line, names });
   }
-  const none = columnsFor({ header: false, skip }, table, null);
+  const headerless = columnsFor({ header: false, skip }, table, null);
   const isAlike = usualWidth(table.filter((row) => !isBlankRow(row))) === known.length;
-  return { skip: given + none.skip, header: isAlike ? known : none.names };
+  return { skip: given + headerless.skip, header: isAlike ? known : headerless.names };
 }
 
-function rowsBehind(rows: readonly SampleRow[], lines: number): readonly SampleRow[] {
+function rowsAfter(rows: readonly SampleRow[], lines: number): readonly SampleRow[] {
   let line = 0;
   return rows.filter((row) => {
     line += row.lines;
@@ -153,32 +164,38 @@ function continuesTable(
   return dataValueIn(headerRow, withoutRepeats(headerRow, records)) !== undefined;
 }
 
+/** The columns of a file without a header are called '0', '1', and so on. */
+function isRealName(name: string, place: number): boolean {
+  return name !== String(place);
+}
+
 /** Whether a row has as many fields as there are `known` columns, and none of their names. */
 export function couldContinue(row: readonly string[], known: readonly string[]): boolean {
-  const named = known.filter((name, place) => name !== String(place));
+  const named = known.filter(isRealName);
   const names = new Set(named.map((name) => name.toLowerCase()));
   return row.length === known.length && !row.some((name) => names.has(name.trim().toLowerCase()));
 }
 
-/** Whether the names could be the texts of a record as well, beside the `known` ones (3). */
+/** Whether a supposed header could just as well be a record (3). */
 function isUnclear(
   { names }: FoundColumns,
   records: readonly SampleRow[],
   known: readonly string[],
 ): boolean {
-  const isNamed = known.some((name, place) => name !== String(place));
+  const isNamed = known.some(isRealName);
   if (!isNamed || names.length !== known.length || isAboveNumbers(names, records)) return false;
   const others = new Set(known.map((name) => name.toLowerCase()));
   return !names.some((name) => others.has(name.toLowerCase()));
 }
 
-/** What a Python file needs of a table, each file has to have, unless it is empty. */
+/** Every file that is not empty must have the columns that the Python file needs. */
 function checkNeeded(
   { file }: SourceSpec,
   { stream }: CsvOptions,
   header: readonly string[],
 ): void {
-  if (stream === null || header.join() === '0') return;
+  const isEmpty = header.join() === '0'; // an empty file is read as one unnamed column
+  if (stream === null || isEmpty) return;
   const field = stream.columns.find((column) => !header.includes(column));
   if (field === undefined) return;
   const { stage } = stream;
@@ -192,32 +209,38 @@ export function whyNoColumn(file: string, header: readonly string[], field: stri
   return `the columns of ${file} are ${truncate(header.join(', '), SHOWN_CHARS_MAX)}${guess}`;
 }
 
-/** The sample with its own delimiter, where that was not given. */
-function cutOf(source: SourceSpec, names: readonly string[], sample: Sample, lead: number): Cut {
+/** Parses the sample with the first file's delimiter, or with its own if that fits better. */
+function parseSample(
+  source: SourceSpec,
+  names: readonly string[],
+  sample: Sample,
+  hintRows: number,
+): ParsedSample {
   const { skip, found = [], follow } = source;
-  const headerRows = lead + (skip === 'auto' ? 1 : Math.max(1, skip));
+  const headerRows = hintRows + (skip === 'auto' ? 1 : Math.max(1, skip));
   // Without a header the columns are numbered, and a record may well contain those numbers.
-  const isNamed = names.some((name, place) => name !== String(place));
-  const cutAt = (delimiter: string): Cut => {
+  const isNamed = names.some(isRealName);
+  const parseWith = (delimiter: string): ParsedSample => {
     const rows = sampleRows(sample.text, delimiter, sample.isAll);
     return { delimiter, rows, header: isNamed ? headerIn(rows.slice(0, headerRows), names) : null };
   };
-  if (!found.includes('delimiter')) return cutAt(source.delimiter);
-  // the first rows of a log say nothing about blanks in the next ones
-  const usual = cutAt(follow ? source.delimiter : spacedAsIn(sample, source.delimiter[0]));
+  if (!found.includes('delimiter')) return parseWith(source.delimiter);
+  // A delimiter may include a space, as in ", ". The first rows of a growing log do not prove that.
+  const usual = parseWith(follow ? source.delimiter : spacedAsIn(sample, source.delimiter[0]));
   if (usual.header !== null) return usual;
-  const own = cutAt(delimiterOf(sample.text, sample.isAll, source.delimiter[0]));
+  const own = parseWith(delimiterOf(sample.text, sample.isAll, source.delimiter[0]));
   if (own.delimiter[0] === usual.delimiter[0]) return usual;
-  const fits = ({ rows }: Cut): boolean =>
-    rows.slice(lead).every(({ fields }) => fields.length === names.length);
-  return own.header === null && fits(usual) && !fits(own) ? usual : own;
+  const fits = ({ rows }: ParsedSample): boolean =>
+    rows.slice(hintRows).every(({ fields }) => fields.length === names.length);
+  const keepsUsual = own.header === null && fits(usual) && !fits(own);
+  return keepsUsual ? usual : own;
 }
 
 function spacedAsIn({ text, isAll }: Sample, delimiter: string): string {
   return text.includes(`${delimiter} `) ? withBlank(delimiter, text, isAll) : delimiter;
 }
 
-function headerIn(rows: readonly SampleRow[], known: readonly string[]): Cut['header'] {
+function headerIn(rows: readonly SampleRow[], known: readonly string[]): ParsedSample['header'] {
   let skip = 0;
   for (const row of rows) {
     skip += row.lines;
@@ -228,24 +251,28 @@ function headerIn(rows: readonly SampleRow[], known: readonly string[]): Cut['he
   return null;
 }
 
-/** The columns with a decimal comma; those of the first file as well, where this one does not show points. */
+/**
+ * The columns with a decimal comma, or '.' if there are none. A column that had one in the first
+ * file keeps it, unless it has decimal points here.
+ */
 function decimalIn(
   { decimal, delimiter, found = [], said }: SourceSpec,
   { text }: Sample,
-  cut: Cut,
+  parsed: ParsedSample,
   { skip, header }: Columns,
 ): SourceSpec['decimal'] {
   if (said?.comma === true) {
-    const { read } = commaColumns(recordsOf(cut.rows, skip), header.length, cut.delimiter);
+    const { read } = commaColumns(recordsOf(parsed.rows, skip), header.length, parsed.delimiter);
     return read.length === 0 ? '.' : read.map((place) => header[place]);
   }
   if (!found.includes('decimal')) return decimal;
-  const isAlike = cut.delimiter[0] === delimiter[0];
+  const isAlike = parsed.delimiter[0] === delimiter[0];
   const usual = isAlike && typeof decimal === 'object' ? decimal : [];
-  const mayHave = (cut.delimiter[0] !== ',' || text.includes('"')) && DECIMAL_COMMA.test(text);
-  if (usual.length === 0 && !mayHave) return '.';
-  const records = recordsOf(cut.rows, skip);
-  const { sure } = decimalsOf(records, header.length, cut.delimiter, said?.stream?.isQuery);
+  const mayHaveCommas =
+    (parsed.delimiter[0] !== ',' || text.includes('"')) && DECIMAL_COMMA.test(text);
+  if (usual.length === 0 && !mayHaveCommas) return '.';
+  const records = recordsOf(parsed.rows, skip);
+  const { sure } = decimalsOf(records, header.length, parsed.delimiter, said?.stream?.isQuery);
   const columns = header.filter((name, place) => {
     return sure.includes(place) || (usual.includes(name) && !hasPoint(records, place));
   });

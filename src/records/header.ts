@@ -7,8 +7,8 @@
  *    record.
  * 3. A word, a year or a date above mostly other numbers counts for a header.
  *
- * `operators/rainstorm/formats/header.py` implements the same rule; `test/records/conformance.test.ts`
- * holds the two together.
+ * `operators/rainstorm/formats/header.py` implements the same rule;
+ * `test/records/conformance.test.ts` holds the two together.
  */
 
 type Row = readonly string[];
@@ -17,8 +17,10 @@ type Kind = 'missing' | 'year' | 'number' | 'date' | 'word';
 /** Rows that the first one is compared with. Both readers see this many of almost any file. */
 const ROWS_COMPARED = 200;
 
+/** The usual spellings of a missing value: empty, `n/a`, `null`, `\N`, `-`, `?` and so on. */
 const MISSING = /^(?:n\/?a|nan|null|none|\\n|[+-]?inf|[-?.]*)$/i;
 const YEAR = /^(?:18|19|20)\d\d$/;
+/** A number in any locale, such as `-1.5e3`, `$1,200`, `1 234,56€` or `12%`. */
 const NUMBER = /^[+-]?[$€£]?[.,]?\d[\d.,' \u00a0\u202f]*(?:[eE][+-]?\d+|[%€])?$/;
 /** Digits with other separators: dates, times, ranges. */
 const DATE = /^[+-]?\d[\d.,:;/'\-+ \u00a0\u202fTZ%]*$/;
@@ -83,6 +85,7 @@ function vote(value: string, column: readonly string[]): Vote {
     return repeats >= Math.min(2, column.length) ? 'record' : 'neither';
   }
   if (kind === 'number') return isMostly('number', 'year', 'date') ? 'record' : 'neither';
+  // A year or a date is data above its own kind, but may name a column of other numbers.
   if (isMostly(kind)) return 'record';
   return isMostly('number', 'year') ? 'header' : 'neither';
 }

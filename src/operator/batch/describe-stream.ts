@@ -1,39 +1,33 @@
 /**
- * Asks a Python file which stream it describes.
+ * Asks a Python file about the stream that it defines: its sources and steps, its plan and its
+ * queries. The answers come from a process that has loaded the file (`loaded-stream.ts`).
  *
- *   D1  The process that has said so waits for a while, since the first task of the job can use it: a file that
- *       imports large libraries is not started twice.
- *   D2  It is given away once, by the command that it was started with.
- *   D3  It may be started before its job is there (`startAhead`): then the first job that would start the same
- *       gets it.
- *   D4  Once the job is planned, its other processes may be started before their tasks (`startSpares`). They wait
- *       and are given away like the first.
- *   D5  If the job's tasks will run in another process, that one loads the file (`inspectElsewhere`).
- *   D6  A task never takes a process whose answer a caller awaits, because the answer would go to the task.
+ * Loading can take seconds if the file imports large libraries, so these processes are reused:
+ *
+ *   D1  After it has answered, a process waits a while for the next question or the job's first
+ *       task.
+ *   D2  Only one task gets it, and that task must have the command with which it was started.
+ *   D3  A process may be started before its job exists (`startAhead`). The first job with an equal
+ *       command gets it.
+ *   D4  Once the job is planned, further processes may be started before their tasks
+ *       (`startSpares`).
+ *   D5  If another engine process will run the tasks, it also loads the file (`inspectElsewhere`).
+ *   D6  A task never takes a process whose answer a caller awaits, because it would get that
+ *       answer.
  */
-import { assert, type Clock, fault, present, type Timer } from '../../core/index.ts';
+import { assert, type Clock, present } from '../../core/index.ts';
 import type { PlanRequest, StoredQuery, StoredView } from '../../job/index.ts';
-import { queryFault } from '../command/query.ts';
-import { operatorName } from '../command/resolve-operator.ts';
-import { becauseOf } from '../command/why-not-started.ts';
-import { type Exit, OperatorProcess, type ProcessOptions } from '../operator-process.ts';
-import { GroupsFile } from '../process-groups.ts';
-import { startTrace } from '../shadowed-module.ts';
-import { refusedGraph } from '../supervisor-faults.ts';
+import { OperatorProcess, type ProcessOptions } from '../operator-process.ts';
 import type { OperatorCommand } from '../types.ts';
 import type { PlannedPart, StreamDescription } from './description.ts';
-import { FrameReader, frameHead } from './frames.ts';
-import { type ProcessMessage, readMessage } from './messages.ts';
+import { frameHead } from './frames.ts';
+import { type LoadedStream, loadStream, type SuspectedState } from './loaded-stream.ts';
+import type { ProcessMessage } from './messages.ts';
 
-/** Imports of large libraries take their time. */
-const ANSWER_MS = 120_000;
 /** How long a process waits for a task (D1). */
 const WAITING_MS = 5000;
 /** Processes of one file that wait for tasks (D4). More would only delay the first ones. */
 const WAITING_MAX = 8;
-
-/** Steps, each with a variable that its source appears to change. */
-export type SuspectedState = readonly (readonly [step: string, variable: string])[];
 
 interface FollowedViews {
   readonly views?: readonly StoredView[] | undefined;
@@ -41,13 +35,17 @@ interface FollowedViews {
 
 type QuerySteps = Readonly<Pick<StreamDescription, 'clocks' | 'fused'>> & FollowedViews;
 
-/** `split` names the sources with several files or partitions, and `queries` has the stored ones by step. */
 interface SourcesRequest extends FollowedViews {
+  /** The names of the sources with several files or partitions. */
   readonly split: readonly string[];
+  /** The stored query of each step. */
   readonly queries: Readonly<Record<string, Pick<StoredQuery, 'digest' | 'binding'>>>;
 }
 
-/** `sources` has what is known of each source by name; the others describe the stored query of each step. */
+/**
+ * `sources` has what is known of each source by name; the others describe the stored query of each
+ * step.
+ */
 interface CompileRequest extends QuerySteps {
   readonly sources: Readonly<Record<string, object>>;
   readonly stored: Readonly<Record<string, string>>;
@@ -60,7 +58,10 @@ interface CompileRequest extends QuerySteps {
   readonly edit?: { readonly dropped: readonly string[] };
   /** See `TableFindings`. */
   readonly sinkTypes?: Readonly<Record<string, string>>;
-  /** The answer is only shown, so it may have members that earlier releases could not read in a stored job. */
+  /**
+   * The answer is only shown, so it may have members that earlier releases could not read in a
+   * stored job.
+   */
   readonly isPreview?: boolean;
 }
 
@@ -73,7 +74,7 @@ type Question =
 
 type StreamRequest = Question | { readonly kind: 'describe'; readonly inspects: boolean };
 
-/** Has another process call `inspectStream` (D5). */
+/** Forwards a request to `inspectStream` in another engine process (D5). */
 export type Inspector = (request: StreamRequest, data: Uint8Array) => Promise<unknown>;
 
 type Described = StreamDescription &
@@ -83,26 +84,14 @@ type Described = StreamDescription &
     readonly startedAt?: number;
   };
 
-interface Started {
-  readonly process: OperatorProcess;
-  /** what it has written into its socket */
-  readonly said: readonly Buffer[];
-  readonly description: Promise<StreamDescription>;
-  /** Resolves with its answer to an `inspect` frame. */
-  readonly inspected: Promise<SuspectedState>;
-  /** Sends a question and resolves with the answer. One request at a time. */
-  ask(request: Question, data: Buffer): Promise<ProcessMessage>;
-  /** Ends it when it says nothing, and then when no task wants it. */
-  timer: Timer;
-}
-
-const waiting = new WeakMap<OperatorCommand, Started>();
+/** The process that has answered the last question about a command (D1). */
+const waiting = new WeakMap<OperatorCommand, LoadedStream>();
 /** Processes started before their tasks, once the job is planned (D4). */
-const spares = new WeakMap<OperatorCommand, Started[]>();
-/** D3, by what they were started with. */
-const ahead = new Map<string, Started>();
+const spares = new WeakMap<OperatorCommand, LoadedStream[]>();
+/** Processes started before their jobs, by `commandKey` (D3). */
+const ahead = new Map<string, LoadedStream>();
 /** Those that were started ahead and still owe their description to a caller (D6). */
-const awaited = new WeakSet<Started>();
+const awaited = new WeakSet<LoadedStream>();
 const inspectors = new WeakMap<OperatorCommand, Inspector | null>();
 
 /** Sends all later questions about the file of `command` to `inspector`; null: to this process (D5). */
@@ -122,8 +111,7 @@ export function inspectStream(
 }
 
 /**
- * What the file of `command` says about its source and steps. Its process reads no data before a task does
- * (`startStream`).
+ * Describes the sources and steps of the file of `command`. No data is read.
  * @param inspects whether to look for undeclared state in the source of the steps
  * @throws OPERATOR_START_FAILED
  */
@@ -134,7 +122,7 @@ export async function describeStream(
 ): Promise<Described> {
   const inspector = inspectors.get(command);
   if (inspector) return (await inspector({ kind: 'describe', inspects }, Buffer.of())) as Described;
-  const started = takeAhead(command) ?? start(command, clock);
+  const started = takeAhead(command) ?? loadStream(command, clock);
   const description = await started.description;
   if (inspects) started.process.write(frameHead({ kind: 'inspect' }));
   const suspected = inspects ? await started.inspected : [];
@@ -143,7 +131,7 @@ export async function describeStream(
 }
 
 /**
- * What the file of `command` says once its queries read the base tables of these views.
+ * Describes the file again, with its queries reading the base tables of these database views.
  * @throws OPERATOR_START_FAILED
  */
 export async function describeWithViews(
@@ -158,7 +146,7 @@ export async function describeWithViews(
 }
 
 /**
- * What the file of `command` says once it knows its sources.
+ * Describes the file again, given what the engine has found out about its sources.
  * @throws OPERATOR_START_FAILED
  */
 export async function describeWithSources(
@@ -187,7 +175,7 @@ export async function planStream(
 }
 
 /**
- * Whether the package of `command` calls inputs of these sizes short.
+ * Whether the Python package considers inputs of these sizes a short job.
  * @throws OPERATOR_START_FAILED
  */
 export async function isShortInput(
@@ -216,7 +204,7 @@ export async function compileQueries(
   return answer;
 }
 
-/** Asks the process that described the file, if that still waits. */
+/** Asks the waiting process of `command`, or a new one if there is none. */
 async function ask(
   command: OperatorCommand,
   clock: Clock,
@@ -228,7 +216,7 @@ async function ask(
   const found = waiting.get(command);
   waiting.delete(command);
   found?.timer.cancel();
-  const started = found?.process.isAlive === true ? found : start(command, clock);
+  const started = found?.process.isAlive === true ? found : loadStream(command, clock);
   await started.description;
   const answer = await started.ask(question, data);
   keepWaiting(command, started, clock);
@@ -236,7 +224,7 @@ async function ask(
 }
 
 /** Leaves the process for the job's first task (D1). */
-function keepWaiting(command: OperatorCommand, started: Started, clock: Clock): void {
+function keepWaiting(command: OperatorCommand, started: LoadedStream, clock: Clock): void {
   endWaiting(command);
   started.timer = clock.timer(WAITING_MS, () => endWaiting(command));
   waiting.set(command, started);
@@ -249,7 +237,7 @@ export function startSpares(command: OperatorCommand, count: number, clock: Cloc
   const list = spares.get(command) ?? [];
   spares.set(command, list);
   while (list.length + 1 < Math.min(count, WAITING_MAX)) {
-    const started = start(command, clock);
+    const started = loadStream(command, clock);
     list.push(started);
     started.description.then(
       () => {
@@ -263,12 +251,12 @@ export function startSpares(command: OperatorCommand, count: number, clock: Cloc
 
 /**
  * Starts the process of `command` for the job that will need it (D3).
- * @param groupsFile where it is written down, so that the next start finds what a killed one has left
+ * @param groupsFile records the process group, so that it can be cleaned up if the engine is killed
  */
 export function startAhead(command: OperatorCommand, clock: Clock, groupsFile?: string): void {
   const key = commandKey(command);
   if (ahead.has(key)) return;
-  const started = start(command, clock, groupsFile);
+  const started = loadStream(command, clock, groupsFile);
   ahead.set(key, started);
   const end = (): void => {
     if (ahead.get(key) === started) endAhead(command);
@@ -279,7 +267,7 @@ export function startAhead(command: OperatorCommand, clock: Clock, groupsFile?: 
 }
 
 /**
- * What the file of `command` says, leaving its process to the job that will come (D3).
+ * Describes the file of `command`, and leaves its process for the job that will follow (D3).
  * @throws OPERATOR_START_FAILED
  */
 export function describeAhead(
@@ -302,7 +290,7 @@ export function endAhead(command: OperatorCommand): void {
   started?.process.kill();
 }
 
-function takeAhead(command: OperatorCommand): Started | null {
+function takeAhead(command: OperatorCommand): LoadedStream | null {
   const key = commandKey(command);
   const started = ahead.get(key);
   if (started === undefined || awaited.has(started)) return null;
@@ -316,71 +304,7 @@ export function commandKey({ argv, cwd, env }: OperatorCommand): string {
   return JSON.stringify([argv, cwd, Object.entries(env).sort()]);
 }
 
-function start(command: OperatorCommand, clock: Clock, groupsFile?: string): Started {
-  const { promise, resolve, reject } = Promise.withResolvers<StreamDescription>();
-  const inspected = Promise.withResolvers<SuspectedState>();
-  inspected.promise.catch(() => {}); // most callers never ask
-  let asked: PromiseWithResolvers<ProcessMessage> | null = null;
-  const frames = new FrameReader();
-  const said: Buffer[] = [];
-  const refuse = ({ code, how }: Pick<Exit, 'code' | 'how'>): void => {
-    const operator = operatorName(command);
-    const said = process.stderr.all();
-    const trace = startTrace(said, operator);
-    const ended = how + becauseOf(command, said);
-    const why = code === 0 ? 'never called run() and exited' : ended;
-    const error =
-      queryFault(command, code, said) ??
-      fault('OPERATOR_START_FAILED', { operator, how: why, trace });
-    reject(error);
-    inspected.reject(error);
-    asked?.reject(error);
-  };
-  const process: OperatorProcess = new OperatorProcess({
-    command,
-    clock,
-    groups: new GroupsFile(groupsFile),
-    log: null,
-    owner: {
-      output: (chunk) => {
-        said.push(chunk);
-        for (const { head } of frames.push(chunk)) {
-          const message = readMessage(head);
-          if (message.kind === 'stream') resolve(message);
-          if (message.kind === 'refused') {
-            const operator = operatorName(command);
-            reject(refusedGraph(operator, message.reason));
-          }
-          if (message.kind === 'inspected') inspected.resolve(message.changes);
-          if (['described', 'planned', 'measured', 'compiled'].includes(message.kind))
-            asked?.resolve(message);
-        }
-      },
-      began: () => undefined,
-      drained: () => undefined,
-      closedStdout: () => undefined,
-      exited: refuse,
-    },
-  });
-  const late = clock.timer(ANSWER_MS, () => {
-    refuse({ code: null, how: `took over ${ANSWER_MS / 1000} s to call run() and was killed` });
-  });
-  promise.then(
-    () => late.cancel(),
-    () => {
-      late.cancel();
-      process.kill();
-    },
-  );
-  const ask = (question: Question, data: Buffer): Promise<ProcessMessage> => {
-    asked = Promise.withResolvers();
-    process.write(frameHead({ ...question }, data.length), data);
-    return asked.promise;
-  };
-  return { process, said, description: promise, inspected: inspected.promise, ask, timer: late };
-}
-
-/** The process that has described the stream of `command` (D2), or a new one. */
+/** Gives a task a process that has already loaded the file of `command` (D2), or else a new one. */
 export function startStream(
   command: OperatorCommand,
   options: Omit<ProcessOptions, 'command'>,
@@ -389,10 +313,10 @@ export function startStream(
   waiting.delete(command);
   found?.timer.cancel();
   if (!found?.process.isAlive) return new OperatorProcess({ ...options, command });
-  const { process, said } = found;
+  const { process, output } = found;
   process.adopt(options);
-  // its owner is not ready to listen before it has the process
-  queueMicrotask(() => options.owner.output(Buffer.concat(said)));
+  // Replay the output so far, but only after the new owner has received the process.
+  queueMicrotask(() => options.owner.output(Buffer.concat(output)));
   return process;
 }
 

@@ -1,4 +1,10 @@
-/** What a Python file says about its graph: the `stream` and `planned` messages. */
+/**
+ * The schemas of the messages in which a Python file describes its job before it runs.
+ *
+ * `stream` lists its sources, steps and sinks, and `described` revises that list. `planned` divides
+ * the steps into parts, each of which becomes a stage. `compiled` has the plans of its SQL queries.
+ * `native-proto/batch.md` specifies the members.
+ */
 import { z } from 'zod';
 import {
   COLUMN_TYPES_RULE,
@@ -19,23 +25,25 @@ const sourceOptions = z.object({
   header: z.union([z.literal('auto'), z.boolean(), texts]).default('auto'),
   skip: z.union([z.literal('auto'), count]).default('auto'),
   encoding: text.default('auto'),
-  /** null: the file says nothing about it */
+  /** Null if the Python file does not set it. */
   decimal: z.union([text, texts]).nullable().default('auto'),
-  /** for `csv`: see `SourceSpec` */
+  /** These two apply to CSV; see `SourceSpec`. */
   quote: text.optional(),
   comment: text.optional(),
-  /** for a connector: records are whole messages or changes */
+  /** For a connector: each record is a whole message or change, not just its value. */
   envelope: z.boolean().optional(),
   typed: z.boolean().optional(),
-  /** for `csv`: the engine decides whether it is JSON or Parquet instead */
+  /** The format is only assumed to be CSV. The engine checks for JSON and Parquet. */
   detect: z.boolean().optional(),
-  /** of Parquet: the only fields to read */
+  /** For Parquet, the only columns to read. */
   columns: texts.optional(),
 });
 
+/** What the steps in event time need from the reader of a source. */
 const reading = z.object({
-  /** Whether a source is read for event time; `unless-short`: only if the job is not `anyOrder`. */
+  /** Whether each file or partition is tracked separately; `unless-short`: not in an `anyOrder` job. */
   splits: z.enum(['always', 'unless-short']).nullable().default(null),
+  /** Whether the reader sends the time while the source is idle. */
   ticks: z.boolean().default(false),
   inOrder: z.boolean().optional(),
 });
@@ -51,17 +59,20 @@ const source = z.object({
   isFollowOptional: z.boolean().optional(),
   /** A query follows it in a database, where it may turn out to be a view. */
   mayBeView: z.boolean().optional(),
-  /** Its records are the rows of a query's table, which has no key, has one, or has one and is in `lookup()`. */
+  /** How a query reads it: as a table without a key, with a key, or with a key in `lookup()`. */
   queriedAs: z.enum(['rows', 'keyed', 'looked up']).optional(),
   /** A query names it without a format, so its rows may be any JSON values. */
   takesValues: z.boolean().optional(),
-  /** With `detect`: every name in the query that may mean a column, in lower case; `*` if it may read others. */
+  /**
+   * With `detect`: every name in the query that may mean a column, in lower case; `*` if it may
+   * read others.
+   */
   queriedColumns: texts.optional(),
   options: sourceOptions,
   /** The CSV columns that the steps require. */
   columns: texts.default([]),
   ...reading.shape,
-  /** The same for a job that was stored without `perFile`, if it differs. */
+  /** Replaces the members of `reading` in a job that was stored without `perFile`. */
   direct: reading.optional(),
   /** Present if it is the table of a lookup join. */
   lookup: z
@@ -87,7 +98,7 @@ const sink = z.object({
       keyBy: texts.nullish(),
       partitionBy: texts.nullish(),
       apply: z.boolean().nullish(),
-      /** It applies what some steps have made of a query's results. */
+      /** The changes that it applies come from a query, by way of further steps. */
       ofQuery: z.boolean().nullish(),
       spreadsheet: z.boolean().nullish(),
       types: z.record(text, text.refine(isColumnType, COLUMN_TYPES_RULE)).nullish(),
@@ -99,7 +110,10 @@ const sink = z.object({
   steps: z.array(count).default([]),
   /** The source at which that run starts, if it does. */
   source: text.nullable().default(null),
-  /** If a query with several outputs feeds it, perhaps through steps without state: the number of that output. */
+  /**
+   * If a query with several outputs feeds it, perhaps through steps without state: the number of
+   * that output.
+   */
   output: count.optional(),
 });
 
@@ -154,7 +168,10 @@ export const streamMessage = z.object({
   fused: texts.optional(),
 });
 
-/** The description once it is decided which queries are fused, and which of their tables have a `timed` step. */
+/**
+ * The description once it is decided which queries are fused, and which of their tables have a
+ * `timed` step.
+ */
 export const describedMessage = streamMessage.omit({ version: true }).extend({
   kind: z.literal('described'),
   /** For the user, if a `views` frame does not fit the queries. */
@@ -173,7 +190,7 @@ export const compiledMessage = z.object({
   unknown: text.optional(),
   /** The sources whose records need the field `filename`. */
   namedFiles: z.array(text).default([]),
-  /** Of the records that the last query gives. */
+  /** The column types of the last query's results. */
   resultTypes: z.record(text, text).optional(),
 });
 

@@ -1,4 +1,10 @@
-/** What a process of the Python package says, checked: it runs code of users. */
+/**
+ * The schemas of the messages that a Python process sends to the engine. They are validated because
+ * the process runs user code.
+ *
+ * A message is the JSON head of a frame; "the data" below is the frame's binary body.
+ * `native-proto/batch.md` specifies the protocol.
+ */
 import { z } from 'zod';
 import { declaredLayout, queryEdit } from '../../job/index.ts';
 import type { Refusal } from '../protocol.ts';
@@ -7,8 +13,9 @@ import { compiledMessage, describedMessage, plannedMessage, streamMessage } from
 const count = z.number().int().min(0);
 const text = z.string();
 
+/** A record that failed, and becomes a dead letter. */
 const failure = z.object({
-  /** Place in the part; null when the failure belongs to none of its records. */
+  /** Its index among the answered records; null if the failure belongs to none of them. */
   record: count.nullable(),
   /** The source record of an earlier batch that failed. */
   origin: z
@@ -23,11 +30,11 @@ const failure = z.object({
   reason: text,
   trace: text,
   value: text.optional(),
-  /** Other results of the record have gone on. */
+  /** Other results of the same record have been emitted. */
   partly: z.boolean().default(false),
   /** An aggregate raised, and the record may have changed its state first. */
   reachedState: z.boolean().default(false),
-  /** How many rows without any text stand right in front of it. */
+  /** How many blank rows directly precede it. */
   blanks: count.default(0),
 });
 
@@ -39,6 +46,7 @@ const reportedQuery = z.object({
   rows: z.record(text, count),
 });
 
+/** The answer to the next `records` inputs. The data holds the results. */
 const results = z.object({
   kind: z.literal('results'),
   records: count,
@@ -48,7 +56,7 @@ const results = z.object({
   counts: z.array(z.tuple([count, count])).default([]),
   /** Records that came too late, by the name of their aggregate. */
   late: z.record(text, count).default({}),
-  /** How many of the records were none: blank rows, repeated headers, markers and watermarks. */
+  /** How many inputs were not real records: blank rows, repeated headers, markers and watermarks. */
   marks: count.default(0),
   /** How many results of the job's own output were strings, which their lines do not show. */
   texts: count.default(0),
@@ -65,7 +73,7 @@ const results = z.object({
   watermark: z
     .object({ at: z.number().nullable(), heldBy: text.nullish().transform((name) => name ?? '') })
     .optional(),
-  /** What the file counts under names of its own. */
+  /** The user's own counters, by name. */
   counters: z.record(text, z.number()).default({}),
   checksums: z.array(z.number()).default([]),
   /** The name of the state that the process keeps in its own variables, once it has any. */
@@ -92,7 +100,7 @@ const inspected = z.object({
   changes: z.array(z.tuple([text, text])),
 });
 
-/** A part of all states; the last one has no data. */
+/** One chunk of a snapshot of the state. A message without data ends the snapshot. */
 const snapshot = z.object({
   kind: z.literal('snapshot'),
   spilled: count.optional(),
@@ -100,7 +108,10 @@ const snapshot = z.object({
   postponed: z.boolean().default(false),
 });
 
-/** States of a share, and behind them `state` bytes of what has changed; the last one has no data. */
+/**
+ * One chunk of the state that moves to another task in a rescale. The last `state` bytes of the
+ * data are the resulting changes to this task's own state. A message without data ends the series.
+ */
 const released = z.object({
   kind: z.literal('released'),
   share: count.default(0),
@@ -117,20 +128,23 @@ const refused = z.object({
   droppable: z.boolean().default(true),
 });
 
+/** The process asks to be restarted from the last commit; see B5 of `batch-protocol.ts`. */
 const rollback = z.object({
   kind: z.literal('rollback'),
   undo: z.enum(['none', 'journal', 'copy']),
   alone: z.boolean().optional(),
 });
 const confirmed = z.object({ kind: z.literal('confirmed') });
+/** A heartbeat during long work. */
 const alive = z.object({
   kind: z.literal('alive'),
   records: count,
   paused: z.boolean().optional(),
 });
-/** `silent`: steps whose function returns nothing, by which no record has passed them. */
+/** The process has handled the end of its input. */
 const ended = z.object({
   kind: z.literal('ended'),
+  /** The steps that passed on no record, because their function never returned anything. */
   silent: z.array(text).default([]),
   more: z.boolean().default(false),
 });
@@ -167,10 +181,13 @@ export function readMessage(head: unknown): ProcessMessage {
   return message.parse(head);
 }
 
+/** Turns a `refused` message into the parameters of its fault. */
 export function refusalOf(message: z.output<typeof refused>): Refusal {
   const { cause, step, reason, droppable, wider } = message;
-  const name = /^[\w.-]+$/.test(step) ? step : `'${step}'`;
+  const needsQuotes = !/^[\w.-]+$/.test(step);
+  const name = needsQuotes ? `'${step}'` : step;
   const orDrop = droppable ? ` discard that state with --drop-state ${name},` : '';
   const request = wider === undefined ? {} : { wider: JSON.stringify(wider) };
-  return { cause: cause ?? (step === '' ? 'source' : 'state'), step, reason, orDrop, ...request };
+  const defaultCause = step === '' ? 'source' : 'state';
+  return { cause: cause ?? defaultCause, step, reason, orDrop, ...request };
 }

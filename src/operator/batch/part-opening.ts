@@ -1,9 +1,15 @@
-/** What the `open` frame tells a process about the part that it runs. */
+/**
+ * The contents of the `open` frame, which configures a Python process before its first batch.
+ *
+ * A Python file is planned as one or more parts, each of which runs as a stage. Every process loads
+ * the whole file, so the frame says which part to run, and what its inputs and sinks are like.
+ * `worker/tasks/part-inputs.ts` builds it.
+ */
 import type { PlanRequest, SinkFeed, StoredQuery, StoredView } from '../../job/index.ts';
 import type { BatchTags } from '../batch-tags.ts';
 import type { RecordsFormat } from './records.ts';
 
-/** A producer of the task; null if it sends nothing. */
+/** An upstream task: it feeds a source of the file, runs another part, or sends nothing (null). */
 export type OpenedInput =
   | {
       /** The source's name in the Python file. */
@@ -12,13 +18,19 @@ export type OpenedInput =
       readonly name: string;
       readonly records: RecordsFormat;
       readonly bounded: boolean;
-      /** Whether its batches carry split notices. */
+      /** Whether its batches say which file or partition they come from. */
       readonly splits: boolean;
-      /** A query waits for its first transaction, which holds the rows of a table, or those that a rebuilt query had read. */
+      /**
+       * A query waits for its first transaction, which holds the rows of a table, or those that a
+       * rebuilt query had read.
+       */
       readonly snapshot?: true;
       /** It is a stage, and a query holds its results until a marker has `caughtUp`. */
       readonly relayed?: true;
-      /** It is a table in `lookup()`, and after each start the query waits until a marker shows that it has caught up. */
+      /**
+       * It is a table in `lookup()`, and after each start the query waits until a marker shows that
+       * it has caught up.
+       */
       readonly awaited?: true;
     }
   | { readonly part: string }
@@ -50,15 +62,15 @@ export interface PartOpening {
       }
     >
   >;
-  /** By step. */
+  /** The stored query of each SQL step. */
   readonly queries?: Readonly<Record<string, Pick<StoredQuery, 'digest' | 'binding' | 'threads'>>>;
-  /** Those that the queries follow. */
+  /** The database views that the queries follow. */
   readonly views?: readonly StoredView[];
   /** Whether a query may have the job rebuilt with wider types. */
   readonly canRebuild?: boolean;
   /** The file's sources that are followed or read a pipe, whichever part reads them. */
   readonly unbounded: readonly string[];
-  /** Those of them that are followed. */
+  /** The file's sources that are followed. */
   readonly followed: readonly string[];
   /** The file's sources that are lookup tables and come in versions. */
   readonly reloaded?: readonly string[];
@@ -75,20 +87,24 @@ export function hasSections({ outputs }: Pick<PartOpening['part'], 'outputs'>): 
   return outputs.length !== 1 || outputs[0].kind !== 'sink';
 }
 
+function isFromOtherPart({ inputs }: PartOpening, { input }: BatchTags): boolean {
+  return input !== undefined && 'part' in (inputs[input] ?? {});
+}
+
 /** Whether only the Python package can read the records of a batch. They must never be shown to users. */
-export function isOpaque({ inputs }: PartOpening, { input = -1, retry }: BatchTags): boolean {
-  return retry === true || 'part' in (inputs[input] ?? {});
+export function isOpaque(opening: PartOpening, tags: BatchTags): boolean {
+  return tags.retry === true || isFromOtherPart(opening, tags);
 }
 
 /** Whether the data of a batch is messages (`tuples/messages.ts`) instead of text. */
-export function hasMessages({ inputs, dataFormat }: PartOpening, tags: BatchTags = {}): boolean {
-  return dataFormat !== undefined && !tags.retry && 'part' in (inputs[tags.input ?? -1] ?? {});
+export function hasMessages(opening: PartOpening, tags: BatchTags = {}): boolean {
+  return opening.dataFormat !== undefined && !tags.retry && isFromOtherPart(opening, tags);
 }
 
 /** How the records of a batch are written. */
 export function formatOf({ inputs }: PartOpening, tags: BatchTags): RecordsFormat {
   if (tags.layout?.csv !== undefined) return { format: 'csv', ...tags.layout.csv };
-  const input = inputs[tags.input ?? -1];
+  const input = tags.input === undefined ? null : inputs[tags.input];
   const isData = tags.marker !== true && tags.retry !== true;
   return isData && input && 'records' in input ? input.records : { format: 'lines' };
 }

@@ -1,4 +1,13 @@
-/** What a `pyproject.toml`, or the PEP 723 block of a script, declares. */
+/**
+ * Finds the Python packages that a job declares, in a form that both pip and uv can install.
+ *
+ * The first of these that exists is used:
+ *
+ * 1. The script's inline metadata (PEP 723), a TOML block in comments after `# /// script`.
+ * 2. `dependencies` under `[tool.rainstorm]` in the project's `pyproject.toml`.
+ * 3. The project's own dependencies, in the standard table or in that of setuptools or Poetry. A
+ *    lock file pins their versions.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
@@ -9,7 +18,8 @@ import { loadedFiles } from './loaded-files.ts';
 import { poetryIndexes, poetryRequirements, poetrySchema, poetrySources } from './poetry.ts';
 import { PROJECT_FILE } from './project.ts';
 
-const BLOCK = /^\ufeff?# \/\/\/ script\r?\n((?:#(?: .*)?\r?\n)*?)# \/\/\/\r?$/m;
+/** Captures the comment lines between `# /// script` and `# ///`. */
+const SCRIPT_BLOCK = /^\ufeff?# \/\/\/ script\r?\n((?:#(?: .*)?\r?\n)*?)# \/\/\/\r?$/m;
 /** A name, its extras, and an environment marker (PEP 508). */
 const REQUIREMENT = /^\s*([a-z0-9][\w.-]*)\s*(\[[^\]]*\])?[^;]*(;.*)?$/is;
 
@@ -73,8 +83,8 @@ function metadataSchema() {
 type Metadata = z.output<ReturnType<typeof metadataSchema>>;
 type UvSettings = Metadata['tool']['uv'];
 
-/** @throws PROJECT_INVALID */
-async function parsed<T>(file: string, schema: z.ZodType<T>, text?: string): Promise<T> {
+/** Parses and validates `text`, or else the contents of `file`. @throws PROJECT_INVALID */
+async function parseToml<T>(file: string, schema: z.ZodType<T>, text?: string): Promise<T> {
   const { parse } = await import('smol-toml');
   let value: unknown;
   try {
@@ -92,10 +102,10 @@ async function parsed<T>(file: string, schema: z.ZodType<T>, text?: string): Pro
 
 /** The `[tool.rainstorm]` table of a project. @throws PROJECT_INVALID */
 export async function projectSettings(root: string): Promise<Metadata['tool']['rainstorm']> {
-  return (await parsed(join(root, PROJECT_FILE), metadataSchema())).tool.rainstorm;
+  return (await parseToml(join(root, PROJECT_FILE), metadataSchema())).tool.rainstorm;
 }
 
-/** It reads synchronously, so that no other work of a starting node gets ahead of the job's Python process. */
+/** This is synchronous, so that no other work of a starting node delays the job's Python process. */
 export function hasScriptBlock(script: string): boolean {
   return filesWithBlock(script).length > 0;
 }
@@ -103,11 +113,12 @@ export function hasScriptBlock(script: string): boolean {
 /** A `.sql` file has the block of a file that it loads. */
 function filesWithBlock(script: string): string[] {
   const files = [script, ...loadedFiles(script)];
-  return files.filter((file) => BLOCK.test(readFileSync(file, 'utf8')));
+  return files.filter((file) => SCRIPT_BLOCK.test(readFileSync(file, 'utf8')));
 }
 
 /**
- * The dependencies in the block of `script`, or else those of the project at `root`; null if there are none.
+ * The dependencies in the block of `script`, or else those of the project at `root`; null if there
+ * are none.
  * @throws PROJECT_INVALID
  */
 export async function declaredDependencies(
@@ -119,36 +130,37 @@ export async function declaredDependencies(
     const problem = `${basename(holder)} declares the job's dependencies too, so list them all there`;
     throw fault('PROJECT_INVALID', { file: other, problem });
   }
-  const block = BLOCK.exec(await readFile(holder, 'utf8'))?.[1];
+  const block = SCRIPT_BLOCK.exec(await readFile(holder, 'utf8'))?.[1];
   if (block !== undefined) {
-    const { dependencies, tool } = await parsed(
-      holder,
-      metadataSchema(),
-      block.replace(/^# ?/gm, ''),
-    );
-    return resolved(holder, dependencies, tool.uv);
+    const toml = block.replace(/^# ?/gm, '');
+    const { dependencies, tool } = await parseToml(holder, metadataSchema(), toml);
+    return toDependencies(holder, dependencies, tool.uv);
   }
   if (root === null) return null;
   const file = join(root, PROJECT_FILE);
-  const { project, tool } = await parsed(file, metadataSchema());
-  const own = tool.rainstorm.dependencies;
+  const { project, tool } = await parseToml(file, metadataSchema());
+  const jobPackages = tool.rainstorm.dependencies;
   const uv = {
     ...tool.uv,
     index: [...tool.uv.index, ...poetryIndexes(tool.poetry)],
     sources: { ...poetrySources(tool.poetry), ...tool.uv.sources },
   };
-  if (own !== undefined) return resolved(file, own, { ...uv, sources: {} });
-  const lists = [tool.setuptools.dynamic?.dependencies?.file ?? []].flat();
-  const listed = await Promise.all(lists.map((list) => requirementLines(join(root, list))));
-  const found = resolved(
-    file,
-    project.dependencies ?? [...listed.flat(), ...poetryRequirements(tool.poetry)],
-    uv,
+  if (jobPackages !== undefined) return toDependencies(file, jobPackages, { ...uv, sources: {} });
+  const requirementFiles = [tool.setuptools.dynamic?.dependencies?.file ?? []].flat();
+  const listed = await Promise.all(
+    requirementFiles.map((list) => requirementLines(join(root, list))),
   );
+  const declared = project.dependencies ?? [...listed.flat(), ...poetryRequirements(tool.poetry)];
+  const found = toDependencies(file, declared, uv);
   if (found === null) return null;
-  return { ...found, constraints: await lockedVersions(root), paths: [...found.paths, ...lists] };
+  return {
+    ...found,
+    constraints: await lockedVersions(root),
+    paths: [...found.paths, ...requirementFiles],
+  };
 }
 
+/** The lines of a requirements file, without comments and blank lines. */
 async function requirementLines(file: string): Promise<string[]> {
   const text = await readFile(file, 'utf8').catch((error: unknown) => {
     throw fault('PROJECT_INVALID', { file, problem: reasonOf(error) }, error);
@@ -166,14 +178,22 @@ async function lockedVersions(root: string): Promise<string[]> {
     .object({ registry: z.string().optional(), type: z.string().optional() })
     .default({ type: 'legacy' });
   const locked = z.object({ name: z.string(), version: z.string().optional(), source });
-  const { package: all } = await parsed(file, z.object({ package: z.array(locked).default([]) }));
+  const { package: all } = await parseToml(
+    file,
+    z.object({ package: z.array(locked).default([]) }),
+  );
   return all
     .filter(({ source }) => source.registry !== undefined || source.type === 'legacy')
     .filter(({ name }) => all.filter((other) => other.name === name).length === 1)
     .map(({ name, version }) => `${name}==${version}`);
 }
 
-function resolved(file: string, declared: readonly string[], uv: UvSettings): Dependencies | null {
+/** Rewrites each requirement that has an entry in `uv.sources` as `name @ url`, which pip knows. */
+function toDependencies(
+  file: string,
+  declared: readonly string[],
+  uv: UvSettings,
+): Dependencies | null {
   const folder = dirname(file);
   const paths = [...uv['find-links']];
   const invalid = (problem: string): Error => fault('PROJECT_INVALID', { file, problem });
@@ -181,11 +201,12 @@ function resolved(file: string, declared: readonly string[], uv: UvSettings): De
     const [, name, extras = '', marker = ''] = REQUIREMENT.exec(requirement) ?? [];
     if (name === undefined) throw invalid(`'${requirement}' is not a requirement`);
     if (normalized(name) === 'rainstorm') return []; // the engine provides its own version
-    const source = Object.entries(uv.sources).find(([key]) => normalized(key) === normalized(name));
-    if (source === undefined) return [requirement];
-    const { path } = source[1];
+    const entry = Object.entries(uv.sources).find(([key]) => normalized(key) === normalized(name));
+    if (entry === undefined) return [requirement];
+    const [, source] = entry;
+    const { path } = source;
     if (path !== undefined) paths.push(path);
-    const url = path === undefined ? urlOf(source[1]) : pathToFileURL(resolve(folder, path)).href;
+    const url = path === undefined ? urlOf(source) : pathToFileURL(resolve(folder, path)).href;
     if (url !== null) return [`${name}${extras} @ ${url} ${marker}`.trim()];
     throw invalid(
       `the source of ${name} is not a path, URL or git repository; list the job's packages as \`dependencies\` under [tool.rainstorm]`,
@@ -205,7 +226,8 @@ function resolved(file: string, declared: readonly string[], uv: UvSettings): De
 function urlOf(source: UvSettings['sources'][string]): string | null {
   const { url, git, rev, tag, branch, subdirectory } = source;
   const reference = rev ?? tag ?? branch;
-  const base = git === undefined ? url : `git+${git}${reference ? `@${reference}` : ''}`;
+  const suffix = reference ? `@${reference}` : '';
+  const base = git === undefined ? url : `git+${git}${suffix}`;
   if (base === undefined) return null;
   return subdirectory === undefined ? base : `${base}#subdirectory=${subdirectory}`;
 }
@@ -223,6 +245,7 @@ function indexOptions(uv: UvSettings): string[] {
   ];
 }
 
+/** The form in which package names are compared (PEP 503). */
 function normalized(name: string): string {
   return name.toLowerCase().replaceAll(/[-_.]+/g, '-');
 }

@@ -3,7 +3,8 @@
  *
  * 1. They are found by the text of `import` lines, without running anything.
  * 2. They lie beside the script, or in the import folders of its project.
- * 3. A line that only looks like an import, in a string for example, costs nothing: a file is taken if it exists.
+ * 3. A line that only looks like an import, in a string for example, costs nothing: a file is taken
+ *    if it exists.
  * 4. The modules of a `.sql` file are the files that it loads, and theirs.
  */
 import { existsSync } from 'node:fs';
@@ -12,14 +13,21 @@ import { dirname, join } from 'node:path';
 import { loadedFiles } from './loaded-files.ts';
 import { importFolders, isInside, projectRoot } from './project.ts';
 
-const PYTHON = /\.pyw?$/;
-const NAME = /^[\p{L}_][\p{L}\p{N}_]*$/u;
-/** `import a.b, c as d`, or `from ..a import b, c`, whose names may go on in other lines within parentheses. */
-const IMPORTS =
-  /^[ \t]*(?:import[ \t]+([^#\n;]+)|from[ \t]+(\.*)([\w.]*)[ \t]+import[ \t]*(?:\(([^)]*)\)|([^#\n;]+)))/gmu;
+const PYTHON_FILE = /\.pyw?$/;
+const IDENTIFIER = /^[\p{L}_][\p{L}\p{N}_]*$/u;
+/** `import a.b, c as d` */
+const PLAIN_IMPORT = /import[ \t]+(?<modules>[^#\n;]+)/.source;
+/** `from ..a.b import` */
+const FROM_IMPORT = /from[ \t]+(?<dots>\.*)(?<from>[\w.]*)[ \t]+import[ \t]*/.source;
+/** The names after that: in parentheses, which may span lines, or up to the end of the statement. */
+const IMPORTED_NAMES = /(?:\((?<enclosed>[^)]*)\)|(?<bare>[^#\n;]+))/.source;
+const IMPORTS = new RegExp(`^[ \\t]*(?:${PLAIN_IMPORT}|${FROM_IMPORT}${IMPORTED_NAMES})`, 'gmu');
 const MODULES_MAX = 500;
 
-/** The paths of these modules, in the order in which they are found. */
+/**
+ * The paths of the modules of `script`, in the order in which they are found.
+ * @param given the import folders to search, instead of those of the script's project
+ */
 export async function importedModules(
   script: string,
   given?: readonly string[],
@@ -34,23 +42,29 @@ export async function importedModules(
 
 /** The Python files with which `script` begins: itself, or those that it loads (4). */
 export function pythonEntries(script: string): string[] {
-  return PYTHON.test(script) ? [script] : loadedFiles(script);
+  return PYTHON_FILE.test(script) ? [script] : loadedFiles(script);
 }
 
-/** What `files` import from `folders`: modules, and the folders of top-level packages, with or without `__init__.py`. */
+/**
+ * What `files` import from `folders`: modules, and the folders of top-level packages, with or
+ * without `__init__.py`.
+ */
 export async function followImports(
   files: readonly string[],
   folders: readonly string[],
 ): Promise<{ readonly modules: string[]; readonly packages: string[] }> {
-  const [found, tops] = [new Set<string>(), new Set<string>()];
+  const found = new Set<string>();
+  const topLevelPaths = new Set<string>();
   const waiting = [...files];
   for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
     const text = await readFile(file, 'utf8').catch(() => ''); // Python reports why
-    for (const base of folders.flatMap((folder) => namesIn(text, file, folder))) {
-      if (folders.includes(base.root) && NAME.test(base.names[0] ?? ''))
-        tops.add(join(base.root, base.names[0]));
-      for (const path of await filesOf(base)) {
-        if (!folders.some((folder) => isInside(folder, path)) || files.includes(path)) continue;
+    for (const imported of folders.flatMap((folder) => importsIn(text, file, folder))) {
+      const [topName = ''] = imported.names;
+      if (folders.includes(imported.root) && IDENTIFIER.test(topName))
+        topLevelPaths.add(join(imported.root, topName));
+      for (const path of await filesOf(imported)) {
+        const isLocal = folders.some((folder) => isInside(folder, path));
+        if (!isLocal || files.includes(path)) continue;
         if (found.has(path) || found.size === MODULES_MAX) continue;
         found.add(path);
         waiting.push(path);
@@ -58,9 +72,9 @@ export async function followImports(
     }
   }
   const packages: string[] = [];
-  for (const top of [...tops].filter((path) => existsSync(path))) {
+  for (const top of [...topLevelPaths].filter((path) => existsSync(path))) {
     const names = await readdir(top).catch(() => []); // a file without a suffix
-    if (names.some((name) => PYTHON.test(name))) packages.push(top);
+    if (names.some((name) => PYTHON_FILE.test(name))) packages.push(top);
   }
   return { modules: [...found], packages };
 }
@@ -71,12 +85,16 @@ interface ModulePath {
   readonly names: readonly string[];
 }
 
-function namesIn(text: string, file: string, root: string): ModulePath[] {
-  return [...text.matchAll(IMPORTS)].flatMap(([, plain, dots, from, inner, line]) => {
-    if (plain !== undefined) return listed(plain).map((name) => ({ root, names: partsOf(name) }));
+/** Everything that `text` imports. In `from a import b`, `b` may be a module, so it gives `a.b`. */
+function importsIn(text: string, file: string, root: string): ModulePath[] {
+  return [...text.matchAll(IMPORTS)].flatMap(({ groups = {} }) => {
+    const { modules, dots, from, enclosed, bare } = groups;
+    if (modules !== undefined)
+      return listed(modules).map((name) => ({ root, names: partsOf(name) }));
+    // One dot is the folder of `file`, and each further dot is one level up.
     const base = dots === '' ? root : join(dirname(file), ...Array(dots.length - 1).fill('..'));
     const parts = partsOf(from);
-    return listed(inner ?? line).map((name) => ({ root: base, names: [...parts, name] }));
+    return listed(enclosed ?? bare).map((name) => ({ root: base, names: [...parts, name] }));
   });
 }
 
@@ -95,7 +113,7 @@ async function filesOf({ root, names }: ModulePath): Promise<string[]> {
   const files: string[] = [];
   let folder = root;
   for (const name of names) {
-    if (!NAME.test(name)) break; // `import *`
+    if (!IDENTIFIER.test(name)) break; // `import *`
     folder = join(folder, name);
     for (const path of [join(folder, '__init__.py'), `${folder}.py`]) {
       if (await isFile(path)) files.push(path);

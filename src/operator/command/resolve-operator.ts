@@ -1,15 +1,18 @@
 /**
- * From what a job file says (`run: filter.py`, `args: [Street]`) to a command that can be started.
+ * Turns what a job file says (`run: filter.py`, `args: [Street]`) into a command that can be
+ * started.
  *
- * 1. A text with a slash is a path, relative to the first of `baseDirs`. A bare name is looked for in
- *    each of `baseDirs`, then among the bundled operators (with or without `.py`), then on the PATH.
+ * 1. A name with a slash is a path, relative to the first of `baseDirs`. A bare name is looked for
+ *    in each of `baseDirs`, then among the bundled operators, then on the PATH.
  * 2. `*.py` is run by Python, whatever its mode; everything else must be executable.
- * 3. Which Python: the one of the job's `requirements` or of the variable PYTHON, then the one that the
- *    script's first line asks for (`shebang.ts`) if this machine has it, then `python3` and `python`.
+ * 3. The interpreter is that of the job's `requirements` or of the variable PYTHON, then that of
+ *    the script's first line (`shebang.ts`) if this machine has it, then `python3` and `python`.
  * 4. Arguments stay an array to the end; nothing here or later builds a command line.
- * 5. Streams of the package `rainstorm`, and programs that are given text, work in the folder in which `python3 FILE.py` or
- *    the shell would, so that they find files by their names, and what they write is there afterwards. Operators of the line
- *    protocol have an empty folder for each process, where none meets what others write.
+ * 5. A query, or a "stream" (a Python file that uses the package `rainstorm`), speaks the `batch`
+ *    protocol, and a Unix filter speaks `text`. Both run in the user's folder, so that relative
+ *    paths work. Other operators speak `lines`, and each of their processes gets an empty folder.
+ * 6. A Python script that speaks `lines` runs under the "shim", a bundled wrapper that flushes its
+ *    output and reports when it begins to read.
  */
 import { accessSync, constants, type Stats, statSync } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
@@ -35,22 +38,28 @@ import { hasWindowsLineEnds, pythonOf, shebangOf } from './shebang.ts';
 import { startsStream, streamEnvironment } from './streams.ts';
 import { becauseOf } from './why-not-started.ts';
 
-/** Descriptor on which the shim reports; the fourth of the process. */
+/** The file descriptor on which the shim reports. */
 export const STATUS_FD = 3;
+/** Errors in a traceback that the wrong Python interpreter can cause. */
+const INTERPRETER_ERROR = /^(?:ModuleNotFound|Import|Syntax)Error: /m;
+const SEVERAL_WORDS = /^\S+\s+\S/;
 
 export interface ResolveOptions {
   readonly run: string;
   readonly args: readonly string[];
-  /** What the job reads: a stream without arguments finds it in `sys.argv`, as under Python. Default: nothing. */
+  /**
+   * What the job reads: a stream without arguments finds it in `sys.argv`, as under Python.
+   * Default: nothing.
+   */
   readonly data?: readonly string[];
   /** Absolute directories, first match wins. */
   readonly baseDirs: readonly string[];
-  /** What a sentence calls them where their paths say nothing to the user; default: their paths. */
+  /** How error messages name `baseDirs`, if their paths mean nothing to the user. */
   readonly baseDirsName?: string;
   readonly bundled: BundledOperators;
   /** The environment of this program: PATH and PYTHON are read, the allowed part is passed on. */
   readonly hostEnv: HostEnvironment;
-  /** Whether `hostEnv` is that of the person whose operator this is, who gives it nearly all of it. */
+  /** Whether `hostEnv` is the user's own environment. If so, nearly all of it is passed on. */
   readonly isOwn?: boolean;
   /** Added to the operator's environment. */
   readonly env?: Readonly<Record<string, string>>;
@@ -60,13 +69,16 @@ export interface ResolveOptions {
   readonly shim?: boolean;
   /** Default `lines`; a Python file that uses the package `rainstorm` has `batch` then. */
   readonly protocol?: StageProtocol;
-  /** What the stage is; `text` has to know. */
+  /** The type of the stage, which the `text` protocol needs. */
   readonly type?: StageType;
   /** Working directory; '' (default) is a fresh private one per process. */
   readonly cwd?: string;
   /** The root of a stream's project; null: it has none. Default: the one that holds the script. */
   readonly project?: string | null;
-  /** Variables that were set where a cluster job was submitted. A stream warns or fails if it reads one that is missing. */
+  /**
+   * Variables that were set where a cluster job was submitted. A stream warns or fails if it reads
+   * one that is missing.
+   */
   readonly unpassed?: readonly string[];
 }
 
@@ -82,8 +94,9 @@ export async function resolveOperator(options: ResolveOptions): Promise<Operator
   const isPython = path.endsWith('.py');
   if (isPython) requireReadable(path);
   else requireExecutable(path);
-  const own = bundledName(path, options);
-  const isText = options.protocol === 'text' && own.bundled === undefined; // those speak in tuples
+  const origin = bundledName(path, options);
+  // Bundled operators always speak `lines`.
+  const isText = options.protocol === 'text' && origin.bundled === undefined;
   if (!isText && takesOnlyText(path) && path === onPath(options)) {
     throw fault('OPERATOR_IS_FILTER', { program: basename(path) });
   }
@@ -91,13 +104,13 @@ export async function resolveOperator(options: ResolveOptions): Promise<Operator
     ? { protocol: 'text', stage: options.type ?? 'transform' }
     : { protocol: 'lines' };
   const environmentOf = options.isOwn === true ? ownEnvironment : operatorEnvironment;
-  const isBatch = isPython && !isText && own.bundled === undefined && (await startsStream(path));
+  const isBatch = isPython && !isText && origin.bundled === undefined && (await startsStream(path));
   // Streams and text programs run in the user's folder, so that relative paths work (5).
   const home = isBatch || isText ? (options.baseDirs[0] ?? dirname(path)) : '';
   const common = {
     ...protocol,
     name: basename(path),
-    ...own,
+    ...origin,
     cwd: options.cwd ?? home,
     env: environmentOf(options.hostEnv, isText ? textEnvironment(options.env) : options.env),
   } as const;
@@ -157,45 +170,49 @@ function inProject(
   return withStartup(env, { script, root, unpassed, packages: bundled.packages() });
 }
 
-/** What sentences call an operator. */
+/** The name of an operator in messages. */
 export function operatorName({ argv, kind, shim, name }: OperatorCommand): string {
-  return name ?? basename(argv[kind === 'exec' ? 0 : shim ? 4 : 2]);
+  if (name !== undefined) return name;
+  if (kind === 'exec') return basename(argv[0]);
+  // The command is `python -B SHIM --status=3 SCRIPT` or `python -B SCRIPT`.
+  return basename(argv[shim ? 4 : 2]);
 }
 
-/** Why a script may find no input although it reads. */
-const EMPTY =
+/** Under the shim, a script that reads file descriptor 0 directly finds no input. */
+const FOUND_NO_INPUT =
   'exited with 0 (read the input from sys.stdin, or set `shim: false` to receive it on file descriptor 0)';
 
-/** How a script that could not begin ended; names its Python when that may be the wrong one. */
+/** Describes the exit of a script that failed to start. Names its Python if that may be wrong. */
 export function startedBy(
   command: OperatorCommand,
   { code, how }: { readonly code: number | null; readonly how: string },
-  said: string,
+  stderr: string,
 ): string {
   const { argv, kind, shim } = command;
-  if (code === 0 && shim) return EMPTY;
-  const isWrong = kind === 'python' && /^(?:ModuleNotFound|Import|Syntax)Error: /m.test(said);
-  return isWrong ? `${how} under the interpreter ${argv[0]}` : how + becauseOf(command, said);
+  if (code === 0 && shim) return FOUND_NO_INPUT;
+  const isWrong = kind === 'python' && INTERPRETER_ERROR.test(stderr);
+  return isWrong ? `${how} under the interpreter ${argv[0]}` : how + becauseOf(command, stderr);
 }
 
+/** Finds the file that `run` names (1). */
 function locate(options: ResolveOptions): string {
   const { run, baseDirs } = options;
   if (run === INLINE_QUERY) return run;
   const isPath = run.includes('/');
-  const places = isAbsolute(run) ? [''] : isPath ? baseDirs.slice(0, 1) : baseDirs;
+  const relativeTo = isPath ? baseDirs.slice(0, 1) : baseDirs;
+  const places = isAbsolute(run) ? ['/'] : relativeTo;
   for (const place of places) {
-    const path = resolve(place === '' ? '/' : place, run);
+    const path = resolve(place || '/', run);
     if (run !== '' && isFile(path)) return path;
   }
   const elsewhere = isPath || run === '' ? null : (bundledPath(options) ?? onPath(options));
   if (elsewhere !== null) return elsewhere;
   const where = options.baseDirsName ?? places.join(', ');
-  const looked = isAbsolute(run)
-    ? 'no such file'
-    : `looked in ${where}${isPath ? '' : ', the bundled operators and the PATH'}`;
+  let looked = isAbsolute(run) ? 'no such file' : `looked in ${where}`;
+  if (!isPath) looked += ', the bundled operators and the PATH';
+  if (SEVERAL_WORDS.test(run)) looked += '; arguments belong in `args`';
   const bundled = options.bundled.names().join(', ');
-  const words = /^\S+\s+\S/.test(run) ? `${looked}; arguments belong in \`args\`` : looked;
-  throw fault('OPERATOR_NOT_FOUND', { run: run === '' ? '""' : run, looked: words, bundled });
+  throw fault('OPERATOR_NOT_FOUND', { run: run === '' ? '""' : run, looked, bundled });
 }
 
 function bundledName(path: string, { bundled }: ResolveOptions): { readonly bundled?: string } {
@@ -212,13 +229,13 @@ function bundledPath({ run, bundled }: ResolveOptions): string | null {
 function onPath({ run, hostEnv }: ResolveOptions): string | null {
   for (const folder of (hostEnv.PATH ?? '').split(delimiter)) {
     const path = join(folder, run);
-    if (isAbsolute(folder) && isFile(path) && canBe(path, constants.X_OK)) return path;
+    if (isAbsolute(folder) && isFile(path) && hasAccess(path, constants.X_OK)) return path;
   }
   return null;
 }
 
 function requireExecutable(path: string): void {
-  if (!canBe(path, constants.X_OK)) {
+  if (!hasAccess(path, constants.X_OK)) {
     throw fault('OPERATOR_NOT_EXECUTABLE', { path, reason: 'it is not executable' });
   }
   if (hasWindowsLineEnds(path)) {
@@ -228,7 +245,7 @@ function requireExecutable(path: string): void {
 }
 
 function requireReadable(path: string): void {
-  if (!canBe(path, constants.R_OK)) {
+  if (!hasAccess(path, constants.R_OK)) {
     throw fault('OPERATOR_NOT_EXECUTABLE', { path, reason: 'it is not readable' });
   }
 }
@@ -238,7 +255,7 @@ function isFile(path: string): boolean {
   return stats?.isFile() === true;
 }
 
-function canBe(path: string, mode: number): boolean {
+function hasAccess(path: string, mode: number): boolean {
   try {
     accessSync(path, mode);
     // Root may "execute" a file without any x bit as far as access() is concerned on some systems.

@@ -1,12 +1,11 @@
 /**
- * The files that a script opens by their names, as far as its text tells: `open('prices.json')`, `glob('rates/*.csv')` and
- * `os.listdir('models')` look in its working directory. Whoever submits a job to a cluster sends them along.
+ * Guesses which data files a script reads, so that they can be uploaded with a cluster job. For
+ * example, `open('prices.json')` names a file, and `glob('rates/*.csv')` names a folder.
  *
- * 1. What the script, the modules beside it and its arguments have in quotes: files, folders, and patterns such as
- *    `rates/*.csv` or `rates_{year}.csv`. Nothing is run to find out. What only looks like a name costs nothing: it is
- *    taken if it is there.
- * 2. A file that the text opens for writing is left alone: it is a result.
- * 3. What is named from the root, or with `..`, is left alone too.
+ * 1. The candidates are the strings in the script, its local modules and its arguments, including
+ *    patterns such as `rates_{year}.csv`. Nothing is run. A candidate counts only if it exists.
+ * 2. A file that the script opens for writing is left out, because it is a result.
+ * 3. Absolute paths, and those that leave the folder with `..`, are left out too.
  */
 import { existsSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
@@ -21,38 +20,40 @@ export interface NamedEntry {
 }
 
 export interface Surrounded {
-  /** a program that is no script, has no names but those in its arguments */
+  /** Null for a program that is not a script. Only its arguments are searched. */
   readonly script: string | null;
   readonly args: readonly string[];
-  /** where the job is at home: names are looked for there, then beside the script */
+  /** The job's folder. Names are looked for there first, and then beside the script. */
   readonly home: string;
 }
 
-/** What a text speaks of. */
 interface Names {
-  /** names, and folders of patterns */
+  /** Plain names, and the folders of patterns such as `rates/*.csv`. */
   readonly entries: ReadonlySet<string>;
-  /** the fixed parts of patterns such as `rates_*.csv` */
+  /** The literal parts of each other pattern: `rates_*.csv` gives `['rates_', '.csv']`. */
   readonly patterns: readonly (readonly string[])[];
   readonly written: ReadonlySet<string>;
 }
 
-/** How names are written: in quotes; in a shell, awk or other script, and in arguments, also without. */
+/** In Python, a name is any text between quotes. */
 const IN_QUOTES = /(?<=['"])[^'"\\\r\n\0]{1,255}(?=['"])/g;
+/** In other scripts and in arguments, it may be any word. */
 const IN_WORDS = /[^\s'"`;|&<>()=,\0]{1,255}/g;
-/** Parts of a name that are known when the script runs: `*`, `?`, `[0-9]`, `{year}`, `%s`, `%02d`. */
-const OPEN_PART = /[*?]+|\[[^\]]*\]|\{[^}]*\}|%[\d.]*[sd]/g;
+const LEADING_DOT_SLASH = /^(?:\.\/+)+/;
+/** A part of a name that is filled in at run time: `*`, `?`, `[0-9]`, `{year}`, `%s`, `%02d`. */
+const WILDCARD = /[*?]+|\[[^\]]*\]|\{[^}]*\}|%[\d.]*[sd]/g;
 const SCRIPT_BYTES_MAX = 1024 * 1024;
 const NAMES_MAX = 5000;
 
-/** These files and folders. */
+/** The existing files and folders that a script or its arguments name. */
 export async function namedEntries(around: Surrounded): Promise<readonly NamedEntry[]> {
   const names = await namesOf(around);
   const found = new Map<string, NamedEntry>();
+  const plainNames = [...names.entries].slice(0, NAMES_MAX);
   for (const folder of foldersOf(around)) {
     const all = names.patterns.length === 0 ? [] : await readdir(folder).catch(() => []);
     const matching = all.filter((name) => names.patterns.some((fixed) => matches(fixed, name)));
-    for (const name of [...[...names.entries].slice(0, NAMES_MAX), ...matching]) {
+    for (const name of [...plainNames, ...matching]) {
       const path = join(folder, name);
       const isTaken = !names.written.has(name) && !found.has(name) && existsSync(path);
       if (isTaken) found.set(name, { name, path });
@@ -75,16 +76,21 @@ async function namesOf({ script, args }: Surrounded): Promise<Names> {
   const entries = new Set<string>();
   const patterns: string[][] = [];
   for (const name of names) {
-    const fixed = name.replace(/^(?:\.\/+)+/, '').split(OPEN_PART);
-    if (fixed.length === 1) addInside(entries, name);
-    else if (fixed[0].includes('/')) addInside(entries, dirname(`${fixed[0]}.`));
-    else if (looksLikeFileName(fixed)) patterns.push(fixed);
+    const fixed = name.replace(LEADING_DOT_SLASH, '').split(WILDCARD);
+    if (fixed.length === 1) {
+      addInside(entries, name);
+    } else if (fixed[0].includes('/')) {
+      // Take the pattern's whole folder. The added dot makes `rates/` give `rates`, not its parent.
+      addInside(entries, dirname(`${fixed[0]}.`));
+    } else if (looksLikeFileName(fixed)) {
+      patterns.push(fixed);
+    }
   }
   const written = texts.flatMap((text) => writtenNames(text, isPython));
   return { entries, patterns, written: new Set(written) };
 }
 
-/** The text of a script; none of a compiled program. */
+/** The text of a script; empty for a compiled program or a very large file. */
 async function scriptText(path: string): Promise<string> {
   const { size } = await stat(path);
   if (size > SCRIPT_BYTES_MAX) return '';
@@ -92,18 +98,19 @@ async function scriptText(path: string): Promise<string> {
   return path.endsWith('.py') || text.startsWith('#!') ? text : '';
 }
 
-/** Adds the name as it stands below a folder (3). */
+/** Adds a normalized name, if it lies below the folder (3). */
 function addInside(entries: Set<string>, written: string): void {
   const name = normalize(written).replace(/\/$/, '');
   if (name !== '.' && name !== '..' && !name.startsWith('../') && !isAbsolute(name))
     entries.add(name);
 }
 
-/** `{}: {}` is the form of a text, `rates_{year}.csv` that of a name. */
+/** Distinguishes a pattern such as `rates_{year}.csv` from a format string such as `{}: {}`. */
 function looksLikeFileName(fixed: readonly string[]): boolean {
   return !fixed.some((part) => part.includes('/')) && /[\p{L}\d]/u.test(fixed.join(''));
 }
 
+/** Whether `name` begins with the first literal part, ends with the last, and has all in order. */
 function matches([first, ...others]: readonly string[], name: string): boolean {
   if (!name.startsWith(first)) return false;
   let at = first.length;

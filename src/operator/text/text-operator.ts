@@ -1,14 +1,14 @@
 /**
- * Any Unix filter as an operator: a batch of values goes in as lines, and the lines that come out are
- * the answers of that batch.
+ * Runs any Unix filter, such as `grep` or `jq`, as an operator. The program is started for each
+ * batch, gets its values as lines on stdin, and its stdout is the answer.
  *
- *   T1  A batch and what a program made of it belong together: they take effect as one. So one run of
- *       a program never spans two batches, except of a filter, whose lines tell their inputs.
- *   T2  An aggregate is run once, after the end of its input, over all inputs that took effect. Until
- *       then it has no process that could die.
- *   T3  When a run fails, its batch is cut around the line that the program names, as jq does, or into
- *       halves, down to the inputs that fail alone after they failed with others. Those are dead; many in a
- *       row mean that the program is wrong, not the inputs.
+ *   T1  A batch and its output commit together, so one run never spans two batches. The exception
+ *       is a stage of type `filter`, whose output lines can be matched with their inputs.
+ *   T2  An aggregate is run once, after the end of its input, over all inputs that took effect.
+ *       Until then it has no process that could die.
+ *   T3  When a run fails, its batch is split and run again: around the line that the error names,
+ *       as jq's does, or else in halves. An input that fails again on its own becomes a dead
+ *       letter. Many of those in a row mean that the program is wrong, and fail the operator.
  *   T4  Answers are handed over in the order of `submit`.
  */
 import { type Fault, fault, isFault } from '../../core/index.ts';
@@ -42,18 +42,19 @@ import { isUsualExit } from './programs.ts';
 /** One run has at most this much input when it may span batches (T1). */
 const RUN_BYTES = 4 * 1024 * 1024;
 const DEADLINE_MS = 60_000;
-/** A program is at most so many lines behind the one that it names. */
-const NEAR = 2;
+/** The input that failed is among this many lines up to the one that the error names. */
+const SUSPECT_LINES = 2;
 /** How often a run may be killed by a signal before its input is suspected. */
 const TRIES = 3;
 /** Exit codes of shells for "cannot be run". */
 const NOT_RUN = [126, 127];
-/** What 1 without a word may mean when a script ends with it. */
+/** Advice for a script that exits with 1 and prints no error. */
 const NOTHING_FOUND =
   ' without an error message; if the script uses `grep`, which exits with 1 when nothing matches, write `grep ... || [ $? = 1 ]`';
-/** Characters of a line that a sentence shows. */
+/** Characters of a line that an error message shows. */
 const SHOWN_MAX = 200;
 
+/** A submitted batch, with the promise of its answer. */
 interface Ticket extends InputBatch {
   /** How many inputs came before. */
   readonly place: number;
@@ -63,7 +64,7 @@ interface Ticket extends InputBatch {
 
 type Input = Buffer | AsyncIterable<InputBatch> | readonly InputBatch[];
 
-interface Solved {
+interface BatchResult {
   readonly answers: Buffer;
   readonly dead: readonly DeadInput[];
 }
@@ -80,12 +81,13 @@ export class TextOperator implements Operator {
   /** Inputs of an aggregate, where the task does not keep them. */
   readonly #kept: InputBatch[] = [];
   #queue: Ticket[] = [];
-  #busy = 0;
-  #places = 0;
-  /** False once the program named a line that was not the one. */
-  #namesLines = true;
+  #activeRuns = 0;
+  #inputCount = 0;
+  /** False once an error has named a line that turned out to be fine. */
+  #trustsLineNumbers = true;
   #failures = 0;
-  #last: Promise<unknown> = Promise.resolve();
+  #lastAnswer: Promise<unknown> = Promise.resolve();
+  /** Why the operator takes no more input: it has failed or was closed. */
   #refusal: Fault | null = null;
 
   constructor(options: OperatorPoolOptions) {
@@ -108,22 +110,22 @@ export class TextOperator implements Operator {
   submit(batch: InputBatch): Promise<BatchAnswer> {
     if (this.#refusal !== null) return Promise.reject(this.#refusal);
     const { promise, resolve, reject } = Promise.withResolvers<BatchAnswer>();
-    const place = this.#places;
-    this.#places += batch.count;
+    const place = this.#inputCount;
+    this.#inputCount += batch.count;
     this.#queue.push({ ...batch, place, resolve, reject });
     this.#dispatch();
     // answers are delivered in `submit` order (T4)
-    const answer = Promise.all([promise, this.#last]).then(([own]) => own);
-    this.#last = answer.catch(() => {});
+    const answer = Promise.all([promise, this.#lastAnswer]).then(([own]) => own);
+    this.#lastAnswer = answer.catch(() => {});
     return answer;
   }
 
   /** @throws the fault that ended the operator; OPERATOR_TEXT_FAILED */
   async finish(): Promise<LastAnswer> {
-    await this.#last;
+    await this.#lastAnswer;
     if (this.#refusal !== null) throw this.#refusal;
     const isAggregate = this.#options.command.stage === 'aggregate';
-    const answers = isAggregate ? await this.#conclude() : Buffer.alloc(0);
+    const answers = isAggregate ? await this.#runAggregate() : Buffer.alloc(0);
     await this.kill();
     return { outputs: lastOutputs(answers), failed: [], sawAll: true };
   }
@@ -143,16 +145,16 @@ export class TextOperator implements Operator {
   // --- batches
 
   #dispatch(): void {
-    while (this.#queue.length > 0 && this.#busy < (this.#options.processes ?? 1)) {
+    while (this.#queue.length > 0 && this.#activeRuns < (this.#options.processes ?? 1)) {
       const tickets = this.#take();
-      this.#busy += 1;
+      this.#activeRuns += 1;
       this.#answer(tickets)
         .catch((error: unknown) => {
           if (isFault(error)) this.#fail(error);
           for (const { reject } of tickets) reject(this.#refusal ?? error);
         })
         .finally(() => {
-          this.#busy -= 1;
+          this.#activeRuns -= 1;
           this.#dispatch();
         });
     }
@@ -160,7 +162,8 @@ export class TextOperator implements Operator {
 
   /** The batches of the next run (T1). */
   #take(): Ticket[] {
-    let [count, bytes] = [1, this.#queue[0].text.length];
+    let count = 1;
+    let bytes = this.#queue[0].text.length;
     if (this.#options.command.stage === 'filter') {
       while (count < this.#queue.length && bytes + this.#queue[count].text.length <= RUN_BYTES) {
         bytes += this.#queue[count].text.length;
@@ -173,31 +176,31 @@ export class TextOperator implements Operator {
   async #answer(tickets: readonly Ticket[]): Promise<void> {
     const together = tickets.length > 1 ? await this.#filterTogether(tickets) : null;
     for (const [i, ticket] of tickets.entries()) {
-      const { answers, dead } = together?.[i] ?? (await this.#solve(ticket, ticket.place));
+      const { answers, dead } = together?.[i] ?? (await this.#runBatch(ticket, ticket.place));
       ticket.resolve({ count: ticket.count, answers, dead, rest: null });
     }
   }
 
   /** Null when the run failed: then each batch is run alone. */
-  async #filterTogether(tickets: readonly Ticket[]): Promise<Solved[] | null> {
+  async #filterTogether(tickets: readonly Ticket[]): Promise<BatchResult[] | null> {
     const lines = Buffer.concat(tickets.map(valuesOf));
     const ended = await this.#run(() => lines);
-    if (!this.#isGood(ended)) return null;
+    if (!this.#hasSucceeded(ended)) return null;
     let next = 0;
-    const solved = tickets.map((ticket) => {
+    const result = tickets.map((ticket) => {
       const kept = keepInputs(ticket, ended.output, next);
       next = kept.next;
       return { answers: kept.answers, dead: [] };
     });
     this.#expectEnd(ended.output, next);
-    return solved;
+    return result;
   }
 
   /**
    * Runs a batch. If that fails, splits it until the inputs that fail alone are found (T3).
    * @param isSuspect a run that had this input has failed before
    */
-  async #solve(batch: InputBatch, place: number, isSuspect = false): Promise<Solved> {
+  async #runBatch(batch: InputBatch, place: number, isSuspect = false): Promise<BatchResult> {
     if (this.#options.command.stage === 'aggregate') {
       const text = Buffer.from(batch.text);
       if (this.#options.rebuild === undefined) this.#kept.push({ text, count: batch.count });
@@ -206,23 +209,28 @@ export class TextOperator implements Operator {
     }
     const lines = valuesOf(batch);
     const ended = await this.#run(() => lines);
-    if (this.#isGood(ended)) return { answers: this.#translate(batch, ended.output), dead: [] };
-    if (batch.count > 1) return this.#solveParts(batch, place, ended);
-    return isSuspect ? this.#bury(batch, place, ended) : this.#solve(batch, place, true);
+    if (this.#hasSucceeded(ended))
+      return { answers: this.#translate(batch, ended.output), dead: [] };
+    if (batch.count > 1) return this.#runInParts(batch, place, ended);
+    return isSuspect ? this.#markDead(batch, place, ended) : this.#runBatch(batch, place, true);
   }
 
-  async #solveParts(batch: InputBatch, place: number, { trace }: Ended): Promise<Solved> {
-    const named = this.#namesLines && batch.count > NEAR ? lineNamedIn(trace) : null;
+  async #runInParts(batch: InputBatch, place: number, { trace }: Ended): Promise<BatchResult> {
+    const named =
+      this.#trustsLineNumbers && batch.count > SUSPECT_LINES ? lineNamedIn(trace) : null;
     const isNamed = named !== null && named <= batch.count + 1;
-    const cuts = isNamed ? [Math.max(0, named - NEAR), named] : [batch.count >> 1];
+    const cuts = isNamed
+      ? [Math.max(0, named - SUSPECT_LINES), named]
+      : [Math.floor(batch.count / 2)];
     const answers: Buffer[] = [];
     const dead: DeadInput[] = [];
     let before = 0;
     for (const part of cutBatch(batch, cuts)) {
-      const solved = await this.#solve(part, place + before, true);
-      if (isNamed && before === cuts[0] && solved.dead.length === 0) this.#namesLines = false;
-      answers.push(solved.answers);
-      for (const each of solved.dead) dead.push({ ...each, index: each.index + before });
+      const result = await this.#runBatch(part, place + before, true);
+      const isNamedPart = isNamed && before === cuts[0];
+      if (isNamedPart && result.dead.length === 0) this.#trustsLineNumbers = false;
+      answers.push(result.answers);
+      for (const each of result.dead) dead.push({ ...each, index: each.index + before });
       before += part.count;
     }
     return { answers: Buffer.concat(answers), dead };
@@ -235,7 +243,7 @@ export class TextOperator implements Operator {
     return answers;
   }
 
-  /** What a filter wrote belongs to its inputs to the last line. */
+  /** Fails a filter that has output left at offset `next`, since that matches none of its inputs. */
   #expectEnd(output: Buffer, next: number): void {
     const line = lineAt(output, next);
     if (line === null) return;
@@ -244,7 +252,7 @@ export class TextOperator implements Operator {
     throw fault('OPERATOR_CHANGES_LINES', { operator, line: shown });
   }
 
-  #bury(batch: InputBatch, place: number, { how, trace, exit }: Ended): Solved {
+  #markDead(batch: InputBatch, place: number, { how, trace, exit }: Ended): BatchResult {
     const reason = exit.code === 1 && trace.trim() === '' ? how + NOTHING_FOUND : how;
     const dead = { index: 0, reason, trace };
     this.#options.onEvent?.({ kind: 'dead-input', reason, trace });
@@ -268,11 +276,12 @@ export class TextOperator implements Operator {
   // --- the end of an aggregate
 
   /** Runs an aggregate once, after the end of its input, over all accepted inputs (T2). */
-  async #conclude(): Promise<Buffer> {
+  async #runAggregate(): Promise<Buffer> {
     const { rebuild, command } = this.#options;
     const ended = await this.#run(() => rebuild?.() ?? this.#kept);
-    if (this.#isGood(ended)) return emitLines(ended.output);
-    const [how, trace] = [ended.how, quoteTrace(ended.trace)];
+    if (this.#hasSucceeded(ended)) return emitLines(ended.output);
+    const { how } = ended;
+    const trace = quoteTrace(ended.trace);
     const failure = fault('OPERATOR_TEXT_FAILED', { operator: operatorName(command), how, trace });
     this.#fail(failure);
     throw failure;
@@ -280,14 +289,18 @@ export class TextOperator implements Operator {
 
   // --- runs
 
-  /** Runs the program to its end; again when it was killed by a signal, which need not be the fault of its input. */
+  /**
+   * Runs the program to its end; again when it was killed by a signal, which need not be the fault
+   * of its input.
+   */
   async #run(inputOf: () => Input): Promise<Ended> {
     for (let tries = 1; ; tries++) {
       const ended = await this.#runOnce(inputOf());
-      if (this.#isGood(ended)) return ended;
+      if (this.#hasSucceeded(ended)) return ended;
       this.#failures += 1;
       this.#options.onEvent?.({ kind: 'restarting', restarts: this.#failures, why: ended.how });
-      if (ended.exit.signal === null || ended.exit.stopped || tries === TRIES) return ended;
+      const wasKilledFromOutside = ended.exit.signal !== null && !ended.exit.stopped;
+      if (!wasKilledFromOutside || tries === TRIES) return ended;
     }
   }
 
@@ -306,7 +319,7 @@ export class TextOperator implements Operator {
       await this.#feed(run, input);
       const ended = await run.ended;
       if (this.#refusal !== null) throw this.#refusal;
-      this.#expectRun(ended);
+      this.#checkStarted(ended);
       return ended;
     } finally {
       this.#runs.delete(run);
@@ -324,12 +337,13 @@ export class TextOperator implements Operator {
     }
   }
 
-  #isGood({ exit, how }: Ended): boolean {
+  #hasSucceeded({ exit, how }: Ended): boolean {
     const { argv } = this.#options.command;
+    // The two descriptions differ if the run was cut short, for example by its deadline.
     return how === exit.how && isUsualExit(argv[0], exit.code);
   }
 
-  #expectRun({ exit, how, trace }: Ended): void {
+  #checkStarted({ exit, how, trace }: Ended): void {
     if (exit.pid !== 0 && !NOT_RUN.includes(exit.code ?? 0)) return;
     const operator = operatorName(this.#options.command);
     throw fault('OPERATOR_START_FAILED', { operator, how, trace: quoteTrace(trace) });
