@@ -1,6 +1,10 @@
 /**
- * Submits a job to a cluster. Its files are stored before it is submitted, and its local input when the node asks for
- * that. A refused job leaves no files.
+ * Submits a job to a cluster.
+ *
+ * 1. The job's code is uploaded as a package, under an id that this client chooses.
+ * 2. The job is submitted. If the node lacks some sources, it fails with UPLOADS_WANTED, and the
+ *    client uploads those local files and submits again.
+ * 3. If the job is refused, the uploaded files are removed.
  */
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
@@ -30,15 +34,15 @@ import { showTransfer } from './transfer.ts';
 
 export interface ClusterRun {
   readonly target: NodeAddresses;
-  /** As it was written. */
+  /** The job as the user wrote it. */
   readonly spec: JobSpec;
   readonly io: Io;
   readonly flags: Flags;
-  /** The dead letters that are taken in again, of a job with `spec`. */
+  /** For `dlq retry`, the dead letters to reprocess. */
   readonly retry?: Retry;
 }
 
-/** @param spec the job of `run` as a job of a cluster */
+/** @param spec `run.spec`, converted for a cluster */
 export async function submitJob(
   reached: ReachedNode,
   spec: JobSpec,
@@ -57,29 +61,32 @@ export async function submitJob(
   return submitted;
 }
 
-/** Whether a Python file reads stdin is known only once the cluster has loaded it. */
+/** A cluster job cannot read stdin. A Python file may name its own sources, so the node decides. */
 async function refuseStdin(run: ClusterRun): Promise<void> {
   const { spec } = run;
   if (!spec.sources.some(({ file }) => isPipe(file))) return;
   if (spec.sources.length > 1 || !(await describeClient(spec)).hasStream) throw stdinFault(run);
 }
 
-/** The cluster has found a mistake in the sources; the remedy needs this command's options. */
+/** Adds to an error about a source the command that would store it, with this command's options. */
 async function withRemedy(run: ClusterRun, error: unknown): Promise<unknown> {
   if (isFault(error, 'STDIN_IN_CLUSTER')) return stdinFault(run);
   if (!isFault(error, 'SOURCE_MISSING')) return error;
   const name = storedName(String(error.parameters.source));
-  return validateFileName(name) === null ? unstoredFault(run, name, error) : error;
+  const isValidName = validateFileName(name) === null;
+  return isValidName ? unstoredFault(run, name, error) : error;
 }
 
 function stdinFault({ target, flags }: ClusterRun): Error {
-  const [create, append] = ['create', 'append'].map((word) =>
-    commandAt(target, flags.data, ['fs', word, 'NAME']),
-  );
+  const create = commandAt(target, flags.data, ['fs', 'create', 'NAME']);
+  const append = commandAt(target, flags.data, ['fs', 'append', 'NAME']);
   return fault('STDIN_IN_CLUSTER', { create, append });
 }
 
-/** A source is not in HyDFS, and was not uploaded: it is elsewhere, or the cluster runs an earlier release. */
+/**
+ * A source is not in HyDFS, and was not uploaded: it is elsewhere, or the cluster runs an earlier
+ * release.
+ */
 async function unstoredFault(
   { spec, target, flags, io }: ClusterRun,
   name: string,
@@ -122,13 +129,13 @@ async function submit(reached: ReachedNode, spec: JobSpec, run: ClusterRun): Pro
       retry === undefined ? restored : { ...request, retry: retry.request },
     );
   } catch (error) {
-    if (!isFault(error, 'SOURCE_MISSING')) await reportLeft(io, local.left ?? []);
+    if (!isFault(error, 'SOURCE_MISSING')) await reportSkippedFiles(io, local.left ?? []);
     const refused = error instanceof Fault && error.domain === 'user';
     if (refused) await removeFilesOf(service, id);
     throw error;
   }
   if (submitted.kind === 'planned') return submitted;
-  await reportLeft(io, await withoutData(service, submitted.job, local.left ?? []));
+  await reportSkippedFiles(io, await withoutData(service, submitted.job, local.left ?? []));
   return submitted;
 }
 
@@ -161,7 +168,7 @@ async function submitWithInput(
   }
 }
 
-/** Unless the job exists after all. */
+/** Removes the uploads of a refused job, unless that job exists after all. */
 async function removeFilesOf(service: Service, job: string): Promise<void> {
   if ((await service.jobs()).some((view) => view.job === job)) return;
   for (const { name } of await service.list(`jobs/${job}/`)) {
@@ -171,7 +178,7 @@ async function removeFilesOf(service: Service, job: string): Promise<void> {
   }
 }
 
-async function reportLeft(io: Io, names: readonly string[]): Promise<void> {
+async function reportSkippedFiles(io: Io, names: readonly string[]): Promise<void> {
   const remedy =
     'if a script needs it, list it under `include` in [tool.rainstorm] of pyproject.toml, or under `files:` in a job file';
   const why = 'was not uploaded with the job because it is large, hidden, ignored or unreadable';

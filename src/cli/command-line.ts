@@ -1,20 +1,30 @@
 /**
- * The words of a command line: which command, with which options.
+ * Splits a command line into words and options, and checks the options against `options.ts`.
  *
- * The positional form of the original system carries texts that look like options (`"-i Street"`), so its
- * arguments are never read as options: those of the program stand before it. So may `run`.
+ *   run job.py --tasks 2   ->   words: ['run', 'job.py'], flags: { tasks: 2, ... }, given: ['tasks']
+ *
+ * The "positional form" is the original system's way to give a whole job as arguments. These may
+ * look like options (`"-i Street"`), so they are never parsed as such. Real options, and the
+ * optional word `run`, must precede them.
  */
 import meow from 'meow';
 import { fault } from '../core/index.ts';
 import { looksPositional, suggest } from '../job/index.ts';
 import { type FlagName, type Flags, options } from './options.ts';
 
+/** Any long option but `--help`. */
+const OPTION_AS_TOPIC = /^--(?!help$)\w/;
+/** Captures VALUE in `--name=VALUE`. */
+const ATTACHED_VALUE = /^--[^=]+=(.*)$/s;
+/** The values that a boolean option accepts, including the empty one. */
+const BOOLEAN_VALUE = /^(?:true|false|no|off|0|)$/;
+
 export interface CommandLine {
-  /** positional form: the words are its arguments */
+  /** Whether this is the positional form. If so, `words` are its arguments. */
   readonly positional: boolean;
   readonly words: readonly string[];
   readonly flags: Flags;
-  /** the options that were given, in the order of the line */
+  /** The options that were given, in their order. */
   readonly given: readonly FlagName[];
 }
 
@@ -27,30 +37,38 @@ export function readCommandLine(
   argv: readonly string[],
   commands: readonly string[] = [],
 ): CommandLine {
-  const asksAboutOption = argv[0] === 'help' && /^--(?!help$)\w/.test(argv[1] ?? '');
+  const asksAboutOption = argv[0] === 'help' && OPTION_AS_TOPIC.test(argv[1] ?? '');
   if (asksAboutOption)
     return { positional: false, words: argv, flags: defaults() as Flags, given: [] };
   // Only in `verify`, --source takes no value.
   const switched = argv.map((text) => (text === '--source' ? '--source=true' : text));
   if (argv.includes('--source') && wordsOf(switched)[0]?.text === 'verify')
     return { positional: false, ...readFlags(switched) };
-  const first = new Set(commands.map((name) => name.split(' ')[0]));
-  const isPositional = (i: number): boolean =>
-    !first.has(argv[i]) && !followsFlag(argv, i) && looksPositional(argv.slice(i));
-  const start = argv.findIndex((_, i) => isPositional(i));
-  const before = wordsOf(argv.slice(0, start)).map(({ text }) => text);
-  if (start >= 0 && (before.length === 0 || (before.length === 1 && before[0] === 'run'))) {
+  const start = positionalStart(argv, commands);
+  if (start !== null) {
     const { flags, given } = readFlags(argv.slice(0, start));
     return { positional: true, words: argv.slice(start), flags, given };
   }
-  const own = operatorWords(argv);
-  const { words, flags, given } = readFlags(argv.slice(0, own));
-  const rest = argv[own] === '--' ? argv.slice(own + 1) : argv.slice(own);
-  return { positional: false, words: [...words, ...rest], flags, given };
+  const end = scriptArgumentsStart(argv);
+  const { words, flags, given } = readFlags(argv.slice(0, end));
+  const scriptArguments = argv.slice(argv[end] === '--' ? end + 1 : end);
+  return { positional: false, words: [...words, ...scriptArguments], flags, given };
 }
 
-/** In `op check SCRIPT args...` the arguments are the script's, whatever they look like. */
-function operatorWords(argv: readonly string[]): number {
+/** The index at which the positional form begins; null if `argv` does not have that form. */
+function positionalStart(argv: readonly string[], commands: readonly string[]): number | null {
+  const commandWords = new Set(commands.map((name) => name.split(' ')[0]));
+  const start = argv.findIndex(
+    (text, i) => !commandWords.has(text) && !followsFlag(argv, i) && looksPositional(argv.slice(i)),
+  );
+  if (start < 0) return null;
+  const before = wordsOf(argv.slice(0, start));
+  const followsRun = before.length === 1 && before[0].text === 'run';
+  return before.length === 0 || followsRun ? start : null;
+}
+
+/** In `op check SCRIPT args...`, the index of `args`, which are not parsed. Otherwise the end. */
+function scriptArgumentsStart(argv: readonly string[]): number {
   const [first, second, script] = wordsOf(argv);
   const isCheck = first?.text === 'op' && second?.text === 'check' && script !== undefined;
   return isCheck && !argv.slice(0, script.at).includes('--') ? script.at + 1 : argv.length;
@@ -74,7 +92,8 @@ function followsFlag(argv: readonly string[], i: number): boolean {
 function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
   const title = ['rainstorm', ...argv].join(' '); // what `ps` shows
   if (!argv.some((text) => text.startsWith('-'))) {
-    process.title = title; // as meow does, which takes several milliseconds to find no options
+    // Skip meow, which takes several milliseconds, but set the title as it would.
+    process.title = title;
     return { words: argv, flags: defaults() as Flags, given: [] };
   }
   refuseMissingValues(argv);
@@ -83,14 +102,7 @@ function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
     .filter((text) => text.startsWith('--') && text !== '--')
     .map((text) => flagName(text))
     .filter(isFlag);
-  const twice = given.find(
-    (name, i) =>
-      given.indexOf(name) < i &&
-      options[name].type !== 'boolean' &&
-      !('isMultiple' in options[name]),
-  );
-  if (twice !== undefined)
-    throw fault('USAGE', { problem: `--${kebabCase(twice)} is given twice; pass it once` });
+  refuseRepeats(given);
   const followed = followedTables(argv);
   const cli = meow('', {
     importMeta: { url: 'file:///rainstorm' } as ImportMeta,
@@ -99,24 +111,40 @@ function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
     autoHelp: false,
     autoVersion: false,
     inferType: false,
-    // all of them would take longer than the rest of the line
+    // Declaring all options would take longer than the parsing itself.
     flags: Object.fromEntries(given.map((name) => [name, options[name]])),
   });
-  refuseBadNumbers(cli.flags, given);
+  refuseBadValues(cli.flags, given);
   const flags = { ...defaults(), ...cli.flags, ...(followed && { follow: true, followed }) };
   return { words: cli.input, flags: flags as Flags, given };
 }
 
-/** The list in `--follow=A,B`. Any other switch refuses such a value, which would turn it off unnoticed. */
-function followedTables(argv: readonly string[]): string[] | undefined {
+function refuseRepeats(given: readonly FlagName[]): void {
+  for (const [i, name] of given.entries()) {
+    const mayRepeat = options[name].type === 'boolean' || 'isMultiple' in options[name];
+    if (mayRepeat || given.indexOf(name) === i) continue;
+    throw fault('USAGE', { problem: `--${kebabCase(name)} is given twice; pass it once` });
+  }
+}
+
+/** Nothing after `--` is an option. */
+function beforeSeparator(argv: readonly string[]): readonly string[] {
   const end = argv.indexOf('--');
+  return end < 0 ? argv : argv.slice(0, end);
+}
+
+/**
+ * The tables in `--follow=A,B`.
+ * @throws USAGE if another boolean option has such a value, which would silently turn it off
+ */
+function followedTables(argv: readonly string[]): string[] | undefined {
   const tables: string[] = [];
-  for (const text of end < 0 ? argv : argv.slice(0, end)) {
-    const [, value] = /^--[^=]+=(.*)$/s.exec(text) ?? [];
+  for (const text of beforeSeparator(argv)) {
+    const value = ATTACHED_VALUE.exec(text)?.[1];
     const name = flagName(text);
     if (value === undefined || !isFlag(name) || options[name].type !== 'boolean') continue;
     // Ignoring a value of --quiet changes no result.
-    if (/^(?:true|false|no|off|0|)$/.test(value) || name === 'quiet') continue;
+    if (BOOLEAN_VALUE.test(value) || name === 'quiet') continue;
     if (name !== 'follow')
       throw fault('USAGE', { problem: `--${kebabCase(name)} takes no value; remove =${value}` });
     tables.push(...value.split(',').map((table) => table.trim()));
@@ -132,8 +160,7 @@ function defaults(): Partial<Flags> {
 }
 
 function refuseUnknown(argv: readonly string[]): void {
-  const end = argv.indexOf('--');
-  for (const text of end < 0 ? argv : argv.slice(0, end)) {
+  for (const text of beforeSeparator(argv)) {
     if (!text.startsWith('-') || text === '-') continue;
     const name = flagName(text);
     if (text.startsWith('--') && isFlag(name)) continue;
@@ -145,8 +172,7 @@ function refuseUnknown(argv: readonly string[]): void {
 
 /** An option without its value would silently mean its default. */
 function refuseMissingValues(argv: readonly string[]): void {
-  const end = argv.indexOf('--');
-  const own = end < 0 ? argv : argv.slice(0, end);
+  const own = beforeSeparator(argv);
   own.forEach((text, i) => {
     const name = flagName(text);
     const takesText = isFlag(name) && options[name].type === 'string';
@@ -159,7 +185,7 @@ function refuseMissingValues(argv: readonly string[]): void {
   });
 }
 
-function refuseBadNumbers(
+function refuseBadValues(
   flags: Readonly<Record<string, unknown>>,
   given: readonly FlagName[],
 ): void {
@@ -175,6 +201,7 @@ function refuseBadNumbers(
   }
 }
 
+/** For example, `--dry-run`, `--no-dry-run` and `--dry-run=true` all give `dryRun`. */
 function flagName(text: string): string {
   return camelCase(text.replace(/^--?(no-)?/, '').split('=')[0]);
 }

@@ -1,3 +1,4 @@
+/** The table of all commands. `run` is defined here, because `sql` and `service run` extend it. */
 import type { Command } from './command.ts';
 import { attachCommand } from './commands/attach.ts';
 import { cleanCommand } from './commands/clean.ts';
@@ -36,11 +37,10 @@ import { HOSTS_FLAGS } from './provisioning.ts';
 import { run } from './run.ts';
 import { PAGE_FLAGS, withPage } from './serve-page.ts';
 
-const direct: Readonly<Record<string, Command>> = {
-  run: {
-    usage: 'run FILE [DATA...]',
-    summary: 'run a job file, Python file or SQL file; run it again to resume',
-    help: `A local job runs in this process and reads local files. Ctrl-C suspends it, and the same command
+const runCommand: Command = {
+  usage: 'run FILE [DATA...]',
+  summary: 'run a job file, Python file or SQL file; run it again to resume',
+  help: `A local job runs in this process and reads local files. Ctrl-C suspends it, and the same command
 resumes it. With --cluster, or with the --data directory of a cluster node, the job runs on the
 cluster and writes HyDFS files. Its code is uploaded, and so is local input that is not in HyDFS;
 the file of --to is copied back while this command is attached. The job keeps running after this
@@ -68,60 +68,65 @@ In a job file, \`file: '-'\` means stdin for a source and stdout for the sink. T
 sets what a new run does with the output of a finished one: fail (default), replace, append, or
 new-files (read only the files that no earlier run has read, and append). --overwrite replaces the
 output for this run only; --restart discards the progress of an unfinished run.`,
-    flags: [
-      ...REACH_FLAGS,
-      ...HOSTS_FLAGS,
-      'bin',
-      'overwrite',
-      'replaceRows',
-      'dryRun',
-      'json',
-      'restart',
-      'dropState',
-      'keepState',
-      'from',
-      'threads',
-      'transport',
-      'sync',
-      'quiet',
-      'detach',
-      'print',
-      'to',
-      'format',
-      'columns',
-      'types',
-      'tasks',
-      'spreadsheet',
-      'source',
-      'args',
-      'env',
-      'follow',
-      'freshness',
-      'key',
-      'changes',
-      'emit',
-      'timeZone',
-      'strict',
-      'spark',
-      'sparkConf',
-      'files',
-      'name',
-      'ui',
-      ...PAGE_FLAGS,
-    ],
-    optionTexts: {
-      from: {
-        form: '--from PATH',
-        says: 'start from this savepoint; a job that already has is resumed',
-      },
-      to: {
-        form: '--to FILE',
-        says: 'write the results of a query or a Python file to this file or URL instead of stdout',
-      },
+  flags: [
+    ...REACH_FLAGS,
+    ...HOSTS_FLAGS,
+    'bin',
+    'overwrite',
+    'replaceRows',
+    'dryRun',
+    'json',
+    'restart',
+    'dropState',
+    'keepState',
+    'from',
+    'threads',
+    'transport',
+    'sync',
+    'quiet',
+    'detach',
+    'print',
+    'to',
+    'format',
+    'columns',
+    'types',
+    'tasks',
+    'spreadsheet',
+    'source',
+    'args',
+    'env',
+    'follow',
+    'freshness',
+    'key',
+    'changes',
+    'emit',
+    'timeZone',
+    'strict',
+    'spark',
+    'sparkConf',
+    'files',
+    'name',
+    'ui',
+    ...PAGE_FLAGS,
+  ],
+  optionTexts: {
+    from: {
+      form: '--from PATH',
+      says: 'start from this savepoint; a job that already has is resumed',
     },
-    words: [1, Number.POSITIVE_INFINITY],
-    run: (line, io) => (line.flags.dryRun ? run : withPage(run))(line, io),
+    to: {
+      form: '--to FILE',
+      says: 'write the results of a query or a Python file to this file or URL instead of stdout',
+    },
   },
+  words: [1, Number.POSITIVE_INFINITY],
+  run: (line, io) => (line.flags.dryRun ? run(line, io) : withPage(run)(line, io)),
+};
+
+/** Every command by its name of one or two words. */
+export const commands: Readonly<Record<string, Command>> = {
+  run: runCommand,
+  sql: sqlCommand(runCommand),
   plan: planCommand,
   'crash-test': crashTestCommand,
   attach: attachCommand,
@@ -153,12 +158,5 @@ output for this run only; --restart discards the progress of an unfinished run.`
   ...clusterCommands,
   metrics: metricsCommand,
   licenses: licensesCommand,
-};
-
-/** Every command by its name of one or two words. */
-export const commands: Readonly<Record<string, Command>> = {
-  run: direct.run,
-  sql: sqlCommand(direct.run),
-  ...direct,
-  ...serviceCommands(direct.run),
+  ...serviceCommands(runCommand),
 };

@@ -1,4 +1,7 @@
-/** Shows a job while it runs and when it has ended: progress, a summary, the first lines. */
+/**
+ * Shows a job on stderr. While it runs, `watch` draws its progress and prints each warning once.
+ * When it has ended, `conclude` prints a summary with the first lines of its results.
+ */
 
 import { relative } from 'node:path';
 import type { Service } from '../api/index.ts';
@@ -53,13 +56,13 @@ const EXCERPT_BYTES = 16 * 1024;
 
 export interface FollowingOptions {
   readonly service: Service;
-  /** As it is stored. */
+  /** The job as the node has stored it, with everything that was detected on submission. */
   readonly spec: JobSpec;
   readonly io: Io;
   readonly quiet: boolean;
   /** The command line that runs `words` against the same service. */
   readonly commandFor: (words: readonly string[]) => string;
-  /** on `io.clock` */
+  /** When the command started, by `io.clock`. */
   readonly startedAt: number;
   /** How many warnings the job had before this command resumed it. */
   readonly earlierWarnings?: number;
@@ -127,7 +130,7 @@ export class Following {
     return last;
   }
 
-  /** `--quiet` does not hide them. */
+  /** Reports when an external system becomes unavailable and when it is back, even with `--quiet`. */
   #reportOutages({ outages = [], state }: JobView): void {
     for (const outage of outages) {
       if (!this.#outages.includes(outage)) this.#view.note(visible(outage));
@@ -148,11 +151,10 @@ export class Following {
   /** The warnings that this command has not shown yet. `--quiet` does not hide them. */
   async #newWarnings({ job, stages, state }: JobView): Promise<string[]> {
     const count = countOf(stages, 'warnings');
-    // A task that fails may have stored a warning without committing its count.
-    // A source that is not released stores one and does not count it.
-    const isUncounted =
-      state === 'failed' ||
-      (isResting(state) && this.#options.spec.sources.some(({ connector }) => connector));
+    // Read the warnings only if their count has changed, or may be too low. A failed task may not
+    // have committed its count, and a connector does not count a failure to release its source.
+    const hasConnector = this.#options.spec.sources.some(({ connector }) => connector);
+    const isUncounted = state === 'failed' || (isResting(state) && hasConnector);
     if (count === this.#warnings.count && !isUncounted) return [];
     const all = await readWarnings(this.#options.service, job);
     const { shown } = this.#warnings;
@@ -195,14 +197,14 @@ export class Following {
     await this.say(renderSummary(summary, io.terminal('stderr')));
     for (const warning of this.#newOutputWarnings()) await this.say(warning);
     for (const remark of view.remarks ?? []) await this.say(remark);
-    const log = this.#options.spec.sources.find(({ follow }) => follow);
-    if (view.state === 'stopped' && log !== undefined) {
-      const says = `a stopped job cannot be resumed, so the next run reads ${log.file} from the beginning; to pause a job instead, press Ctrl-C and resume it with the same command`;
-      await this.say(says);
+    const followed = this.#options.spec.sources.find(({ follow }) => follow);
+    if (view.state === 'stopped' && followed !== undefined) {
+      const advice = `a stopped job cannot be resumed, so the next run reads ${followed.file} from the beginning; to pause a job instead, press Ctrl-C and resume it with the same command`;
+      await this.say(advice);
     }
   }
 
-  /** How a source is written is known since the job was accepted: a table has records, not lines. */
+  /** Names the record that failed. The stored spec knows whether its source has lines or rows. */
   async #inputOf(job: string, letter: DeadLetterLine): Promise<string> {
     const spec = await this.#options.service.spec(job);
     return inputOf(withoutTimes(letter, spec.stages), spec);
@@ -214,7 +216,7 @@ export class Following {
 
   async #sourceSizes(): Promise<SourceSizes> {
     const { service, spec } = this.#options;
-    let total: number | null = 0;
+    let total = 0;
     for (const source of spec.sources) {
       const size = await sourceSize(spec, source, service);
       if (size === null) return { total: null };
@@ -231,6 +233,7 @@ export class Following {
     const deadLetters = sum('dead') - (view.retried ?? 0);
     const letter = deadLetters === 0 ? null : await firstDeadLetter(service, view.job);
     const sourceIn = source.in ?? 0;
+    // The rate covers only the records that were read while this command was watching.
     const before = isResting(first.state) ? 0 : (first.stages[0]?.counts.in ?? 0);
     return {
       name: view.name,
@@ -292,7 +295,7 @@ export class Following {
       .filter((line) => line !== '');
   }
 
-  /** How long this run has followed the job, or how long the job took that had ended when it began. */
+  /** How long this command has followed the job. For a job that had already ended, its duration. */
   #elapsed(first: JobView): number {
     const { io, startedAt } = this.#options;
     const { endedAt, submittedAt } = first;
@@ -302,8 +305,9 @@ export class Following {
 }
 
 /**
- * An aggregate that answers with `filter` has counted its input. The parts of a Python file count as
- * one stage, so the summary does not depend on how the file was planned.
+ * The stages whose records without output count as filtered. An aggregate has used such records, so
+ * it is left out. The parts of a Python file count as one stage, so that the summary does not
+ * depend on how the file was planned.
  */
 function filteringStages({ stages }: JobView): JobView['stages'] {
   const stateful = stages
@@ -316,16 +320,21 @@ function countOf(stages: JobView['stages'], count: string): number {
   return stages.reduce((total, stage) => total + (stage.counts[count] ?? 0), 0);
 }
 
-/** Late records and counts of a stream, as `python3 FILE.py` tells them at its end. */
+/** The summary's rows for late records (`STEP.late`) and the user's counters (`counted.NAME`). */
 function countedIn(counts: Readonly<Record<string, number>>): [label: string, count: number][] {
-  return Object.entries(counts).flatMap(([name, count]): [string, number][] => {
-    const late = /^(.+)\.late$/s.exec(name)?.[1];
-    if (late !== undefined) return [[`too late for ${late} (see late=)`, count]];
-    return name.startsWith('counted.') ? [[name.slice('counted.'.length), count]] : [];
-  });
+  const rows: [label: string, count: number][] = [];
+  for (const [name, count] of Object.entries(counts)) {
+    const step = /^(.+)\.late$/s.exec(name)?.[1];
+    if (step !== undefined) rows.push([`too late for ${step} (see late=)`, count]);
+    else if (name.startsWith('counted.')) rows.push([name.slice('counted.'.length), count]);
+  }
+  return rows;
 }
 
-/** The number of warnings of the job that `spec` would resume, by its id. Call this before the job can raise more. */
+/**
+ * The number of warnings of the job that `spec` would resume, by its id. Call this before the job
+ * can raise more.
+ */
 export async function warningsSoFar(
   service: RunService,
   spec: JobSpec,

@@ -30,13 +30,10 @@ export async function runCommandLine(
   io: Io,
   version: string,
 ): Promise<ExitCode> {
-  const silence = printNotices(io);
+  const stopNotices = printNotices(io);
   try {
-    const code = await dispatch(
-      readCommandLine(argv, [...Object.keys(commands), 'version', 'help']),
-      io,
-      version,
-    );
+    const line = readCommandLine(argv, [...Object.keys(commands), 'version', 'help']);
+    const code = await dispatch(line, io, version);
     if (isFault(io.closed.reason)) throw io.closed.reason;
     return code;
   } catch (thrown) {
@@ -49,11 +46,11 @@ export async function runCommandLine(
     await write(io.stderr, `rainstorm: internal error, please report it: ${text}\n`);
     return 1;
   } finally {
-    silence();
+    stopNotices();
   }
 }
 
-/** Any file may be the one too many. */
+/** The message names no file, because it is chance which one exceeds the limit. */
 function outOfFiles(error: unknown): Fault {
   return fault('OPEN_FILES_EXHAUSTED', { doing: 'with', path: 'this command' }, error);
 }
@@ -74,8 +71,9 @@ async function dispatch(line: CommandLine, io: Io, version: string): Promise<Exi
   const twoWords = commands[`${first} ${second ?? ''}`];
   const command = twoWords ?? commands[first];
   if (command === undefined) {
-    const problem = commandsBeginning(first)
-      ? `${first} requires a subcommand: ${commandsBeginning(first)}`
+    const subcommands = subcommandsOf(first);
+    const problem = subcommands
+      ? `${first} requires a subcommand: ${subcommands}`
       : noCommand(first, commands, wordsBehind(line));
     throw fault('USAGE', { problem });
   }
@@ -96,14 +94,15 @@ function releaseJson(version: string): string {
   return JSON.stringify({ version, commit: releaseCommit(), dataFormat: DATA_FORMAT }, null, 2);
 }
 
-function commandsBeginning(first: string): string {
+function subcommandsOf(first: string): string {
   const names = Object.keys(commands).filter((name) => name.startsWith(`${first} `));
   return names.map((name) => name.slice(first.length + 1)).join(', ');
 }
 
-function checkUse(command: Command, line: CommandLine, own: number): void {
+/** Checks the number of arguments and the options. The first `nameLength` words are the command's name. */
+function checkUse(command: Command, line: CommandLine, nameLength: number): void {
   const [least, most] = command.words;
-  const words = line.words.slice(own);
+  const words = line.words.slice(nameLength);
   if (words.length < least || words.length > most) {
     const wrong =
       words.length < least ? 'an argument is missing' : `unexpected argument ${words[most]}`;

@@ -4,7 +4,8 @@
  * L1  Only results are printed on stdout; everything else goes to stderr.
  * L2  When the reader of stdout has exited, the job is cancelled and the run ends as after SIGPIPE.
  * L3  The stream on stdin is stored while the job runs; after Ctrl-C no more of it is read.
- * L4  A query that needs wider types is submitted again, which rebuilds it, and the run continues with the new job.
+ * L4  A query that needs wider types is submitted again, which rebuilds it, and the run continues
+ *     with the new job.
  * L5  It also continues with a new version that `rainstorm update` has started.
  */
 
@@ -53,13 +54,14 @@ import { withSavepoint } from './savepoint-upload.ts';
 const INTERRUPTED = 130;
 /** Exit code when the reader of stdout has exited (128 + SIGPIPE). */
 const READER_LEFT = 141;
-/** Ctrl-C also ends the program in front of the pipe; the signal arrives here within this time. */
+/** Ctrl-C also ends the program that writes to stdin. Our own signal follows within this time. */
 const SIGNAL_MS = 20;
+const NO_STDIN = -1;
 
 interface OpenedInput {
   readonly input: PipedInput;
-  /** the id of the new job for which the beginning of the stream is stored */
-  readonly begun: string | null;
+  /** The id of the new job for which the beginning of stdin was stored; null for a resumed job. */
+  readonly newJob: string | null;
 }
 
 /** Where the job runs, and how it is shown from there. */
@@ -69,7 +71,10 @@ interface Place {
 }
 
 /** The end of the run, or how it continues (L4, L5). */
-type Outcome = ExitCode | WiderTypes | Submitted;
+type Outcome =
+  | { readonly kind: 'exit'; readonly code: ExitCode }
+  | { readonly kind: 'rebuild'; readonly types: WiderTypes }
+  | { readonly kind: 'new-version'; readonly job: string };
 
 export class LocalRun {
   readonly #spec: JobSpec;
@@ -79,8 +84,8 @@ export class LocalRun {
   readonly #flags: Flags;
   readonly #startedAt: number;
   readonly #retry: Retry | null;
-  /** The number of the source that is read from stdin; -1: none. */
-  #piped: number;
+  /** The index of the source that is read from stdin, or `NO_STDIN`. */
+  #stdinSource: number;
   /** Aborted by the first Ctrl-C (L3). */
   readonly #interrupted = new AbortController();
   readonly #printer: Printer;
@@ -91,7 +96,7 @@ export class LocalRun {
   /** Why the last submission has not rebuilt the query. */
   #obstacle: string | undefined;
 
-  /** @param retry the dead letters that this run takes in again, of a job with `spec` */
+  /** @param retry for `dlq retry`, the dead letters to reprocess */
   constructor(spec: JobSpec, io: Io, flags: Flags, retry: Retry | null = null) {
     this.#retry = retry;
     this.#mayRebuild = retry === null;
@@ -101,7 +106,8 @@ export class LocalRun {
     this.#printer = new Printer(io, flags.format);
     this.#flags = flags;
     this.#startedAt = io.clock.now();
-    this.#piped = retry === null ? spec.sources.findIndex(({ file }) => isPipe(file)) : -1;
+    this.#stdinSource =
+      retry === null ? spec.sources.findIndex(({ file }) => isPipe(file)) : NO_STDIN;
   }
 
   /** Runs the job at `service` to its end. */
@@ -113,17 +119,20 @@ export class LocalRun {
     if (submitted.kind === 'retried' && submitted.atWork) return 0;
     for (;;) {
       const outcome = await this.#followJob(service, submitted, earlier.get(submitted.job) ?? 0);
-      if (typeof outcome === 'number') return outcome;
-      if ('kind' in outcome) {
-        [submitted, this.#mayRebuild] = [outcome, this.#retry === null];
+      if (outcome.kind === 'exit') return outcome.code;
+      if (outcome.kind === 'new-version') {
+        submitted = { kind: 'new', job: outcome.job };
+        this.#mayRebuild = this.#retry === null;
         continue;
       }
       const submit = () => service.submit({ ...this.#request(), restart: false });
-      const next = await rebuild(submit, outcome, this.#printer, this.#io);
-      [submitted, this.#mayRebuild] = [next.submitted, next.isRebuilt];
+      const next = await rebuild(submit, outcome.types, this.#printer, this.#io);
+      submitted = next.submitted;
+      this.#mayRebuild = next.isRebuilt;
     }
   }
 
+  /** Follows one job, while its results are written and stdin is stored in the background. */
   async #followJob(
     service: RunService,
     submitted: Submitted,
@@ -141,15 +150,15 @@ export class LocalRun {
     place.following.outputWarnings = () => results.warnings();
     const left = new AbortController();
     const feeding = AbortSignal.any([left.signal, this.#interrupted.signal]);
-    const fed = submitted.kind === 'ended' ? null : this.#feed(service, job, feeding);
+    const fed = submitted.kind === 'ended' ? null : this.#storeStdin(service, job, feeding);
     fed?.catch(broken.reject);
-    const off = this.#io.onInterrupt(() => this.#interrupt(place, job));
+    const stopListening = this.#io.onInterrupt(() => this.#interrupt(place, job));
     try {
-      return await this.#whileRunning(place, job, { results, broken: broken.promise });
+      return await this.#awaitOutcome(place, job, { results, broken: broken.promise });
     } finally {
-      off();
+      stopListening();
       left.abort();
-      await Promise.allSettled([fed]); // told above
+      await Promise.allSettled([fed]); // `broken` has reported any failure
       await results.close();
     }
   }
@@ -157,23 +166,26 @@ export class LocalRun {
   /** True when this run has completed an older one, and a new one is to read what has come since. */
   get leavesNewFiles(): boolean {
     const isCompleted = this.#wasUnfinished && this.#isFinished;
-    return isCompleted && this.#piped === -1 && readsNewFiles(this.#spec);
+    return isCompleted && this.#stdinSource === NO_STDIN && readsNewFiles(this.#spec);
   }
 
-  /** Closes stdin, so that the program in front of the pipe gets SIGPIPE. */
+  /** Closes stdin, so that the program that writes to it gets SIGPIPE. */
   end(): void {
-    if (this.#piped !== -1) this.#io.stdin.destroy();
+    if (this.#stdinSource !== NO_STDIN) this.#io.stdin.destroy();
   }
 
   #followingOf(service: RunService, earlierWarnings: number): Following {
-    const [spec, io, startedAt] = [this.#stored, this.#io, this.#startedAt];
+    const spec = this.#stored;
+    const io = this.#io;
+    const startedAt = this.#startedAt;
     const { quiet, data } = this.#flags;
     const commandFor = (words: readonly string[]): string =>
       commandHere(data, io.env.RAINSTORM_CLUSTER, words);
     return new Following({ service, spec, io, quiet, startedAt, commandFor, earlierWarnings });
   }
 
-  async #whileRunning(
+  /** Shows progress until the job ends. Prints its summary, unless another job continues it. */
+  async #awaitOutcome(
     place: Place,
     job: string,
     { results, broken }: { results: ResultWriter; broken: Promise<never> },
@@ -181,13 +193,13 @@ export class LocalRun {
     const { service, following } = place;
     const first = await service.job(job);
     const view = await Promise.race([following.watch(job), broken, this.#readerLeft()]);
-    if (view === null) return this.#giveUp(service, job);
+    if (view === null) return { kind: 'exit', code: await this.#cancel(service, job) };
     const next = await nextVersion(service, view, this.#io);
-    if (next !== undefined) return { kind: 'new', job: next.job };
+    if (next !== undefined) return { kind: 'new-version', job: next.job };
     const mayRebuild = this.#mayRebuild && !this.#obstacle && !this.#interrupted.signal.aborted;
     const plan = planJob(job, this.#stored);
     const wider = mayRebuild ? await typesToRebuildWith(service.fs, plan, view) : null;
-    if (wider !== null) return wider;
+    if (wider !== null) return { kind: 'rebuild', types: wider };
     await results.finish(view.state === 'finished' || view.state === 'stopped');
     try {
       await following.conclude(await withObstacle(service.fs, plan, view, this.#obstacle), first);
@@ -197,18 +209,21 @@ export class LocalRun {
       for (const note of retained) await this.#say(visibleLines(note));
     }
     this.#isFinished = view.state === 'finished';
-    if (view.state === 'suspended') return this.#rest();
+    if (view.state === 'suspended') return { kind: 'exit', code: await this.#reportSuspended() };
     await runAfterHere(service, view, this.#io);
-    if (this.#retry === null) return 0;
-    return reportRetry({ service, job, io: this.#io }, this.#retry.inputs);
+    if (this.#retry === null) return { kind: 'exit', code: 0 };
+    const code = await reportRetry({ service, job, io: this.#io }, this.#retry.inputs);
+    return { kind: 'exit', code };
   }
 
   /** Submits the job, with the beginning of stdin if it reads that. */
   async submit(service: RunService): Promise<Submitted> {
     await reportPackages(this.#spec, this.#io);
-    if (this.#piped !== -1 && !(await service.readsStdin(this.#spec))) this.#piped = -1;
-    if (this.#flags.from !== undefined) this.#piped = -1; // a job that reads stdin is refused
-    const input = this.#piped === -1 ? null : await this.#openInput(service);
+    if (this.#stdinSource !== NO_STDIN && !(await service.readsStdin(this.#spec)))
+      this.#stdinSource = NO_STDIN;
+    // With a savepoint, a job that reads stdin will be refused, so do not wait for input.
+    if (this.#flags.from !== undefined) this.#stdinSource = NO_STDIN;
+    const input = this.#stdinSource === NO_STDIN ? null : await this.#openInput(service);
     const submitted = await this.#submit(service, input).catch((error: unknown) => {
       if (input === null) throw error;
       // This run cannot start again under that name, because it has read from stdin.
@@ -248,24 +263,28 @@ export class LocalRun {
   /** Opens stdin, after the part that an unfinished run has stored. @throws STDIN_OTHER, STDIN_SHORT */
   async #openInput({ fs, unfinished }: RunService): Promise<OpenedInput> {
     const { clock, stdin } = this.#io;
-    const before = this.#flags.restart ? null : await unfinished(this.#spec);
-    const isTyped = stdin.isTTY === true;
+    const unfinishedJob = this.#flags.restart ? null : await unfinished(this.#spec);
+    const isTerminal = stdin.isTTY === true;
     const stream: AsyncIterator<Uint8Array> = stdin[Symbol.asyncIterator]();
-    const input = new PipedInput({ fs, clock, input: isTyped && before !== null ? null : stream });
+    const input = new PipedInput({
+      fs,
+      clock,
+      input: isTerminal && unfinishedJob !== null ? null : stream,
+    });
     this.#input = input;
-    if (before === null) {
-      if (isTyped) await this.#say('Reading from the terminal; end the input with Ctrl-D');
+    if (unfinishedJob === null) {
+      if (isTerminal) await this.#say('Reading from the terminal; end the input with Ctrl-D');
       const id = randomId(systemRandom);
-      await input.begin(id, this.#piped);
-      return { input, begun: id };
+      await input.begin(id, this.#stdinSource);
+      return { input, newJob: id };
     }
-    const known = await input.goOn(before, this.#piped);
-    if (known !== null) {
+    const storedBytes = await input.goOn(unfinishedJob, this.#stdinSource);
+    if (storedBytes !== null) {
       await this.#say(
-        `stdin is empty, so the job will finish after the ${known} bytes that it read in earlier runs`,
+        `stdin is empty, so the job will finish after the ${storedBytes} bytes that it read in earlier runs`,
       );
     }
-    return { input, begun: null };
+    return { input, newJob: null };
   }
 
   #request(): SubmitRequest {
@@ -281,7 +300,7 @@ export class LocalRun {
       const restored = { ...request, id: randomId(systemRandom) };
       return service.submit(await withSavepoint(service, restored, { path, io: this.#io }));
     }
-    const id = opened?.begun ?? null;
+    const id = opened?.newJob ?? null;
     if (id === null) return service.submit(request);
     let submitted: Submitted | null = null;
     try {
@@ -292,26 +311,26 @@ export class LocalRun {
       submitted = await service.submit({ ...request, id, client });
       return submitted;
     } finally {
-      if (submitted?.job !== id) await forgetPiped(service.fs, id, this.#piped);
+      if (submitted?.job !== id) await forgetPiped(service.fs, id, this.#stdinSource);
     }
   }
 
-  /** The query names a field that the beginning of stdin lacks, and that may come later. */
+  /** Submits again with a longer sample of stdin, because the first lacked a field of the query. */
   async #submitWithMore(
     service: RunService,
     opened: OpenedInput,
     refusal: Error,
   ): Promise<Submitted> {
-    if (opened.begun === null) throw refusal;
+    if (opened.newJob === null) throw refusal;
     const id = randomId(systemRandom);
-    await opened.input.beginFurther(id, this.#piped);
-    return this.#submit(service, { ...opened, begun: id });
+    await opened.input.beginFurther(id, this.#stdinSource);
+    return this.#submit(service, { ...opened, newJob: id });
   }
 
   /** Stores stdin while the job runs, until its end or Ctrl-C (L3). */
-  async #feed(service: RunService, job: string, signal: AbortSignal): Promise<void> {
+  async #storeStdin(service: RunService, job: string, signal: AbortSignal): Promise<void> {
     if (this.#input === null) return;
-    const source = this.#piped;
+    const source = this.#stdinSource;
     const bytesRead = async (): Promise<number> => {
       const tasks = await service.tasks(job);
       const task = tasks.find(({ stage, index }) => stage === 0 && index === source);
@@ -352,7 +371,7 @@ export class LocalRun {
   }
 
   /** Cancels the job because the reader of stdout has exited (L2). */
-  async #giveUp(service: RunService, job: string): Promise<ExitCode> {
+  async #cancel(service: RunService, job: string): Promise<ExitCode> {
     await service.stop(job, 'now').catch((error: unknown) => {
       if (!isFault(error, 'JOB_STATE_REFUSED')) throw error; // it has ended meanwhile
     });
@@ -361,7 +380,7 @@ export class LocalRun {
 
   /** The first Ctrl-C suspends the job, the second one exits at once; neither loses anything. */
   #interrupt({ service }: Place, job: string): void {
-    if (this.#isFinished) return; // it ends the code after run()
+    if (this.#isFinished) return; // the signal is meant for the user's code after run()
     if (this.#interrupted.signal.aborted) this.#io.exit(INTERRUPTED);
     this.#interrupted.abort();
     void this.#say('Finishing in-flight records; press Ctrl-C again to quit now');
@@ -370,8 +389,7 @@ export class LocalRun {
     });
   }
 
-  /** The job is suspended. */
-  async #rest(): Promise<ExitCode> {
+  async #reportSuspended(): Promise<ExitCode> {
     await this.#say('Run the same command again to resume');
     return this.#stored.sources.some(({ follow }) => follow) ? 0 : INTERRUPTED;
   }

@@ -1,11 +1,15 @@
-/** Every option of the program, each in one row; a command names those that it takes. */
+/**
+ * The table of all command-line options, from which both the parser and the help are built.
+ * Each command lists the names of those that it takes.
+ */
+
 /** The data directory when none is given. */
 export const DATA_DEFAULT = '.rainstorm';
 
 export interface OptionText {
-  /** as it is typed: `--data DIR` */
+  /** As the user types it, such as `--data DIR`. */
   readonly form: string;
-  /** what it does; some commands say more in their help */
+  /** Its line in the help. A command may override it. */
   readonly says: string;
 }
 
@@ -201,6 +205,7 @@ export type Flags = OptionValues & {
   readonly followed?: readonly string[];
 };
 
+/** A repeatable option is a list, and an option without a default may be undefined. */
 type OptionValues = {
   readonly [N in FlagName]: (typeof options)[N] extends { readonly isMultiple: true }
     ? readonly string[] | undefined

@@ -1,4 +1,9 @@
-/** The job that `rainstorm sql QUERY` or `rainstorm run NAME.sql` stands for. */
+/**
+ * Builds the job for `rainstorm sql QUERY` or `rainstorm run NAME.sql`.
+ *
+ * A query runs like a Python file: a bundled script passes it to `rainstorm.sql`. The script's
+ * arguments are the options as JSON and, unless the query is in a file, its text.
+ */
 import { createHash } from 'node:crypto';
 import { fault } from '../core/index.ts';
 import {
@@ -11,6 +16,8 @@ import {
 import type { Flags } from './options.ts';
 import { streamJob } from './stream-job.ts';
 import { parseTypeList } from './type-list.ts';
+
+const URL_IN_QUERY = /\b\w+:\/\/[^\s'"]+/g;
 
 export type QueryFlags = Partial<
   Pick<
@@ -32,7 +39,7 @@ export type QueryFlags = Partial<
 
 export interface QueryJobOptions {
   readonly query: { readonly text: string } | { readonly file: string };
-  /** The files of the table '-'; none: stdin. */
+  /** The files that the query reads as the table '-'. If there are none, that table is stdin. */
   readonly data: readonly string[];
   readonly flags: QueryFlags;
   readonly cwd: string;
@@ -41,6 +48,7 @@ export interface QueryJobOptions {
 /** @throws USAGE, URL_PASSWORD, and what `streamJob` throws */
 export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec {
   const { to, format, columns, spreadsheet = false, tasks, followed } = flags;
+  // `--follow=A,B` follows the files in `data` only if it lists '-'.
   const follow = followed?.includes('-') ?? flags.follow ?? false;
   const options = JSON.stringify(queryOptions(flags));
   const job = { data, to, format, columns, spreadsheet, tasks, cwd };
@@ -49,13 +57,14 @@ export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec 
   const { text } = query;
   if (text.trim() === '') throw usage('the query is empty; pass one, as in "SELECT 1"');
   if (text.length > ARG_LENGTH_MAX) {
-    const [length, limit] = [text.length, ARG_LENGTH_MAX].map((n) => n.toLocaleString('en-US'));
+    const length = text.length.toLocaleString('en-US');
+    const limit = ARG_LENGTH_MAX.toLocaleString('en-US');
     throw usage(
       `the query has ${length} characters, and the command takes ${limit}; save it as query.sql, and use \`rainstorm run query.sql\``,
     );
   }
-  for (const [url] of text.matchAll(/\b\w+:\/\/[^\s'"]+/g)) refusePassword(url);
-  // The same command resumes its job, and any other one can run beside it.
+  for (const [url] of text.matchAll(URL_IN_QUERY)) refusePassword(url);
+  // The name is a hash of the command, so the same command resumes the job and another does not.
   const identity = JSON.stringify([text, options, data, to, format, columns, spreadsheet, cwd]);
   const name = `sql-${createHash('sha256').update(identity).digest('hex').slice(0, 10)}`;
   return streamJob({ ...common, script: INLINE_QUERY, args: [options, text], name });
@@ -74,6 +83,7 @@ export function queryOptions(flags: QueryFlags): object {
   };
 }
 
+/** Parses `TABLE=COLUMN,COLUMN`, the value of `--key`. */
 function tableKey(item: string): [string, string[]] {
   const [table, list] = splitPair(item);
   const columns = list.split(',').map((name) => name.trim());

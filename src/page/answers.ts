@@ -1,7 +1,8 @@
 /**
  * Answers the four questions at the top of the web UI.
  *
- * An answer is bad when the user must act. A problem that repairs itself is reported, but is not bad.
+ * Each answer has a headline (`says`), a detail (`more`) and the part of the UI that it is `about`.
+ * It is bad when the user must act. A problem that repairs itself is reported, but is not bad.
  */
 import { humanBytes, humanCount, roughDuration } from '../core/index.ts';
 import { sumOfLate } from '../job/index.ts';
@@ -12,17 +13,19 @@ import { trailingText } from './lag-text.ts';
 import type { Answer } from './view.ts';
 import { leaderlessFiles, leaderlessText, livingVoters, majorityOf, votersText } from './voters.ts';
 
-/** Operators that were started again so often in one attempt crash all the time. */
+/** An operator with more restarts than this in one attempt is reported as crashing. */
 const RESTARTS_MANY = 100;
+/** The states of a task that is not running yet. */
+const STARTING_STATES = ['waiting', 'assigned', 'ordered', 'starting', 'recovering'];
 
-type Says = Omit<Answer, 'question'>;
+type Reply = Omit<Answer, 'question'>;
 
 export function answersOf(facts: Facts): Answer[] {
   return [
-    { question: 'Is it running?', ...alive(facts) },
-    { question: 'Is it keeping up?', ...ofJobs(facts, keepsUp) },
-    { question: 'Were all records processed?', ...ofJobs(facts, gotThrough) },
-    { question: 'Is the data safe?', ...safe(facts) },
+    { question: 'Is it running?', ...runningReply(facts) },
+    { question: 'Is it keeping up?', ...ifJobsKnown(facts, keepingUpReply) },
+    { question: 'Were all records processed?', ...ifJobsKnown(facts, processedReply) },
+    { question: 'Is the data safe?', ...safetyReply(facts) },
   ];
 }
 
@@ -46,14 +49,14 @@ export function jobsProblemOf({ jobsMissing, cluster, at }: Facts): string {
     return `${what}: ${reason || 'the leader is not responding'}.`;
   }
   const isMinority = livingVoters(cluster) < majorityOf(cluster);
-  const then = isMinority
+  const advice = isMinority
     ? ` Restart failed nodes until ${majorityOf(cluster)} voters are up.`
     : '';
-  return `${what}: the cluster has no leader.${then}`;
+  return `${what}: the cluster has no leader.${advice}`;
 }
 
-/** What `answer` says of the jobs, if they are known. */
-function ofJobs(facts: Facts, answer: (facts: Facts) => Says): Says {
+/** Calls `answer`, but says "Unknown" if the status of the jobs is missing or out of date. */
+function ifJobsKnown(facts: Facts, answer: (facts: Facts) => Reply): Reply {
   const { jobsMissing, at } = facts;
   if (jobsMissing === null) return answer(facts);
   const { lastAt } = jobsMissing;
@@ -64,7 +67,7 @@ function ofJobs(facts: Facts, answer: (facts: Facts) => Says): Says {
   return { says: 'Unknown', isBad: false, more, about: 'jobs' };
 }
 
-function alive({ cluster, jobs, jobsMissing, at }: Facts): Says {
+function runningReply({ cluster, jobs, jobsMissing, at }: Facts): Reply {
   const live = jobs.filter(isLive);
   const more = runningText(live, at);
   if (cluster === null) {
@@ -101,9 +104,11 @@ function runningText(live: readonly JobFacts[], at: number): string {
   if (live.length > 1) return `${live.length} jobs are running`;
   const [{ view }] = live;
   const { name, startedAt, submittedAt } = view;
-  return `${name} ${view.state === 'running' ? `has been running for ${roughDuration(at - (startedAt ?? submittedAt))}` : `is ${view.state}`}`;
+  if (view.state !== 'running') return `${name} is ${view.state}`;
+  return `${name} has been running for ${roughDuration(at - (startedAt ?? submittedAt))}`;
 }
 
+/** Names the node that died last, and says whether the tasks have recovered. */
 function goneText(
   { goneSince }: ClusterFacts,
   gone: ClusterFacts['members'],
@@ -115,15 +120,13 @@ function goneText(
   const since = goneSince.get(newest.id);
   const when = since === undefined ? '' : ` ${roughDuration(at - since)} ago`;
   const tasks = live.flatMap((job) => job.tasks);
-  const atWork = tasks.every(
-    ({ state }) => !['waiting', 'assigned', 'ordered', 'starting', 'recovering'].includes(state),
-  );
-  const rest =
-    tasks.length === 0 ? '' : atWork ? '; its tasks have recovered' : '; its tasks are being moved';
-  return `${newest.address} died${when}${rest}`;
+  const death = `${newest.address} died${when}`;
+  if (tasks.length === 0) return death;
+  const isMoving = tasks.some(({ state }) => STARTING_STATES.includes(state));
+  return `${death}; its tasks ${isMoving ? 'are being moved' : 'have recovered'}`;
 }
 
-function keepsUp({ jobs }: Facts): Says {
+function keepingUpReply({ jobs }: Facts): Reply {
   const live = jobs.filter(isLive);
   for (const { name, job, outages } of live.map(({ view }) => view)) {
     if (outages === undefined) continue;
@@ -160,7 +163,8 @@ function progressText(live: readonly JobFacts[]): string {
   return 'All input so far is processed';
 }
 
-function gotThrough({ jobs }: Facts): Says {
+/** Reports the worst of: a failed job, dead letters, a crashing operator, and dropped late records. */
+function processedReply({ jobs }: Facts): Reply {
   const failed = jobs.find(({ view }) => view.state === 'failed');
   if (failed !== undefined) {
     const { name, job, reason } = failed.view;
@@ -175,24 +179,25 @@ function gotThrough({ jobs }: Facts): Says {
     const [{ view }] = dead.toSorted((a, b) => deadOf(b) - deadOf(a));
     const stage = view.stages.find(({ counts }) => (counts.dead ?? 0) > 0)?.name;
     const about = { job: view.job, tab: 'letters' } as const;
+    const andLate = dropped > 0 ? ` and ${humanCount(dropped)} dropped as late` : '';
     return {
-      says: `No, ${humanCount(sum)} failed${dropped > 0 ? ` and ${humanCount(dropped)} dropped as late` : ''}`,
+      says: `No, ${humanCount(sum)} failed${andLate}`,
       isBad: true,
       more: `${view.name}: stage ${stage}`,
       about,
     };
   }
-  const loop = jobs
+  const crashing = jobs
     .filter(isLive)
     .flatMap(({ tasks }) => tasks)
     .find(({ counts }) => (counts.restarts ?? 0) > RESTARTS_MANY);
-  if (loop !== undefined) {
-    const more = `Its operator has restarted ${humanCount(loop.counts.restarts)} times`;
+  if (crashing !== undefined) {
+    const more = `Its operator has restarted ${humanCount(crashing.counts.restarts)} times`;
     return {
-      says: `No, ${loop.name} keeps crashing`,
+      says: `No, ${crashing.name} keeps crashing`,
       isBad: true,
       more,
-      about: { job: loop.job, tab: 'log' },
+      about: { job: crashing.job, tab: 'log' },
     };
   }
   const [worst] = late.filter(({ isHandled }) => !isHandled).sort((a, b) => b.count - a.count);
@@ -209,7 +214,8 @@ function gotThrough({ jobs }: Facts): Says {
   return { says: 'Yes', isBad: false, more: `No dead letters${more}`, about: 'jobs' };
 }
 
-function safe({ cluster, diskFree }: Facts): Says {
+/** Files are replicated in partitions called points, which `health` counts by their state. */
+function safetyReply({ cluster, diskFree }: Facts): Reply {
   if (cluster === null) {
     const free = diskFree === null ? '' : `; ${humanBytes(diskFree)} free`;
     return {
@@ -226,7 +232,7 @@ function safe({ cluster, diskFree }: Facts): Says {
   if (health.lost > 0) {
     const more = 'All of their replicas are down; restart the failed nodes';
     return {
-      says: `No, ${share(health.lost, all)} of files are unavailable`,
+      says: `No, ${percentText(health.lost, all)} of files are unavailable`,
       isBad: true,
       more,
       about,
@@ -246,7 +252,7 @@ function safe({ cluster, diskFree }: Facts): Says {
 
 function copiesText({ health, copies, least = copies, points }: ClusterFacts['points']): string {
   if (health.short > 0) {
-    return `Re-replicating: ${share(health.complete + health.moving, points)} complete`;
+    return `Re-replicating: ${percentText(health.complete + health.moving, points)} complete`;
   }
   if (copies === 1) return 'Configured for one replica per file';
   return least < copies
@@ -261,6 +267,8 @@ function spareNodes(cluster: ClusterFacts): { readonly copies: number; readonly 
   return { copies: least - 1, voters: livingVoters(cluster) - majorityOf(cluster) };
 }
 
-function share(part: number, whole: number): string {
-  return `${Math.max(part > 0 ? 1 : 0, Math.floor((part * 100) / Math.max(1, whole)))}%`;
+/** Rounds down, but never to 0% for a part that is not empty. */
+function percentText(part: number, whole: number): string {
+  const percent = Math.floor((part * 100) / Math.max(1, whole));
+  return `${part > 0 ? Math.max(1, percent) : 0}%`;
 }

@@ -1,4 +1,10 @@
-/** The charts of a job's last hour, from the lines that `JobHistory` records and the job's log. */
+/**
+ * Computes the web UI's charts of a job's last hour.
+ *
+ * `JobHistory` periodically appends a line with the job's totals and gauges to a file for each
+ * hour. Gauges are plotted as they are, and totals as rates. Restarts, updates and rescales come
+ * from the job's event log, and become marks on the time axis.
+ */
 
 import type { Service } from '../api/index.ts';
 import { HISTORY_STEP_MS, type RecentLine, recentLine, recentName } from '../job-manager/index.ts';
@@ -79,8 +85,9 @@ function chart(title: string, unit: Chart['unit'], all: Record<string, Values>):
 }
 
 /**
- * A recovering task reports less than it had reached, and then jumps to its recovered count. So only growth beyond the
- * highest total counts, and an interval in which a task came back has no rate.
+ * A recovering task reports less than it had reached, and then jumps to its recovered count. So
+ * only growth beyond the highest total counts, and an interval in which a task came back has no
+ * rate.
  */
 function ratesOf(
   points: readonly Point[],

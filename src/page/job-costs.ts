@@ -1,6 +1,9 @@
 /**
- * The costs of the views of each shown job. The page never waits for them: a query's outline takes a second, and a dead
- * node takes longer to time out. It gets what was read last, and a query is one box until then.
+ * A cache of the cost (time and stored rows) of each SQL view, for the jobs that the web UI shows.
+ *
+ * Reading costs is slow. It needs the query's outline, the list of its views, which a process takes
+ * a second to compute, and a dead node takes longer to time out. So the UI gets the cached costs at
+ * once, while they are refreshed in the background. Without costs, it draws a query as one box.
  */
 import { type ViewCost, ViewCosts } from '../api/index.ts';
 import type { Clock } from '../core/index.ts';
@@ -9,72 +12,77 @@ import { isResting } from '../leader/index.ts';
 import type { JobFacts } from './facts.ts';
 import type { Place } from './places.ts';
 
-/** Each attempt may start a process. */
+/** The delay after a failed read. It is long, because each read may start a process. */
 const RETRY_MS = 30_000;
 
-interface Known {
+interface CacheEntry {
   readonly reader: ViewCosts;
   costs: readonly ViewCost[] | undefined;
   /** The state of the job when the last reading began. */
   state: string;
-  /** Infinite while a reading is under way. */
+  /** The earliest time of the next read; infinite while one is under way. */
   nextAt: number;
 }
 
 export class JobCosts {
   readonly #place: Place;
   readonly #clock: Clock;
-  readonly #jobs = new Map<string, Known>();
+  readonly #jobs = new Map<string, CacheEntry>();
 
   constructor({ place, clock }: { readonly place: Place; readonly clock: Clock }) {
     this.#place = place;
     this.#clock = clock;
   }
 
-  /** The Views tab shares the outlines of the graph. */
+  /** The reader of a job's costs. The Views tab uses it too, so outlines are computed only once. */
   of(job: string): ViewCosts {
-    return this.#known(job).reader;
+    return this.#entryOf(job).reader;
   }
 
-  /** Also starts to read them again, and forgets all other jobs. */
+  /** Returns `jobs` with their cached costs, starts the refreshes that are due, and evicts other jobs. */
   addedTo(jobs: readonly JobFacts[]): JobFacts[] {
     const shown = new Set(jobs.map(({ view }) => view.job));
     for (const job of this.#jobs.keys()) if (!shown.has(job)) this.#jobs.delete(job);
     return jobs.map((facts) => {
-      if (!isOutlined(facts)) return facts;
+      if (!mayOutline(facts)) return facts;
       const { job, state } = facts.view;
-      const known = this.#known(job);
-      const isCurrent = isResting(state) && known.state === state && known.costs !== undefined;
-      if (!isCurrent && this.#clock.now() >= known.nextAt) void this.#read(known, state);
-      return { ...facts, costs: known.costs };
+      const entry = this.#entryOf(job);
+      // The costs of a job that is not running do not change.
+      const isCurrent = isResting(state) && entry.state === state && entry.costs !== undefined;
+      if (!isCurrent && this.#clock.now() >= entry.nextAt) void this.#refresh(entry, state);
+      return { ...facts, costs: entry.costs };
     });
   }
 
-  #known(job: string): Known {
+  #entryOf(job: string): CacheEntry {
     const blank = { costs: undefined, state: '', nextAt: Number.NEGATIVE_INFINITY };
-    const known = this.#jobs.get(job) ?? { reader: new ViewCosts(job), ...blank };
-    this.#jobs.set(job, known);
-    return known;
+    const entry = this.#jobs.get(job) ?? { reader: new ViewCosts(job), ...blank };
+    this.#jobs.set(job, entry);
+    return entry;
   }
 
-  async #read(known: Known, state: string): Promise<void> {
-    known.state = state;
-    known.nextAt = Number.POSITIVE_INFINITY;
+  async #refresh(entry: CacheEntry, state: string): Promise<void> {
+    entry.state = state;
+    entry.nextAt = Number.POSITIVE_INFINITY;
     try {
-      known.costs = await this.#place.ask(({ service }) => known.reader.read(service));
-      known.nextAt = this.#clock.now();
+      entry.costs = await this.#place.ask(({ service }) => entry.reader.read(service));
+      entry.nextAt = this.#clock.now();
     } catch {
       // The graph falls back to one box for each query. The Views tab asks too, and shows the error.
-      known.costs = undefined;
-      known.nextAt = this.#clock.now() + RETRY_MS;
+      entry.costs = undefined;
+      entry.nextAt = this.#clock.now() + RETRY_MS;
     }
   }
 }
 
-/** An outline runs the top level of the job's file. Opening the page must not do that for Python code that has stopped. */
-function isOutlined({ view, spec }: JobFacts): boolean {
+/**
+ * Whether a job has queries whose outline may be computed. That runs the top level of the job's
+ * file, and merely opening the UI must not run the Python code of a job that has stopped.
+ */
+function mayOutline({ view, spec }: JobFacts): boolean {
   if (!spec?.queries?.length) return false;
   if (!isResting(view.state)) return view.state === 'running' || view.state === 'finishing';
-  const files = new Set(spec.queries.map(({ of }) => of));
-  return spec.stages.every((stage) => !files.has(stage.part?.of ?? '') || isQuery(stage.run));
+  const filesWithQueries = new Set(spec.queries.map(({ of }) => of));
+  const queryStages = spec.stages.filter(({ part }) => filesWithQueries.has(part?.of ?? ''));
+  return queryStages.every(({ run }) => isQuery(run));
 }

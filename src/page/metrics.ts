@@ -1,4 +1,7 @@
-/** A node's metrics in the Prometheus text format. No label names a task, process or record, to limit cardinality. */
+/**
+ * A node's metrics in the Prometheus text format. No label names a task, process or record, to
+ * limit cardinality.
+ */
 
 import type { MemberRow, NodeFigures, PointHealth, PointsRow, Service } from '../api/index.ts';
 import { fault, isFault, releaseVersion, systemClock, withTimeout } from '../core/index.ts';
@@ -24,7 +27,7 @@ const states = {
   syncing: 'syncing',
 } as const;
 
-/** An ended job is reported for this long, so that an alert about a failure that was given up on resolves. */
+/** An ended job is reported for this long, so that an alert on an abandoned job clears in the end. */
 const ENDED_JOB_MS = 24 * 3_600_000;
 /** Well below the default scrape timeout of 10 s. */
 const JOBS_LIMIT_MS = 3000;
@@ -48,29 +51,38 @@ export async function metricsText({ service, cluster, name }: Answering): Promis
       cluster.points(),
       cluster.control(),
     ]);
-    const health = healthWanted(points, members);
-    metrics.push(
-      gauge(
-        'rainstorm_members',
-        'Cluster members by status, as seen by this node.',
-        statuses.map((status) => {
-          return [{ status }, members.filter((member) => member.status === status).length];
-        }),
-      ),
-      gauge(
-        'rainstorm_points',
-        'HyDFS ring points (storage partitions) by replication health.',
-        healths.map((name) => {
-          return [{ health: name }, health[name]];
-        }),
-      ),
-      gauge('rainstorm_has_leader', '1 if this node knows the current leader, otherwise 0.', [
-        [{}, leader === null ? 0 : 1],
-      ]),
-    );
+    metrics.push(...clusterMetrics(members, points, leader !== null));
+    // Only the leader reports the jobs, so that each has one series.
     if (leader === name) metrics.push(...jobMetrics(await ledJobs(service), systemClock.wall()));
   }
   return metrics.map(textOf).join('');
+}
+
+function clusterMetrics(
+  members: readonly MemberRow[],
+  points: PointsRow,
+  hasLeader: boolean,
+): Metric[] {
+  const health = healthWanted(points, members);
+  const membersWith = (status: MemberRow['status']): number =>
+    members.filter((member) => member.status === status).length;
+  return [
+    gauge(
+      'rainstorm_members',
+      'Cluster members by status, as seen by this node.',
+      statuses.map((status) => [{ status }, membersWith(status)]),
+    ),
+    gauge(
+      'rainstorm_points',
+      'HyDFS ring points (storage partitions) by replication health.',
+      healths.map((name) => [{ health: name }, health[name]]),
+    ),
+    gauge(
+      'rainstorm_has_leader',
+      '1 if this node knows the current leader, otherwise 0.',
+      unlabelled(Number(hasLeader)),
+    ),
+  ];
 }
 
 /** A leader that is taking over, or has just been deposed, must still answer the scrape. */
@@ -124,9 +136,9 @@ function jobMetrics(jobs: readonly JobView[], nowMs: number): Metric[] {
 function sizeMetrics({ gauges = [] }: NodeFigures): Metric[] {
   const samples = (name: 'unreadRecords' | 'stateKeys' | 'stateBytes'): Sample[] =>
     gauges.flatMap(({ job, stage, [name]: value }): Sample[] => {
-      return value === undefined
-        ? []
-        : [[name === 'unreadRecords' ? { job } : { job, stage }, value]];
+      if (value === undefined) return [];
+      const labels: Labels = name === 'unreadRecords' ? { job } : { job, stage };
+      return [[labels, value]];
     });
   return [
     gauge(
@@ -148,8 +160,8 @@ function sizeMetrics({ gauges = [] }: NodeFigures): Metric[] {
 }
 
 /**
- * The health of points, judged by the configured replication factor. The control log counts a point as complete when
- * every live node has a replica, and records no failures while there is no leader.
+ * The health of points, judged by the configured replication factor. The control log counts a point
+ * as complete when every live node has a replica, and records no failures while there is no leader.
  */
 function healthWanted(
   { health, copies, stores }: PointsRow,
@@ -225,14 +237,20 @@ function watermarkMetrics(
 ): Metric[] {
   const lowest = new Map<string, Sample>();
   for (const { job, stage, at, heldBy } of watermarks) {
-    const lag =
-      at === null ? Number.POSITIVE_INFINITY : Math.max(0, nowMs - Math.floor(at / 1000)) / 1000;
+    const lag = watermarkLagSeconds(at, nowMs);
     const key = `${job}/${stage}`;
-    if (lag > (lowest.get(key)?.[1] ?? -1)) lowest.set(key, [{ job, stage, held_by: heldBy }, lag]);
+    const [, largestLag = -1] = lowest.get(key) ?? [];
+    if (lag > largestLag) lowest.set(key, [{ job, stage, held_by: heldBy }, lag]);
   }
   const help =
     'Wall clock minus the watermark; held_by names the source that holds the watermark back.';
   return [gauge('rainstorm_watermark_lag_seconds', help, [...lowest.values()])];
+}
+
+function watermarkLagSeconds(microseconds: number | null, nowMs: number): number {
+  if (microseconds === null) return Number.POSITIVE_INFINITY;
+  const watermarkMs = Math.floor(microseconds / 1000);
+  return Math.max(0, nowMs - watermarkMs) / 1000;
 }
 
 function poolMetrics({ kernels }: NodeFigures): Metric[] {
@@ -246,10 +264,16 @@ function poolMetrics({ kernels }: NodeFigures): Metric[] {
         [{ kernel, thread: 'main' }, inline],
       ]),
     ),
-    gauge('rainstorm_pool_threads', 'Worker threads that have started.', [[{}, kernels.threads]]),
-    gauge('rainstorm_pool_pending_calls', 'Kernel calls running in the pool or waiting for it.', [
-      [{}, kernels.pending],
-    ]),
+    gauge(
+      'rainstorm_pool_threads',
+      'Worker threads that have started.',
+      unlabelled(kernels.threads),
+    ),
+    gauge(
+      'rainstorm_pool_pending_calls',
+      'Kernel calls running in the pool or waiting for it.',
+      unlabelled(kernels.pending),
+    ),
   ];
 }
 
@@ -261,26 +285,32 @@ function processMetrics({
 }: NodeFigures): Metric[] {
   const build = { version: releaseVersion() };
   return [
-    gauge('rainstorm_disk_free_bytes', 'Free space on the disk that holds the data directory.', [
-      [{}, diskFreeBytes],
-    ]),
+    gauge(
+      'rainstorm_disk_free_bytes',
+      'Free space on the disk that holds the data directory.',
+      unlabelled(diskFreeBytes),
+    ),
     gauge('rainstorm_build_info', 'The running RainStorm version, as a label.', [[build, 1]]),
     gauge(
       'process_start_time_seconds',
       'Start time of the node process, in seconds since 1970.',
-      startedSeconds === undefined ? [] : [[{}, startedSeconds]],
+      startedSeconds === undefined ? [] : unlabelled(startedSeconds),
     ),
     counter(
       'process_cpu_seconds_total',
       'CPU time of the node process, excluding operator processes.',
-      [[{}, cpuSeconds]],
+      unlabelled(cpuSeconds),
     ),
     gauge(
       'process_resident_memory_bytes',
       'Resident memory of the node process, excluding operator processes.',
-      [[{}, memoryBytes]],
+      unlabelled(memoryBytes),
     ),
   ];
+}
+
+function unlabelled(value: number): Sample[] {
+  return [[{}, value]];
 }
 
 function counter(name: string, help: string, samples: readonly Sample[]): Metric {

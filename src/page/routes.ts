@@ -1,4 +1,4 @@
-/** What the page can ask, a row each. The token was checked before. */
+/** The HTTP routes of the web UI. The server checks the request's token before it calls one. */
 import { z } from 'zod';
 import { type Clock, fault, isFault } from '../core/index.ts';
 import type { Verdict } from '../verify/index.ts';

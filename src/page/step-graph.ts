@@ -1,4 +1,11 @@
-/** The steps of a job's Python files as a graph, with the sources, other operators and sinks around them. */
+/**
+ * Builds the graph that the web UI draws for a Python or SQL job: a box for each source, step and
+ * sink, with its record counts.
+ *
+ * A Python file is planned as parts. Each part is a stage with several steps, and `part.of`
+ * identifies its file. Any other operator is one box, and a pass-through stage (protocol `none`)
+ * has no box. Stage 0 holds the sources, so stage `n` is `spec.stages[n - 1]`.
+ */
 import { shortCount } from '../core/index.ts';
 import {
   inputsOf,
@@ -15,50 +22,22 @@ import type { StepGraph } from './view.ts';
 import { type Linked, shortName, withViews } from './view-boxes.ts';
 
 /** Null for a job without Python steps. */
-export function stepGraph({ view, spec, tasks, costs = [] }: JobFacts): StepGraph | null {
+export function stepGraph(facts: JobFacts): StepGraph | null {
+  const { view, spec, costs = [] } = facts;
   if (!spec?.stages.some(({ part }) => part?.details?.length) || view.stages.length === 0)
     return null;
-  // A suspended job has none until it is resumed from its logs.
+  // A suspended job has no counts until it is resumed from its logs.
   const hasCounts = view.stages.some(({ counts }) => counts.in !== undefined);
-  const ends = { warning: '', group: null };
-  const sources = spec.sources.map(({ file }, i): Linked => {
-    const read = tasks.find(({ stage, index }) => stage === 0 && index === i)?.counts.in ?? 0;
-    const name = isPipe(file) ? 'stdin' : shortName(file);
-    return {
-      ...ends,
-      id: sourceId(i),
-      name,
-      kind: 'source',
-      counts: `${shortCount(read)} read`,
-      from: [],
-    };
-  });
-  const sinks = sinksOf({ id: view.job, spec }).map(({ sink: { file }, stage }): Linked => {
-    const name = isPipe(file) ? 'stdout' : shortName(file);
-    const counts = `${shortCount(recordsOut(view.stages[stage].counts))} written`;
-    const from =
-      spec.stages[stage - 1].protocol === 'none'
-        ? feeding(spec, stage)
-        : outputIds(spec, stage, null);
-    return {
-      ...ends,
-      id: `sink ${stage}`,
-      name,
-      kind: 'sink',
-      counts,
-      from,
-      aliases: sinkNames(spec, stage),
-    };
-  });
+  const sources = sourceBoxes(spec, facts);
+  const sinks = sinkBoxes(spec, facts);
   const steps = view.stages.slice(1).flatMap((stage) => boxesOf(spec, stage, view.stages));
   // A step that spans two parts is drawn in the later one.
-  const written = [
-    ...new Map([...sources, ...steps, ...sinks].map((box) => [box.id, box])).values(),
-  ];
-  const all = withViews(written, costs);
+  const byId = new Map([...sources, ...steps, ...sinks].map((box) => [box.id, box]));
+  const unique = [...byId.values()];
+  const all = withViews(unique, costs);
   const hasViews = all.some(({ kind }) => kind === 'output');
-  // All three parts of a partitioned query do its work.
-  const grouped = hasViews ? steps : written;
+  // A partitioned query is drawn once, but all three of its stages do its work and are listed.
+  const grouped = hasViews ? steps : unique;
   const groups = view.stages.filter(({ name }) => grouped.some(({ group }) => group === name));
   return {
     boxes: all.map(({ from, inputs, aliases, ...box }) =>
@@ -73,11 +52,43 @@ export function stepGraph({ view, spec, tasks, costs = [] }: JobFacts): StepGrap
   };
 }
 
+function sourceBoxes(spec: JobSpec, { tasks }: JobFacts): Linked[] {
+  return spec.sources.map(({ file }, i) => {
+    const task = tasks.find(({ stage, index }) => stage === 0 && index === i);
+    return {
+      warning: '',
+      group: null,
+      id: sourceId(i),
+      name: isPipe(file) ? 'stdin' : shortName(file),
+      kind: 'source',
+      counts: `${shortCount(task?.counts.in ?? 0)} read`,
+      from: [],
+    };
+  });
+}
+
+function sinkBoxes(spec: JobSpec, { view }: JobFacts): Linked[] {
+  return sinksOf({ id: view.job, spec }).map(({ sink: { file }, stage }) => {
+    const isPassThrough = spec.stages[stage - 1].protocol === 'none';
+    return {
+      warning: '',
+      group: null,
+      id: `sink ${stage}`,
+      name: isPipe(file) ? 'stdout' : shortName(file),
+      kind: 'sink',
+      counts: `${shortCount(recordsOut(view.stages[stage].counts))} written`,
+      from: isPassThrough ? producerIds(spec, stage) : outputIds(spec, stage, null),
+      aliases: sinkNames(spec, stage),
+    };
+  });
+}
+
 /** What the Python files call the sink that stage `stage` writes. */
 function sinkNames(spec: JobSpec, stage: number): string[] {
   const writer = spec.stages[stage - 1];
   return spec.stages.flatMap(({ name: producer, part }) => {
     const sinks = part?.outputs.filter(({ kind }) => kind === 'sink') ?? [];
+    // An output that names no stages is written by its own part.
     const own = sinks.filter(({ stages }) =>
       stages.length === 0 ? producer === writer.name : stages.includes(writer.name),
     );
@@ -85,6 +96,7 @@ function sinkNames(spec: JobSpec, stage: number): string[] {
   });
 }
 
+/** The boxes of the stage `own`: one for each Python step, or one for its operator. */
 function boxesOf(spec: JobSpec, own: StageView, stages: readonly StageView[]): Linked[] {
   const { stage, name, kind, counts } = own;
   const { part, protocol } = spec.stages[stage - 1];
@@ -99,7 +111,7 @@ function boxesOf(spec: JobSpec, own: StageView, stages: readonly StageView[]): L
         counts: flow,
         warning: '',
         group: null,
-        from: feeding(spec, stage),
+        from: producerIds(spec, stage),
       },
     ];
   }
@@ -136,12 +148,13 @@ function stepId({ of }: StagePart, { name }: PartStep): string {
   return `step ${of} ${name}`;
 }
 
-/** The boxes behind `name`, a step or a source of the Python file that `part` belongs to. */
+/** The ids of the boxes that `name` stands for. It is a step or a source in the part's file. */
 function idsNamed(spec: JobSpec, { of }: StagePart, name: string): string[] {
   return spec.stages.flatMap(({ part, name: consumer }) => {
     if (part?.of !== of) return [];
     const step = part.details?.find((each) => each.name === name);
     if (step !== undefined) return stepId(part, step);
+    // What the file calls a source is fed by sources of the job, or by other stages.
     const { numbers = [], stages = [] } = part.inputs.find(({ source }) => source === name) ?? {};
     const producers = stages.map(
       (each) => spec.stages.findIndex((stage) => stage.name === each) + 1,
@@ -164,7 +177,7 @@ function outputIds(spec: JobSpec, stage: number, consumer: string | null): strin
 }
 
 /** The boxes that feed stage `stage`, which is no part of a Python file. */
-function feeding(spec: JobSpec, stage: number): string[] {
+function producerIds(spec: JobSpec, stage: number): string[] {
   const { name } = spec.stages[stage - 1];
   return inputsOf(spec.stages, stage).flatMap((from) =>
     from === 0 ? sourcesOfStage(spec, stage).map(sourceId) : outputIds(spec, from, name),

@@ -1,4 +1,12 @@
-/** Replaces the box of each query in a graph with boxes for its tables, views and outputs. */
+/**
+ * Expands each query in the web UI's graph into its tables, views and outputs.
+ *
+ *   before:  orders.csv -> query -> totals.csv
+ *   after:   orders.csv -> view paid -> view by_customer -> totals.csv
+ *
+ * The query's table and output are boxes too. Here they have been merged with the source and the
+ * sink.
+ */
 import { basename } from 'node:path';
 import type { ViewCost } from '../api/index.ts';
 import { shortCount } from '../core/index.ts';
@@ -7,9 +15,9 @@ import type { StepBox } from './view.ts';
 /** A box, and the ids of those that feed it. */
 export interface Linked extends StepBox {
   readonly from: readonly string[];
-  /** Of a query: the boxes that feed each of its inputs. */
+  /** For a query, the ids of the boxes that feed each of its inputs. */
   readonly inputs?: readonly (readonly string[])[];
-  /** Of a sink: what its Python file calls it. */
+  /** For a sink, the names by which its Python file refers to it. */
   readonly aliases?: readonly string[];
 }
 
@@ -18,17 +26,19 @@ export function shortName(file: string): string {
   return basename(file.includes('://') ? file.replace(/\?.*/, '') : file);
 }
 
+/** @param costs one entry for each table, view and output of the job's queries */
 export function withViews(boxes: readonly Linked[], costs: readonly ViewCost[]): Linked[] {
   let drawn = [...boxes];
   for (const { id, name, kind } of boxes) {
-    const own = costs.filter(({ step }) => step === name);
+    const views = costs.filter(({ step }) => step === name);
     // The files of two stages may each have a query of this name.
     const isUnique = boxes.filter((box) => box.kind === 'sql' && box.name === name).length === 1;
-    if (kind === 'sql' && isUnique && own.length > 0) drawn = expanded(drawn, id, own);
+    if (kind === 'sql' && isUnique && views.length > 0) drawn = expanded(drawn, id, views);
   }
   return drawn;
 }
 
+/** Replaces the box `queryId` with boxes for `views`, except for views that nothing reads. */
 function expanded(boxes: readonly Linked[], queryId: string, views: readonly ViewCost[]): Linked[] {
   const idOf = (id: string): string => `${queryId} ${id}`;
   const outputs = views.filter(({ kind }) => kind === 'output');
@@ -36,14 +46,8 @@ function expanded(boxes: readonly Linked[], queryId: string, views: readonly Vie
   const used = views.filter(({ id, kind }) => kind !== 'view' || read.has(id));
   let drawn = boxes.flatMap((box): Linked[] => {
     if (box.id === queryId) return used.map((view) => viewBox(view, box, idOf));
-    const named = outputs.filter(({ consumers = [] }) =>
-      consumers.some((name) => (box.aliases ?? [box.name]).includes(name)),
-    );
-    const feeding = (named.length > 0 ? named : outputs).map(({ id }) => idOf(id));
-    const replaced = (ids: readonly string[]): string[] => [
-      ...new Set(ids.flatMap((id) => (id === queryId ? feeding : id))),
-    ];
-    return [{ ...box, from: replaced(box.from), inputs: box.inputs?.map(replaced) ?? [] }];
+    const outputIds = outputsFeeding(box, outputs).map(({ id }) => idOf(id));
+    return [rewired(box, queryId, outputIds)];
   });
   for (const { id, kind } of used) {
     if (kind !== 'view') drawn = withEndMerged(drawn, idOf(id));
@@ -51,11 +55,30 @@ function expanded(boxes: readonly Linked[], queryId: string, views: readonly Vie
   return drawn;
 }
 
+/** The outputs that name `box` as a consumer, or all of them if none does. */
+function outputsFeeding(box: Linked, outputs: readonly ViewCost[]): readonly ViewCost[] {
+  const names = box.aliases ?? [box.name];
+  const named = outputs.filter(({ consumers = [] }) =>
+    consumers.some((name) => names.includes(name)),
+  );
+  return named.length > 0 ? named : outputs;
+}
+
+/** Makes `box` read from `newIds` wherever it read from `oldId`. */
+function rewired(box: Linked, oldId: string, newIds: readonly string[]): Linked {
+  const replaced = (ids: readonly string[]): string[] => [
+    ...new Set(ids.flatMap((id) => (id === oldId ? newIds : id))),
+  ];
+  return { ...box, from: replaced(box.from), inputs: box.inputs?.map(replaced) ?? [] };
+}
+
 function viewBox(view: ViewCost, query: Linked, idOf: (id: string) => string): Linked {
   const { id, name, kind, position, timeShare, rows, note } = view;
-  const held = rows === null ? undefined : `${shortCount(rows)} ${rows === 1 ? 'row' : 'rows'}`;
+  const unit = rows === 1 ? 'row' : 'rows';
+  const held = rows === null ? undefined : `${shortCount(rows)} ${unit}`;
+  // A view has a note only to explain why it stores nothing.
   const state = note === '' ? held : 'no state';
-  // Otherwise it runs within a table or another view, and 0% would say that it is free.
+  // A view without statements runs within another box, and 0% would suggest that it is free.
   const hasOwnWork = kind === 'table' || Boolean(view.statements?.length);
   return {
     id: idOf(id),
@@ -72,7 +95,10 @@ function viewBox(view: ViewCost, query: Linked, idOf: (id: string) => string): L
   };
 }
 
-/** A table and its source are one box, and so are an output and its sink, unless either has another neighbour. */
+/**
+ * A table and its source are one box, and so are an output and its sink, unless either has another
+ * neighbour.
+ */
 function withEndMerged(boxes: readonly Linked[], id: string): Linked[] {
   const readersOf = (read: string): Linked[] => boxes.filter(({ from }) => from.includes(read));
   const [own] = boxes.filter((box) => box.id === id);

@@ -1,8 +1,9 @@
 /**
- * What `GET /api/view` answers: everything that the web UI shows without a click. Strings are already formatted, so
- * the browser decides nothing.
+ * The JSON that the web UI's server sends to the browser. Strings are already formatted, so the
+ * browser decides nothing. A member called `says` is the main text of its element.
  */
 
+/** What `GET /api/view` answers: everything that the UI shows without a click. */
 export interface PageView {
   /** Milliseconds since 1970. */
   readonly at: number;
@@ -24,6 +25,7 @@ export interface PageView {
   readonly mayStop: boolean;
 }
 
+/** One of the headline questions, such as "Is it running?". `more` is the detail below the answer. */
 export interface Answer {
   readonly question: string;
   readonly says: string;
@@ -34,7 +36,7 @@ export interface Answer {
   readonly about: { readonly job: string; readonly tab: Tab } | 'nodes' | 'jobs';
 }
 
-/** What can be seen of one job. */
+/** The tabs of a job. `letters` shows dead letters, `way` traces a record, and `proof` verifies. */
 export type Tab = 'charts' | 'tasks' | 'views' | 'samples' | 'letters' | 'way' | 'log' | 'proof';
 
 export interface JobCard {
@@ -46,6 +48,7 @@ export interface JobCard {
   /** What needs attention; empty when nothing does. */
   readonly warning: string;
   readonly says: string;
+  /** The number of dead letters. */
   readonly dead: number;
   readonly flow: readonly FlowPart[];
   /** Further rows for the edges of a graph that `flow` does not have; absent for a chain. */
@@ -78,12 +81,13 @@ export interface StepBox {
   readonly warning: string;
   /** The id of its group; null for a source or a sink. */
   readonly group: string | null;
-  /** Of a query's table, view or output: its percentage of the time, if that is known. */
+  /** For a query's table, view or output, its percentage of the time, if that is known. */
   readonly timePercent?: number;
-  /** Of the same: `1.2k rows`, or `no state`. */
+  /** For such a box, the size of its state: `1.2k rows`, or `no state`. */
   readonly state?: string;
 }
 
+/** A part of the diagram of stages: `end` is a source or a sink, and `pipe` is an arrow. */
 export type FlowPart =
   /** Stands for the source or a stage that another row shows. */
   | { readonly kind: 'link'; readonly name: string }
@@ -105,12 +109,13 @@ export type FlowPart =
       readonly kind: 'stage';
       readonly name: string;
       readonly tasks: number;
-      /** Percent of the time. */
+      /** The percentages of the time in which it is busy, and in which it is backpressured. */
       readonly working: number;
       readonly heldBack: number;
       readonly says: string;
       readonly cost: string;
       readonly dead: number;
+      /** It is the job's bottleneck. */
       readonly isLimit: boolean;
     };
 
@@ -120,8 +125,11 @@ export interface TaskRow {
   readonly pids: string;
   readonly state: string;
   readonly rate: string;
+  /** The percentage of the time in which it is busy. */
   readonly works: string;
+  /** The epoch of its current attempt. */
   readonly starts: number;
+  /** The number of records that it has consumed. */
   readonly taken: string;
   readonly dead: number;
   /** Where its log is: `/api/log` takes these. */
@@ -131,7 +139,7 @@ export interface TaskRow {
 
 export interface NodeRow {
   readonly address: string;
-  /** `leader`, `voter`, `died 40 s ago` */
+  /** Its role, such as `leader`, `voter` or `died 40 s ago`. */
   readonly part: string;
   readonly isGone: boolean;
   readonly tasks: string;
@@ -177,7 +185,7 @@ export interface LogPart {
 /** What `GET /api/search` answers. */
 export interface FoundLog {
   readonly lines: readonly { readonly where: string; readonly text: string }[];
-  /** There are more. */
+  /** More lines match than are listed. */
   readonly isPart: boolean;
   /** Nodes that could not be searched, a sentence each. */
   readonly problems: readonly string[];
@@ -244,9 +252,12 @@ export interface ViewCard {
   /** The name of the query's step. */
   readonly step: string;
   readonly text: string;
-  /** Its part of the time that the job's queries have recently taken, from 0 to 1; null unless they are running. */
+  /**
+   * Its part of the time that the job's queries have recently taken, from 0 to 1; null unless they
+   * are running.
+   */
   readonly timeShare: number | null;
-  /** Since the query's processes started; null likewise. */
+  /** The time that it has taken since the query's processes started; null unless they are running. */
   readonly seconds: number | null;
   /** How many it holds; null if neither a running task nor the committed state has been read. */
   readonly rows: number | null;

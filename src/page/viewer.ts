@@ -1,5 +1,7 @@
 /**
- * Makes the view when a page asks for it: once a second at most, however many pages are open.
+ * Gathers and caches the two things that the web UI polls: the "view" of the current state, and the
+ * "night", which is the history of the last twelve hours. However many browsers are open, the node
+ * is asked for a view at most once a second. `place` is the data directory or cluster to ask.
  */
 
 import type { ClusterService, PointsRow, Service } from '../api/index.ts';
@@ -15,19 +17,19 @@ import { ShownJobs } from './shown-jobs.ts';
 import type { Night, PageView } from './view.ts';
 import { ViewPart } from './view-part.ts';
 
-const VIEW_MS = 1000;
-/** A page that is open asks more often. */
-const LOOKING_MS = 3000;
-/** Much is read for what happened in the last hours, and little of it is new. */
-const NIGHT_MS = 15_000;
+const VIEW_CACHE_MS = 1000;
+/** An open page polls more often than this, so after a longer silence none is open. */
+const POLL_GAP_MS_MAX = 3000;
+/** The history is expensive to read and changes little. */
+const NIGHT_CACHE_MS = 15_000;
 const NIGHT_LIMIT_MS = 5000;
-/** Which node holds which files changes seldom, and is a long answer. */
-const POINTS_MS = 5000;
+/** The placement of replicas is a large answer and seldom changes. */
+const POINTS_CACHE_MS = 5000;
 /** How long a request waits for a cluster's jobs; less than the browser's limit for a response. */
 const JOBS_LIMIT_MS = 2500;
 /** Every node knows the members. If one does not list them within this time, the next one is asked. */
 const NODE_LIMIT_MS = 2500;
-/** An election, or a leader that is busy, is not worth a word. */
+/** Job status is flagged as stale only after this long, so that an election causes no alarm. */
 const JOBS_OLD_MS = 10_000;
 
 export interface ViewerOptions {
@@ -40,9 +42,10 @@ export class Viewer {
   readonly costs: JobCosts;
   readonly #options: ViewerOptions;
   /** Time of the last request. */
-  #lookedAt = Number.NEGATIVE_INFINITY;
-  #lastLook: PromiseWithResolvers<void> | null = null;
-  #last: { readonly at: number; readonly view: Promise<PageView> } | null = null;
+  #requestedAt = Number.NEGATIVE_INFINITY;
+  /** Set by `finish`; resolves when a page has fetched the final view. */
+  #finalFetch: PromiseWithResolvers<void> | null = null;
+  #cachedView: { readonly at: number; readonly view: Promise<PageView> } | null = null;
   /** What the last view was made of. */
   #facts: Facts | null = null;
   #night: { readonly at: number; readonly states: string; readonly night: Promise<Night> } | null =
@@ -65,63 +68,65 @@ export class Viewer {
   /** Resolves when open pages have shown how the run ended, or are closed. */
   async finish(): Promise<void> {
     const { clock } = this.#options;
-    if (clock.now() - this.#lookedAt > LOOKING_MS) return;
-    this.#last = null;
-    this.#lastLook = Promise.withResolvers();
+    if (clock.now() - this.#requestedAt > POLL_GAP_MS_MAX) return;
+    this.#cachedView = null;
+    this.#finalFetch = Promise.withResolvers();
     const late = new AbortController();
-    await Promise.race([this.#lastLook.promise, sleep(clock, LOOKING_MS, late.signal)]);
+    await Promise.race([this.#finalFetch.promise, sleep(clock, POLL_GAP_MS_MAX, late.signal)]);
     late.abort();
   }
 
   async view(): Promise<PageView> {
-    this.#lookedAt = this.#options.clock.now();
-    const isLast = this.#lastLook !== null;
-    const view = await this.#recent();
-    if (isLast) this.#lastLook?.resolve();
+    this.#requestedAt = this.#options.clock.now();
+    const isLast = this.#finalFetch !== null;
+    const view = await this.#recentView();
+    if (isLast) this.#finalFetch?.resolve();
     return isLast ? { ...view, isLast } : view;
   }
 
-  /** Read again as soon as a view has shown a job in another state. */
+  /** The history. A job that changes its state invalidates the cached one. */
   night(): Promise<Night> {
     const { place, clock } = this.#options;
     const now = clock.now();
     const states = this.#facts?.jobs.map(({ view }) => `${view.job} ${view.state}`).join() ?? '';
-    if (this.#night?.states === states && now - this.#night.at < NIGHT_MS) return this.#night.night;
+    if (this.#night?.states === states && now - this.#night.at < NIGHT_CACHE_MS)
+      return this.#night.night;
     const night = place.ask((node) =>
       nightOf(node, clock.wall(), async (ask) => {
         if (node.cluster === null) return ask();
         return (await this.#jobsNight.get(ask))?.value ?? null;
       }),
     );
-    const made = { at: now, states, night };
-    this.#night = made;
+    const entry = { at: now, states, night };
+    this.#night = entry;
     night.catch(() => {
-      if (this.#night === made) this.#night = null; // the next one asks again
+      if (this.#night === entry) this.#night = null; // do not cache a failure
     });
     return night;
   }
 
-  #recent(): Promise<PageView> {
+  #recentView(): Promise<PageView> {
     const now = this.#options.clock.now();
-    if (this.#last !== null && now - this.#last.at < VIEW_MS) return this.#last.view;
-    const view = this.#make();
-    const made = { at: now, view };
-    this.#last = made;
+    if (this.#cachedView !== null && now - this.#cachedView.at < VIEW_CACHE_MS)
+      return this.#cachedView.view;
+    const view = this.#makeView();
+    const entry = { at: now, view };
+    this.#cachedView = entry;
     view.catch(() => {
-      if (this.#last === made) this.#last = null; // the next one asks again
+      if (this.#cachedView === entry) this.#cachedView = null; // do not cache a failure
     });
     return view;
   }
 
-  async #make(): Promise<PageView> {
+  async #makeView(): Promise<PageView> {
     const { place, clock } = this.#options;
     const isKnown = this.#facts !== null && (await place.isUnchanged());
     const facts = isKnown ? this.#facts : null;
-    this.#facts = facts ?? (await place.ask((node) => this.#look(node)));
+    this.#facts = facts ?? (await place.ask((node) => this.#gatherFacts(node)));
     return viewOf({ ...this.#facts, jobs: this.costs.addedTo(this.#facts.jobs), at: clock.wall() });
   }
 
-  async #look({ service, cluster, name }: Answering): Promise<Facts> {
+  async #gatherFacts({ service, cluster, name }: Answering): Promise<Facts> {
     const { place, clock, mayStop } = this.#options;
     const at = clock.wall();
     const shared = { at, from: name, mayStop, diskFree: await place.diskFree() };
@@ -149,7 +154,7 @@ export class Viewer {
 
   async #clusterFacts(cluster: ClusterService, at: number): Promise<ClusterFacts> {
     const now = this.#options.clock.now();
-    if (this.#points === null || now - this.#points.at >= POINTS_MS) {
+    if (this.#points === null || now - this.#points.at >= POINTS_CACHE_MS) {
       this.#points = { at: now, row: await cluster.points() };
     }
     const [members, control] = await Promise.all([cluster.members(), cluster.control()]);

@@ -1,4 +1,11 @@
-/** The views, outputs and tables of a job's queries, with their share of the time and their state. */
+/**
+ * Builds the cards of the web UI's Views tab, one for each table, view and output of a job's
+ * queries.
+ *
+ * A view is computed by operators, such as a join, which keep their rows in stores. A live card has
+ * the approximate row counts that the running tasks report. A measured card has exact sizes and
+ * example rows, which are read from the committed state.
+ */
 import {
   readStoredViews,
   type Service,
@@ -11,13 +18,14 @@ import type { JobView } from '../leader/index.ts';
 import { SMALL_STATE_ROWS } from './small-state.ts';
 import type { ViewCard } from './view.ts';
 
+/** How many example rows are shown for each store, and how much of each. */
 const STORE_ROWS = 3;
 const ROW_CHARS = 500;
 
 export interface ViewsOptions {
   /** When to read the committed state, which costs as much as a recovery. */
   readonly stored: 'always' | 'never' | 'small';
-  /** Stored rows are user data, as samples are. */
+  /** Whether example rows may be shown. They are user data. */
   readonly maySample: boolean;
 }
 

@@ -129,7 +129,7 @@ testUnless(whyNoBrowser(), 'the page of a run says how it has ended @short', asy
   const workshop = new Workshop();
   t.teardown(() => workshop.close());
   // A busy machine may keep the browser from looking for longer than a run waits for it.
-  const patient = { from: 'LOOKING_MS = 3000', to: `LOOKING_MS = ${timeout}` };
+  const patient = { from: 'POLL_GAP_MS_MAX = 3000', to: `POLL_GAP_MS_MAX = ${timeout}` };
   const built = await workshop.build([{ file: 'page/viewer.ts', ...patient }]);
   const browser = await openBrowser(t);
   const page = await browser.newPage({ viewport: { width: 800, height: 900 } });

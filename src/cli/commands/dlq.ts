@@ -1,4 +1,9 @@
-/** `rainstorm dlq`: inputs that operators could not process (dead letters). */
+/**
+ * `rainstorm dlq`: lists, shows and retries dead letters, the records that an operator failed on.
+ *
+ * A job appends them to one file in HyDFS, and a letter's number is its position there, from 1. A
+ * retry removes no letter; a second file records which ones have been retried.
+ */
 
 import type { Service } from '../../api/index.ts';
 import { fault, isFault } from '../../core/index.ts';
@@ -32,15 +37,15 @@ async function list(line: CommandLine, io: Io): Promise<ExitCode> {
     line,
     io,
     async (service) => {
-      const rows = listed(service, line);
+      const rows = summaryRows(service, line);
       if (line.flags.json) return printJsonRows(io, rows);
-      let none = true;
+      let isEmpty = true;
       for await (const { number, stage, input, cause, retried } of rows) {
-        none = false;
+        isEmpty = false;
         const text = `${number}  ${stage}  ${input}  ${cause}${retried ? '  (retried)' : ''}`;
         await write(io.stdout, `${visible(text)}\n`);
       }
-      if (none) await write(io.stderr, 'this job has no failed records\n');
+      if (isEmpty) await write(io.stderr, 'this job has no failed records\n');
     },
     { again: 'refused' },
   );
@@ -48,9 +53,9 @@ async function list(line: CommandLine, io: Io): Promise<ExitCode> {
 }
 
 /** The rows of `dlq ls`. */
-async function* listed(service: Service, line: CommandLine) {
+async function* summaryRows(service: Service, line: CommandLine) {
   const spec = await service.spec(line.words[2]);
-  for await (const { number, retried, letter } of chosen(service, line, spec)) {
+  for await (const { number, retried, letter } of selectedLetters(service, line, spec)) {
     const { stage, task } = letter;
     yield {
       number,
@@ -70,12 +75,12 @@ async function show(line: CommandLine, io: Io): Promise<ExitCode> {
     line,
     io,
     async (service) => {
-      const rows = whole(service, line, wanted);
+      const rows = detailRows(service, line, wanted);
       if (line.flags.json) return printJsonRows(io, rows);
       const { stages } = await service.spec(job);
       let count = 0;
       for await (const letter of rows) {
-        await write(io.stdout, wholeText(letter, resultNameOf(letter, stages) ?? letter.id));
+        await write(io.stdout, detailText(letter, resultNameOf(letter, stages) ?? letter.id));
         count += 1;
       }
       return count;
@@ -87,26 +92,26 @@ async function show(line: CommandLine, io: Io): Promise<ExitCode> {
     await write(io.stderr, 'this job has no failed records\n');
     return 0;
   }
-  const says = `job ${job} has no dead letter ${wanted}; list them with \`rainstorm dlq ls ${job}\``;
-  await write(io.stderr, `rainstorm: ${says}\n`);
+  const message = `job ${job} has no dead letter ${wanted}; list them with \`rainstorm dlq ls ${job}\``;
+  await write(io.stderr, `rainstorm: ${message}\n`);
   return 1;
 }
 
 /** A row of `dlq show`. */
-interface WholeLetter extends DeadLetterLine {
+interface LetterDetails extends DeadLetterLine {
   readonly number: number;
   readonly input: string;
   readonly retried: boolean;
 }
 
 /** The letters of a job, or the one with the number `wanted`. */
-async function* whole(
+async function* detailRows(
   service: Service,
   line: CommandLine,
   wanted: string | undefined,
-): AsyncGenerator<WholeLetter> {
+): AsyncGenerator<LetterDetails> {
   const spec = await service.spec(line.words[2]);
-  for await (const { number, retried, letter } of chosen(service, line, spec)) {
+  for await (const { number, retried, letter } of selectedLetters(service, line, spec)) {
     if (wanted !== undefined && number !== Number(wanted)) continue;
     const { resend: _, ...shown } = letter;
     yield { number, input: inputOf(shown, spec), ...shown, retried };
@@ -120,20 +125,20 @@ async function retry(line: CommandLine, io: Io): Promise<ExitCode> {
   const letters = numbers.length === 0 ? null : numbers.map(Number);
   const { spec, inputs } = await ask(line, io, async (service) => ({
     spec: await service.spec(job),
-    inputs: await openInputs(service, job, letters),
+    inputs: await unretriedIds(service, job, letters),
   }));
   try {
     return await retryLetters({ line, io, spec }, { request: { job, letters }, inputs });
   } catch (error) {
-    if (!isFault(error, 'EDIT_NEEDS_REBUILD') || !spec.sources.some(({ follow }) => follow))
-      throw error;
+    const isFollowed = spec.sources.some(({ follow }) => follow);
+    if (!isFault(error, 'EDIT_NEEDS_REBUILD') || !isFollowed) throw error;
     // The job is running. Its new version reads the failed records again with all others.
     return updateCommand.run({ ...line, words: ['update', job] }, io);
   }
 }
 
-/** The ids of the inputs that were not taken in yet. @param letters numbers; null: all */
-async function openInputs(
+/** The record ids of the letters with these numbers (null: all) that have not been retried. */
+async function unretriedIds(
   service: Service,
   job: string,
   letters: readonly number[] | null,
@@ -141,8 +146,9 @@ async function openInputs(
   const wanted = letters === null ? null : new Set(letters);
   const spec = await service.spec(job);
   const inputs = new Set<string>();
-  for await (const { number, retried, letter } of numbered(service, job, spec)) {
-    if ((wanted?.has(number) ?? true) && !retried) inputs.add(letter.id);
+  for await (const { number, retried, letter } of currentLetters(service, job, spec)) {
+    const isWanted = wanted === null || wanted.has(number);
+    if (isWanted && !retried) inputs.add(letter.id);
   }
   return inputs;
 }
@@ -159,12 +165,14 @@ function checkNumber(wanted: string): void {
   });
 }
 
-function chosen(service: Service, { words, flags }: CommandLine, spec: JobSpec) {
-  return flags.earlier ? inherited(service, words[2]) : numbered(service, words[2], spec);
+function selectedLetters(service: Service, { words, flags }: CommandLine, spec: JobSpec) {
+  return flags.earlier
+    ? earlierLetters(service, words[2])
+    : currentLetters(service, words[2], spec);
 }
 
 /** The dead letters that earlier runs have left to a job, oldest first. */
-async function* inherited(service: Service, job: string) {
+async function* earlierLetters(service: Service, job: string) {
   const [found] = await service.list(earlierLettersFileName((await service.job(job)).job));
   if (found === undefined) return;
   let number = 0;
@@ -174,8 +182,8 @@ async function* inherited(service: Service, job: string) {
   }
 }
 
-/** The dead letters of a job with their numbers, from 1, and whether they were taken in again. */
-async function* numbered(service: Service, job: string, { stages }: JobSpec) {
+/** The dead letters of a job with their numbers, and whether each has been retried. */
+async function* currentLetters(service: Service, job: string, { stages }: JobSpec) {
   const retries = await retriesOf(service, job);
   const name = deadLettersFileName((await service.job(job)).job);
   const [found] = await service.list(name);
@@ -187,8 +195,8 @@ async function* numbered(service: Service, job: string, { stages }: JobSpec) {
   }
 }
 
-/** A dead letter in full. @param place what its input was */
-function wholeText(letter: WholeLetter, place: string): string {
+/** A dead letter with its stack trace. `place` identifies the record that failed. */
+function detailText(letter: LetterDetails, place: string): string {
   const { number, stage, task, reason, key, value, trace } = letter;
   const facts = [
     `${number}  ${place}`,

@@ -1,4 +1,8 @@
-/** `rainstorm plan`. */
+/**
+ * `rainstorm plan`: prints a job's sources, stages, queries and sinks without running it, followed
+ * by a dry run of the next `run` or `update`. `explainPlan` gathers the facts; this file formats
+ * them.
+ */
 
 import type { DryRun } from '../../api/index.ts';
 import { guaranteesOf } from '../../connectors/index.ts';
@@ -38,80 +42,106 @@ function plan(line: CommandLine, io: Io): Promise<ExitCode> {
     const explained = explainPlan(spec, guaranteesOf(spec));
     const effects = await effectsOf(own, spec, { line, io });
     const lines = [...planLines(explained), ...notes.map(noteLine)];
-    if (typeof effects === 'string') lines.push(noteLine(effects));
-    else {
-      const further = effects.dryRun.notes.filter((note) => !notes.includes(note));
-      const subject = `\`rainstorm ${effects.command}\``;
-      lines.push('', ...dryRunLines({ ...effects.dryRun, notes: further }, subject));
+    let next = null;
+    if (effects.kind === 'unknown') {
+      lines.push(noteLine(effects.note));
+    } else {
+      const { kind: command, dryRun } = effects;
+      const newNotes = dryRun.notes.filter((note) => !notes.includes(note));
+      lines.push('', ...dryRunLines({ ...dryRun, notes: newNotes }, `\`rainstorm ${command}\``));
+      next = { command, ...dryRun };
     }
-    const next =
-      typeof effects === 'string' ? null : { command: effects.command, ...effects.dryRun };
     const text = visibleLines(lines.join('\n'));
     await printResult(line, io, { text, json: { ...explained, notes, next } });
     return 0;
   });
 }
 
+type Effects =
+  | { readonly kind: 'run' | 'update'; readonly dryRun: DryRun }
+  | { readonly kind: 'unknown'; readonly note: string };
+
 /**
- * What the next command would do: `update` if the job is running, and otherwise `run`. A plan can be made where the job
- * cannot run, so a system that does not answer is no error.
- * @returns a note if that is unknown
+ * What the next command would do: `update` if the job is running, and otherwise `run`. A plan can
+ * be made where the job cannot run, so a system that does not answer gives a note instead of an
+ * error.
  */
 async function effectsOf(
   own: JobSpec,
   resolved: JobSpec,
   { line, io }: { readonly line: CommandLine; readonly io: Io },
-): Promise<{ readonly command: 'run' | 'update'; readonly dryRun: DryRun } | string> {
+): Promise<Effects> {
   const advice = 'to see what a run would do to the sinks, pass --dry-run to it';
   const isImplicitCluster =
     targetOf(line, io).kind === 'cluster' && !line.given.includes('cluster');
   // Stdin can be read only once, and a cluster would need the local input uploaded.
-  if (isImplicitCluster || resolved.sources.some(({ file }) => isPipe(file))) return advice;
+  const readsStdin = resolved.sources.some(({ file }) => isPipe(file));
+  if (isImplicitCluster || readsStdin) return { kind: 'unknown', note: advice };
   try {
     const dryRun = await previewRun(own, line, io);
-    if (dryRun.job === null || isResting(dryRun.job.state) || line.flags.restart)
-      return { command: 'run', dryRun };
-    return { command: 'update', dryRun: await previewUpdate(own.name, { file: own, line, io }) };
+    const isRunning = dryRun.job !== null && !isResting(dryRun.job.state);
+    if (!isRunning || line.flags.restart) return { kind: 'run', dryRun };
+    return { kind: 'update', dryRun: await previewUpdate(own.name, { file: own, line, io }) };
   } catch (error) {
     if (!isFault(error) || error.domain === 'internal' || error.code === 'JOB_UNDER_OTHER_NAME')
       throw error;
-    return `what a run would do to the sinks is unknown: ${error.message}`;
+    const note = `what a run would do to the sinks is unknown: ${error.message}`;
+    return { kind: 'unknown', note };
   }
 }
 
 function planLines({ name, exactlyOnce, sources, stages, sinks }: ExplainedPlan): string[] {
   return [
     `job ${name} (${exactlyOnce ? 'exactly-once' : 'at-least-once'})`,
-    ...sources.flatMap(({ name: source, file, follow, reload, guarantee }) => [
-      `source${source === null ? '' : ` ${source}`}: ${file === '-' ? 'stdin' : file}${follow ? ', followed' : ''}`,
-      ...(reload
-        ? [
-            `  reload    ${reload.everyMs ? `every ${formatDuration(reload.everyMs)}, and ` : ''}on update`,
-          ]
-        : []),
-      `  guarantee ${guarantee}`,
-    ]),
+    ...sources.flatMap(sourceLines),
     ...stages.flatMap(stageLines),
     ...sinks.flatMap(sinkLines),
   ];
 }
 
+function sourceLines(source: ExplainedPlan['sources'][number]): string[] {
+  const { name, file, follow, reload, guarantee } = source;
+  const title = name === null ? 'source' : `source ${name}`;
+  const origin = file === '-' ? 'stdin' : file;
+  const lines = [`${title}: ${origin}${follow ? ', followed' : ''}`];
+  if (reload) {
+    const period = reload.everyMs ? `every ${formatDuration(reload.everyMs)}, and ` : '';
+    lines.push(`  reload    ${period}on update`);
+  }
+  lines.push(`  guarantee ${guarantee}`);
+  return lines;
+}
+
 function stageLines(stage: ExplainedStage): string[] {
-  const { name, kind, run, from, tasks, tasksMax, routing, keyBy, reason, part, processes } = stage;
-  const byDefault = part?.mode === 'keyed' ? 'the key of its stateful steps' : 'the record key';
-  const key = keyBy.map((field) => (typeof field === 'number' ? `column ${field}` : field));
+  const { name, kind, run, from, reason, part } = stage;
+  const runs = run === null ? '' : `, runs ${run}`;
   return [
-    `stage ${name}: ${kind}${run === null ? '' : `, runs ${run}`}`,
+    `stage ${name}: ${kind}${runs}`,
     `  from      ${from.join(', ')}`,
     ...(part?.steps.length ? [`  steps     ${part.steps.join(', ')}`] : []),
-    `  tasks     ${tasks}${tasksMax > tasks ? `, up to ${tasksMax}` : ''}${processes > 1 ? `, with ${processes} processes${tasks > 1 ? ' each' : ''}` : ''}`,
-    `  routing   ${routing === 'single' ? 'all records to one task' : `hash of ${key.join(', ') || byDefault}`}`,
+    `  tasks     ${tasksText(stage)}`,
+    `  routing   ${routingText(stage)}`,
     `  boundary  ${reason}`,
     ...(stage.queries ?? []).flatMap(queryLines),
   ];
 }
 
-/** The ends of the rules that store a limited number of rows for each key. */
+/** For example, "2, up to 8, with 4 processes each". */
+function tasksText({ tasks, tasksMax, processes }: ExplainedStage): string {
+  let text = `${tasks}`;
+  if (tasksMax > tasks) text += `, up to ${tasksMax}`;
+  if (processes > 1) text += `, with ${processes} processes${tasks > 1 ? ' each' : ''}`;
+  return text;
+}
+
+function routingText({ routing, keyBy, part }: ExplainedStage): string {
+  if (routing === 'single') return 'all records to one task';
+  const fields = keyBy.map((field) => (typeof field === 'number' ? `column ${field}` : field));
+  const defaultKey = part?.mode === 'keyed' ? 'the key of its stateful steps' : 'the record key';
+  return `hash of ${fields.join(', ') || defaultKey}`;
+}
+
+/** An operator whose rule ends with one of these stores a limited number of rows for each key. */
 const LIMITED_PER_KEY = [
   'keeps partial results',
   'keeps only the leading rows',
@@ -131,49 +161,54 @@ function queryLines(explained: ExplainedQuery): string[] {
   const { step, plan: query, partitioning, guessedTypes } = explained;
   if (query === null)
     return [`query ${step}: planned when its first rows arrive, because its columns are unknown`];
-  const { operators, outputs } = query;
+  const { outputs } = query;
+  const title = `query ${step}`;
+  const lines = outputs ? [`${title}: ${outputs.length} outputs`] : resultLines(title, query);
+  lines.push(...operatorLines(query));
+  if ('key' in partitioning) lines.push(`  can be partitioned by ${partitioning.key.join(', ')}`);
+  else lines.push(`  needs a single task, because ${partitioning.obstacle}`);
+  if (guessedTypes) lines.push(`  guessed   ${typesOption(guessedTypes)}`);
+  for (const output of outputs ?? []) lines.push(...resultLines(`output ${output.name}`, output));
+  return lines;
+}
+
+/** A table of a query's operators, and a remark on each whose cost grows with its state. */
+function operatorLines({ operators }: NonNullable<ExplainedQuery['plan']>): string[] {
+  if (operators.length === 0) return [];
   const titles = ['operator', 'rule', 'key', 'state'].map((title) => ({ title }));
-  const rows = operators.map(({ name, rule, key: own, state }) => [
+  const rows = operators.map(({ name, rule, key, state }) => [
     name,
     rule,
-    own.join(', '),
+    key.join(', '),
     stateText(rule, state),
   ]);
-  return [
-    ...(outputs
-      ? [`query ${step}: ${outputs.length} outputs`]
-      : resultLines(`query ${step}`, query)),
-    ...(rows.length === 0
-      ? []
-      : renderTable(titles, rows)
-          .split('\n')
-          .map((row) => `  ${row}`)),
-    ...operators
-      .filter(({ costGrowsWith }) => costGrowsWith !== undefined)
-      .map(({ name, view, costGrowsWith }) => {
-        const operator = view === undefined ? name : `${name} in ${view}`;
-        return `  ${operator}: the cost of a change grows with ${costGrowsWith}`;
-      }),
-    'key' in partitioning
-      ? `  can be partitioned by ${partitioning.key.join(', ')}`
-      : `  needs a single task, because ${partitioning.obstacle}`,
-    ...(guessedTypes ? [`  guessed   ${typesOption(guessedTypes)}`] : []),
-    ...(outputs ?? []).flatMap((output) => resultLines(`output ${output.name}`, output)),
-  ];
+  const lines = renderTable(titles, rows).split('\n');
+  for (const { name, view, costGrowsWith } of operators) {
+    if (costGrowsWith === undefined) continue;
+    const operator = view === undefined ? name : `${name} in ${view}`;
+    lines.push(`${operator}: the cost of a change grows with ${costGrowsWith}`);
+  }
+  return lines.map((text) => `  ${text}`);
+}
+
+function keyText(key: QueryResults['key']): string {
+  if (key === null) return 'none that follows from the query';
+  return key.join(', ') || 'a single row';
 }
 
 function resultLines(title: string, { columns, key, appendOnly }: QueryResults): string[] {
   return [
     `${title}: ${appendOnly ? 'rows that are never retracted' : 'changing rows'}`,
     `  columns   ${columns.join(', ')}`,
-    `  key       ${key === null ? 'none that follows from the query' : key.join(', ') || 'a single row'}`,
+    `  key       ${keyText(key)}`,
   ];
 }
 
 function sinkLines(sink: ExplainedSink): string[] {
   const { name, stage, file, format, keep, keyBy, again, guarantee } = sink;
+  const title = name === null ? 'sink' : `sink ${name}`;
   return [
-    `sink${name === null ? '' : ` ${name}`}: ${file === '-' ? 'stdout' : file}`,
+    `${title}: ${file === '-' ? 'stdout' : file}`,
     `  from      ${stage}`,
     `  options   format: ${format}, keep: ${keep}, again: ${again}`,
     ...(keyBy ? [`  key       ${keyBy.join(', ')}`] : []),

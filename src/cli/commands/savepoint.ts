@@ -1,4 +1,8 @@
-/** `rainstorm savepoint`. */
+/**
+ * `rainstorm savepoint`: has the node write a savepoint to HyDFS, and downloads it. The download
+ * goes to a temporary file, which is checked and then renamed, so PATH never holds a partial
+ * savepoint.
+ */
 import { existsSync } from 'node:fs';
 import { open, rename, rm, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
@@ -28,13 +32,13 @@ async function savepoint(line: CommandLine, io: Io): Promise<ExitCode> {
       : fault('SAVEPOINT_UNWRITABLE', { path, reason: reasonOf(error) }, error);
   };
   await checkTarget(target, path, line.flags.overwrite);
-  // Before the job is stopped, the file is known to be writable.
+  // Open the file first, so that no job is stopped for a savepoint that cannot be written.
   // Only its owner may read it, because it holds the job's state and code.
   const handle = await open(temporary, 'w', 0o600).catch(unwritable);
   const copy = async (service: Service): Promise<TakenSavepoint> => {
     const notice = io.clock.timer(NOTICE_MS, () => void write(io.stderr, NOTICE));
     const taken = await service.savepoint(job, line.flags.stop).finally(() => notice.cancel());
-    await handle.truncate(0);
+    await handle.truncate(0); // `ask` calls this again after a lost connection
     let at = 0;
     for await (const bytes of service.read(taken.file)) {
       for (let done = 0; done < bytes.length; ) {
@@ -46,23 +50,18 @@ async function savepoint(line: CommandLine, io: Io): Promise<ExitCode> {
     if (!taken.isFinal) await service.remove(taken.file);
     return taken;
   };
-  const taken = await closingAfter(
-    () => handle.close().then(() => rm(temporary, { force: true })),
-    async () => {
-      const taken = await ask(line, io, copy, { runs: true, waits: true });
-      await handle.sync();
-      const header = await checkSavepoint(readFileChunks(temporary, path), path);
-      await rename(temporary, target);
-      await nodeDisk.syncDir(dirname(target));
-      return { ...taken, header };
-    },
-  ).catch(unwritable);
-  await report(
-    line,
-    io,
-    taken,
-    taken.header.sources.reduce((sum, { records }) => sum + records, 0),
-  );
+  const save = async () => {
+    const taken = await ask(line, io, copy, { runs: true, waits: true });
+    await handle.sync();
+    const header = await checkSavepoint(readFileChunks(temporary, path), path);
+    await rename(temporary, target);
+    await nodeDisk.syncDir(dirname(target));
+    return { taken, header };
+  };
+  const cleanUp = () => handle.close().then(() => rm(temporary, { force: true }));
+  const { taken, header } = await closingAfter(cleanUp, save).catch(unwritable);
+  const records = header.sources.reduce((sum, source) => sum + source.records, 0);
+  await report(line, io, taken, records);
   return 0;
 }
 

@@ -15,20 +15,23 @@ import { checkNodeOptions, nodeCommand } from './node.ts';
 /** The variables that select the Python interpreter and its packages. Others may hold secrets. */
 const VARIABLES = ['PATH', 'PYTHON', 'PYTHONPATH', 'VIRTUAL_ENV'];
 
+/** A path that systemd cannot take: it has a control character, or ends in a space or backslash. */
+const UNUSABLE_DIRECTORY = /\p{Cc}|[\s\\]$/u;
+/** A word that needs no quotes. */
+const PLAIN_WORD = /^[\w./:,=@+-]+$/;
+
 /** Options of `run` that would discard work at every start of the service, or that need a cluster. */
 const NOT_FOR_SERVICES: readonly FlagName[] = [
-  ...([
-    'restart',
-    'overwrite',
-    'replaceRows',
-    'dryRun',
-    'json',
-    'dropState',
-    'detach',
-    'cluster',
-    'keyFile',
-    'bin',
-  ] as const),
+  'restart',
+  'overwrite',
+  'replaceRows',
+  'dryRun',
+  'json',
+  'dropState',
+  'detach',
+  'cluster',
+  'keyFile',
+  'bin',
   ...HOSTS_FLAGS,
 ];
 
@@ -40,23 +43,22 @@ too, and run \`loginctl enable-linger\` so that it keeps running after you log o
 
 async function printUnit(line: CommandLine, io: Io, description: string): Promise<ExitCode> {
   const { user } = line.flags;
-  const program = isSea() ? [process.execPath] : [process.execPath, process.argv[1]];
-  const [executable, ...args] = [...program, ...argumentsOf(line)];
-  if (/\p{Cc}|[\s\\]$/u.test(io.cwd)) {
+  if (UNUSABLE_DIRECTORY.test(io.cwd)) {
     const problem = 'systemd cannot name the current directory; run this command in another one';
     throw fault('USAGE', { problem });
   }
   const environment = VARIABLES.filter((name) => io.env[name] !== undefined);
+  const printableDescription = description.replace(/[\p{Cc}\\]/gu, '?');
   const lines = [
     '[Unit]',
-    `Description=${description.replace(/[\p{Cc}\\]/gu, '?').replaceAll('%', '%%')}`,
+    `Description=${escapePercent(printableDescription)}`,
     ...(user ? [] : ['Wants=network-online.target', 'After=network-online.target']),
     '',
     '[Service]',
     ...(user ? [] : [`User=${userInfo().username}`]),
-    `WorkingDirectory=${io.cwd.replaceAll('%', '%%')}`,
+    `WorkingDirectory=${escapePercent(io.cwd)}`,
     ...environment.map((name) => `Environment=${quote(`${name}=${io.env[name]}`)}`),
-    `ExecStart=${[executable, ...args.map((word) => word.replaceAll('$', () => '$$'))].map(quote).join(' ')}`,
+    `ExecStart=${startCommand(line)}`,
     '# Only RainStorm gets SIGTERM, and then stops its operators itself.',
     'KillMode=mixed',
     'Restart=on-failure',
@@ -71,6 +73,19 @@ async function printUnit(line: CommandLine, io: Io, description: string): Promis
   ];
   await write(io.stdout, `${lines.join('\n')}\n`);
   return 0;
+}
+
+function startCommand(line: CommandLine): string {
+  // Unless this is the single executable, Node.js needs the path of the script.
+  const script = isSea() ? [] : [process.argv[1]];
+  // systemd expands $NAME in arguments, and reads $$ as a dollar sign.
+  const args = [...script, ...argumentsOf(line)].map((word) => word.replaceAll('$', () => '$$'));
+  return [process.execPath, ...args].map(quote).join(' ');
+}
+
+/** In a unit, a single % begins a specifier. */
+function escapePercent(text: string): string {
+  return text.replaceAll('%', '%%');
 }
 
 /** The command line without `service` and its own option. */
@@ -89,9 +104,8 @@ function argumentsOf({ words, flags, given }: CommandLine): string[] {
 
 /** One word of a setting, as systemd.syntax(7) quotes it. */
 function quote(word: string): string {
-  if (/^[\w./:,=@+-]+$/.test(word)) return word;
-  const escaped = word
-    .replaceAll('%', '%%')
+  if (PLAIN_WORD.test(word)) return word;
+  const escaped = escapePercent(word)
     .replace(/["\\]/g, '\\$&')
     .replace(/\p{Cc}/gu, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
   return `"${escaped}"`;

@@ -1,4 +1,13 @@
-/** `rainstorm state`: what a job stores for a Python step, or for a view of a query. */
+/**
+ * `rainstorm state`: prints what a job stores for a Python step, or for a view of a query.
+ *
+ * The node sends JSON lines. Those of a Python step are printed as they are. Those of a view are
+ * shown as tables, and have their members in this order:
+ *
+ *   {"view":"totals","operator":"...","store":"...","row":{"id":1},"copies":2}
+ *
+ * They are cut as text instead of being parsed, so that no large number is rounded.
+ */
 import { readStoredViews, type Service, type StoredView, ViewCosts } from '../../api/index.ts';
 import { fault } from '../../core/index.ts';
 import type { Command, ExitCode } from '../command.ts';
@@ -8,9 +17,10 @@ import { type Io, write } from '../io.ts';
 import { printListing } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 
-/** Only the lines of a query begin so. */
-const OF_VIEW = Buffer.from('{"view":');
-const ROW = ',"row":';
+const VIEW_LINE_START = Buffer.from('{"view":');
+const ROW_MEMBER = ',"row":';
+const COPIES_MEMBER = ',"copies":';
+const NEWLINE = 0x0a;
 
 async function state(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, job, step, key] = line.words;
@@ -18,6 +28,7 @@ async function state(line: CommandLine, io: Io): Promise<ExitCode> {
   if (step === undefined) return list(line, io);
   let hasPrinted = false;
   const print = async (service: Service): Promise<void> => {
+    // `ask` calls this again after a lost connection, which would print the same rows twice.
     if (hasPrinted) {
       throw fault('STATE_UNAVAILABLE', {
         name: job,
@@ -28,9 +39,10 @@ async function state(line: CommandLine, io: Io): Promise<ExitCode> {
     const chunks = service.state({ job, step, ...(key !== undefined && { key }) });
     for await (const lines of wholeLines(chunks)) {
       hasPrinted = true;
-      const isOfView = lines.subarray(0, OF_VIEW.length).equals(OF_VIEW);
+      const isOfView = lines.subarray(0, VIEW_LINE_START.length).equals(VIEW_LINE_START);
+      // A line with a note instead of a row is a remark about the view.
       const { view, note } = isOfView
-        ? JSON.parse(lines.toString('utf8', 0, lines.indexOf(10)))
+        ? JSON.parse(lines.toString('utf8', 0, lines.indexOf(NEWLINE)))
         : {};
       if (note !== undefined) await write(io.stderr, `${visible(`${view} ${note}`)}\n`);
       else await write(io.stdout, isOfView && !line.flags.json ? tables.render(lines) : lines);
@@ -45,13 +57,13 @@ async function* wholeLines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Bu
   let rest = Buffer.alloc(0);
   for await (const chunk of chunks) {
     const bytes = Buffer.concat([rest, chunk]);
-    const end = bytes.lastIndexOf(10) + 1;
+    const end = bytes.lastIndexOf(NEWLINE) + 1;
     rest = bytes.subarray(end);
     if (end > 0) yield bytes.subarray(0, end);
   }
 }
 
-/** A table for each run of rows from the same store. Rows stay text, so that no number is rounded. */
+/** Renders a table for each store. The `head` of a line, the text before its row, names the store. */
 class StoreTables {
   readonly #io: Io;
   #current: { readonly head: string; readonly table: ResultTable } | null = null;
@@ -62,7 +74,7 @@ class StoreTables {
 
   render(bytes: Buffer): string {
     const lines = bytes.toString().split('\n').slice(0, -1);
-    const stores = Map.groupBy(lines, (text) => text.slice(0, text.indexOf(ROW)));
+    const stores = Map.groupBy(lines, (text) => text.slice(0, text.indexOf(ROW_MEMBER)));
     return [...stores].map(([head, own]) => this.#rows(head, own)).join('');
   }
 
@@ -71,17 +83,24 @@ class StoreTables {
     let title = '';
     if (this.#current?.head !== head) {
       const { view, operator, store } = JSON.parse(`${head}}`);
-      title = `${this.#current === null ? '' : '\n'}${visible(`${view}: ${operator}, ${store}`)}\n`;
+      const separator = this.#current === null ? '' : '\n';
+      const name = visible(`${view}: ${operator}, ${store}`);
+      title = `${separator}${name}\n`;
       this.#current = { head, table: new ResultTable(style, false) };
     }
-    const rows = lines.map((text) => {
-      const end = text.lastIndexOf(',"copies":');
-      const [row, copies] = [text.slice(head.length + ROW.length, end), text.slice(end + 10, -1)];
-      if (copies === '1' && row !== '{}') return row;
-      return `${row.slice(0, -1)}${row === '{}' ? '' : ','}"(copies)":${copies}}`;
-    });
+    const rows = lines.map((text) => rowOf(text, head));
     return title + this.#current.table.render(rows);
   }
+}
+
+/** Cuts the row out of a line. A repeated or empty row gets the extra column `(copies)`. */
+function rowOf(text: string, head: string): string {
+  const rowEnd = text.lastIndexOf(COPIES_MEMBER);
+  const row = text.slice(head.length + ROW_MEMBER.length, rowEnd);
+  const copies = text.slice(rowEnd + COPIES_MEMBER.length, -1);
+  if (row === '{}') return `{"(copies)":${copies}}`;
+  if (copies === '1') return row;
+  return `${row.slice(0, -1)},"(copies)":${copies}}`;
 }
 
 async function list(line: CommandLine, io: Io): Promise<ExitCode> {

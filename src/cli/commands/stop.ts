@@ -1,4 +1,4 @@
-/** `rainstorm stop`. */
+/** `rainstorm stop`: drains or cancels a job, waits for its end, and prints its final counts. */
 
 import type { Service } from '../../api/index.ts';
 import { planJob, readWarnings } from '../../job/index.ts';
@@ -22,13 +22,14 @@ import { ask, REACH_FLAGS } from './reach.ts';
 
 async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
   const mode = line.flags.now ? 'now' : 'drain';
-  const view = await ask(line, io, (service) => stopped(service, line.words[1], mode, io), {
+  const view = await ask(line, io, (service) => stopAndWait(service, line.words[1], mode, io), {
     runs: true,
     waits: true,
   });
   const { name, state, reason, stages } = view;
-  const [read, written] = [stages.at(0)?.counts.in, resultCount(stages)];
-  // unknown for a job that was cancelled after its node had ended
+  const read = stages.at(0)?.counts.in;
+  const written = resultCount(stages);
+  // There are no counts for a job that was cancelled after its node had exited.
   const counted =
     read === undefined ? '' : `: ${humanCount(read)} records in, ${humanCount(written ?? 0)} out`;
   const why = reason === null ? '' : ` (${reason})`;
@@ -37,7 +38,12 @@ async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
   return state === 'failed' ? 1 : 0;
 }
 
-async function stopped(service: Service, job: string, mode: StopMode, io: Io): Promise<JobView> {
+async function stopAndWait(
+  service: Service,
+  job: string,
+  mode: StopMode,
+  io: Io,
+): Promise<JobView> {
   let view = await service.stop(job, mode);
   for (const warning of view.warnings ?? [])
     await write(io.stderr, `warning: ${visible(warning)}\n`);
@@ -63,15 +69,20 @@ async function stopped(service: Service, job: string, mode: StopMode, io: Io): P
       shown.add(outage);
     }
   }
-  // A drained source warns, under its connector's id, of what it could not release.
-  for (const { topic, message } of mode === 'drain' ? await readWarnings(service, view.job) : []) {
+  // A source warns if it could not release something on its server. The topic of such a warning is
+  // the connector's id, which begins with that of the job.
+  const storedWarnings = mode === 'drain' ? await readWarnings(service, view.job) : [];
+  for (const { topic, message } of storedWarnings) {
     if (topic.startsWith(view.job)) await write(io.stderr, `warning: ${visible(message)}\n`);
   }
-  if (jobCause(view)?.source !== undefined) {
+  const hasSourceFailed = jobCause(view)?.source !== undefined;
+  if (hasSourceFailed) {
+    // Add to the reason whatever keeps the job from being rebuilt.
     const plan = planJob(view.job, await service.spec(view.job));
     view = await withObstacle(clusterFiles(service), plan, view, undefined);
   }
   if (!isLocal(service)) return view;
+  // The job ran in this process, which must finish its output files and any code after `run()`.
   await service.completeExport(view.job);
   if (service.continuations.of(view.job).length > 0) await runAfterHere(service, view, io);
   return view;

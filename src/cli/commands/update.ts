@@ -1,22 +1,21 @@
-/** `rainstorm update`. */
+/**
+ * `rainstorm update`: switches a job to its edited code, and waits for the outcome.
+ *
+ * If the stored state fits the new code, the job continues in place with a new revision. Otherwise
+ * the node builds a "version": a second job that is pending until it has caught up, and then takes
+ * over the result tables of the old one. `--freshness` alone changes no code.
+ *
+ * `../send-update.ts` builds and sends the request.
+ */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { DryRun, Service, Updated } from '../../api/index.ts';
 import { Fault, fault, isFault, present, randomId, systemRandom } from '../../core/index.ts';
-import {
-  clusterSpec,
-  formatFreshness,
-  type JobSettings,
-  type JobSpec,
-  planJob,
-  withName,
-} from '../../job/index.ts';
+import { formatFreshness, planJob, withName } from '../../job/index.ts';
 import {
   type SwitchedTables,
-  storePackage,
   switchedTables,
   typesToRebuildWith,
-  unstorePackage,
 } from '../../job-manager/index.ts';
 import { isResting, type JobView, jobCause } from '../../leader/index.ts';
 import { clusterFiles } from '../cluster-files.ts';
@@ -24,16 +23,16 @@ import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { printDryRun } from '../dry-run.ts';
 import { visible, visibleLines } from '../format/index.ts';
-import { changedUploads } from '../input-uploads.ts';
 import { type Io, write } from '../io.ts';
-import { freshnessOf, settingsOf } from '../job-settings.ts';
-import { packageFor } from '../job-upload.ts';
-import { isScript, readSpec } from '../run.ts';
-import { showTransfer } from '../transfer.ts';
+import { freshnessOf } from '../job-settings.ts';
+import { readSpec } from '../read-spec.ts';
+import { type Change, sendUpdate } from '../send-update.ts';
 import { printResult } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 
-/** How the reason of a failed job ends, which is the wrong advice for a version. */
+const JOB_FILE_NAME = /\.(?:py|sql|ya?ml|json)$/;
+
+/** Matches advice such as "; fix that and run the job again", which is wrong for a failed version. */
 const RUN_AGAIN =
   /(?:\.?; fix that and|; then|, and) run the (?:job|same command) again(?=$|\n+LINE )/;
 
@@ -82,32 +81,19 @@ async function update(line: CommandLine, io: Io): Promise<ExitCode> {
     throw fault('USAGE', { problem: 'pass either --rebuild or --keep-state' });
   if (line.flags.rebuild && line.flags.fromNow)
     throw fault('USAGE', { problem: 'pass either --rebuild or --from-now' });
-  const [, word] = line.words;
-  const isFile = /\.(?:py|sql|ya?ml|json)$/.test(word) && existsSync(resolve(io.cwd, word));
+  const [, target] = line.words;
+  const isFile = JOB_FILE_NAME.test(target) && existsSync(resolve(io.cwd, target));
   const isEdit = isFile || EDIT_FLAGS.some((flag) => line.given.includes(flag));
   const { freshnessMs } = freshnessOf(line.flags);
   if (freshnessMs !== undefined && !isEdit) return changeFreshness(line, io, freshnessMs);
-  const own = isFile ? await readSpec(line, io) : null;
-  const { name } = line.flags;
-  const file = own !== null && name !== undefined ? withName(own, name) : own;
+
+  let file = isFile ? await readSpec(line, io) : null;
+  if (file !== null && line.flags.name !== undefined) file = withName(file, line.flags.name);
+  const name = file?.name ?? target;
   if (line.flags.dryRun)
-    return printDryRun(line, io, await previewUpdate(file?.name ?? word, { file, line, io }));
-  let id = randomId(systemRandom);
-  // A request is repeated when the job's process has exited, possibly because of this update.
-  let first: JobView | undefined;
-  const switched = async (service: Service) => {
-    let before = await service.job(file?.name ?? word);
-    first ??= before;
-    for (; ; id = randomId(systemRandom)) {
-      const outcome = await attempt(service, before, { id, file, line, io }).catch(
-        unlessRebuilt(service, before),
-      );
-      const hadFailed = first.job === outcome?.view.job && isResting(first.state);
-      if (outcome !== null) return { ...outcome, hadFailed };
-      before = await service.job(before.name);
-    }
-  };
-  const { view, revision, hadFailed } = await ask(line, io, switched, { waits: true });
+    return printDryRun(line, io, await previewUpdate(name, { file, line, io }));
+
+  const { view, revision, hadFailed } = await switchCode(name, { file, line, io });
   const job = `job ${view.name} (${view.job.slice(0, 8)})`;
   const why = view.reason === null ? '' : ` (${view.reason})`;
   const text = isResting(view.state)
@@ -117,12 +103,28 @@ async function update(line: CommandLine, io: Io): Promise<ExitCode> {
   return view.state === 'failed' && !hadFailed ? 1 : 0;
 }
 
-interface Change {
-  readonly id: string;
-  /** The job of the file that the command names, if it names one. */
-  readonly file: JobSpec | null;
-  readonly line: CommandLine;
-  readonly io: Io;
+/** Attempts the update until it has an outcome. `hadFailed`: the job was not running before it. */
+function switchCode(name: string, change: Omit<Change, 'id'>) {
+  // `ask` repeats the request if the job's process exits, possibly because of this update. The id
+  // and the original state of the job must survive that.
+  let id = randomId(systemRandom);
+  let original: JobView | undefined;
+  const request = async (service: Service) => {
+    let before = await service.job(name);
+    original ??= before;
+    for (;;) {
+      const outcome = await attemptUpdate(service, before, { ...change, id }).catch(
+        nullIfRebuilt(service, before),
+      );
+      if (outcome !== null) {
+        const hadFailed = original.job === outcome.view.job && isResting(original.state);
+        return { ...outcome, hadFailed };
+      }
+      before = await service.job(before.name);
+      id = randomId(systemRandom);
+    }
+  };
+  return ask(change.line, change.io, request, { waits: true });
 }
 
 /** What `update` would do to `job`. */
@@ -130,23 +132,27 @@ export function previewUpdate(job: string, change: Omit<Change, 'id'>): Promise<
   const line = { ...change.line, flags: { ...change.line.flags, dryRun: true } };
   return ask(line, change.io, async (service) => {
     const id = randomId(systemRandom);
-    const { dryRun } = await send(service, await service.job(job), { ...change, line, id });
+    const { dryRun } = await sendUpdate(service, await service.job(job), { ...change, line, id });
     return present(dryRun, 'a dry run is answered with a plan');
   });
 }
 
-/** A rebuild removes the job and its versions, and another job has its name. */
-function unlessRebuilt(service: Service, { job, name }: JobView) {
+/** An error handler that returns null if a rebuild has replaced the job by another of its name. */
+function nullIfRebuilt(service: Service, { job, name }: JobView) {
   return async (error: unknown): Promise<null> => {
     if (!isFault(error, 'JOB_UNKNOWN') || (await service.job(name)).job === job) throw error;
     return null;
   };
 }
 
-/** Null if another attempt is needed. */
-async function attempt(service: Service, before: JobView, change: Change) {
+/** Sends the update and waits for its outcome. Returns null if another attempt is needed. */
+async function attemptUpdate(
+  service: Service,
+  before: JobView,
+  change: Change,
+): Promise<(Updated & { view: JobView }) | null> {
   const { stderr } = change.io;
-  const updated = await send(service, before, change).catch(async (error) => {
+  const updated = await sendUpdate(service, before, change).catch(async (error) => {
     const isRefused = error instanceof Fault && error.domain === 'user';
     if (isRefused && error.code !== 'JOB_UNKNOWN' && !isResting(before.state)) {
       await write(stderr, `job ${before.name} keeps running its old code\n`);
@@ -154,19 +160,24 @@ async function attempt(service: Service, before: JobView, change: Change) {
     throw error;
   });
   for (const note of updated.notes) await write(stderr, `${visibleLines(note)}\n`);
-  const view = await restarted(service, updated.job, change.io);
+  const view = await awaitRestart(service, updated.job, change.io);
   const isVersion = view.job === change.id || view.job !== before.job;
   if (!isVersion || !isResting(view.state)) return { ...updated, view };
-  const [fs, plan] = [clusterFiles(service), planJob(view.job, await service.spec(view.job))];
-  // Another attempt inherits those types.
+
+  // The version is no longer running. Find out whether it took over the tables first.
+  const fs = clusterFiles(service);
+  const plan = planJob(view.job, await service.spec(view.job));
+  // If it found that it needs other column types, the next attempt inherits them.
   if (view.isPending && (await typesToRebuildWith(fs, plan, view)) !== null) return null;
   if (jobCause(view)?.kind === 'started-over') return null;
   const tables = await switchedTables(fs, plan);
-  if (!view.isPending && !tables.no && !tables.maybe) return { ...updated, view };
-  throw await notSwitched(service, view, tables, change.io);
+  const hasSwitchedAll = !view.isPending && !tables.no && !tables.maybe;
+  if (hasSwitchedAll) return { ...updated, view };
+  throw await notSwitchedError(service, view, tables, change.io);
 }
 
-async function notSwitched(
+/** The error for a version that ended before it had taken over all tables. */
+async function notSwitchedError(
   service: Service,
   { name, state, reason }: JobView,
   { yes, maybe, no }: SwitchedTables,
@@ -188,71 +199,8 @@ async function notSwitched(
   return fault('VERSION_ENDED', { name, how, why, again });
 }
 
-async function send(service: Service, { job }: JobView, change: Change): Promise<Updated> {
-  const { id, line, io } = change;
-  const file = change.file && withoutFreshness(change.file);
-  const freshnessMs = freshnessOf(line.flags).freshnessMs ?? change.file?.freshnessMs;
-  const stored = await service.spec(job);
-  const isCluster = stored.names === 'hydfs';
-  // A Python or SQL file alone does not give the job's inputs and options.
-  const isOnlyScript = isScript(line.words[1]);
-  if (file !== null && isOnlyScript) checkScript(stored, file);
-  const given = file === null || isOnlyScript ? null : isCluster ? clusterSpec(file) : file;
-  const {
-    dropState = [],
-    quiet,
-    overwrite,
-    replaceRows,
-    rebuild,
-    keepState,
-    fromNow,
-    dryRun,
-  } = line.flags;
-  const settings = given === null ? settingsOf(line.flags) : null;
-  const request = {
-    job,
-    id,
-    dropState,
-    ...(given && { spec: given }),
-    ...(settings && { settings }),
-    ...(overwrite && { overwrite }),
-    ...(replaceRows && { replaceRows }),
-    ...(dryRun && { dryRun }),
-    ...(rebuild && { rebuild }),
-    ...(keepState && { keepState }),
-    ...(fromNow && { fromNow }),
-    ...(freshnessMs !== undefined && { freshnessMs }),
-  };
-  if (!isCluster || stored.code?.id === id) return service.update(request);
-  if ((await service.jobs()).some((view) => view.job === id)) return service.update(request); // its files are in use
-  for (const path of await changedUploads({ spec: stored, io, flags: line.flags }, stored)) {
-    const text = `warning: ${path} has changed, but the job keeps reading the copy that was uploaded when it started; to change a table while a job runs, keep it in HyDFS`;
-    await write(io.stderr, `${visible(text)}\n`);
-  }
-  const local = await packageFor(service, given ?? withArguments(stored, settings), {
-    io,
-    flags: line.flags,
-    stored,
-  });
-  await unstorePackage(service, id, local); // of an attempt that lost its connection
-  await showTransfer({ io, quiet, title: `uploading the files of ${stored.name}` }, (onProgress) =>
-    storePackage(service, id, local, onProgress),
-  );
-  return service.update({ ...request, manifest: local.manifest });
-}
-
-function withoutFreshness({ freshnessMs: _, ...spec }: JobSpec): JobSpec {
-  return spec;
-}
-
-/** The new arguments may name files to upload. */
-function withArguments(stored: JobSpec, settings: JobSettings | null): JobSpec {
-  const stages = stored.stages.map((stage) => ({ ...stage, args: settings?.args ?? stage.args }));
-  return { ...stored, stages };
-}
-
 /** Waits until the new code runs and writes the results, or the job no longer does. */
-async function restarted(service: Service, job: string, io: Io): Promise<JobView> {
+async function awaitRestart(service: Service, job: string, io: Io): Promise<JobView> {
   let view = await service.job(job);
   const shown = new Set<string>();
   for await (view of service.watch(job)) {
@@ -263,16 +211,6 @@ async function restarted(service: Service, job: string, io: Io): Promise<JobView
     }
   }
   return view;
-}
-
-/** @throws USAGE unless the job runs the Python file of `file` */
-function checkScript(stored: JobSpec, file: JobSpec): void {
-  const pathsOf = ({ baseDir, stages }: JobSpec): string[] =>
-    stages.filter(({ protocol }) => protocol !== 'none').map(({ run }) => resolve(baseDir, run));
-  const [[given], paths] = [pathsOf(file), pathsOf(stored)];
-  if (paths.includes(given)) return;
-  const problem = `job ${stored.name} runs ${paths[0]}, not ${given}; copy your changes there`;
-  throw fault('USAGE', { problem });
 }
 
 export const updateCommand: Command = {

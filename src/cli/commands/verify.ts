@@ -1,4 +1,7 @@
-/** `rainstorm verify`. */
+/**
+ * `rainstorm verify`: asks the node to check a job against its logs, or with `--source` against the
+ * database views that it follows, and prints the verdict. The checks are in `src/verify`.
+ */
 import type { Check, SourceVerdict, TableCheck, Verdict } from '../../verify/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
@@ -37,7 +40,8 @@ function renderSourceVerdict(verdict: SourceVerdict, terminal: Terminal): string
 function differencesOf({ id, differences, notes }: TableCheck): string[] {
   const rows = differences.map(({ onlyIn, copies, row }) => {
     const times = copies > 1 ? ` (${copies} times)` : '';
-    return `only in the ${`${onlyIn}:`.padEnd('table:'.length)} ${JSON.stringify(row)}${times}`;
+    const side = `${onlyIn}:`.padEnd('table:'.length); // aligns the rows of both sides
+    return `only in the ${side} ${JSON.stringify(row)}${times}`;
   });
   return [...rows, ...notes].map((text) => `${id}: ${text}`);
 }
@@ -66,13 +70,12 @@ function examinedText({ examined }: Check): string {
 }
 
 function remarksOf({ id, violations, counterExample, notes }: Check): string[] {
-  const refuted =
-    counterExample === null
-      ? []
-      : [
-          `${id}: ${humanCount(violations)} ${violations === 1 ? 'violation' : 'violations'}, first: ${counterExample}`,
-        ];
-  return [...refuted, ...notes.map((note) => `${id}: ${note}`)].map(visible);
+  const remarks = [...notes];
+  if (counterExample !== null) {
+    const noun = violations === 1 ? 'violation' : 'violations';
+    remarks.unshift(`${humanCount(violations)} ${noun}, first: ${counterExample}`);
+  }
+  return remarks.map((remark) => visible(`${id}: ${remark}`));
 }
 
 export const verifyCommand: Command = {

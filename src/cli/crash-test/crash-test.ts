@@ -12,7 +12,7 @@ import { printJson } from '../commands/print.ts';
 import { ask } from '../commands/reach.ts';
 import { visibleLines } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
-import { isScript, readSpec } from '../run.ts';
+import { isScript, readSpec } from '../read-spec.ts';
 import { withSourcePaths } from '../source-paths.ts';
 import { type Call, causeOf, originOf } from './diagnosis.ts';
 import { type LineSet, lineSetOf, surplusLine } from './line-sets.ts';
@@ -103,7 +103,10 @@ class CrashTest {
     return verdict.verdict === 'passed' ? 0 : 1;
   }
 
-  /** Stops at the first run that fails or differs. Kills are placed by an undisturbed run with the same tasks. */
+  /**
+   * Stops at the first run that fails or differs. Kills are placed by an undisturbed run with the
+   * same tasks.
+   */
   async #disturb(first: Run): Promise<Verdict> {
     const { tasks: most } = this.#options.line.flags;
     for (const tasks of most === undefined ? TASK_COUNTS : new Set([1, most])) {
@@ -118,7 +121,10 @@ class CrashTest {
     return { verdict: 'passed' };
   }
 
-  /** Checks, before anything runs, that no real sink is left and that the sources can be read repeatedly. */
+  /**
+   * Checks, before anything runs, that no real sink is left and that the sources can be read
+   * repeatedly.
+   */
   async #describe(): Promise<Exit> {
     const trial = this.#trial();
     const exit = await trial.describe(['plan', '--json', ...this.#words]);

@@ -1,7 +1,11 @@
 /**
- * Places a graph in columns without gaps, so that its height is that of its fullest column.
+ * Lays out a directed graph in columns, from left to right, for `view-graph.ts`.
  *
- * dagre aligns each box with its neighbours, which spreads a dozen tables over several screens.
+ * Each box goes to the right of the boxes that feed it. An edge that skips a column gets a thin
+ * "lane" there, so that it crosses no box. Each column is then sorted to reduce crossings.
+ *
+ * The graph is only as high as its fullest column. The dagre library aligns each box with its
+ * neighbours instead, which spreads a dozen tables over several screens.
  */
 import type { StepGraph } from '../view.ts';
 
@@ -9,13 +13,14 @@ import type { StepGraph } from '../view.ts';
 export const BOX_HEIGHT = 42;
 const BOX_GAP = 6;
 const LANE_HEIGHT = 2;
+/** How many times the columns are sorted. */
 const SWEEPS = 4;
 
 /** A box, or a lane in which the edges from one box pass a column. */
 export interface Cell {
   readonly isLane: boolean;
   readonly column: number;
-  /** Of its middle. */
+  /** The vertical position of its middle, in pixels. */
   y: number;
   readonly neighbours: Set<Cell>;
 }
@@ -33,6 +38,7 @@ export function inColumns(graph: StepGraph): Columns {
   const count = Math.max(...numbers.values()) + 1;
   const columns = Array.from({ length: count }, (): Cell[] => []);
   const cells = new Map<string, Cell>();
+  // Finds or creates the box `id`, or its lane in another column.
   const cellOf = (id: string, column = numbers.get(id) ?? 0): Cell => {
     const isLane = column !== numbers.get(id);
     const known = cells.get(`${column} ${id}`);
@@ -44,7 +50,8 @@ export function inColumns(graph: StepGraph): Columns {
   };
   const boxes = new Map(graph.boxes.map(({ id }) => [id, cellOf(id)]));
   const routes = graph.edges.map(([from, to]) => {
-    const [start, end] = [cellOf(from), cellOf(to)];
+    const start = cellOf(from);
+    const end = cellOf(to);
     const route = [start];
     for (let column = start.column + 1; column < end.column; column++) {
       route.push(cellOf(from, column));
@@ -61,7 +68,10 @@ export function inColumns(graph: StepGraph): Columns {
   return { count, height, boxes, routes };
 }
 
-/** Each box is as far left as its producers allow, except that the ends of the graph line up on the right. */
+/**
+ * Each box is as far left as its producers allow, except that the ends of the graph line up on the
+ * right.
+ */
 function columnNumbers({ boxes, edges }: StepGraph): Map<string, number> {
   const numbers = new Map<string, number>();
   const numberOf = (id: string): number => {
@@ -74,19 +84,25 @@ function columnNumbers({ boxes, edges }: StepGraph): Map<string, number> {
   };
   const last = Math.max(...boxes.map(({ id }) => numberOf(id)));
   for (const { id } of boxes) {
-    if (numberOf(id) > 0 && !edges.some(([from]) => from === id)) numbers.set(id, last);
+    const hasProducer = numberOf(id) > 0;
+    const hasConsumer = edges.some(([from]) => from === id);
+    if (hasProducer && !hasConsumer) numbers.set(id, last);
   }
   return numbers;
 }
 
-/** The barycenter heuristic: sorts each column by the mean height of its neighbours, from the right and from the left. */
+/**
+ * Reduces crossings with the barycenter heuristic: each cell moves to the mean position of its
+ * neighbours in the column that was sorted just before. The sweeps alternate in direction.
+ */
 function untangle(columns: readonly Cell[][], height: number): void {
   for (const column of columns) spread(column, height);
   for (let sweep = 0; sweep < SWEEPS; sweep++) {
-    const side = sweep % 2 === 0 ? 1 : -1;
-    for (const column of side === 1 ? columns.toReversed() : columns) {
+    const isFromRight = sweep % 2 === 0;
+    for (const column of isFromRight ? columns.toReversed() : columns) {
       for (const cell of column) {
-        const placed = [...cell.neighbours].filter((other) => other.column === cell.column + side);
+        const sortedColumn = isFromRight ? cell.column + 1 : cell.column - 1;
+        const placed = [...cell.neighbours].filter((other) => other.column === sortedColumn);
         if (placed.length > 0) cell.y = placed.reduce((sum, { y }) => sum + y, 0) / placed.length;
       }
       column.sort((a, b) => a.y - b.y);
@@ -95,6 +111,7 @@ function untangle(columns: readonly Cell[][], height: number): void {
   }
 }
 
+/** Spaces the cells of a column evenly over `height`, in their current order. */
 function spread(column: readonly Cell[], height: number): void {
   const spare = (height - heightOf(column)) / column.length;
   let top = 0;

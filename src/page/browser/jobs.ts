@@ -1,3 +1,4 @@
+/** The section of one job on the web UI's main page: its status line and its diagram. */
 import { type ComponentChild, h } from 'preact';
 import { useState } from 'preact/hooks';
 import type { FlowPart, JobCard, StepGraph } from '../view.ts';
@@ -10,7 +11,10 @@ interface JobProps {
   readonly show: Show;
 }
 
-/** A job and one drawing of it: its Python steps, or rows of sources, stages and sinks. A chain has one row. */
+/**
+ * A job and one drawing of it: its Python steps, or rows of sources, stages and sinks. A chain has
+ * one row.
+ */
 export function JobSection({ card, show }: JobProps): ComponentChild {
   const { job, name, state, warning, says, flow, branches = [], steps, isLive } = card;
   const [showsStages, setShowsStages] = useState(false);

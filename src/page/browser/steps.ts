@@ -1,3 +1,7 @@
+/**
+ * Draws the steps of a Python job in the web UI. The dagre library lays out the graph, and the
+ * boxes are HTML elements over an SVG of arrows.
+ */
 import { Graph, layout } from '@dagrejs/dagre';
 import { type ComponentChild, h } from 'preact';
 import { useMemo } from 'preact/hooks';
@@ -8,6 +12,8 @@ export type Stage = Extract<FlowPart, { kind: 'stage' }>;
 /** In pixels. */
 const BOX = { width: 148, height: 66 };
 const MARGIN = 4;
+/** The SVG path of an arrowhead that points right, relative to its tip. */
+const ARROWHEAD = 'm-5 -4l5 4l-5 4';
 
 interface Point {
   readonly x: number;
@@ -136,7 +142,8 @@ function layOut({ boxes, edges, groups }: StepGraph): Layout {
     boxes: new Map(boxes.map(({ id }) => [id, graph.node(id)])),
     groups: new Map(groups.map(({ id }) => [id, graph.node(groupId(id))])),
     edges: edges.map(([from, to]) => {
-      const [start, end]: Point[] = [graph.node(from), graph.node(to)];
+      const start: Point = graph.node(from);
+      const end: Point = graph.node(to);
       // Only an edge that passes a column of boxes needs the route that was found for it.
       const isLong = end.x - start.x > 2 * BOX.width;
       const between: Point[] = isLong ? graph.edge(from, to).points.slice(1, -1) : [];
@@ -149,6 +156,7 @@ function layOut({ boxes, edges, groups }: StepGraph): Layout {
   };
 }
 
+/** The CSS position of a box, given its centre and size. */
 function placed(place: (Point & Size) | undefined): Record<string, string> {
   const { x = 0, y = 0, width = 0, height = 0 } = place ?? {};
   return {
@@ -165,5 +173,5 @@ export function arrow(points: readonly Point[]): string {
     const middle = (points[i].x + x) / 2;
     return `C${middle} ${points[i].y} ${middle} ${y} ${x} ${y}`;
   });
-  return `M${points[0].x} ${points[0].y}${curves.join('')}m-5 -4l5 4l-5 4`;
+  return `M${points[0].x} ${points[0].y}${curves.join('')}${ARROWHEAD}`;
 }

@@ -1,11 +1,19 @@
-import { type ComponentChild, h } from 'preact';
+/**
+ * Draws the graph of a SQL job in the web UI, from its tables on the left to its outputs on the
+ * right.
+ *
+ * `columns.ts` gives each box a column and a vertical position. This file fits the columns into the
+ * available width, and draws the boxes as HTML over an SVG of arrows. Hovering over a box
+ * highlights its arrows.
+ */
+import { type ComponentChild, h, type RefObject } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { StepBox, StepGraph } from '../view.ts';
 import { BOX_HEIGHT, type Cell, inColumns } from './columns.ts';
 import { arrow, type Stage } from './steps.ts';
 import { ShareBar, shareText } from './time-share.ts';
 
-/** In pixels. A graph that needs more than there is scrolls. */
+/** Limits in pixels. A graph that does not fit with the least values scrolls. */
 const BOX_WIDTH = { least: 150, most: 250 };
 const COLUMN_GAP = { least: 28, most: 220 };
 /** The part of the width that the boxes get. */
@@ -18,33 +26,26 @@ interface ViewGraphProps {
 
 /** The graph of a job with SQL: a compact box for each table, view, output and other step. */
 export function ViewGraph({ graph, stages }: ViewGraphProps): ComponentChild {
-  const { count, height, boxes, routes } = useMemo(
-    () => inColumns(graph),
-    [JSON.stringify([graph.edges, graph.boxes.map(({ id }) => id)])],
-  );
+  // The counts change with every poll, but the layout depends only on the boxes and edges.
+  const shape = JSON.stringify([graph.edges, graph.boxes.map(({ id }) => id)]);
+  const { count, height, boxes, routes } = useMemo(() => inColumns(graph), [shape]);
   const frame = useRef<HTMLDivElement>(null);
-  const [room, setRoom] = useState(0);
-  const [pointed, setPointed] = useState('');
-  useLayoutEffect(() => {
-    const measure = (): void => setRoom(frame.current?.clientWidth ?? 0);
-    const observer = new ResizeObserver(measure);
-    if (frame.current !== null) observer.observe(frame.current);
-    measure();
-    return () => observer.disconnect();
-  }, []);
-  const boxWidth = within(BOX_WIDTH, (room * BOXES_SHARE) / count);
-  const gap = within(COLUMN_GAP, (room - count * boxWidth) / Math.max(1, count - 1));
+  const frameWidth = useWidth(frame);
+  const [hoveredId, setHoveredId] = useState('');
+  const boxWidth = clamp(BOX_WIDTH, (frameWidth * BOXES_SHARE) / count);
+  const gap = clamp(COLUMN_GAP, (frameWidth - count * boxWidth) / Math.max(1, count - 1));
   const width = count * boxWidth + (count - 1) * gap;
   const left = ({ column }: Cell): number => column * (boxWidth + gap);
   const pathOf = (route: readonly Cell[]): string => {
     const sides = route.flatMap((cell) =>
       [0, boxWidth].map((x) => ({ x: left(cell) + x, y: cell.y })),
     );
+    // The arrow runs from the right side of the first box to the left side of the last.
     return arrow(sides.slice(1, -1));
   };
   const edges = routes.map((route, i) => {
-    const isPointed = graph.edges[i].includes(pointed);
-    return h('path', { key: i, d: pathOf(route), class: isPointed ? 'pointed' : '' });
+    const isHovered = graph.edges[i].includes(hoveredId);
+    return h('path', { key: i, d: pathOf(route), class: isHovered ? 'pointed' : '' });
   });
   const drawn = graph.boxes.map((box) => {
     const cell = boxes.get(box.id);
@@ -55,7 +56,7 @@ export function ViewGraph({ graph, stages }: ViewGraphProps): ComponentChild {
       width: boxWidth,
       height: BOX_HEIGHT,
     };
-    return h(Box, { key: box.id, box, graph, style, setPointed });
+    return h(Box, { key: box.id, box, graph, style, setHoveredId });
   });
   return h(
     'div',
@@ -80,7 +81,20 @@ export function ViewGraph({ graph, stages }: ViewGraphProps): ComponentChild {
   );
 }
 
-function within({ least, most }: typeof BOX_WIDTH, pixels: number): number {
+/** The width of an element in pixels. The component renders again when it changes. */
+function useWidth(element: RefObject<HTMLDivElement | null>): number {
+  const [width, setWidth] = useState(0);
+  useLayoutEffect(() => {
+    const measure = (): void => setWidth(element.current?.clientWidth ?? 0);
+    const observer = new ResizeObserver(measure);
+    if (element.current !== null) observer.observe(element.current);
+    measure();
+    return () => observer.disconnect();
+  }, []);
+  return width;
+}
+
+function clamp({ least, most }: typeof BOX_WIDTH, pixels: number): number {
   return Math.floor(Math.min(most, Math.max(least, pixels)));
 }
 
@@ -89,14 +103,22 @@ interface BoxProps {
   readonly graph: StepGraph;
   /** In pixels. */
   readonly style: Readonly<Record<string, number>>;
-  readonly setPointed: (id: string) => void;
+  readonly setHoveredId: (id: string) => void;
 }
 
-function Box({ box, graph, style, setPointed }: BoxProps): ComponentChild {
-  const { id, name, kind, counts, warning, timePercent, state } = box;
-  const producers = new Set(graph.edges.flatMap(([from, to]) => (to === id ? from : [])));
+/** For example, "view totals, from orders and customers". */
+function tooltipOf({ id, name, kind, counts }: StepBox, graph: StepGraph): string {
+  const producers = new Set(graph.edges.filter(([, to]) => to === id).map(([from]) => from));
   const inputs = graph.boxes.filter((other) => producers.has(other.id)).map((other) => other.name);
-  const from = inputs.length === 0 ? '' : `, from ${inputs.join(' and ')}`;
+  let text = `${kind} ${name}`;
+  if (inputs.length > 0) text += `, from ${inputs.join(' and ')}`;
+  if (counts !== '') text += `; ${counts}`;
+  return text;
+}
+
+function Box({ box, graph, style, setHoveredId }: BoxProps): ComponentChild {
+  const { id, name, kind, counts, warning, timePercent, state } = box;
+  const kindLabel = kind === 'table' || kind === 'output' ? '' : kind;
   const isEnd = ['source', 'table', 'output', 'sink'].includes(kind);
   const flow =
     warning === ''
@@ -109,9 +131,9 @@ function Box({ box, graph, style, setPointed }: BoxProps): ComponentChild {
       style: Object.fromEntries(
         Object.entries(style).map(([side, pixels]) => [side, `${pixels}px`]),
       ),
-      title: `${kind} ${name}${from}${counts === '' ? '' : `; ${counts}`}`,
-      onPointerEnter: () => setPointed(id),
-      onPointerLeave: () => setPointed(''),
+      title: tooltipOf(box, graph),
+      onPointerEnter: () => setHoveredId(id),
+      onPointerLeave: () => setHoveredId(''),
     },
     h(
       'span',
@@ -119,17 +141,12 @@ function Box({ box, graph, style, setPointed }: BoxProps): ComponentChild {
       h('b', {}, name),
       timePercent === undefined ? null : shareText(timePercent),
     ),
-    h(
-      'span',
-      { class: 'row soft' },
-      state ?? (kind === 'table' || kind === 'output' ? '' : kind),
-      flow,
-    ),
+    h('span', { class: 'row soft' }, state ?? kindLabel, flow),
     timePercent === undefined ? null : h(ShareBar, { percent: timePercent }),
   );
 }
 
-/** The stages have no frames here, so this has their load. */
+/** The line below the graph: the load of each stage, and what the percentages mean. */
 function Caption({ graph: { groups, boxes }, stages }: ViewGraphProps): ComponentChild {
   const loads = groups.map(({ id, label }) => {
     const stage = stages.find(({ name }) => name === id);
@@ -138,8 +155,8 @@ function Caption({ graph: { groups, boxes }, stages }: ViewGraphProps): Componen
     return h('span', { key: id, class: stage.isLimit ? 'warn' : '' }, text);
   });
   const percents = boxes.flatMap(({ timePercent }) => timePercent ?? []);
-  const charged = percents.reduce((sum, percent) => sum + percent, 0);
-  const rest = shareText(Math.max(0, 100 - charged));
+  const shownPercent = percents.reduce((sum, percent) => sum + percent, 0);
+  const rest = shareText(Math.max(0, 100 - shownPercent));
   const legend = `Boxes show their share of recent query time, and the rows that they hold. Logging state and writing results take ${rest}.`;
-  return h('p', { class: 'caption soft' }, loads, charged > 0 ? legend : null);
+  return h('p', { class: 'caption soft' }, loads, shownPercent > 0 ? legend : null);
 }

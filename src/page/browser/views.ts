@@ -1,3 +1,9 @@
+/**
+ * The Views tab of the web UI: a card for each table, view and output of a job's queries.
+ *
+ * It combines two requests. The figures that the running tasks report are cheap, and are polled.
+ * The stored rows are expensive to read, so for a large running job the user has to ask for them.
+ */
 import { type ComponentChild, h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { SMALL_STATE_ROWS } from '../small-state.ts';
@@ -20,15 +26,16 @@ export function ViewsTab({ api, card }: TabProps): ComponentChild {
   const { value: samples } = useSamples({ api, card }, false);
   const rows = views?.reduce((sum, view) => sum + (view.rows ?? Number.POSITIVE_INFINITY), 0);
   // A job that is not running reports no figures, so only its committed state has any.
-  const isWanted = rows !== undefined && (rows <= SMALL_STATE_ROWS || !card.isLive);
-  const stored = useStored({ api, card }, isWanted);
+  const shouldPreload = rows !== undefined && (rows <= SMALL_STATE_ROWS || !card.isLive);
+  const stored = useStored({ api, card }, shouldPreload);
   if (views === null) {
     return h('p', { class: 'none soft', role: 'status' }, problem || 'Loading the views…');
   }
+  // The samples of a query are in the order of its outputs.
   const resultsOf = (view: ViewCard): StepSamples | undefined => {
     const outputs = views.filter(({ kind, step }) => kind === 'output' && step === view.step);
-    const own = samples?.filter(({ query }) => query === view.step);
-    return own?.[outputs.indexOf(view)];
+    const querySamples = samples?.filter(({ query }) => query === view.step);
+    return querySamples?.[outputs.indexOf(view)];
   };
   return h(
     'div',
@@ -36,7 +43,7 @@ export function ViewsTab({ api, card }: TabProps): ComponentChild {
     h(
       'p',
       { class: 'none soft' },
-      h('span', { role: 'status' }, stored.says),
+      h('span', { role: 'status' }, stored.status),
       ' ',
       h(
         'button',
@@ -55,32 +62,34 @@ export function ViewsTab({ api, card }: TabProps): ComponentChild {
 
 interface Stored {
   readonly views: readonly ViewCard[];
-  readonly says: string;
+  /** The text beside the button. */
+  readonly status: string;
   readonly isLoading: boolean;
 }
 
 const UNREAD: Stored = {
   views: [],
-  says: 'Counts include superseded rows. Reading the exact state takes about as long as resuming the job.',
+  status:
+    'Counts include superseded rows. Reading the exact state takes about as long as resuming the job.',
   isLoading: false,
 };
 
-/** The committed state. It is read when the user asks, and once by itself if it `isWanted`. */
-function useStored({ api, card }: TabProps, isWanted: boolean): Stored & { load(): void } {
+/** The committed state. It is read on each `load`, and once automatically if `shouldPreload`. */
+function useStored({ api, card }: TabProps, shouldPreload: boolean): Stored & { load(): void } {
   const [stored, setStored] = useState(UNREAD);
   const load = async (): Promise<void> => {
-    setStored({ ...stored, says: 'Reading the stored state…', isLoading: true });
+    setStored({ ...stored, status: 'Reading the stored state…', isLoading: true });
     try {
       const views = await api.post<ViewCard[]>('/api/views', { job: card.job, stored: 'always' });
-      const says = `Stored rows as committed at ${new Date().toLocaleTimeString()}.`;
-      setStored({ views, says, isLoading: false });
+      const status = `Stored rows as committed at ${new Date().toLocaleTimeString()}.`;
+      setStored({ views, status, isLoading: false });
     } catch (error) {
-      setStored({ views: [], says: `${(error as Error).message}.`, isLoading: false });
+      setStored({ views: [], status: `${(error as Error).message}.`, isLoading: false });
     }
   };
   useEffect(() => {
-    if (isWanted && stored === UNREAD) void load();
-  }, [isWanted]);
+    if (shouldPreload && stored === UNREAD) void load();
+  }, [shouldPreload]);
   return { ...stored, load };
 }
 
@@ -107,6 +116,7 @@ function View({ view, results }: ViewProps): ComponentChild {
 }
 
 function Figures({ timeShare, rows, note }: ViewCard): ComponentChild {
+  // A note says why a view stores nothing. If it takes no time either, another view does its work.
   const runsElsewhere = timeShare === 0 && note !== '';
   if (timeShare === null || rows === null || runsElsewhere) return null;
   const percent = 100 * timeShare;

@@ -1,0 +1,152 @@
+/**
+ * Turns a command line into a job. There are four forms:
+ *
+ *   rainstorm run job.yaml                  a job file
+ *   rainstorm run job.py in.csv --to out    a Python file, with its input and output
+ *   rainstorm sql "SELECT ..."              a query, which may also be a .sql file
+ *   the positional form                     the original system's arguments; see `parsePositional`
+ */
+import { existsSync, readdirSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { tagConnectors } from '../connectors/index.ts';
+import { fault, reasonOf } from '../core/index.ts';
+import {
+  foreignFormat,
+  isQuery,
+  type JobSpec,
+  parseJobFile,
+  parsePositional,
+  refusePassword,
+  sinkSpecs,
+  suggest,
+  withSettings,
+} from '../job/index.ts';
+import { isStream } from '../operator/index.ts';
+import type { CommandLine } from './command-line.ts';
+import { type Io, write } from './io.ts';
+import { settingsOf } from './job-settings.ts';
+import { queryJob } from './query-job.ts';
+import { outputNameWarning, streamJob } from './stream-job.ts';
+
+/** Names that a job file is never given. */
+const DATA_FILE = /\.(?:csv|tsv|jsonl|ndjson|log|gz|zst)$/i;
+/** An argument of `rainstorm sql` that is meant as a file, even if there is no such file. */
+const SQL_FILE_NAME = /^\S+\.sql$/;
+/** A job file has keys for these, so it does not take them as options. */
+const SCRIPT_OPTIONS = [
+  'to',
+  'format',
+  'columns',
+  'types',
+  'spreadsheet',
+  'tasks',
+  'follow',
+] as const;
+
+/** Whether `file` is a job whose input and output the command line gives. */
+export function isScript(file: string): boolean {
+  return file.endsWith('.py') || isQuery(file);
+}
+
+/** The job that `line` names. */
+export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
+  for (const word of [...line.words, line.flags.to ?? '']) refusePassword(word);
+  return tagConnectors(withSettings(await writtenSpec(line, io), settingsOf(line.flags)));
+}
+
+async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
+  if (line.positional) {
+    const isBundled = (run: string): boolean => !existsSync(resolve(io.cwd, run));
+    const { spec } = parsePositional(line.words, io.cwd, isBundled);
+    const [{ file }] = sinkSpecs(spec);
+    const kind = foreignFormat(file); // this form has no way to choose a format
+    if (kind !== null) {
+      await write(io.stderr, `warning: ${file} will contain plain text, not ${kind}\n`);
+    }
+    return spec;
+  }
+  const [, job, ...data] = line.words;
+  const { to, format, columns, types, spreadsheet, tasks, follow } = line.flags;
+  if (line.words[0] === 'sql' || isQuery(job)) return writtenQuery(line, io);
+  refuseQueryOptions(line);
+  if (job.endsWith('.py')) {
+    const spec = streamJob({
+      script: job,
+      data,
+      to,
+      format,
+      columns,
+      types,
+      spreadsheet,
+      tasks,
+      follow,
+      cwd: io.cwd,
+    });
+    return warnOfName(spec, line, io);
+  }
+  refuseScriptArguments(line, io);
+  const path = resolve(io.cwd, job);
+  const text = await readFile(path, 'utf8').catch((error: unknown) => {
+    throw fault('JOB_FILE_UNREADABLE', { path: job, reason: reasonOf(error) }, error);
+  });
+  return parseJobFile(text, job, dirname(path), (script) => existsSync(script) && isStream(script));
+}
+
+function refuseQueryOptions(line: CommandLine): void {
+  const forQuery = (['key', 'changes'] as const).find((name) => line.given.includes(name));
+  if (forQuery !== undefined)
+    throw fault('USAGE', { problem: `--${forQuery} can only be used with a SQL query` });
+  if (line.given.includes('emit') || line.flags.followed !== undefined) {
+    const option = line.flags.followed ? '--follow=TABLES' : '--emit';
+    const keyword = line.flags.followed ? 'follow' : 'emit';
+    const problem = `${option} can only be used with a SQL query; in Python, pass ${keyword}= to sql()`;
+    throw fault('USAGE', { problem });
+  }
+  if (line.given.includes('timeZone')) {
+    const problem =
+      '--time-zone can only be used with a SQL query; in Python, pass time_zone= to sql()';
+    throw fault('USAGE', { problem });
+  }
+}
+
+/** @throws USAGE if what should be a job file is used like a Python file, or is a data file */
+function refuseScriptArguments(line: CommandLine, io: Io): void {
+  const [, job, ...data] = line.words;
+  if (DATA_FILE.test(job)) {
+    const problem = `${job} is a data file; name the Python file first: rainstorm run JOB.py ${job}`;
+    throw fault('USAGE', { problem });
+  }
+  const option = SCRIPT_OPTIONS.find((name) => line.given.includes(name));
+  if (data.length > 0 || option !== undefined) {
+    if (!existsSync(resolve(io.cwd, job))) throw fault('USAGE', { problem: noFile(job, io.cwd) });
+    const given = option === undefined ? data[0] : `--${option}`;
+    throw fault('USAGE', {
+      problem: `${given} can only be used with a Python file, not with a job file`,
+    });
+  }
+}
+
+function writtenQuery(line: CommandLine, io: Io): Promise<JobSpec> {
+  const [command, word, ...data] = line.words;
+  const isThere = isQuery(word) && existsSync(resolve(io.cwd, word));
+  const isFile = command !== 'sql' || isThere || SQL_FILE_NAME.test(word);
+  if (isFile && !isThere) throw fault('USAGE', { problem: noFile(word, io.cwd) });
+  const query = isFile ? { file: word } : { text: word };
+  return warnOfName(queryJob({ query, data, flags: line.flags, cwd: io.cwd }), line, io);
+}
+
+async function warnOfName(spec: JobSpec, { flags }: CommandLine, io: Io): Promise<JobSpec> {
+  const warning = flags.format === undefined ? outputNameWarning(spec) : null;
+  if (warning !== null) await write(io.stderr, `${warning}\n`);
+  return spec;
+}
+
+/** The message for a missing file, with a similar name from its folder if there is one. */
+function noFile(path: string, cwd: string): string {
+  const folder = dirname(path);
+  const beside = existsSync(resolve(cwd, folder)) ? readdirSync(resolve(cwd, folder)) : [];
+  const near = suggest(basename(path), beside);
+  const hint = near === null ? '' : ` (did you mean ${join(folder, near)}?)`;
+  return `there is no file ${path}${hint}`;
+}
