@@ -1,6 +1,6 @@
 /**
  * Results that are logged in the form that their sink needs, instead of as JSON. A types line (`control-lines.ts`)
- * names the encoding of the puts that follow it. They are still lines, so commits and cuts need not know about them.
+ * names the encoding of the result lines (*puts*) that follow it. Commits treat them like any other lines.
  *
  *   declaration = [ "copy" / "parquet" ] types
  *   copy        : a put is one row in the text format of PostgreSQL's COPY
@@ -14,8 +14,10 @@ const ENCODINGS: readonly ResultEncoding[] = ['copy', 'parquet'];
 const NAME_BYTES_MAX = 8;
 const APPEND_BYTES = 1024 * 1024;
 const [TAB, LF, SPACE] = Buffer.from('\t\n ');
-const [TYPES, NO_TYPES] = ['\xffT', '\xffT\n'];
-/** A multiple of four. A longer string would be external memory, which only a full collection frees. */
+/** The start of a types line, and the whole line that ends the types in force. */
+const TYPES = '\xffT';
+const NO_TYPES = '\xffT\n';
+/** Base64 is decoded in slices. A longer string would be external memory, which only a full collection frees. */
 const DECODED_CHARS_MAX = 64 * 1024;
 
 /** The encoding that a declaration names; undefined for JSON. */

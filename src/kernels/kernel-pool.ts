@@ -86,7 +86,7 @@ export class KernelPool {
   readonly #offloadBytes: number;
   readonly #taskFile: string;
   readonly #calls = KERNEL_NAMES.map((kernel) => ({ kernel, inline: 0, offloaded: 0 }));
-  /** Of the spare buffers that threads have sent here with results; the next call replaces them. */
+  /** The sizes of the spare buffers that threads have sent here with results; the next call replaces them. */
   readonly #owedSizes: number[] = [];
   #state: PoolState = { kind: 'cold' };
   #bytesUntilStart: number;

@@ -1,4 +1,7 @@
-/** The job that is being verified: what its plan and record lead one to expect, and what its logs have shown so far. */
+/**
+ * The state that all checks of one `verify` share: what the job's plan and control record say should have happened, and
+ * what the logs that were read so far have shown.
+ */
 import { isLive, type JobRecord, taskKey } from '../control/index.ts';
 import {
   consumersOf,
@@ -21,12 +24,12 @@ import { Findings } from './findings.ts';
 import type { LastCommit, OutputCheck } from './output-check.ts';
 import { TaskRules } from './task-rules.ts';
 
-/** How far the sources of a job go, for each task of the first stage. */
+/** What one source has sent. Each list has a sequence number for each task that reads the source. */
 interface SourceSide {
   readonly name: string;
-  /** numbers placed: exactly these when the job is complete, at most these otherwise; null: unknown */
+  /** The last numbers sent: exact if the job is complete, otherwise an upper bound. Null if unknown. */
   readonly placed: readonly number[] | null;
-  /** numbers that a logged position says are durable at the consumers */
+  /** The last numbers that the consumers have made durable, according to the source's log. */
   readonly acked: readonly number[];
 }
 
@@ -58,7 +61,7 @@ export class CheckedJob {
     return task === undefined ? undefined : this.newest(task);
   }
 
-  /** Null at a job at work: the leader may have given out more since its record was read. */
+  /** The newest epoch of a task. Null while the job runs, because the leader may have started another attempt since. */
   newest({ stage, index }: TaskRef): number | null {
     if (this.atWork) return null;
     return this.record.tasks.get(taskKey(stage, index))?.epoch ?? 0;
@@ -101,7 +104,7 @@ export class CheckedJob {
     });
   }
 
-  /** Dead letters that the task has to take in again; they are its last producer. */
+  /** How many dead letters were retried at this task. They count as its last producer. */
   lettersFor({ stage, index }: TaskRef): number {
     const epoch = Number.POSITIVE_INFINITY;
     return new TaskRetries(this.retries, { stage, index, epoch }).letters;

@@ -6,7 +6,7 @@ import { areClose } from './close-numbers.ts';
 /** More would be no help, and the answer must fit one message. */
 const LISTED_ROWS_MAX = 100;
 const LISTED_VALUE_LENGTH_MAX = 1000;
-/** Rows that sorting has not paired are compared each with each, up to this many comparisons. */
+/** Rows that sorting has not paired are compared in all pairs, up to this many comparisons. */
 const COMPARISONS_MAX = 1_000_000;
 
 /** A row that one side has more often than the other. */
@@ -26,7 +26,7 @@ export interface RowComparison {
   readonly listed: readonly DifferingRow[];
 }
 
-/** `copies` counts those that have no partner yet. */
+/** A row, and how many of its copies have no match on the other side yet. */
 interface OpenRow {
   readonly values: CountedRow['values'];
   copies: number;
@@ -52,13 +52,14 @@ export async function compareRows(
   for (;;) {
     const [hash] = [view.nextHash, table.nextHash].filter((next) => next !== null).sort();
     if (hash === undefined) break;
-    const [ofView, ofTable] = [await view.take(hash), await table.take(hash)];
+    const ofView = await view.take(hash);
+    const ofTable = await table.take(hash);
     pair(ofView, ofTable, tolerances);
     note('view', ofView);
     note('table', ofTable);
   }
   const textOf = ({ row }: DifferingRow): string => Object.values(row).join('\t');
-  listed.sort((one, other) => textOf(one).localeCompare(textOf(other), 'en', { numeric: true }));
+  listed.sort((a, b) => textOf(a).localeCompare(textOf(b), 'en', { numeric: true }));
   return { viewRows: view.rows, tableRows: table.rows, differing, listed };
 }
 
@@ -70,21 +71,21 @@ function shortened(value: string | null): string | null {
 /** Takes the copies that match off both sides. The rows agree in all columns that have no tolerance. */
 function pair(left: OpenRow[], right: OpenRow[], tolerances: readonly (number | null)[]): void {
   const inexact = [...tolerances.keys()].filter((i) => tolerances[i] !== null);
-  const cancel = (one: OpenRow, other: OpenRow): void => {
+  const cancel = (row: OpenRow, other: OpenRow): void => {
     const isMatch = inexact.every((i) =>
-      areClose(one.values[i], other.values[i], tolerances[i] ?? 0),
+      areClose(row.values[i], other.values[i], tolerances[i] ?? 0),
     );
-    const copies = isMatch ? Math.min(one.copies, other.copies) : 0;
-    one.copies -= copies;
+    const copies = isMatch ? Math.min(row.copies, other.copies) : 0;
+    row.copies -= copies;
     other.copies -= copies;
   };
-  const order = (one: OpenRow, other: OpenRow): number => {
+  const order = (row: OpenRow, other: OpenRow): number => {
     for (const i of inexact) {
-      const [a, b] = [one.values[i], other.values[i]];
+      const [a, b] = [row.values[i], other.values[i]];
       if (areClose(a, b, tolerances[i] ?? 0)) continue;
-      return (
-        (a !== null && b !== null && Number(a) - Number(b)) || (String(a) < String(b) ? -1 : 1)
-      );
+      const difference = a === null || b === null ? 0 : Number(a) - Number(b);
+      if (difference !== 0 && !Number.isNaN(difference)) return difference;
+      return String(a) < String(b) ? -1 : 1;
     }
     return 0;
   };
@@ -95,9 +96,10 @@ function pair(left: OpenRow[], right: OpenRow[], tolerances: readonly (number | 
     if (left[i].copies === 0 || (right[j].copies > 0 && order(left[i], right[j]) < 0)) i += 1;
     else j += 1;
   }
+  // Closeness is not transitive, so the merge above can miss a match.
   const [ours, theirs] = [left, right].map((rows) => rows.filter(({ copies }) => copies > 0));
   if (ours.length * theirs.length > COMPARISONS_MAX) return;
-  for (const one of ours) for (const other of theirs) cancel(one, other);
+  for (const row of ours) for (const other of theirs) cancel(row, other);
 }
 
 /** Reads the rows of one side, a hash at a time. */

@@ -19,8 +19,9 @@ export class LogComparison {
     this.#findings = job.findings;
   }
 
-  /** @param unseen the writers of which something cannot be seen any more */
+  /** @param unseen the writers whose logs are incomplete, as after trimming */
   compare(deadLetters: DeadLetterCheck, unseen: Set<string>): void {
+    // These stages commit by appending to an output log that has been trimmed, so nothing shows what they consumed.
     const lost = new Set<number>();
     for (const [stage, destination] of this.#job.outputChecks) {
       if (destination.isTrimmed)
@@ -33,15 +34,15 @@ export class LogComparison {
     for (const task of this.#plan.tasks) {
       if (task.stage === 0 || lost.has(task.stage)) continue;
       const rules = this.#job.rulesOf(task, true);
-      this.#channelsInto(task, rules);
-      this.#lettersInto(task, rules);
-      this.#final(task, rules, deadLetters);
+      this.#checkChannels(task, rules);
+      this.#checkRetriedLetters(task, rules);
+      this.#checkFinalCounts(task, rules, deadLetters);
       const destination = this.#job.outputChecks.get(task.stage);
-      if (destination?.isTrimmed === false) this.#delivered(task, rules, destination);
+      if (destination?.isTrimmed === false) this.#checkDelivered(task, rules, destination);
     }
   }
 
-  #channelsInto(task: TaskRef, rules: TaskRules): void {
+  #checkChannels(task: TaskRef, rules: TaskRules): void {
     this.#job.producers(task.stage).forEach((from, producer) => {
       checkChannel({
         findings: this.#findings,
@@ -53,7 +54,7 @@ export class LogComparison {
     });
   }
 
-  #lettersInto(task: TaskRef, rules: TaskRules): void {
+  #checkRetriedLetters(task: TaskRef, rules: TaskRules): void {
     const placed = this.#job.lettersFor(task);
     if (placed === 0) return;
     checkChannel({
@@ -79,7 +80,7 @@ export class LogComparison {
   }
 
   /** The counts that the control log kept are those of the last batch. */
-  #final(task: TaskRef, rules: TaskRules, deadLetters: DeadLetterCheck): void {
+  #checkFinalCounts(task: TaskRef, rules: TaskRules, deadLetters: DeadLetterCheck): void {
     const { counts } = rules;
     if (counts === null) return;
     const done = this.#job.record.tasks.get(taskKey(task.stage, task.index))?.done ?? null;
@@ -97,7 +98,7 @@ export class LogComparison {
   }
 
   /** The destination has what a task of the last stage counted. */
-  #delivered(task: TaskRef, rules: TaskRules, destination: OutputCheck): void {
+  #checkDelivered(task: TaskRef, rules: TaskRules, destination: OutputCheck): void {
     const writer = taskWriterName(task);
     const lines = destination.lines(writer);
     const { counts } = rules;

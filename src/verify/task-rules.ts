@@ -1,23 +1,20 @@
 /**
- * What one task made durable, batch by batch: what it consumed, what it placed, what it counted.
+ * Checks the commits (*batches*) of one task against each other: their inputs, outputs and counters.
  *
- * A batch says up to which number of each producer it consumed, so the range it consumed begins
- * where the one before ended. Whether that is true is shown by the counts: what was given to the
- * operator is exactly what lies between the old numbers and the new ones.
+ * Records on a channel have consecutive sequence numbers. A batch stores the last number that it consumed from each
+ * producer, and the numbers that it gave to (*placed* for) the outputs on each port. A port leads to one consumer.
  *
- *   V1  numbers of a producer rise, and stay when it has ended
- *   V2  counts.in grows by the sum of what the numbers rose
- *   V3  outputs of a port continue one another; what they hold is as many as they say, and together
- *       as many as counts.out grew
- *   V4  inputs that were neither filtered nor dead gave one output, or several with fan-out
- *   V5  a checkpoint repeats what the records before it established
- *   V6  what the operator answered after the end of its input is one batch, which consumes nothing,
- *       follows the end of every producer and is the last one; logs of the first format have none
+ *   V1  The numbers of a producer rise, and stop rising once it has ended.
+ *   V2  `counts.in` grows by as much as those numbers rose.
+ *   V3  The outputs of a port are numbered consecutively, and contain as many records as they declare. `counts.out`
+ *       grows by their sum.
+ *   V4  Each input that was neither filtered nor a dead letter gave one output, or several with fan-out.
+ *   V5  A checkpoint agrees with the batches before it.
+ *   V6  What the operator emits after the end of its input is the last batch. It consumes nothing, and follows the end
+ *       of every producer. Logs of the first format have no such batch.
+ *   V7  Retrying dead letters reopens the inputs. From then on, only the ends that a batch repeats count.
  *
- *   V7  ends hold until dead letters are taken in again; from then on those that the batch repeats hold
- *
- * Where something before a batch is missing (trimmed, or a hole that has been told), its numbers are
- * taken as they are and the differences are not looked at.
+ * If earlier batches are missing, because of trimming or a reported gap, the numbers of the next one are taken on trust.
  */
 import type { DeadLetter } from '../kernels/index.ts';
 import type { RecordState } from '../worker/index.ts';
@@ -37,7 +34,7 @@ export interface PlacedOutput {
 
 /** What a task made durable at once, whether in its log or by an append to the destination. */
 export interface Batch {
-  /** for counter-examples */
+  /** its place in the log, for messages */
   readonly where: string;
   /** false where something before it is missing */
   readonly continues: boolean;
@@ -58,14 +55,14 @@ export interface Batch {
   readonly full: RecordState['full'];
   /** what the operator answered after the end of its input */
   readonly last: boolean;
-  /** the newest retry by which the task has taken inputs in again, and how many producers it had then; null: none */
+  /** the task's newest retry of dead letters, and how many producers it had then; null: none */
   readonly retry: { readonly number: number; readonly producers: number } | null;
 }
 
 export interface TaskRulesOptions {
   readonly findings: Findings;
   readonly producers: number;
-  /** the last producer are dead letters, which come only when they are taken in again */
+  /** whether the last producer stands for retried dead letters */
   readonly hasLetters: boolean;
   readonly ports: number;
   /** by port, how many stages get each output that goes there; 1 for a sink */
@@ -148,7 +145,7 @@ export class TaskRules {
     });
   }
 
-  /** V1. Tuples consumed; null when that cannot be told. */
+  /** Checks that each producer's numbers rise (V1). Returns how many records were consumed, or null if unknown. */
   #inputs(batch: Batch): number | null {
     const { findings } = this.#options;
     let consumed: number | null = 0;
@@ -164,8 +161,8 @@ export class TaskRules {
         consumed = null;
         continue;
       }
-      const may = batch.absolute || batch.ended.includes(producer);
-      const rises = seq > before ? !this.ended[producer] : seq === before && may;
+      const mayStay = batch.absolute || batch.ended.includes(producer);
+      const rises = seq > before ? !this.ended[producer] : seq === before && mayStay;
       const sound = findings.expect('inputs', rises, () => {
         const after = this.ended[producer] ? `its end at ${before}` : `number ${before}`;
         return `${batch.where}: consumed producer ${producer} up to ${seq}, after ${after}`;
@@ -210,12 +207,10 @@ export class TaskRules {
     if (this.counts === null) return;
     const grew = (name: 'in' | 'out' | 'filtered' | 'dead'): number =>
       batch.counts[name] - (this.counts?.[name] ?? 0);
-    const [tuplesIn, out, filtered, dead] = [
-      grew('in'),
-      grew('out'),
-      grew('filtered'),
-      grew('dead'),
-    ];
+    const tuplesIn = grew('in');
+    const out = grew('out');
+    const filtered = grew('filtered');
+    const dead = grew('dead');
     findings.expect('inputs', consumed === null || tuplesIn === consumed, () => {
       return `${batch.where}: ${tuplesIn} records were processed, but ${consumed} were consumed`;
     });

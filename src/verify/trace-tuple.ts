@@ -1,11 +1,14 @@
 /**
- * The way of one tuple through a job, from its logs: which tasks took it, what they made of it, where it ended.
+ * `rainstorm trace`: follows one source record through the logs of a job, and says what each task did with it.
  *
- * 1. Ids say what a tuple was made of, and every log has the ids of what its task gave. What a task took has no id
- *    there, but a number: that of the tuple among those of its producer.
- * 2. A log begins where it was trimmed. What is older is told as such and not guessed.
- * 3. The lines of the destination have no ids: of the last stage the place of its batch is told.
- * 4. A stream of the Python package does not say what it has made each result of, so the way of a tuple ends there.
+ *   in.csv     record 5 went to clean[1]
+ *   clean[1]   forwarded to average[0]
+ *
+ * 1. A task logs the ids of its outputs, which name their source record. It logs its inputs only as sequence numbers. So
+ *    the producer's log gives the record's consumer and number (an `Arrival`), and the consumer's log gives its batch.
+ * 2. If the batch has been trimmed from a log, the trace says so and does not guess.
+ * 3. The lines of an output log have no ids, so the trace gives the position of the whole batch.
+ * 4. A Python stream does not link its results to its inputs, so the trace ends there.
  */
 import { destinationFileName } from '../connectors/index.ts';
 import { isLive, type JobRecord } from '../control/index.ts';
@@ -99,7 +102,7 @@ class Trace {
       );
       const known = inputs.flatMap((each) => each ?? []).filter(({ to }) => to.stage === stage);
       const own = known.length === 0 && inputs.includes(null) ? null : known;
-      const went = await this.#through(stage, own);
+      const went = await this.#traceStage(stage, own);
       // A Python stream does not link its results to its inputs, so the trace ends there (4).
       sent.push(this.#isStream(stage) ? [] : went);
     }
@@ -123,8 +126,8 @@ class Trace {
     return `${stageOf(this.#plan, stage).name}[${index}]`;
   }
 
-  /** What became of it in a stage; gives where it went on. @param arrivals null: any task may have had it */
-  async #through(
+  /** Traces the record through a stage, and returns where its outputs went. Null stands for unknown arrivals. */
+  async #traceStage(
     stage: number,
     arrivals: readonly Arrival[] | null,
   ): Promise<readonly Arrival[] | null> {
@@ -135,10 +138,10 @@ class Trace {
       const own = arrivals?.filter(({ to }) => to.index === task.index) ?? null;
       if (own?.length === 0) continue;
       if (isLast && !isStateful(this.#plan, stage)) {
-        await this.#delivered(task, own);
+        await this.#traceOutputLog(task, own);
         continue;
       }
-      const next = await this.#taken(task, own);
+      const next = await this.#traceTaskLog(task, own);
       if (next === null) isKnown = false;
       else went.push(...next);
     }
@@ -146,22 +149,28 @@ class Trace {
   }
 
   /** Reads the log of a task of which the outputs are logged. */
-  async #taken(task: TaskRef, own: readonly Arrival[] | null): Promise<readonly Arrival[] | null> {
+  async #traceTaskLog(
+    task: TaskRef,
+    own: readonly Arrival[] | null,
+  ): Promise<readonly Arrival[] | null> {
     const consumers = consumerTasks(this.#plan, task.stage);
     const dead: DeadLetter[] = [];
     const went: Arrival[] = [];
-    let [batch, isOlder]: [WalRecord | null, boolean] = [null, false];
+    const isLast = isLastStage(this.#plan, task.stage);
+    let batch: WalRecord | null = null; // the one that consumed the record
+    let isTrimmed = false;
     let linesSince = 0;
     for await (const entry of this.#entries(walFileName(task))) {
       const record = decodeRecord(entry.data);
       dead.push(...this.#deathsIn(record.dead));
-      if (!isLastStage(this.#plan, task.stage) && !this.#isStream(task.stage)) {
+      if (!isLast && !this.#isStream(task.stage)) {
         went.push(...arrivalsIn(record.outputs, consumers, { wanted: this.#wanted, from: task }));
       }
       const { full } = recordState(record);
-      const isBefore = batch === null && full !== null && this.#hasTaken(full.committedSeqs, own);
-      if (isBefore && record.inputs.length === 0) isOlder = true;
-      if (batch !== null && isLastStage(this.#plan, task.stage))
+      const precedesCheckpoint =
+        batch === null && full !== null && this.#hasTaken(full.committedSeqs, own);
+      if (precedesCheckpoint && record.inputs.length === 0) isTrimmed = true;
+      if (batch !== null && isLast)
         linesSince += linesOf(record, logFormat(sinkAt(this.#plan, task.stage)));
       if (batch === null && this.#hasTaken(committedSeqsOf(record), own)) batch = record;
     }
@@ -171,13 +180,21 @@ class Trace {
       const { length } = went.filter(({ to }) => to.stage === went[0].to.stage); // each stage gets all
       const count = length === 1 ? 'forwarded' : `emitted ${length} records`;
       this.#say(name, `${count} to ${this.#namesOf(went)}`);
-    } else if (dead.length > 0 || own === null) return dead.length > 0 ? [] : null;
-    else if (isOlder) {
+      return went;
+    }
+    if (dead.length > 0) return [];
+    if (own === null) return null;
+    if (isTrimmed) {
       this.#say(name, 'processed it; its outputs have been trimmed from the log');
       return null;
-    } else if (batch === null) this.#say(name, 'has not processed it yet');
-    else if (isLastStage(this.#plan, task.stage)) {
-      this.#aggregated(task, linesOf(batch, logFormat(sinkAt(this.#plan, task.stage))), linesSince);
+    }
+    if (batch === null) this.#say(name, 'has not processed it yet');
+    else if (isLast) {
+      this.#sayAggregated(
+        task,
+        linesOf(batch, logFormat(sinkAt(this.#plan, task.stage))),
+        linesSince,
+      );
     } else if (this.#isStream(task.stage)) {
       this.#say(name, 'processed it; a Python stream does not link results to input records');
     } else if (isStateful(this.#plan, task.stage)) {
@@ -187,7 +204,7 @@ class Trace {
   }
 
   /** An aggregate at the end gives the results of an input with its batch, or later. */
-  #aggregated(task: TaskRef, lines: number, since: number): void {
+  #sayAggregated(task: TaskRef, lines: number, since: number): void {
     const name = this.#nameOf(task);
     if (lines + since === 0) {
       return this.#say(name, 'aggregated it and has not emitted a result yet');
@@ -200,8 +217,8 @@ class Trace {
     this.#say(sinkAt(this.#plan, task.stage).sink.file, `got ${got}`);
   }
 
-  /** The last stage has no log of its own when its appends say what it took. */
-  async #delivered(task: TaskRef, own: readonly Arrival[] | null): Promise<void> {
+  /** A stateless last stage has no log of its own: its appends to the output log say what it consumed. */
+  async #traceOutputLog(task: TaskRef, own: readonly Arrival[] | null): Promise<void> {
     const writer = taskWriterName(task);
     const name = this.#nameOf(task);
     const log = destinationFileName(sinkAt(this.#plan, task.stage));

@@ -1,12 +1,10 @@
 /**
- * Reads everything that a job has written, once, and lets each rule look at it.
+ * `rainstorm verify`: reads each log of a job once, and passes its entries to the checks.
  *
- * 1. Nothing is believed because the engine that wrote it would not write otherwise: rules are stated
- *    over entries, and an entry that breaks one is the counter-example.
- * 2. One violation refutes one check. Where something is missing, what depends on it is not looked at.
- * 3. Memory does not grow with the data, only with the number of batches of the last stage (24 bytes
- *    each) and of dead letters.
- * 4. A job at work is looked at as it was at one moment (see `cut.ts`).
+ * 1. The checks do not trust the engine. Each is a rule about log entries, and reports an entry that breaks it.
+ * 2. One violation fails one check. If something is missing, the checks that depend on it are skipped.
+ * 3. Memory grows only with the number of batches of the last stage (24 bytes each) and of dead letters.
+ * 4. A running job is checked as it was at one moment (see `cut.ts`).
  */
 
 import { destinationFileName, isExternal } from '../connectors/index.ts';
@@ -52,7 +50,7 @@ export interface VerifyOptions {
   readonly fs: FileSystem;
 }
 
-/** A job at work may trim a log while it is read; then everything is read again. */
+/** A running job may trim a log while it is read; then everything is read again. */
 const ATTEMPTS_MAX = 5;
 
 /**
@@ -142,7 +140,7 @@ class Verification {
     const file = await cutFile(this.#fs, retriesFileName(this.#plan.id));
     if (file === null) return [];
     const entries = await readRetries(this.#fs.read(file.name, { from: 0, to: file.length }));
-    return entries.slice(0, this.#job.record.retries); // what lies behind has not taken effect
+    return entries.slice(0, this.#job.record.retries); // later entries have not taken effect
   }
 
   /** The logs of all tasks, last stage first. */
@@ -174,7 +172,7 @@ class Verification {
     this.#findings.expect('intact', !this.#job.complete, () => `the sink ${name} is missing`);
   }
 
-  /** Reads all logs; names the writers of which something cannot be seen any more. */
+  /** Reads all logs, and returns the writers whose logs are incomplete. */
   async #readLogs(
     logs: readonly { task: TaskRef; file: CutFile }[],
     deadLetters: DeadLetterCheck,
@@ -187,6 +185,7 @@ class Verification {
     return unseen;
   }
 
+  /** Returns whether entries are missing from the log. */
   async #readTask(task: TaskRef, file: CutFile, deadLetters: DeadLetterCheck): Promise<boolean> {
     const writer = taskWriterName(task);
     const destination = this.#job.outputChecks.get(task.stage);
@@ -234,7 +233,7 @@ class Verification {
     const name = `source ${source.file}`;
     const state = log.last;
     if (state === null) return;
-    const again = await sourceLines({
+    const recount = await sourceLines({
       plan: this.#plan,
       fs: this.#fs,
       state,
@@ -242,14 +241,14 @@ class Verification {
     });
     const { acked } = log;
     const sent = log.isWriteAhead && !this.#job.complete ? state.position.placed : null;
-    if (typeof again === 'string') {
-      this.#findings.note('counts', `${name}: ${again}, so its lines were not counted again`);
+    if (typeof recount === 'string') {
+      this.#findings.note('counts', `${name}: ${recount}, so its lines were not counted again`);
       this.#job.sources[task.index] = { name, placed: sent ?? state.stopAt?.placed ?? null, acked };
       return;
     }
-    this.#findings.examined('counts', 'source lines', again.lines);
-    this.#countedLines(task, name, again.lines);
-    this.#job.sources[task.index] = { name, placed: sent ?? again.placed, acked };
+    this.#findings.examined('counts', 'source lines', recount.lines);
+    this.#countedLines(task, name, recount.lines);
+    this.#job.sources[task.index] = { name, placed: sent ?? recount.placed, acked };
   }
 
   #countedLines(task: TaskRef, name: string, lines: number): void {

@@ -15,7 +15,7 @@ export interface ColumnType {
 
 /** Arrow's limit. No such type is inferred, but earlier releases did, and a later file of their folder must agree. */
 const STORED_DIGITS_MAX = 76;
-/** Spark gives Python's decimals as many. */
+/** The decimal places of a decimal that declares none. Spark gives Python's decimals the same number. */
 export const DEFAULT_SCALE = 18;
 const OPTIONAL = { repetition_type: 'OPTIONAL' } as const;
 
@@ -40,11 +40,9 @@ export function physical(column: ColumnType, field: Field | undefined): unknown 
 
 /** The key of a map entry, which JSON has as a string. */
 export function keyField(text: string, type: DataType): Field {
-  const isBare = isInteger(type) || /^(?:float|double|duration)$/.test(type.kind);
-  const field: Field = {
-    kind: type.kind === 'boolean' ? 'boolean' : isBare ? 'number' : 'string',
-    text,
-  };
+  const isNumber = isInteger(type) || /^(?:float|double|duration)$/.test(type.kind);
+  const kind = isNumber ? 'number' : 'string';
+  const field: Field = { kind: type.kind === 'boolean' ? 'boolean' : kind, text };
   return hasForm(field, type) ? { ...field, type } : { kind: 'string', text };
 }
 

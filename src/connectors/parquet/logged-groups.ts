@@ -17,11 +17,12 @@ import type { StoredChunk } from './stored-groups.ts';
 /** The length of the footer, and `PAR1`. */
 const TRAILER_BYTES = 8;
 
+/** The chunk of one primitive column. A nested column has one for each of its leaves. */
 export type LoggedLeaf = LeafChunk & StoredChunk;
 
 export interface LoggedColumn {
   readonly name: string;
-  /** That of an output column that can take its leaves. */
+  /** The type that an output column must have to take these leaves unchanged. */
   readonly type: string;
   readonly leaves: readonly LoggedLeaf[];
   readonly field: FileField;
@@ -53,6 +54,7 @@ export function loggedGroups(file: Uint8Array, types: string): LoggedGroup[] {
   return metadata.row_groups.map((group, n) => {
     const leafAt = (number: number): LoggedLeaf => {
       const about = present(group.columns[number].meta_data, 'a chunk has metadata');
+      // In Thrift's field numbers, this is `row_groups[n].columns[number].meta_data.statistics`.
       return leafOf(file, about, rawGroups[n].field_1[number].field_3.field_12 ?? {});
     };
     const columns = declared.map(([name, { text }], i) => ({
@@ -71,7 +73,8 @@ export function jsonReader(columns: readonly LoggedColumn[]): () => Buffer {
     for (const [n, { bytes, about }] of leaves.entries()) field.cursors[n].start(bytes, about);
     return { name, write: field.reader().write };
   });
-  const [write, out] = [objectWriter(writers), new ByteSink(1024)];
+  const write = objectWriter(writers);
+  const out = new ByteSink(1024);
   return () => {
     out.length = 0;
     write(out);
@@ -89,6 +92,7 @@ export function isConstant({ type, leaves }: LoggedColumn): boolean {
   return !hasNulls && bounds.length > 0 && Buffer.compare(bounds[0], bounds[1]) === 0;
 }
 
+/** Readers for the columns of a file, which spell each value as the query does in JSON. */
 function spelledFields(root: SchemaTree): FileField[] {
   const leavesOf = (node: SchemaTree): SchemaTree[] =>
     node.children.length === 0 ? [node] : node.children.flatMap(leavesOf);

@@ -21,7 +21,7 @@ const VALUE_CHARS_SHOWN = 60;
 const WIDENED_MAX = 2n ** 53n;
 const INT64_DIGITS = 19;
 
-/** Jobs store this. */
+/** Jobs store this, so its members must stay compatible. */
 export interface OutputColumn {
   readonly name: string;
   readonly type: string;
@@ -37,6 +37,7 @@ export type SchemaSettings = Pick<
 > &
   Pick<InferenceRules, 'widensToText'>;
 
+/** A type that the sink declares, or that the column has in earlier files. */
 interface FixedType {
   readonly column: ColumnType;
   readonly isInferred: boolean;
@@ -129,10 +130,11 @@ export class OutputSchema {
     // Without rows, the declared columns and those of the source or query are all that is known.
     if (!this.#hasRows) for (const name of this.#fixed.keys()) this.#column(name);
     for (const name of this.#declared) this.#column(name);
-    const isCopy =
+    const usesSourceTypes =
       !this.#hasRows && [...this.#columns.keys()].every((name) => this.#sourceTypes.has(name));
     return Array.from(this.#columns, ([name, { fixed, misfit, inference, canWiden }]) => {
-      const given = isCopy && fixed === null && this.#isOnlyFile && this.#sourceTypes.get(name);
+      const given =
+        usesSourceTypes && fixed === null && this.#isOnlyFile && this.#sourceTypes.get(name);
       if (given) {
         const type = formatType(typeWithoutValues(storedType(given).type));
         return { name, type, isInferred: false };
@@ -197,7 +199,8 @@ export class OutputSchema {
     const fixed = this.#rules.widensToText ? this.#fixed.get(name) : undefined;
     if (!fixed?.isInferred || field.type === undefined) return null;
     if (cellOf(fixed.column, field) !== undefined) return null;
-    const [before, wanted] = [fixed.column.type, columnType(field.type).type];
+    const before = fixed.column.type;
+    const wanted = columnType(field.type).type;
     if (formatType(before) === formatType(wanted)) return null;
     const general = field.kind === 'nested' ? 'json' : 'string';
     const column = holdsAll(wanted, before) ? columnType(wanted) : storedType(general);

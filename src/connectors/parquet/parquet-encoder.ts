@@ -39,7 +39,7 @@ export class ParquetEncoder {
     yield* writeParquet(this.#conclude(await SchemaSearch.find(options)), log(), options);
   }
 
-  /** The same file, for a destination that can start again. */
+  /** The same file, encoded with the guessed schema. If the guess was wrong, it yields `restart` and begins again. */
   async *draft(log: () => Blocks): DraftChunks {
     const options = this.#options(log);
     const search = await SchemaSearch.start(options);
@@ -56,7 +56,7 @@ export class ParquetEncoder {
     }
   }
 
-  /** About the last file. */
+  /** The warnings about the file that was encoded last. */
   warnings(): ParquetWarning[] {
     return this.#warnings;
   }

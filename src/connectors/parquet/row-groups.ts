@@ -1,7 +1,12 @@
 /**
- * Cuts results into row groups, whose columns the Parquet kernel converts. Only the values that it leaves, and those
- * that the caller asks for, become fields. The cuts depend on the rows alone, not on the blocks in which they come.
- * The row groups that a query has logged stay as they are, and their columns count as converted.
+ * Cuts results into the row groups of a Parquet file. A column of a group gets its pages in one of three ways:
+ *
+ * - A query has logged the group, and the column has the file's type. Its pages are copied.
+ * - The results are JSON, and the Parquet kernel encodes the column from their bytes.
+ * - Otherwise each value is parsed into a `Field` and passed to the caller, who gives it to the library.
+ *
+ * A column of the first two kinds is called *converted*. The cuts depend on the rows alone, not on the blocks in which
+ * they come, so the same log always gives the same file.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type DataType, DECIMAL_DIGITS_MAX } from '../../job/index.ts';
@@ -27,7 +32,7 @@ const GROUP_CHARS = 16 * 1024 * 1024;
 const BYTES_MARGIN = 1.25;
 const LF = 10;
 
-/** For each column, its leaves; null if the kernel has not converted it. */
+/** For each column, its leaves; null if it is not converted. */
 export type Converted = readonly (readonly (LeafChunk | LoggedLeaf)[] | null)[];
 
 export interface Group {
@@ -68,6 +73,7 @@ export async function* rowGroups(blocks: Blocks, options: GroupOptions): AsyncGe
   yield* cutter.cut({ isLast: true });
 }
 
+/** Collects JSON lines until they fill a row group. */
 class GroupCutter {
   readonly #options: GroupOptions;
   readonly #names: readonly string[];
@@ -90,7 +96,8 @@ class GroupCutter {
   }
 
   add(block: Results, { from, to, types }: TypeRun): void {
-    const [lines, first] = [block.lines(from, to), this.#to];
+    const lines = block.lines(from, to);
+    const first = this.#to;
     this.#lines.append(bytesOf(lines), 0, lines.length);
     this.#to += to - from;
     this.#runs.push({ from: first, to: this.#to, types });
@@ -102,17 +109,17 @@ class GroupCutter {
     const selected = logged.filter(
       ({ name }) => reader.selects(name) || reader.selectsInside(name),
     );
-    const wanted = new Map(selected.map((column) => [column.name, column]));
+    const toParse = new Map(selected.map((column) => [column.name, column]));
     const converted = columns.map(({ name, type }, i) => {
-      const column = wanted.get(name);
+      const column = toParse.get(name);
       if (column?.type !== type) return null;
-      if (skips(i, column.leaves, [types]) && !reader.selectsInside(name)) wanted.delete(name);
+      if (skips(i, column.leaves, [types]) && !reader.selectsInside(name)) toParse.delete(name);
       return column.leaves;
     });
     this.#to += rows;
     this.#runs.push({ from: this.#from, to: this.#to, types });
-    if (wanted.size > 0 || converted.includes(null)) {
-      const next = jsonReader([...wanted.values()]);
+    if (toParse.size > 0 || converted.includes(null)) {
+      const next = jsonReader([...toParse.values()]);
       await this.#forEachRow(rows, (n) =>
         take(reader.read(next(), types), converted, this.#from + n),
       );
@@ -136,8 +143,14 @@ class GroupCutter {
     const hasAllRows = isLast || rowsMax === this.#rowsMax;
     if (rowsMax === 0 || (!hasAllRows && this.#lines.length < this.#bytesWanted)) return null;
     const lines = this.#lines.bytes.subarray(0, this.#lines.length);
-    const [names, shapes] = [this.#names, this.#shapes];
-    const args = { lines, names, shapes, rowsMax, charsMax: GROUP_CHARS, encodes: encodes() };
+    const args = {
+      lines,
+      names: this.#names,
+      shapes: this.#shapes,
+      rowsMax,
+      charsMax: GROUP_CHARS,
+      encodes: encodes(),
+    };
     const group = await (kernels?.run('parquet', args) ?? encodeRowGroup(args));
     if (group.kind === 'irregular') return this.#byRow(isLast);
     if (hasAllRows || group.hasCharsMax) return this.#byColumn(lines, group);
@@ -145,16 +158,20 @@ class GroupCutter {
     return null;
   }
 
+  /** Completes a group that the kernel has read, by parsing the columns that the caller still needs. */
   async #byColumn(lines: Buffer, group: RowGroup): Promise<Group> {
     const { reader, skips, take } = this.#options;
     const { rows, columns: converted, cells, bytes } = group;
     const runs = this.#runs.filter(({ from }) => from < this.#from + rows);
     const types = [...new Set(runs.map((run) => run.types))];
-    const wanted = converted.flatMap((leaves, i) => (leaves && skips(i, leaves, types) ? [] : [i]));
-    await this.#forEachRow(wanted.length === 0 ? 0 : rows, (n, reported) => {
+    const toParse = converted.flatMap((leaves, i) =>
+      leaves && skips(i, leaves, types) ? [] : [i],
+    );
+    await this.#forEachRow(toParse.length === 0 ? 0 : rows, (n, reported) => {
       const row = new Map<string, Field>();
-      for (const i of wanted) {
-        const [name, cell] = [this.#names[i], 2 * (n * converted.length + i)];
+      for (const i of toParse) {
+        const name = this.#names[i];
+        const cell = 2 * (n * converted.length + i); // `cells` has the start and end of each value
         row.set(name, reader.readField(lines, cells[cell], cells[cell + 1], name, reported));
       }
       take(row, converted, this.#from + n);
@@ -163,9 +180,11 @@ class GroupCutter {
     return { rows, converted, bytes };
   }
 
+  /** Parses whole rows, because the kernel cannot read them. Returns null until their group is full. */
   async #byRow(isLast: boolean): Promise<Group | null> {
     const { reader, take } = this.#options;
-    const [{ bytes }, converted] = [this.#lines, this.#names.map(() => null)];
+    const { bytes } = this.#lines;
+    const converted = this.#names.map(() => null);
     const group = this.#irregular ?? { rows: 0, chars: 0 };
     const before = group.rows;
     let length = 0;
@@ -219,7 +238,8 @@ function shapeOf(type: DataType, depth: number): ColumnShape | null {
     case 'int64':
       return { kind: 'integer', bits: Number(type.kind.slice(3)) };
     case 'decimal': {
-      const [precision, scale] = [type.precision ?? DECIMAL_DIGITS_MAX, type.scale ?? 0];
+      const precision = type.precision ?? DECIMAL_DIGITS_MAX;
+      const scale = type.scale ?? 0;
       return precision > DECIMAL_DIGITS_MAX ? null : { kind: 'decimal', precision, scale };
     }
     case 'list': {

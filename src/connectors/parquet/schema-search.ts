@@ -1,10 +1,12 @@
 /**
- * Finds the schema that all results give, without making a field of most values.
+ * Finds the Parquet schema that holds all results. Showing every value to `OutputSchema` would do that too, but parsing
+ * them costs more than writing the file, so most values of declared types are skipped.
  *
- * 1. The first rows give a guess.
- * 2. The schema need not see a column of a row group if its results declare the guessed type, the kernel has converted
- *    all of its values to that type, and the schema has seen a value of the column. Such values leave the type as it is.
- * 3. They do count if other values change the type. Such a column is read again, and the schema then sees all of it.
+ * 1. The first rows give a guess, such as `id: int64`.
+ * 2. A column of a row group is skipped if its results declare the guessed type, all of its values were converted to that
+ *    type (`row-groups.ts`), and the schema has already seen a value of the column. Such values cannot change the type.
+ * 3. If other values do change the type, the skipped ones may not fit the new one. The search is then repeated without
+ *    skipping that column.
  */
 import { formatType, type SinkSpec } from '../../job/index.ts';
 import type { LeafChunk } from '../../kernels/index.ts';

@@ -1,6 +1,8 @@
 /**
- * Finds a type that holds every value of a column exactly: the one that the values have, or else the first of a fixed
- * list. `json` holds them all.
+ * Finds a type that holds every value of a column exactly. That is the type that the values declare, or else the first of
+ * `INFERRED` that fits. `json` holds anything. Lists, maps and structs have an inference for each of their members.
+ *
+ *   1, 2 -> int64        1, 2.5 -> double        1, "a" -> json
  */
 import { type DataType, DECIMAL_DIGITS_MAX, parseType } from '../../job/index.ts';
 import { isInteger, mapLeaves } from '../types/forms.ts';
@@ -57,13 +59,11 @@ export class TypeInference {
     const isWidened = field.type?.kind === 'string' && this.#declared?.kind !== 'string';
     if (isWidened && this.#rules.widensToText && this.#shape !== 'none') this.#shape = 'text';
     if (this.#shape === 'text') return;
-    const staysJson =
-      this.#depth === 0 &&
-      !this.#rules.nestsPlain &&
-      field.kind === 'nested' &&
-      (field.type ?? (this.#shape === 'none' ? undefined : this.#declared)) === undefined;
-    const shape = staysJson ? 'json' : shapeOf(field);
     const isFirst = this.#shape === 'none';
+    const hasType = field.type !== undefined || (!isFirst && this.#declared !== undefined);
+    const isPlainNested = field.kind === 'nested' && !hasType;
+    const staysJson = isPlainNested && this.#depth === 0 && !this.#rules.nestsPlain;
+    const shape = staysJson ? 'json' : shapeOf(field);
     if (isFirst || this.#declared === undefined) this.#declared = field.type;
     this.#hasScalars ||= shape === 'scalar';
     this.#shape = (isFirst || this.#shape === shape) && this.#depth < DEPTH_MAX ? shape : 'json';
@@ -73,10 +73,8 @@ export class TypeInference {
       const items = this.#child('item', field.type?.kind === 'list' ? field.type.item : undefined);
       for (const element of elementsOf(field)) items.add(element);
     } else if (this.#shape === 'map' && field.type?.kind === 'map') {
-      const [keys, values] = [
-        this.#child('key', field.type.key),
-        this.#child('value', field.type.value),
-      ];
+      const keys = this.#child('key', field.type.key);
+      const values = this.#child('value', field.type.value);
       for (const [name, member] of membersOf(field)) {
         keys.add(keyField(name, field.type.key));
         values.add(member);
@@ -118,7 +116,8 @@ export class TypeInference {
 
   /** The type that some values have and the column does not keep; null if nothing is lost. */
   get lostType(): DataType | null {
-    const [declared, { kind }] = [this.#declared, this.type];
+    const declared = this.#declared;
+    const { kind } = this.type;
     if (declared === undefined || declared.kind === kind || isInteger(declared)) return null;
     const isPlain = /^(?:null|json|float)$/.test(declared.kind);
     return !isPlain && /^(?:string|json|double)$/.test(kind) ? declared : null;
@@ -177,6 +176,7 @@ export class TypeInference {
     if (this.#first !== null) return this.#first.type;
     if (this.hasWideDecimals) return { kind: 'string' };
     const { whole, scale } = this.#digits ?? { whole: Number.POSITIVE_INFINITY, scale: 0 };
+    // Later files may have more decimal places, so they get what the whole digits leave.
     const room =
       this.#rules.isFinal || !this.#hasDecimals
         ? 0
@@ -187,10 +187,10 @@ export class TypeInference {
         : { kind: 'decimal', precision: DECIMAL_DIGITS_MAX, scale: Math.max(scale, room) };
     if (decimal !== null && this.#hasDecimals) return decimal;
     // 3.0 fits an integer column, but suggests a float; 2 ** 70 fits a double, but is an integer.
-    const unwanted = this.#hasFloats ? 'int64' : this.#digits === null ? '' : 'double';
-    return (
-      this.#candidates.find(({ type }) => type.kind !== unwanted)?.type ?? decimal ?? JSON_TYPE
-    );
+    const hasOnlyIntegers = !this.#hasFloats && this.#digits !== null;
+    const isMisleading = ({ kind }: DataType): boolean =>
+      (kind === 'int64' && this.#hasFloats) || (kind === 'double' && hasOnlyIntegers);
+    return this.#candidates.find(({ type }) => !isMisleading(type))?.type ?? decimal ?? JSON_TYPE;
   }
 }
 
@@ -206,7 +206,8 @@ function isWide(type: DataType | undefined): boolean {
 function shapeOf({ kind, text, type }: Field): 'scalar' | 'list' | 'map' | 'struct' | 'json' {
   if (type?.kind === 'json') return 'json';
   if (kind !== 'nested' || type?.kind === 'interval') return 'scalar';
-  return text[0] === '[' ? 'list' : type?.kind === 'map' ? 'map' : 'struct';
+  if (text[0] === '[') return 'list';
+  return type?.kind === 'map' ? 'map' : 'struct';
 }
 
 function isOfFamily(type: DataType | undefined, kind: string): boolean {

@@ -1,4 +1,8 @@
-/** Writes the pages that the kernel or a query has made of a leaf as a column chunk, as the library writes its own. */
+/**
+ * Writes a column chunk, which holds one primitive column (a *leaf*) of one row group, and returns its entry for the footer.
+ * `writeChunk` takes pages from the Parquet kernel, and gives the same bytes as the library would. `spliceChunk` copies a
+ * chunk that DuckDB has written.
+ */
 import type { ParquetWriter } from 'hyparquet-writer';
 import { assert, present } from '../../core/index.ts';
 import type { LeafChunk } from '../../kernels/index.ts';
@@ -39,10 +43,13 @@ export function writeChunk(
   const start = writer.offset;
   const { data_page_offset, page_locations } = writePages(writer, leaf, takeBytes);
   const all = dictionary === null ? pages : [dictionary, ...pages];
-  const saved = all.reduce((sum, page) => sum + page.uncompressedBytes - page.storedBytes, 0);
+  const savedByCompression = all.reduce(
+    (sum, page) => sum + page.uncompressedBytes - page.storedBytes,
+    0,
+  );
   const values = pages.reduce((sum, page) => sum + page.values, 0);
-  const first = { page_type: 'DICTIONARY_PAGE', encoding: 'PLAIN', count: 1 } as const;
-  const others = { page_type: 'DATA_PAGE_V2', encoding, count: pages.length } as const;
+  const dictionaryStats = { page_type: 'DICTIONARY_PAGE', encoding: 'PLAIN', count: 1 } as const;
+  const dataStats = { page_type: 'DATA_PAGE_V2', encoding, count: pages.length } as const;
   const meta_data = {
     type: present(element.type, 'a leaf has a type'),
     encodings: dictionary === null ? [encoding] : ['PLAIN' as const, encoding],
@@ -50,12 +57,12 @@ export function writeChunk(
     codec: 'SNAPPY' as const,
     num_values: BigInt(values),
     total_compressed_size: BigInt(writer.offset - start),
-    total_uncompressed_size: BigInt(writer.offset - start + saved),
+    total_uncompressed_size: BigInt(writer.offset - start + savedByCompression),
     data_page_offset,
     ...(dictionary && { dictionary_page_offset: BigInt(start) }),
     ...(hasStatistics && {
       statistics: statisticsOf(leaf, element, values),
-      encoding_stats: dictionary === null ? [others] : [first, others],
+      encoding_stats: dictionary === null ? [dataStats] : [dictionaryStats, dataStats],
     }),
   };
   const chunk = { meta_data, file_offset: BigInt(start) };
@@ -106,7 +113,8 @@ function writePages(writer: Writer, leaf: LeafChunk, takeBytes: (length: number)
   const data_page_offset = BigInt(writer.offset);
   let rows = 0;
   const page_locations = pages.map((page) => {
-    const [offset, first_row_index] = [writer.offset, BigInt(rows)];
+    const { offset } = writer;
+    const first_row_index = BigInt(rows);
     writePageHeader(writer, {
       type: 'DATA_PAGE_V2',
       uncompressed_page_size: page.uncompressedBytes,

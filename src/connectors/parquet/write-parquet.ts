@@ -14,7 +14,7 @@ import { type IndexedChunk, leafPlaces, spliceChunk, writeChunk } from './write-
 import { sparkMetadata } from './write-spark-schema.ts';
 import { WIDENING_KEY } from './writer-metadata.ts';
 
-/** Their bytes have no order, or the library would count empty lists as nulls. */
+/** These types get no statistics, because their bytes have no order, or the library would count empty lists as nulls. */
 const WITHOUT_STATISTICS = ['null', 'json', 'interval', 'list', 'map', 'struct'];
 
 /** @param blocks each value must fit its column */
@@ -44,7 +44,7 @@ export class ParquetFile {
   readonly #types: readonly ColumnType[];
   readonly #writer: ByteWriter;
   readonly #file: ParquetWriter;
-  /** Of the next row group. */
+  /** By column, the values of the next row group that the library has to encode. */
   #values: unknown[][];
 
   constructor(columns: readonly OutputColumn[]) {
@@ -71,8 +71,10 @@ export class ParquetFile {
 
   async writeGroup({ rows, converted, bytes }: Group): Promise<Uint8Array> {
     assert(this.isValid, 'the schema holds every value');
-    const [file, writer] = [this.#file, this.#writer];
-    const [start, first] = [writer.offset, file.pendingIndexes.length];
+    const file = this.#file;
+    const writer = this.#writer;
+    const start = writer.offset;
+    const firstChunk = file.pendingIndexes.length;
     let taken = 0;
     const takeBytes = (length: number): Uint8Array => {
       taken += length;
@@ -93,7 +95,7 @@ export class ParquetFile {
         }
       }
     }
-    const columns = file.pendingIndexes.slice(first).map(({ chunk }) => chunk);
+    const columns = file.pendingIndexes.slice(firstChunk).map(({ chunk }) => chunk);
     if (columns.length > 0) {
       file.row_groups.push({
         columns,
@@ -107,17 +109,18 @@ export class ParquetFile {
 
   /** @param columns with the names and types that the file was made with */
   async finish(columns: readonly OutputColumn[]): Promise<Uint8Array> {
-    const [file, types] = [this.#file, this.#types];
-    file.schema = schemaOf(types.map((type, i) => type.elements(columns[i].name)));
+    const file = this.#file;
+    file.schema = schemaOf(this.#types.map((type, i) => type.elements(columns[i].name)));
     file.num_rows = file.row_groups.reduce((sum, { num_rows }) => sum + num_rows, 0n);
     file.kvMetadata = footerMetadata(columns);
     await file.finish();
     return this.#written();
   }
 
-  /** The library writes them as a row group of one column, of which only the chunks are kept. */
+  /** The library writes the values as a row group of one column, of which only the chunks are kept. */
   async #writeValues(column: number, hasStatistics: boolean): Promise<void> {
-    const [{ name, type }, data] = [this.#columns[column], this.#values[column]];
+    const { name, type } = this.#columns[column];
+    const data = this.#values[column];
     // The library would serialize JSON values again, so it gets them as strings.
     const asText = mapLeaves(this.#types[column].type, (leaf) =>
       leaf.kind === 'json' ? { kind: 'string' } : leaf,

@@ -18,7 +18,7 @@ const SCHEMA_RUN = `${PART_PREFIX}-schema`;
 
 type Context = CheckContext<unknown, SinkSpec>;
 
-/** Jobs store this. */
+/** Jobs store this, so its members must stay compatible. */
 export interface EarlierParts {
   readonly columns?: readonly OutputColumn[];
 }

@@ -76,7 +76,7 @@ export class LocalFolder implements PartStore {
     });
   }
 
-  /** Those of all attempts (2). */
+  /** Removes the drafts of all attempts (2). */
   async removeDrafts(): Promise<void> {
     await this.#reporting(async () => {
       const root = (await realpath(this.#root).catch(nullIfMissing)) ?? this.#root;

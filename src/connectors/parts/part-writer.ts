@@ -1,6 +1,6 @@
 /**
- * Writes each batch of results as one part, or as one in each of its partitions. A part is named after the sink and the
- * offset of its batch.
+ * Writes each batch of results as one finished file or object (a *part*), or as one in each of its partitions. A part is
+ * named after the sink and the offset of its batch.
  *
  * 1. Delivery repeats a batch exactly, and a part is created only if it is absent. So a retry or a zombie can only write
  *    a part that belongs there, and the store needs neither progress records nor fencing.
@@ -28,7 +28,7 @@ import { PART_PREFIX, type PartStore } from './part-store.ts';
 import { partition, selection, withoutPartitionColumns } from './partitioning.ts';
 import { hasGrown, lateColumnsWarning, schemaPartName, textColumnWarning } from './schema-part.ts';
 
-/** Delivery appends the batch again without them, and then hears of the next ones. */
+/** The most rejections of one append. Delivery repeats it without those results, and then gets the next rejections. */
 const REJECTIONS_MAX = 2000;
 const OFFSET_DIGITS = 16;
 const LINES_AT_ONCE = 8192;
@@ -112,7 +112,7 @@ export class PartWriter implements Destination {
     });
     if (schema === null) {
       schema = newSchema();
-      const rejections = await this.#scan(schema, results);
+      const rejections = await this.#findMisfits(schema, results);
       if (rejections.length > 0) return rejections;
     }
     const { columns } = schema;
@@ -122,7 +122,7 @@ export class PartWriter implements Destination {
     return (some) => joined(writeParquet(columns, [some], options));
   }
 
-  async #scan(schema: OutputSchema, results: Results): Promise<Rejection[]> {
+  async #findMisfits(schema: OutputSchema, results: Results): Promise<Rejection[]> {
     const rejections: Rejection[] = [];
     let index = 0;
     for await (const batch of rowBatches([results], new RowReader(this.#sink))) {
@@ -161,7 +161,7 @@ export class PartWriter implements Destination {
     throw failed(this.#context, problem);
   }
 
-  /** Before the columns are remembered, so that a successor repeats it. */
+  /** Stores a part without rows that has the new columns. This precedes `#remember`, so that a crash cannot skip it. */
   async #storeSchema(
     earlier: readonly OutputColumn[],
     now: readonly OutputColumn[],
@@ -178,7 +178,7 @@ export class PartWriter implements Destination {
     if (warning !== null) await this.#context.warn?.(warning);
   }
 
-  /** The one that readers list first; null if there is none. They refuse a file beside the partitions. */
+  /** The partition that readers list first; null if there is none. Readers refuse a file beside the partitions. */
   async #firstPartition(): Promise<string | null> {
     let first: Buffer | null = null;
     for await (const { path } of this.#store.list({ isDeep: true })) {
@@ -204,14 +204,14 @@ export class PartWriter implements Destination {
     await this.#context.warn?.({ topic: `partition column ${url} ${column}`, message });
   }
 
-  /** Before a part is stored, so that a successor cannot choose other types than it has. */
+  /** Logs the columns before a part has them, so that a later attempt cannot choose other types. */
   async #remember(columns: unknown): Promise<void> {
     if (JSON.stringify(columns) === JSON.stringify(this.#columns)) return;
     await this.#writer.remember(columns);
     this.#columns = columns;
   }
 
-  /** The same in every attempt (1). */
+  /** A batch gets the same name in every attempt (1). */
   #nameOf(offset: number): string {
     const { id, spec, options } = this.#context;
     const [extension] = FILE_TYPES[spec.format];

@@ -148,7 +148,7 @@ class RecordSplitter {
   readonly missing = new Set<string>();
   readonly #columns: readonly string[];
   readonly #rows: RowReader;
-  /** Those that were reported for the previous record. */
+  /** The types that were reported for the previous record. */
   #types = '';
   readonly #cursor = new FieldCursor();
   /** The members of the previous record, which the next one usually repeats. `column` is -1 for a stored one. */
@@ -164,7 +164,7 @@ class RecordSplitter {
     this.text = Buffer.alloc(bytes);
   }
 
-  /** Returns the path of its partition. */
+  /** Copies a record, and returns the path of its partition. */
   split(record: Buffer, types: string): string | Refused {
     if (types !== this.#types) for (const folders of this.#folders) folders.clear();
     this.#types = types;

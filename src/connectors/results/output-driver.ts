@@ -27,7 +27,7 @@ import { logParts } from './log-parts.ts';
 
 /** A batch is held in memory several times over. */
 export const TRANSACTION_BYTES_MAX = 64 * 1024 * 1024;
-/** Between two looks for a log that the writing stage has not created yet. */
+/** The pause between checks for a log that the writing stage has not created yet. */
 const MISSING_LOG_MS = 500;
 const PART_BYTES = 2 * 1024 * 1024;
 
@@ -55,7 +55,7 @@ export interface LogBatch {
   readonly end: LogPosition;
   /** It is not in memory (4), so it has only `parts`. */
   readonly isStaged: boolean;
-  /** Of its results. */
+  /** The number of its results. */
   readonly count: number;
   /** Its blocks then have fewer indexes than it has results; see `OutputDriver.decoded`. */
   readonly hasRowGroups: boolean;
@@ -84,13 +84,14 @@ export interface OutputDriverOptions {
   readonly from: LogPosition;
   /** False saves finding each line. Limits may then count a whole append as one record. */
   readonly countsResults: boolean;
-  /** See (4). It needs `countsResults`. */
+  /** A larger transaction is not held in memory (4). It needs `countsResults`. */
   readonly heldBytes?: number | undefined;
   readonly clock: Clock;
   /** Makes `run` throw its reason. */
   readonly signal: AbortSignal;
 }
 
+/** It begins with `batching`. `hurry` and `flush` explain the others. */
 type Mode = 'batching' | 'hurrying' | 'flushing' | 'completing';
 
 export class OutputDriver {
@@ -182,7 +183,8 @@ export class OutputDriver {
    *   the next batch cannot end before that mark. `peek` looks only as far as the log can be held, and has no such effect.
    */
   async nextMark(after: number, how: 'peek' | 'read' | 'wait'): Promise<CommitMark | null> {
-    const [reader, { fs, signal }] = [this.#reader, this.#options];
+    const reader = this.#reader;
+    const { fs, signal } = this.#options;
     for (let length = -1, isFlushed = false; ; ) {
       signal.throwIfAborted();
       const mark = reader.markAfter(after);
@@ -203,7 +205,8 @@ export class OutputDriver {
 
   /** The next batch, if it is to end at an offset that the log has reached. */
   async batchTo(to: number): Promise<LogBatch> {
-    const [reader, from] = [this.#reader, this.#start.offset];
+    const reader = this.#reader;
+    const from = this.#start.offset;
     while (reader.readTo < to) {
       if (this.#holdsTooMuch) this.#stage();
       await this.#more();
@@ -287,7 +290,8 @@ export class OutputDriver {
 
   #stagedBatch(to: number, dropped: number): LogBatch {
     const { fs, output, heldBytes = PART_BYTES } = this.#options;
-    const [start, partBytes] = [this.#start, Math.min(PART_BYTES, heldBytes)];
+    const start = this.#start;
+    const partBytes = Math.min(PART_BYTES, heldBytes);
     const from = start.offset;
     const isNotHeld = (): never => {
       throw new AssertionFailure('a staged batch is read in parts');

@@ -88,14 +88,14 @@ interface Selected extends Pick<TableSearch, 'note'> {
   readonly url: string;
   readonly selection: Selection;
   readonly keys: readonly string[];
-  /** Those that a followed source has listed before; undefined when the job starts. */
+  /** The keys that a followed source has listed before; undefined when the job starts. */
   readonly known: readonly string[] | undefined;
   readonly isFollowed: boolean;
 }
 
 /**
- * The tables of a source. Those around its first new key take a few requests to find; any others are found from the keys
- * of its listing.
+ * Finds the folders of a source that are tables with a commit log, in which only committed objects may be read. The
+ * folders around the first new key are probed with a few requests. Other tables are recognized by the listed keys.
  */
 export class ObjectTables {
   readonly #bucket: Bucket;
@@ -134,7 +134,7 @@ export class ObjectTables {
     });
   }
 
-  /** Those that the table of a folder declares. */
+  /** The columns that the table of a folder declares. */
   async columns(selection: Selection): Promise<LoggedColumn[]> {
     if (selection.kind !== 'folder') return [];
     return loggedColumns({

@@ -1,4 +1,8 @@
-/** Encodes a leaf as the pages of a column chunk, without their headers. Data pages have version 2. */
+/**
+ * Encodes one primitive column (a *leaf*) of a row group as Parquet pages of version 2, without their headers. A data page
+ * has repetition levels, definition levels, and then the compressed values or dictionary indexes. All thresholds are those
+ * of the library, because both must give the same bytes.
+ */
 import { snappyCompress } from 'hyparquet-writer/src/snappy.js';
 import { ByteSink, bytesOf } from '../growable.ts';
 import type { Dictionary, LeafValues } from './leaf-values.ts';
@@ -30,7 +34,7 @@ export interface LeafPages {
   readonly pages: readonly DataPage[];
 }
 
-/** A range of levels, and that of its values. */
+/** A page has the levels from `from` up to `to`, and the values that are not null from `first` up to `end`. */
 interface Range {
   readonly from: number;
   readonly to: number;
@@ -42,10 +46,13 @@ const scratch = new ByteSink(1024);
 
 export function appendPages(out: ByteSink, leaf: Leaf, values: LeafValues): LeafPages {
   const dictionary = values.dictionary();
-  const hasRuns = leaf.width === 1 && leaf.definitions.length > PACKED_BOOLEANS_MAX;
-  const encoding = dictionary !== null ? 'RLE_DICTIONARY' : hasRuns ? 'RLE' : 'PLAIN';
+  const isBoolean = leaf.width === 1;
+  const hasRuns = isBoolean && leaf.definitions.length > PACKED_BOOLEANS_MAX;
+  const plainEncoding = hasRuns ? 'RLE' : 'PLAIN';
+  const encoding = dictionary === null ? plainEncoding : 'RLE_DICTIONARY';
   const dictionaryPage = dictionary && appendDictionary(out, values, dictionary);
-  const fixedSize = dictionary !== null ? 4 : leaf.width === 1 ? 1 / 8 : leaf.width;
+  const plainSize = isBoolean ? 1 / 8 : leaf.width;
+  const fixedSize = dictionary === null ? plainSize : Int32Array.BYTES_PER_ELEMENT;
   const pages = pageRanges(leaf, values.starts, fixedSize).map(({ from, to, first, end }) => {
     const repetitions = leaf.repetitions.bytes.subarray(from, leaf.repetitionMax === 0 ? 0 : to);
     const definitions = leaf.definitions.bytes.subarray(from, to);
@@ -54,7 +61,7 @@ export function appendPages(out: ByteSink, leaf: Leaf, values: LeafValues): Leaf
     const definitionBytes = appendHybrid(out, definitions, bitsOf(leaf.definitionMax));
     let data: Uint8Array = values.plain.bytes.subarray(values.starts[first], values.starts[end]);
     if (dictionary !== null) data = encodeIndexes(dictionary.indexes.subarray(first, end));
-    else if (leaf.width === 1) data = encodeBooleans(data, hasRuns);
+    else if (isBoolean) data = encodeBooleans(data, hasRuns);
     appendSnappy(out, data);
     return {
       storedBytes: out.length - start,
@@ -70,7 +77,8 @@ export function appendPages(out: ByteSink, leaf: Leaf, values: LeafValues): Leaf
 }
 
 function appendDictionary(out: ByteSink, values: LeafValues, { firsts }: Dictionary): Page {
-  const [{ plain, starts }, start] = [values, out.length];
+  const { plain, starts } = values;
+  const start = out.length;
   scratch.reset(SCRATCH_BYTES_KEPT);
   for (const n of firsts) scratch.append(plain, starts[n], starts[n + 1] - starts[n]);
   appendSnappy(out, scratch.bytes.subarray(0, scratch.length));
@@ -78,7 +86,7 @@ function appendDictionary(out: ByteSink, values: LeafValues, { firsts }: Diction
   return { storedBytes, uncompressedBytes: scratch.length, values: firsts.length };
 }
 
-/** A page ends before the first row that starts at or beyond its size. @param fixedSize 0: that of the text */
+/** A page ends before the first row that starts at or beyond its size. @param fixedSize of a value; 0 if it varies */
 function pageRanges(leaf: Leaf, starts: Int32Array, fixedSize: number): Range[] {
   const { definitions, definitionMax, repetitions, repetitionMax } = leaf;
   const ranges: Range[] = [];
@@ -142,8 +150,9 @@ function appendHybrid(out: ByteSink, values: Uint8Array | Int32Array, bits: numb
       if (run >= 8) break;
     }
     if (i > from) {
-      appendVarint(out, (i - from) / 4 + 1);
-      appendPacked(out, values, from, (i - from) / 8, bits);
+      const groups = (i - from) / 8;
+      appendVarint(out, 2 * groups + 1); // the lowest bit tells packed groups from a run
+      appendPacked(out, values, from, groups, bits);
     }
     if (run < 8) break;
     appendVarint(out, 2 * run);

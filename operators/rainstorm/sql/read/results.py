@@ -1,4 +1,10 @@
-"""Turns the rows of the result's store into JSON Lines, with values in the form of RainStorm's type model."""
+"""Turns the rows of the result's store into JSON Lines, with values in the form of RainStorm's type model.
+
+Most functions build SQL, so that DuckDB formats the lines. In the store, the result's columns are c0, c1 and so on,
+and `w` is a row's weight, which is negative for a retraction. A BIGINT column `id` is written by
+
+    concat('{', '"id":', coalesce(c0::VARCHAR, 'null'), '}')
+"""
 
 from __future__ import annotations
 
@@ -17,13 +23,14 @@ from .long_numbers import has_fragile_number, minified
 from .postgres_values import number_json
 
 PIECE_BYTES = 4 << 20
-# The results of an ordinary flush stay whole up to so many times that, because cutting them means counting their lines.
+# An ordinary flush is not cut until it has this many pieces, because cutting it means counting its lines.
 _WHOLE_PIECES = 6
-# More rows than these leave DuckDB in several goes, unless their size is known.
+# More rows than these leave DuckDB in several statements, unless their size is known.
 ROWS_AT_ONCE = 100_000
 # A decimal of up to so many digits has 64 bits, and is written four times as fast.
 _NARROW_DIGITS = 18
-# The next kinds take the place of a type of DuckDB. PostgreSQL's numeric comes with its least number of decimal places.
+# These kinds stand in for a DuckDB type where a column is written specially.
+# PostgreSQL's numeric is followed by its least number of decimal places.
 _NUMERIC = 'numeric'
 # Values that are marked as in `marked_values.py`: a JSON column, a nested column, and the JSON in that.
 _MARKED_JSON = 'marked json'
@@ -233,7 +240,7 @@ def _written_type(plan: Plan, name: str, position: int) -> DuckType:
 
 
 def written_fields(plan: Plan) -> list[tuple[str, str, DuckType]]:
-    """The columns of the result, for `json_object`."""
+    """The name, the expression and the type of each column of the result, for `json_object`."""
     return [(name, f'c{n}', _written_type(plan, name, n)) for n, name in enumerate(plan.columns)]
 
 
