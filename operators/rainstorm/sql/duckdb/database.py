@@ -1,9 +1,15 @@
-"""An in-memory DuckDB database that can reach no file, host or extension, except for its own memory files."""
+"""An in-memory DuckDB database that can reach no file, host or extension, except for its own memory files.
+
+    with closing(Database()) as database:
+        database.value('SELECT 42::BIGINT')
+
+It calls DuckDB's C interface through `ctypes`, whose functions return a true value when they fail. Only small results
+are fetched as rows. Bulk data is written to a `MemoryFile`, which SQL reads or writes by its path.
+"""
 
 from __future__ import annotations
 
 import copy
-import ctypes
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -11,6 +17,7 @@ from ctypes import byref, c_void_p
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
+from .appender import append_columns, check_lengths
 from .errors import DuckError
 from .instances import take_instance
 from .library import Result, load_library
@@ -27,19 +34,10 @@ if TYPE_CHECKING:
 # DuckDB cannot spill all that a statement works on. One that runs out of memory is repeated with this much more.
 _HEADROOM_BYTES = 1 << 30
 UTC = 'UTC'
-_VECTOR_ROWS = 2048
+# Memory is ample while the limit is more than this many times what is in use.
+_AMPLE_FACTOR = 6
 # The most Parquet row groups that one statement reads.
 GROUP_FILES = 24
-# The number by which the C interface knows each type, and the bytes of a value.
-_FIXED_TYPES = {
-    'BOOLEAN': (1, 1),
-    'INTEGER': (4, 4),
-    'BIGINT': (5, 8),
-    'UINTEGER': (8, 4),
-    'UBIGINT': (9, 8),
-    'FLOAT': (10, 4),
-    'DOUBLE': (11, 8),
-}
 
 
 class MemoryFile:
@@ -89,24 +87,34 @@ class Database:
     ) -> None:
         self.time_zone = time_zone
         self._calendar = f"SET TimeZone = {literal(time_zone)}; SET Calendar = 'gregorian'"
-        self._database, self._connection = take_instance(), c_void_p()
-        self._library, self.threads, self.memory_limit = load_library(), threads, memory_limit
+        self._database = take_instance()
+        self._connection = c_void_p()
+        self._library = load_library()
+        self.threads = threads
+        self.memory_limit = memory_limit
         self._threads_min = threads
-        self.seconds = 0.0  # that its statements have taken
-        self._callbacks: list[Any] = []
-        self.home_thread: HomeThread | None = None  # of those callbacks, if they must all run on one
         self._has_extra_threads = False
-        self.failure: BaseException | None = None  # in a callback; the statement raises it, even from within try()
+        self.seconds = 0.0  # the total time of its statements
+
+        self._callbacks: list[Any] = []  # of registered functions; DuckDB does not keep them alive
+        self.home_thread: HomeThread | None = None  # set if all callbacks must run on one thread
+        # An exception in a callback. The statement raises it, even if the call was inside try().
+        self.failure: BaseException | None = None
+
         if self._library.duckdb_connect(self._database, byref(self._connection)):
             raise DuckError('cannot connect to DuckDB')
         self._statements = PreparedStatements(self._connection)
-        self._keeps_plans, self._plan_generation = False, 0
+        self._keeps_plans = False
+        self._plan_generation = 0
+
+        self.file = MemoryFile()
         # Batches have a file of their own, which keeps its pages from one to the next.
-        self.file, self.input = MemoryFile(), MemoryFile()
+        self.input = MemoryFile()
         # For row groups, which only the engine sends, and for the parts of a batch of lines.
         self.group_files = [MemoryFile() for _ in range(GROUP_FILES if hasattr(os, 'memfd_create') else 0)]
         self.lines = '[]'  # the files that `write_lines` has last filled, as an SQL list
         self._files = [self.file, self.input, *self.group_files]
+
         if threads != 1:
             self.run(f'SET threads = {threads}')
         self.table_file = TableFile(spill_directory, self.run) if spill_directory else None
@@ -124,7 +132,9 @@ class Database:
     def connect(self) -> Database:
         """A further connection to the same tables, for another thread. End it with `disconnect`."""
         other = copy.copy(self)
-        other._connection, other.memory_limit, other._keeps_plans = c_void_p(), None, False
+        other._connection = c_void_p()
+        other.memory_limit = None
+        other._keeps_plans = False
         other.home_thread = None
         if self._library.duckdb_connect(self._database, byref(other._connection)):
             raise DuckError('cannot connect to DuckDB')
@@ -155,7 +165,7 @@ class Database:
         if self.table_file and self.table_file.is_used:
             return False
         used = 'SELECT sum(memory_usage_bytes + temporary_storage_bytes)::BIGINT FROM duckdb_memory()'
-        return self.memory_limit is None or 6 * (self.value(used) + further_bytes) < self.memory_limit
+        return self.memory_limit is None or _AMPLE_FACTOR * (self.value(used) + further_bytes) < self.memory_limit
 
     def close(self) -> None:
         self.disconnect()
@@ -172,7 +182,7 @@ class Database:
         return self.table_file.move(tables)
 
     def use_threads(self, threads: int) -> None:
-        """For all further statements. Each change makes DuckDB return the process's free memory to the system."""
+        """Sets the threads of all further statements. Each change makes DuckDB return free memory to the system."""
         threads = max(threads, self._threads_min)
         if threads != self.threads:
             self.run(f'SET threads = {threads}')
@@ -180,7 +190,7 @@ class Database:
 
     @contextmanager
     def at_least(self, threads: int) -> Iterator[None]:
-        """More threads for a statement whose result does not depend on their number."""
+        """Uses more threads within the block, whose results must not depend on their number."""
         if threads <= self.threads:
             yield
             return
@@ -194,11 +204,12 @@ class Database:
 
     @contextmanager
     def keeping_plans(self, generation: int) -> Iterator[None]:
-        """For statements that run in each small flush (`kept_plans.py`). A new `generation` has them planned again."""
+        """Reuses the plans of the statements in the block (`kept_plans.py`). A new `generation` discards those."""
         if generation != self._plan_generation:
             self._plan_generation = generation
             self._statements.kept.drop_all()
-        kept_before, self._keeps_plans = self._keeps_plans, True
+        kept_before = self._keeps_plans
+        self._keeps_plans = True
         try:
             yield
         finally:
@@ -226,8 +237,10 @@ class Database:
         for block in blocks:
             start = 0
             while start < len(block):
+                # Cut at a line's end after a quarter of a part, so that the files fill evenly and in order.
                 end = block.find(b'\n', start + part_bytes // 4) + 1 or len(block)
-                parts[(offset + start) * len(files) // size].append(memoryview(block)[start:end])
+                file_number = (offset + start) * len(files) // size
+                parts[file_number].append(memoryview(block)[start:end])
                 start = end
             offset += len(block)
         for file, part in zip(files, parts):
@@ -237,34 +250,10 @@ class Database:
 
     def load_columns(self, table: str, columns: Mapping[str, tuple[str, bytes]], count: int) -> None:
         """Replaces a table. Each column has a type of fixed width, and `count` values as they are in memory."""
-        library, appender = self._library, c_void_p()
-        if any(len(data) != count * _FIXED_TYPES[kind][1] for kind, data in columns.values()):
-            raise ValueError(f'a column does not have {count} values')
-        definitions = commas(f'{name} {column[0]}' for name, column in columns.items())
+        check_lengths(columns, count)
+        definitions = commas(f'{name} {kind}' for name, (kind, _) in columns.items())
         self.run(f'CREATE OR REPLACE TABLE {table} ({definitions})')
-        types = [c_void_p(library.duckdb_create_logical_type(_FIXED_TYPES[kind][0])) for kind, _ in columns.values()]
-        chunk = c_void_p(library.duckdb_create_data_chunk((c_void_p * len(types))(*types), len(types)))
-        try:
-            has_failed = library.duckdb_appender_create(self._connection, None, table.encode(), byref(appender))
-            for start in range(0, count, _VECTOR_ROWS):
-                self._fill(chunk, columns, start, min(start + _VECTOR_ROWS, count))
-                has_failed = has_failed or library.duckdb_append_data_chunk(appender, chunk)
-            if has_failed or library.duckdb_appender_flush(appender):
-                raise DuckError((library.duckdb_appender_error(appender) or b'cannot append').decode(errors='replace'))
-        finally:
-            library.duckdb_appender_destroy(byref(appender))
-            library.duckdb_destroy_data_chunk(byref(chunk))
-            for logical_type in types:
-                library.duckdb_destroy_logical_type(byref(logical_type))
-
-    def _fill(self, chunk: c_void_p, columns: Mapping[str, tuple[str, bytes]], start: int, end: int) -> None:
-        library = self._library
-        library.duckdb_data_chunk_reset(chunk)
-        for index, (kind, data) in enumerate(columns.values()):
-            values = data[start * _FIXED_TYPES[kind][1] : end * _FIXED_TYPES[kind][1]]
-            vector = library.duckdb_data_chunk_get_vector(chunk, index)
-            ctypes.memmove(library.duckdb_vector_get_data(vector), values, len(values))
-        library.duckdb_data_chunk_set_size(chunk, end - start)
+        append_columns(self._connection, table, columns, count)
 
     def run(self, sql: str) -> int:
         """Runs statements, and returns the number of rows that the last one wrote."""
@@ -282,6 +271,7 @@ class Database:
         return [tuple(cell.decode() for cell in row) for row in self.rows(sql)]
 
     def rows(self, sql: str) -> list[tuple[Any, ...]]:
+        """Runs SQL and returns its rows. If it runs out of memory, it is tried once more with a higher limit."""
         try:
             return self._rows(sql)
         except DuckError as error:
@@ -297,13 +287,16 @@ class Database:
         return rows
 
     def _is_single(self, sql: str) -> bool:
-        statements, text = c_void_p(), with_variables(sql).encode()
+        statements = c_void_p()
+        text = with_variables(sql).encode()
         count: int = self._library.duckdb_extract_statements(self._connection, text, byref(statements))
         self._library.duckdb_destroy_extracted(byref(statements))
         return count == 1
 
     def _rows(self, sql: str) -> list[tuple[Any, ...]]:
-        library, result, began = self._library, Result(), monotonic()
+        library = self._library
+        result = Result()
+        began = monotonic()
         try:
             has_failed = self._execute(sql, result)
             if self.failure is not None:

@@ -1,4 +1,8 @@
-"""The errors of the SQL subpackage."""
+"""The errors of the SQL subpackage. Only `SqlError` and its subclasses are worded for the user.
+
+Such an error can quote the line of the query at fault, with a caret below it. A query may contain URLs with passwords,
+so those are masked.
+"""
 
 from __future__ import annotations
 
@@ -6,10 +10,18 @@ import re
 from collections.abc import Callable
 from typing import NamedTuple
 
-# As in `src/job/location.ts`. The engine cannot recognize a URL of which an error shows only the end.
+# These three match `src/job/location.ts`. The engine masks passwords too, but would miss a URL that an excerpt has cut.
+# A URL that ends with its SQL string, or else at white space.
 _URL = re.compile(r"'\w+://(?:[^'\n]|'')*|\w://\S*")
+# `scheme://user:password@`. The password may contain a slash, unless it then looks like a port.
 _USER_AND_PASSWORD = re.compile(r'^([^/]*//[^/:?[]*:)(?:[^/]*|(?!\d+[,/?])[^@]*)@')
+# `?token=value` and the like.
 _SECRET_PARAMETER = re.compile(r'(?i)([?&][\w.-]*(?:password|passwd|secret|token|api[_-]?key|signature)=)[^&]+')
+
+# The most characters that an excerpt shows of its line, and the most that precede the caret.
+_EXCERPT_WIDTH = 100
+_BEFORE_CARET_MAX = 60
+# DuckDB's messages about a missing column or field.
 _UNKNOWN_NAME = re.compile(r'invalid query: (?:Referenced column|Column|Could not find key|.* a column named) "(.+?)"')
 
 
@@ -20,7 +32,11 @@ def unknown_name(error: Exception) -> str:
 
 
 def _without_passwords(text: str) -> str:
-    return _URL.sub(lambda url: _SECRET_PARAMETER.sub(r'\1***', _USER_AND_PASSWORD.sub(r'\1***@', url[0])), text)
+    def masked(url: re.Match[str]) -> str:
+        without_password = _USER_AND_PASSWORD.sub(r'\1***@', url[0])
+        return _SECRET_PARAMETER.sub(r'\1***', without_password)
+
+    return _URL.sub(masked, text)
 
 
 class Place(NamedTuple):
@@ -53,10 +69,12 @@ class Place(NamedTuple):
         written = self.sql.split('\n')[self.line - 1]
         line = _without_passwords(written).replace('\t', ' ').replace('\0', ' ')
         column = len(_without_passwords(written[: self.column - 1]))
-        start = max(0, column - 60)
+        start = max(0, column - _BEFORE_CARET_MAX)
+        end = start + _EXCERPT_WIDTH
         label = f'LINE {self.line}: {"..." if start else ""}'
-        shown = line[start : start + 100] + ('...' if len(line) > start + 100 else '')
-        return f'{label}{shown}\n{" " * (len(label) + column - start)}^'
+        shown = line[start:end] + ('...' if len(line) > end else '')
+        indent = ' ' * (len(label) + column - start)
+        return f'{label}{shown}\n{indent}^'
 
 
 class SqlError(Exception):
@@ -72,9 +90,10 @@ class SqlError(Exception):
         self.place = place
         self.table = table
         self.near = near
-        self.position = ''  # of the place in its file
+        self.position = ''  # where the place is in the user's file
         self.notes = ''  # further lines, which follow the place
-        self.attempt: Callable[[str], object] | None = None  # repeats what has failed, for another script
+        # Repeats the failed work on another script, so that the fault can be located by trying parts of this one.
+        self.attempt: Callable[[str], object] | None = None
 
     def __str__(self) -> str:
         excerpt = f'\n\n{self.place.excerpt()} {self.position}'.rstrip() if self.place else ''

@@ -1,5 +1,10 @@
 """Plans a statement over stores once, and runs that plan in flush after flush. That halves its time for a few rows.
 
+From one flush to the next, a statement differs only in its *variables*: the `step` that it gives to its rows, and
+*bounds* such as `step > 41`, which select the new rows of a store. A kept plan reads those from sequences:
+
+    WHERE step > 41   becomes   WHERE (step > 41 AND step > currval('bound0'))
+
 DuckDB plans a prepared statement again in every run if it reads a table, because some optimizers build statistics into
 the plan. It does not do so for one that was prepared under EXPLAIN ANALYZE.
 
@@ -31,7 +36,7 @@ RUNS_BEFORE_KEEPING = 3
 # A run that takes more processor time than this has done much work (4).
 LIGHT_SECONDS_MAX = 0.03
 _STATEMENTS_MAX = 500
-# A statement may have so many different bounds.
+# One sequence for each distinct bound. A statement with more bounds is not kept.
 _BOUND_SEQUENCES = ('bound0', 'bound1')
 _STEP_SEQUENCE = 'inserted_step'
 _SEQUENCES = (*_BOUND_SEQUENCES, _STEP_SEQUENCE)
@@ -84,8 +89,12 @@ class _Values:
 
 
 class _Statement:
+    """One statement and its plan. `texts` are the pieces of SQL around its variables."""
+
     def __init__(self, name: str, texts: tuple[str, ...]) -> None:
-        self.name, self._texts = name, texts
+        self.name = name
+        self._texts = texts
+        # For each variable, a match if it is a bound. Only the end of the text before it needs to be searched.
         self._comparisons = [_BOUND.search(text[-12:]) for text in texts[:-1]]
         self.planned: _Values | None = None
         self.execution = c_void_p()  # the prepared EXECUTE of that plan (6)
@@ -93,7 +102,7 @@ class _Statement:
         self.runs = 0  # with those constants
         self.is_reusable = True  # until its plan shows otherwise (5)
 
-    def sort(self, variables: list[int]) -> _Values:
+    def classify(self, variables: list[int]) -> _Values:
         values = _Values()
         for text, comparison, value in zip(self._texts, self._comparisons, variables):
             if comparison:
@@ -107,11 +116,16 @@ class _Statement:
         return values
 
     def fits(self, values: _Values) -> bool:
+        """Whether the kept plan can run with these values.
+
+        No bound may be below the one that it was planned for (3).
+        """
         if self.planned is None or self.planned.constants != values.constants:
             return False
         return all(now >= planned for now, planned in zip(values.bounds, self.planned.bounds))
 
     def sql(self, variables: list[int], bounds: list[int]) -> str:
+        """The text to plan, which reads its bounds and its step from sequences."""
         sql = self._texts[0]
         for comparison, value, following in zip(self._comparisons, variables, self._texts[1:]):
             if comparison:
@@ -144,13 +158,14 @@ def operators_of(explanation: str) -> set[str]:
 
 
 class KeptPlans:
-    """Those of a database's first connection. Do not use them within a transaction, which a failure would abort.
+    """The plans of a database's first connection. Do not use them in a transaction, which a failure would abort.
 
     Call `drop_all` before closing the connection.
     """
 
     def __init__(self, connection: c_void_p) -> None:
-        self._library, self._connection = load_library(), connection
+        self._library = load_library()
+        self._connection = connection
         self._statements: dict[tuple[str, ...], _Statement] = {}
         self._sequences: dict[str, int] = {}  # their present values
         self._setter = c_void_p()  # `_SET_SEQUENCES`, once it is prepared
@@ -162,7 +177,7 @@ class KeptPlans:
         if len(variables) < len(given) or not sql.startswith(('INSERT INTO ', 'SELECT ')):
             return None
         statement = self._statement(texts)
-        values = statement.sort(variables)
+        values = statement.classify(variables)
         if not (statement.fits(values) or self._plan_if_due(statement, variables, values)):
             return None
         if not self._set_sequences(values):
@@ -183,8 +198,10 @@ class KeptPlans:
         return self._statements[texts]
 
     def _plan_if_due(self, statement: _Statement, variables: list[int], values: _Values) -> bool:
+        """Counts a run, and plans the statement once it has run often enough. Returns whether it now has a plan."""
         if statement.constants != values.constants:
-            statement.constants, statement.runs = values.constants, 0
+            statement.constants = values.constants
+            statement.runs = 0
         statement.runs += 1
         has_many_bounds = len(values.bounds) > len(_BOUND_SEQUENCES)
         if not statement.is_reusable or statement.runs <= RUNS_BEFORE_KEEPING or has_many_bounds:
@@ -205,12 +222,14 @@ class KeptPlans:
         return statement.is_reusable
 
     def _set_sequences(self, values: _Values) -> bool:
+        """Gives the sequences the values of a run, unless they have them. Returns False if that fails."""
         wanted = dict(zip(_BOUND_SEQUENCES, values.bounds))
         if values.step is not None:
             wanted[_STEP_SEQUENCE] = values.step
         if wanted.items() <= self._sequences.items():
             return True
-        library, result = self._library, Result()
+        library = self._library
+        result = Result()
         if not self._setter and library.duckdb_prepare(self._connection, _SET_SEQUENCES.encode(), byref(self._setter)):
             library.duckdb_destroy_prepare(byref(self._setter))
             return False
@@ -232,7 +251,7 @@ class KeptPlans:
         if statement.planned is not None:
             statement.planned = None
             self._library.duckdb_destroy_prepare(byref(statement.execution))
-            self._succeeds(f'DEALLOCATE {statement.name}')  # otherwise the next plan of that name replaces it
+            self._succeeds(f'DEALLOCATE {statement.name}')  # If this fails, the next plan of that name replaces it.
 
     def _explain(self, sql: str) -> str:
         """The physical plan as JSON, or an empty list if DuckDB cannot give it."""

@@ -25,14 +25,17 @@ _CATALOG_CHANGES = ('CREATE TABLE ', 'CREATE OR REPLACE TABLE ', 'DROP TABLE ', 
 
 
 class PreparedStatements:
-    """Those of one connection. Call `clear` before closing it."""
+    """The statements of one connection, each known by the `texts` around its variables. Call `clear` before closing."""
 
     def __init__(self, connection: c_void_p) -> None:
-        self._library, self._connection = load_library(), connection
+        self._library = load_library()
+        self._connection = connection
         self._runs: dict[tuple[str, ...], int] = {}
         self._prepared: dict[tuple[str, ...], c_void_p] = {}
-        self._planned: set[tuple[str, ...]] = set()  # those with a text
-        self._due: list[tuple[str, ...]] = []  # a failure to prepare one would abort the open transaction
+        # The statements with a `text_variable` that were prepared since the catalog last changed.
+        self._planned: set[tuple[str, ...]] = set()
+        # These wait for the open transaction to end, because a failure to prepare one would abort it.
+        self._due: list[tuple[str, ...]] = []
         self._is_in_transaction = False
         self.kept = KeptPlans(connection)
 
@@ -49,8 +52,10 @@ class PreparedStatements:
         texts, values = split_variables(sql)
         if any(isinstance(value, str) for value in values):
             statement = self._find_planned(texts)
+        elif sql.startswith(_BEGINNINGS) and len(sql) <= _LENGTH_MAX:
+            statement = self._find(texts)
         else:
-            statement = self._find(texts) if sql.startswith(_BEGINNINGS) and len(sql) <= _LENGTH_MAX else None
+            statement = None
         if statement is None:
             return bool(self._library.duckdb_query(self._connection, with_variables(sql).encode(), byref(result)))
         for number, value in enumerate(values, 1):
@@ -61,6 +66,7 @@ class PreparedStatements:
         return bool(self._library.duckdb_execute_prepared(statement, byref(result)))
 
     def _find(self, texts: tuple[str, ...]) -> c_void_p | None:
+        """Counts a run, and returns the prepared statement once it has run often enough."""
         if texts not in self._runs and len(self._runs) >= _STATEMENTS_MAX:
             self.clear()
         runs = self._runs.get(texts, 0)
@@ -71,6 +77,7 @@ class PreparedStatements:
         return self._prepared.get(texts)
 
     def _find_planned(self, texts: tuple[str, ...]) -> c_void_p | None:
+        """A statement with a `text_variable`, which is prepared on its first run."""
         if texts not in self._planned:
             self._planned.add(texts)
             self._prepare(texts)

@@ -1,5 +1,9 @@
 """Lets DuckDB call Python functions.
 
+`PythonCalls` registers each as a scalar function. DuckDB calls back with a *chunk* of rows, and a `_Caller` runs the
+function for each row. A *cell* is a result as DuckDB stores it, and an *outcome* is a text by which two results or
+failures are compared.
+
 1. An exception is an error about the data, so it rejects its row, and `try()` catches it.
 2. A row is retracted by computing it again, so a function must repeat its results, including its exceptions. One that
    does not ends the query, whatever `try()` does. Its first calls are made twice, recent results are compared whenever
@@ -29,8 +33,10 @@ from .text import identifier
 from .types import DataType
 from .vectors import cell_maker, lacks_numbers, logical_type, read_vector, write_vector
 
-# For each function (2). A remembered call takes about 100 bytes.
-REPEATED_CALLS, REMEMBERED_CALLS, PROBES = 100, 100_000, 8
+# The limits of the checks for determinism, for each function (2).
+REPEATED_CALLS = 100
+REMEMBERED_CALLS = 100_000  # about 100 bytes each
+PROBES = 8
 PROBE_BYTES_MAX = 4096
 _SHOWN_CHARACTERS = 100
 _CALL = ctypes.CFUNCTYPE(None, c_void_p, c_void_p, c_void_p)
@@ -62,7 +68,7 @@ class PythonFunction:
 
 
 class _RowError(Exception):
-    """`kind` is the part of the failure that must repeat."""
+    """A call has failed for one row. When it is repeated, `kind` must be the same, but the message may differ."""
 
     def __init__(self, message: str, kind: str) -> None:
         super().__init__(message)
@@ -85,7 +91,7 @@ def check_function_names(functions: Sequence[PythonFunction]) -> None:
 def _is_free(database: Database, name: str) -> bool:
     """Whether `name(1)` is parsed as a call of that function, which DuckDB's catalog lacks."""
     try:
-        call = Syntax(database).parse(f'SELECT {name}(1)')['select_list'][0]
+        call = Syntax(database).expression(f'{name}(1)')
     except SqlError:
         return False
     if function_name(call) != name.lower():
@@ -116,17 +122,19 @@ class PythonCalls:
         return {name: caller.repeat(stored.get(name, {})) for name, caller in self._callers.items()}
 
     def _register(self, caller: _Caller) -> None:
-        library, function = load_library(), caller.function
+        library = load_library()
+        function = caller.function
         bind = _BIND(lambda info: self._bind(function, c_void_p(info)))
-        call = _CALL(lambda *arguments: self._home.call(partial(self._call, caller, *arguments)))  # (3)
+        # DuckDB may call from any of its threads, so the call is handed to the owning one (3).
+        call = _CALL(lambda *arguments: self._home.call(partial(self._call, caller, *arguments)))
         handle = c_void_p(library.duckdb_create_scalar_function())
         library.duckdb_scalar_function_set_name(handle, function.name.encode())
-        for place, declared in enumerate((function.result, *function.parameters)):
-            kind = logical_type(declared.kind, is_parameter=place > 0)
-            if place > 0:
-                library.duckdb_scalar_function_add_parameter(handle, kind)
-            else:
-                library.duckdb_scalar_function_set_return_type(handle, kind)
+        kind = logical_type(function.result.kind, is_parameter=False)
+        library.duckdb_scalar_function_set_return_type(handle, kind)
+        library.duckdb_destroy_logical_type(byref(kind))
+        for parameter in function.parameters:
+            kind = logical_type(parameter.kind, is_parameter=True)
+            library.duckdb_scalar_function_add_parameter(handle, kind)
             library.duckdb_destroy_logical_type(byref(kind))
         library.duckdb_scalar_function_set_special_handling(handle)  # it gets nulls too
         library.duckdb_scalar_function_set_bind(handle, bind)
@@ -137,6 +145,7 @@ class PythonCalls:
             library.duckdb_destroy_scalar_function(byref(handle))
 
     def _bind(self, function: PythonFunction, info: c_void_p) -> None:
+        """Checks the arguments of Decimal parameters while a query is bound. DuckDB lets those take any type."""
         library = load_library()
         try:
             for place, declared in enumerate(function.parameters):
@@ -154,7 +163,9 @@ class PythonCalls:
         self._database.interrupt()
 
     def _call(self, caller: _Caller, info: int, chunk: int, output: int) -> None:
-        problem, began = 'the query has ended', monotonic()
+        """Computes a chunk. No exception can pass through DuckDB, so each is reported or saved instead."""
+        problem = 'the query has ended'
+        began = monotonic()
         try:
             if self._database.failure is None:
                 caller.fill(chunk, output)
@@ -164,7 +175,7 @@ class PythonCalls:
         except BaseException as error:
             self._database.failure = error
         finally:
-            self._database.seconds -= monotonic() - began  # unlike DuckDB's, this time grows with the rows
+            self._database.seconds -= monotonic() - began  # Only DuckDB's own time counts there.
         load_library().duckdb_scalar_function_set_error(c_void_p(info), problem.encode(errors='backslashreplace'))
 
 
@@ -179,7 +190,9 @@ class _Caller:
         self._probes: dict[bytes, str] = {}
 
     def fill(self, chunk: int, output: int) -> None:
-        library, function = load_library(), self.function
+        """Writes the result for each row of `chunk` to the vector `output`."""
+        library = load_library()
+        function = self.function
         count = library.duckdb_data_chunk_get_size(chunk)
         try:
             columns = [
@@ -197,6 +210,7 @@ class _Caller:
         write_vector(output, cells, function.result.kind)
 
     def _checked_cell(self, arguments: tuple[Any, ...]) -> Any:
+        """Calls the function, and compares its outcome with any earlier one for the same arguments (2)."""
         key = hash(repr(arguments))
         cell = self._cell(arguments)
         outcome = _outcome(cell)
@@ -213,6 +227,7 @@ class _Caller:
         return cell
 
     def _note_first(self, arguments: tuple[Any, ...], outcome: str) -> None:
+        """Repeats one of the first calls, and keeps it as a probe if there is room."""
         self._repeats_left -= 1
         if _outcome(self._cell(arguments)) != outcome:
             raise self._drift(arguments)
@@ -221,7 +236,7 @@ class _Caller:
             self._probes[pickled] = outcome
 
     def _cell(self, arguments: tuple[Any, ...]) -> Any:
-        """The result in the form of a vector, or a `_RowError`. The function may change the lists that it gets."""
+        """Returns the cell of a call, or a `_RowError`. Lists are copied, because the function may change them."""
         function = self.function
         try:
             result = function.call(*(map(_copied, arguments) if self._has_lists else arguments))

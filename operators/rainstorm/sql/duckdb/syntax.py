@@ -1,4 +1,11 @@
-"""DuckDB's syntax trees, as `json_serialize_sql` returns them, and their conversion from and to text."""
+"""DuckDB's syntax trees, as `json_serialize_sql` returns them, and their conversion from and to text.
+
+A node is a dictionary. Only expressions have a `class`, and `query_location` is a node's byte offset in the text:
+
+    {'class': 'COLUMN_REF', 'type': 'COLUMN_REF', 'alias': '', 'column_names': ['c0'], 'query_location': 7}
+
+The compiler calls the columns of a relation `c0, c1, ...`, so several functions here take or return their numbers.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +38,7 @@ def walk(tree: Any) -> Iterator[Tree]:
 
 
 def is_constant(node: Tree) -> bool:
-    """Most nodes of a large query are."""
+    """Most nodes of a large query are constants, so traversals save time by not looking inside them."""
     return node.get('class') == 'CONSTANT'
 
 
@@ -189,6 +196,19 @@ class Syntax:
             raise at_place('the query contains a NUL character', sql, sql.encode().index(0))
         return self._parse(sql, sql, 0)
 
+    def expression(self, sql: str) -> Tree:
+        """The node of a single expression."""
+        node: Tree = self.parse(f'SELECT {sql}')['select_list'][0]
+        return node
+
+    def parse_at(self, sql: str, place: int) -> Tree:
+        """Parses generated SQL, so that an error in any of its nodes points at the byte `place` of the user's text."""
+        query = self.parse(sql)
+        for node in walk(query):
+            if 'query_location' in node:
+                node['query_location'] = place
+        return query
+
     def parse_part(self, sql: str, start: int, end: int, before: str = '', after: str = '') -> Tree:
         """The node of the query `before + sql[start:end] + after`. Its places, and that of an error, are in `sql`."""
         shift = len(sql[:start].encode()) - len(before)  # DuckDB counts places in bytes
@@ -199,6 +219,7 @@ class Syntax:
         return query
 
     def _parse(self, query: str, sql: str, shift: int) -> Tree:
+        """Parses `query`. An error points into the user's `sql`, in which the query begins at the byte `shift`."""
         parsed = self._serialized_tree(query)
         if parsed['error'] and parsed['error_type'].replace(' ', '_') != 'not_implemented':
             position = parsed.get('position')
@@ -244,6 +265,12 @@ class Syntax:
             query = self.query({**self._template, 'select_list': [{**expression, 'alias': ''}]})
             self._texts[known] = query.removeprefix('SELECT ')
         return self._texts[known]
+
+    def with_name_of(self, before: Tree, after: Tree) -> Tree:
+        """Gives `after`, a rewritten item of a select list, the column name that `before` had."""
+        if after == before or before.get('alias') or any(node.get('class') == 'STAR' for node in walk(before)):
+            return after
+        return {**after, 'alias': self.text(before)}
 
     def table(self, table: Tree) -> str:
         """An item of a FROM clause as text."""

@@ -32,10 +32,11 @@ _SETTINGS = (
 
 
 class TableFile:
-    """`run` runs a statement, and returns the number of rows that it wrote."""
+    """The scratch file of one database. `run` runs a statement there, and returns the number of rows that it wrote."""
 
     def __init__(self, folder: str, run: Callable[[str], int]) -> None:
-        self._folder, self._run = folder, run
+        self._folder = folder
+        self._run = run
         self._catalog = _IN_MEMORY
         self._bytes_after_move = 0
 
@@ -49,7 +50,8 @@ class TableFile:
 
     def move(self, tables: Sequence[str]) -> dict[str, int]:
         """Moves tables to a new file, and returns their row counts. Rows keep their order, but not their ids."""
-        old, new = self._catalog, f'tables_{os.urandom(8).hex()}'
+        old = self._catalog
+        new = f'tables_{os.urandom(8).hex()}'
         os.makedirs(self._folder, exist_ok=True)
         for setting in _SETTINGS:
             self._run(setting)
@@ -68,7 +70,7 @@ class TableFile:
         return counts
 
     def remove(self) -> None:
-        """Call this after closing the database, which removes the folder only if it has created it."""
+        """Removes the folder after the database has closed. DuckDB would do so only if it had created the folder."""
         if self.is_used and os.path.isdir(self._folder):
             import shutil
 

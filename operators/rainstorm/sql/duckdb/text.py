@@ -1,9 +1,22 @@
-"""Pieces of SQL text. In generated queries the columns of a relation are `c0, c1, ...`, and `w` is a row's weight."""
+"""Helpers that write SQL text.
+
+In generated queries the columns of a relation are `c0, c1, ...`. `w` is a row's weight, which is negative for a
+retraction, and `h` is the hash of its key.
+
+A statement can have three kinds of placeholder. Each is enclosed in NUL characters, which no user's query contains:
+
+    name     a *parameter*, which `bind` replaces with text
+    #42      a *variable* with its value, which stays until the statement runs
+    -text    text that is needed only if there may be retractions
+"""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
+
+# A string or a quoted name.
+_QUOTED = "(?:'[^']*')+|" + '"[^"]*"'
 
 
 def literal(text: str) -> str:
@@ -47,7 +60,7 @@ def union_all(queries: Iterable[str]) -> str:
 
 
 def parameter(name: str) -> str:
-    """A place in a statement that `bind` fills in. No query contains NUL, so user text cannot imitate one."""
+    """A place in a statement that `bind` fills in."""
     return f'\0{name}\0'
 
 
@@ -57,7 +70,7 @@ def variable(value: int) -> str:
 
 
 def text_variable(text: str) -> str:
-    """The same for a VARCHAR without NUL."""
+    """Like `variable`, for a VARCHAR without NUL."""
     return f'(\0#{literal(text)}\0)::VARCHAR'
 
 
@@ -67,22 +80,28 @@ def for_retractions(text: str) -> str:
 
 
 def with_retractions(statement: str, are_possible: bool) -> str:
-    """Keeps or drops those parts, and binds nothing else."""
+    """Keeps or drops the parts that are marked by `for_retractions`, and binds nothing else."""
     parts = statement.split('\0')
     for position in range(1, len(parts), 2):
         name = parts[position]
-        parts[position] = name[1:] * are_possible if name[0] == '-' else parameter(name)
+        if name[0] == '-':
+            parts[position] = name[1:] if are_possible else ''
+        else:
+            parts[position] = parameter(name)
     return ''.join(parts)
 
 
 def bind(statement: str, values: Mapping[str, str]) -> str:
+    """Fills in the parameters. Variables stay marked, and the parts for retractions are kept."""
     parts = statement.split('\0')  # text and the names of parameters, in turn
     for position in range(1, len(parts), 2):
         name = parts[position]
         if name[0] == '#':
             parts[position] = parameter(name)
+        elif name[0] == '-':
+            parts[position] = name[1:]
         else:
-            parts[position] = name[1:] if name[0] == '-' else values[name]
+            parts[position] = values[name]
     return ''.join(parts)
 
 
@@ -121,6 +140,11 @@ def cancelled(rows: str, names: Sequence[str], variants: Sequence[str]) -> str:
     return f'SELECT {commas(names, weight)} FROM ({rows}){grouping}'
 
 
+def negated(rows: str, names: Sequence[str]) -> str:
+    """The retractions of these rows."""
+    return f'SELECT {commas(names, "-w AS w")} FROM ({rows})'
+
+
 def expanded(rows: str) -> str:
     """Each row as often as its weight says, with the weight 1."""
     return f'SELECT * EXCLUDE (copy) REPLACE (1::BIGINT AS w) FROM (SELECT *, unnest(range(w)) AS copy FROM ({rows}))'
@@ -145,7 +169,7 @@ def distinct_names(names: Iterable[str]) -> list[str]:
 
 
 def without_nul(sql: str) -> str:
-    """DuckDB prints a folded chr(0) as the character itself, which its parser does not read."""
+    """Spells each NUL in a string as chr(0). DuckDB's plans have the character itself, which its parser refuses."""
 
     def spelled(quoted: re.Match[str]) -> str:
         text = quoted[0]
@@ -153,4 +177,4 @@ def without_nul(sql: str) -> str:
             return text
         return '(' + text.replace('\0', "' || chr(0) || '") + ')'
 
-    return re.sub("(?:'[^']*')+|" + '"[^"]*"', spelled, sql) if '\0' in sql else sql
+    return re.sub(_QUOTED, spelled, sql) if '\0' in sql else sql

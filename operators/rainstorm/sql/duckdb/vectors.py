@@ -1,4 +1,11 @@
-"""Reads DuckDB's vectors as Python values, and fills them, for the types that a Python function can have."""
+"""Reads DuckDB's vectors as Python values, and fills them, for the types that a Python function can have.
+
+A *vector* is one column of a chunk of rows, given by its address. It has an array of fixed-width *cells*, such as the
+days since 1970 of a date, and a *validity* mask with a 0 bit for each null. The cell of a list is an offset and a
+length in a child vector, which has the items of all lists.
+
+A `kind` is a RainStorm type as a tuple, such as ('int64',) or ('list', ('string',)).
+"""
 
 from __future__ import annotations
 
@@ -15,8 +22,20 @@ from .library import load_library
 from .types import DECIMAL_DIGITS_MAX, DEFAULT_SCALE, DataType
 
 # The numbers by which the C interface knows the types.
-BOOLEAN, BIGINT, FLOAT, DOUBLE, DATE, HUGEINT, VARCHAR, BLOB = 1, 5, 10, 11, 13, 16, 17, 18
-DECIMAL, LIST, TIMESTAMPTZ, ANY, NULL = 19, 24, 31, 34, 36
+BOOLEAN = 1
+BIGINT = 5
+FLOAT = 10
+DOUBLE = 11
+DATE = 13
+HUGEINT = 16
+VARCHAR = 17
+BLOB = 18
+DECIMAL = 19
+LIST = 24
+TIMESTAMPTZ = 31
+ANY = 34
+NULL = 36
+# The `struct` code of each type. The types 2 to 9 are the signed and unsigned integers of 1, 2, 4 and 8 bytes.
 _INTEGER_CODES = dict(zip(range(2, 10), 'bhiqBHIQ'))
 _CODES = {**_INTEGER_CODES, BOOLEAN: '?', FLOAT: 'f', DOUBLE: 'd', DATE: 'i', TIMESTAMPTZ: 'q'}
 _NUMBERS = frozenset((*_INTEGER_CODES, HUGEINT, FLOAT, DOUBLE, DECIMAL, NULL))
@@ -30,25 +49,27 @@ _RESULT_TYPES = {
     'timestamptz': TIMESTAMPTZ,
     'decimal': DECIMAL,
 }
-# A sum of integers is a HUGEINT. Any one type of decimal would round some others, so those come as they are.
+# An int parameter must accept a sum, which is a HUGEINT. A decimal comes in its own type, because a cast could round
+# it.
 _PARAMETER_TYPES = {**_RESULT_TYPES, 'int64': HUGEINT, 'decimal': ANY}
 _STRING = struct.Struct('<I4xQ')  # the length, a prefix and a pointer
-_INLINED_BYTES_MAX = 12
+_INLINED_BYTES_MAX = 12  # A string this short directly follows its length.
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 _MICROSECOND = timedelta(microseconds=1)
 
 
 def logical_type(kind: DataType, is_parameter: bool) -> c_void_p:
-    """The caller destroys it."""
+    """Creates DuckDB's type for a parameter or a result. The caller must destroy it."""
     library = load_library()
+    type_ids = _PARAMETER_TYPES if is_parameter else _RESULT_TYPES
     if kind[0] == 'list':
         item = logical_type(kind[1], is_parameter)
         made = library.duckdb_create_list_type(item)
         library.duckdb_destroy_logical_type(byref(item))
-    elif (number := (_PARAMETER_TYPES if is_parameter else _RESULT_TYPES)[kind[0]]) == DECIMAL:
+    elif type_ids[kind[0]] == DECIMAL:
         made = library.duckdb_create_decimal_type(DECIMAL_DIGITS_MAX, DEFAULT_SCALE)
     else:
-        made = library.duckdb_create_logical_type(number)
+        made = library.duckdb_create_logical_type(type_ids[kind[0]])
     return c_void_p(made)
 
 
@@ -65,14 +86,18 @@ def lacks_numbers(given: c_void_p, kind: DataType) -> bool:
 
 
 def read_vector(vector: int, count: int, kind: DataType) -> list[Any]:
-    """Raises OverflowError or ValueError for a date that Python cannot hold."""
+    """The values of a vector. Raises OverflowError or ValueError for a date that Python cannot hold."""
     return _reader(vector, count, kind)(0, count)
 
 
 def _reader(vector: int, count: int, kind: DataType) -> Callable[[int, int], list[Any]]:
-    """What reads so many values from a row on. A vector of items may have others that belong to no list."""
+    """A function that reads a range of rows.
+
+    It converts only those, because a child vector may have cells that belong to no list.
+    """
     library = load_library()
-    data, validity = library.duckdb_vector_get_data(vector), library.duckdb_vector_get_validity(vector)
+    data = library.duckdb_vector_get_data(vector)
+    validity = library.duckdb_vector_get_validity(vector)
     bits = ctypes.string_at(validity, (count + 7) // 8) if validity else None
     cells, convert = _cells(vector, data, count, kind) if count else ((), None)
 
@@ -87,7 +112,7 @@ def _reader(vector: int, count: int, kind: DataType) -> Callable[[int, int], lis
 
 
 def _cells(vector: int, data: int, count: int, kind: DataType) -> tuple[Sequence[Any], Callable[[Any], Any] | None]:
-    """The stored cells, of which those of nulls are arbitrary, and what turns a cell into its value."""
+    """The cells of a vector, and the function, if one is needed, that converts them. The cell of a null is garbage."""
     library = load_library()
     if kind[0] == 'list':
         child = library.duckdb_list_vector_get_child(vector)
@@ -104,22 +129,29 @@ def _cells(vector: int, data: int, count: int, kind: DataType) -> tuple[Sequence
         if kind[0] == 'binary':
             return range(0, len(raw), 16), bytes_at
         return range(0, len(raw), 16), lambda start: bytes_at(start).decode()
-    if kind[0] != 'decimal':
-        return _numbers(data, count, _PARAMETER_TYPES[kind[0]]), _FROM_CELL.get(kind[0])
+    if kind[0] == 'decimal':
+        return _decimal_cells(vector, data, count)
+    return _numbers(data, count, _PARAMETER_TYPES[kind[0]]), _FROM_CELL.get(kind[0])
+
+
+def _decimal_cells(vector: int, data: int, count: int) -> tuple[Sequence[Any], Callable[[Any], Decimal]]:
+    """`_cells` for a Decimal parameter, whose vector may have any type of number."""
+    library = load_library()
     given = c_void_p(library.duckdb_vector_get_column_type(vector))
-    number, exponent = library.duckdb_get_type_id(given), ''
-    if number == DECIMAL:
-        number, exponent = library.duckdb_decimal_internal_type(given), f'e-{library.duckdb_decimal_scale(given)}'
+    type_id = library.duckdb_get_type_id(given)
+    exponent = ''
+    if type_id == DECIMAL:  # It is stored as a scaled integer.
+        type_id = library.duckdb_decimal_internal_type(given)
+        exponent = f'e-{library.duckdb_decimal_scale(given)}'
     library.duckdb_destroy_logical_type(byref(given))
-    return [None] * count if number == NULL else _numbers(data, count, number), lambda digits: Decimal(
-        f'{digits}{exponent}'
-    )
+    cells = [None] * count if type_id == NULL else _numbers(data, count, type_id)
+    return cells, lambda digits: Decimal(f'{digits}{exponent}')
 
 
-def _numbers(data: int, count: int, number: int) -> Sequence[Any]:
-    if number == HUGEINT:
+def _numbers(data: int, count: int, type_id: int) -> Sequence[Any]:
+    if type_id == HUGEINT:
         return [(high << 64) + low for low, high in struct.iter_unpack('<Qq', ctypes.string_at(data, 16 * count))]
-    layout = f'<{count}{_CODES[number]}'
+    layout = f'<{count}{_CODES[type_id]}'
     return struct.unpack(layout, ctypes.string_at(data, struct.calcsize(layout)))
 
 
@@ -134,13 +166,15 @@ _FROM_CELL: dict[str, Callable[[Any], Any]] = {
 
 
 def cell_maker(kind: DataType) -> Callable[[Any], Any]:
-    """What turns a result into a cell for `write_vector`. It raises TypeError or ValueError if that is not exact."""
+    """A function that turns a result into a cell. It raises TypeError or ValueError if the result does not fit."""
     if kind[0] != 'list':
         return _TO_CELL[kind[0]]
-    item = cell_maker(kind[1])
-    return lambda value: [
-        None if element is None else item(element) for element in _checked(value, (list, tuple), 'a list')
-    ]
+    item_cell = cell_maker(kind[1])
+
+    def list_cell(value: Any) -> list[Any]:
+        return [None if item is None else item_cell(item) for item in _checked(value, (list, tuple), 'a list')]
+
+    return list_cell
 
 
 def _checked(value: Any, kinds: Any, described: str) -> Any:
@@ -179,8 +213,9 @@ def _date(value: Any) -> int:
 
 
 def _timestamp(value: Any) -> int:
-    has_zone = _checked(value, datetime, 'a datetime').utcoffset() is not None
-    return int(((value if has_zone else value.replace(tzinfo=timezone.utc)) - _EPOCH) // _MICROSECOND)
+    if _checked(value, datetime, 'a datetime').utcoffset() is None:
+        value = value.replace(tzinfo=timezone.utc)
+    return int((value - _EPOCH) // _MICROSECOND)
 
 
 _TO_CELL: dict[str, Callable[[Any], Any]] = {
@@ -196,10 +231,12 @@ _TO_CELL: dict[str, Callable[[Any], Any]] = {
 
 
 def write_vector(vector: int, cells: Sequence[Any], kind: DataType) -> None:
+    """Fills a vector with cells from `cell_maker`, and with a null for each None."""
     library = load_library()
     if None in cells:
         library.duckdb_vector_ensure_validity_writable(vector)
-        bits = int(''.join('0' if cell is None else '1' for cell in reversed(cells)), 2) | -1 << len(cells)
+        bits = int(''.join('0' if cell is None else '1' for cell in reversed(cells)), 2)
+        bits |= -1 << len(cells)  # The rest of the last byte stays valid.
         mask = bits.to_bytes(len(cells) // 8 + 1, 'little', signed=True)
         ctypes.memmove(library.duckdb_vector_get_validity(vector), mask, (len(cells) + 7) // 8)
     if kind[0] in ('string', 'binary'):
@@ -219,14 +256,15 @@ def write_vector(vector: int, cells: Sequence[Any], kind: DataType) -> None:
 
 
 def _write_items(vector: int, lists: Sequence[Any], kind: DataType) -> bytes:
-    """Returns the offset and length of each list."""
-    library, items, entries = load_library(), list[Any](), []
+    """Fills the child vector with the items of all lists. Returns the cells of the lists."""
+    library = load_library()
+    items: list[Any] = []
+    entries = []
     for elements in lists:
         entries += [len(items), len(elements or ())]
         items += elements or ()
-    if library.duckdb_list_vector_reserve(vector, len(items)) or library.duckdb_list_vector_set_size(
-        vector, len(items)
-    ):
-        raise MemoryError(f'DuckDB has no room for {len(items):,} items of lists')
+    count = len(items)
+    if library.duckdb_list_vector_reserve(vector, count) or library.duckdb_list_vector_set_size(vector, count):
+        raise MemoryError(f'DuckDB has no room for {count:,} items of lists')
     write_vector(library.duckdb_list_vector_get_child(vector), items, kind)
     return struct.pack(f'<{len(entries)}Q', *entries)
