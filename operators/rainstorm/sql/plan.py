@@ -1,4 +1,11 @@
-"""A compiled query: plain data that is stored with the job. `text.bind` fills in the parameters of its statements."""
+"""A compiled query: plain data that is stored with the job.
+
+The state of a query is in *stores*, which are append-only tables of rows with a weight (1 inserts, -1 retracts). Each
+batch of an `Input` is appended to some of them. A *flush* then runs the `Statement`s that are due, in order. Each
+appends to a further store, and the last store has the results.
+
+The SQL in a plan has parameters, such as the watermark, which `text.bind` fills in when it runs.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +28,7 @@ START = 'start'  # the first flush
 TIME = 'time'  # a watermark has moved
 CLOCK = 'clock'  # the job's clock has moved
 
-# Ends the rule of an operator whose cost is not level. As a member, earlier releases would refuse it.
+# Introduces the last part of `Operator.rule`. That is no member of its own, because earlier releases would refuse it.
 GROWS = '; cost grows with '
 
 RESULT = 'result'
@@ -29,7 +36,7 @@ RESULT = 'result'
 ARRIVAL = 'rowid'
 # The column of a batch that has the position of each change's commit in its database's log.
 COMMIT = 'commit_position'
-# What becomes of the updates, deletes and truncations of a table that stands for its inserts.
+# The values of `other_changes`: what to do with an update, delete or truncation of a table that is read as append-only.
 FAIL, SKIP = 'fail', 'skip'
 # The editions of the rules. State fits only the statements that made it, so a running query keeps its edition when it
 # is compiled again, as for an edit or for wider types. A rule that generates other statements needs a new edition.
@@ -204,11 +211,13 @@ class Plan:
     edition: int = FIRST_EDITION
     # The `Floor.bounds` of each result column that rises with event time, for a later query.
     floors: dict[str, list[tuple[int, str]]] = field(default_factory=dict, compare=False)
-    # These two are not stored, because an edit needs them only of the plan that it has just compiled: the key columns
-    # of the stores of windows and sessions, and the stores whose input is never retracted.
+
+    # The remaining members are not stored. An edit or a submission reads them from the plan that it has just compiled.
+    # For each store of a window or a session, the key columns that the watermark closes.
     closings: dict[str, list[Closing]] = field(default_factory=dict, compare=False)
+    # The stores whose input is never retracted.
     insert_only: list[str] = field(default_factory=list, compare=False)
-    # For each output, the columns that cannot be null as its tables are now. Only submission needs it.
+    # For each output, the columns that cannot be null under the present constraints of its tables.
     never_null: list[list[str]] = field(default_factory=list, compare=False)
 
     def each_output(self) -> list[Plan]:
@@ -216,7 +225,8 @@ class Plan:
         return [self._of_output(output) for output in self.outputs] or [self]
 
     def _of_output(self, output: Output) -> Plan:
-        names, result = list(self.columns), self.stores[-1]
+        names = list(self.columns)
+        result = self.stores[-1]
         renamed = {names[position]: name for position, name in zip(output.positions, output.names)}
         return replace(
             self,
@@ -234,7 +244,7 @@ class Plan:
         )
 
     def rows_of_output(self, number: int) -> str:
-        """What takes the place of the result's store for a plan of `each_output`."""
+        """A FROM item for the rows of one output, with the columns that its plan in `each_output` describes."""
         if not self.outputs:
             return RESULT
         positions = self.outputs[number].positions

@@ -84,7 +84,7 @@ class Table:
     floors: Mapping[str, list[str]] = field(default_factory=dict)
 
     def as_inserts(self, other_changes: str) -> Table:
-        """It has no key, because a deleted row may be inserted again."""
+        """The table of only this one's inserts. It has no key, because a deleted row may be inserted again."""
         return replace(self, changing=False, key=(), has_null_keys=False, other_changes=other_changes)
 
     @property
@@ -106,7 +106,10 @@ class ComputedTime:
 
 @dataclass
 class Input:
-    """How a batch of a table is absorbed. The batch's column cN is the Nth of `columns`, which the query reads."""
+    """How a plan takes in the batches of one table. `Table` explains the members that both have.
+
+    `columns` has only those that the query reads. A batch calls them `c0, c1, ...`, and `key` and `time` are positions.
+    """
 
     name: str
     columns: dict[str, str]
@@ -134,14 +137,15 @@ class Input:
     computed_time: ComputedTime | None = None
     # Whether rows below the watermark are absorbed too, as for a changing table. Closed windows ignore them.
     keeps_late: bool = False
-    # As in `Table`.
     other_changes: str = ''
     is_versioned: bool = False
-    # Whether a batch has the column `COMMIT`, and the store that has all changes until the next flush, if there is one.
+    # Whether a batch has the column `COMMIT`.
     has_commits: bool = False
+    # The store that keeps every change until the next flush, if there is one (`compile/history.py`).
     history: str = ''
-    # Whether each change gets its own watermark (`compile/stamps.py`), and the store that has where that has risen.
+    # Whether each change is judged by the watermark at its own position (`compile/stamps.py`).
     is_stamped: bool = False
+    # If so, the store of the positions at which the watermark has risen.
     rises: str = ''
     # The table whose late rows it gets, with the same columns (`compile/late_rows.py`). No source feeds it then.
     late_of: str = ''
@@ -149,7 +153,9 @@ class Input:
     floors: dict[str, list[str]] = field(default_factory=dict)
 
     def take_traits(self, table: Table) -> None:
-        self.has_null_keys, self.is_versioned = table.has_null_keys, table.is_versioned
+        """Sets the members that follow from the kind of table."""
+        self.has_null_keys = table.has_null_keys
+        self.is_versioned = table.is_versioned
         self.other_changes = table.other_changes
         self.floors = {name: bounds for name, bounds in table.floors.items() if name in self.columns}
         self.keeps_late = table.changing and table.is_timed

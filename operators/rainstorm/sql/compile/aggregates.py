@@ -1,4 +1,15 @@
-"""The rules for GROUP BY. Where the functions allow it, the store holds partial results instead of rows."""
+"""The rules for GROUP BY. `aggregate` uses the first of these that applies:
+
+    _from_sessions   The input is `session()`, and each open session can keep partial results.
+    _from_partials   Every call can be computed from *partial results*, as `avg` can from a sum and a count.
+    _set_by_set      The same holds for ROLLUP, CUBE or GROUPING SETS.
+    _from_rows       Some call, such as `median`, needs all rows of its group.
+
+Here `groups` are the GROUP BY expressions, and `calls` the aggregate calls. `split` collects the partial results that
+the calls need, and `finals` are the expressions that compute the calls from them.
+
+../README.md defines the notation of the formulas.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +56,7 @@ def aggregate(
 ) -> Relation:
     """The output has the groups, then the calls. `sets` are the grouping sets, as positions in `groups`."""
     everything = list(range(len(groups)))
-    is_plain = len(sets) <= 1 and sorted(sets[0] if sets else everything) == everything
+    is_plain = not sets or (len(sets) == 1 and sorted(sets[0]) == everything)
     grouped = builder.project(relation, groups)
     labels = [*grouped.labels, *(builder.label(relation, call) for call in calls)]
     if builder.edition >= LEVEL_COST and not relation.is_static:
@@ -70,8 +81,9 @@ def aggregate(
 def _grouping_set_keys(
     builder: Builder, groups: list[Tree], sets: list[list[int]], calls: list[Tree], grouped: Relation
 ) -> tuple[frozenset[int], ...]:
-    """The groups are a key together with GROUPING() of each column whose null may come from the data or the set."""
-    if len({frozenset(grouping_set) for grouping_set in sets}) < len(sets):
+    """The key of an aggregate with grouping sets: its groups and its GROUPING() calls, if they identify a row."""
+    repeats_a_set = len({frozenset(grouping_set) for grouping_set in sets}) < len(sets)
+    if repeats_a_set:
         return ()
     flags = {len(groups) + n: call for n, call in enumerate(calls) if call['type'] == 'GROUPING_FUNCTION'}
     flagged: set[str] = set()
@@ -110,7 +122,7 @@ def _set_by_set(
         kept = sorted(set(grouping_set))
         own_labels = [*(labels[position] for position in kept), *call_labels]
         part = _from_partials(builder, relation, [groups[position] for position in kept], aggregates, own_labels)
-        if part is None:  # that depends only on the calls, so it is the first set
+        if part is None:  # This depends only on the calls, so no earlier set has added stores.
             return None
         selected = []
         for position, kind in enumerate(types):
@@ -180,11 +192,11 @@ def _from_sessions(
     counts_values = any(call.get('distinct') for call in calls)
     if counts_values and builder.may_level(builder.project(relation, groups), range(len(groups))):
         return None  # the group outlives its sessions, and only `distinct_values.py` keeps its cost level
-    found = session_partials(builder, relation, groups, calls)
-    if found is None:
+    sessions = session_partials(builder, relation, groups, calls)
+    if sessions is None:
         return None
-    operator = _combining(builder, found.partials, len(groups), found.split, found.finals, labels)
-    return recompute(builder, operator, found.partials)
+    operator = _combining(builder, sessions.partials, len(groups), sessions.split, sessions.finals, labels)
+    return recompute(builder, operator, sessions.partials)
 
 
 def _from_partials(
@@ -206,8 +218,10 @@ def _from_partials(
     grouped = builder.project(relation, groups)
     width = len(groups)
     is_level = builder.may_level(grouped, range(width))
+    # A delete can remove the minimum, so changing rows are kept ranked (`extremes.py`).
     may_rank = is_level and not relation.append_only
     is_growing = relation.append_only and not relation.is_static
+    # A pick is a call that returns a value of one row, such as arg_max (`picks.py`).
     may_pick = may_rank or (builder.allows_final_rows and is_growing)
     picks = [pick_of(builder.syntax, call) if may_pick else None for call in calls]
     operands = [pick.operands if pick else operand_of(builder.syntax, call) for call, pick in zip(calls, picks)]
@@ -222,7 +236,7 @@ def _from_partials(
     # Each call is computed from one of three inputs: ranked rows, distinct values, or the rows themselves.
     split = Partials(relation.append_only)
     extremes = Extremes(width)
-    counted: list[int] = []  # the columns of `distinct_values.py`
+    counted: list[int] = []  # the columns whose distinct values are aggregated
     reads_rows = False
     finals = []
     for call, pick, call_operands, result_type in zip(calls, picks, operands, result_types):
@@ -271,7 +285,7 @@ def _with_extremes(
     finals: Sequence[str],
     labels: list[str],
 ) -> Relation:
-    """The general rule over the head H of `extremes.py`, and over the partial results P of any other calls.
+    """The general rule over the top-ranked rows H (`extremes.py`), and the partial results P of any other calls.
 
     changed  = new(H) + new(P)
     new(out) = net(final(all(H)[changed] + all(P)[changed]) - old(out)[changed])
@@ -308,10 +322,10 @@ def _combine(
 ) -> _Totals:
     """Aggregates each change of `rows`, whose first `groups` columns are the groups, before it is stored."""
     key = columns(groups)
-    by = columns(groups + len(split.values))
+    by = columns(groups + len(split.values))  # the groups, and the values that are counted one by one
     stored = columns(len(split.partials), len(by))
     weight = 'count(*)' if split.append_only else 'sum(w)::BIGINT'
-    firsts = commas(key, split.values, [first for first, _ in split.partials], weight)
+    summary = commas(key, split.values, [partial.aggregate for partial in split.partials], weight)
     # With deletes, values that compare equal are counted apart, so that no result shows one that was deleted.
     by_types = [] if split.append_only else builder.expression_types(rows, [*key, *split.values])
     positions = [str(n + 1) for n in range(len(by))]
@@ -321,7 +335,7 @@ def _combine(
     def grouped(selected: str, source: str, names: str = aliases) -> str:
         return f'FROM (SELECT {selected} FROM {source} {grouping} HAVING count(*) > 0) t({names})'
 
-    terms = tuple(replace(term, query=grouped(firsts, f'({term.query})')) for term in rows.terms)
+    terms = tuple(replace(term, query=grouped(summary, f'({term.query})')) for term in rows.terms)
     partials = replace(rows, terms=terms, labels=('',) * len(by + stored), keys=())
     types = builder.expression_types(partials, by + stored)[len(by) :]
 
@@ -332,7 +346,7 @@ def _combine(
             return None
         names = [f'pane{n}' for n in range(len(by + stored))]
         totals = [f'{total}::{kind}' for total, kind in zip(split.combined(names[len(by) :]), types)]
-        source = grouped(firsts, f'({panes.rows})', commas(names, 'w'))
+        source = grouped(summary, f'({panes.rows})', commas(names, 'w'))
         selected = commas(panes.groups, names[groups : len(by)], totals, 'sum(w)::BIGINT')
         return grouped(selected, f'({source}){panes.joined}')
 
@@ -344,7 +358,7 @@ def _combine(
 def _combining(
     builder: Builder, partials: Relation, groups: int, split: Partials, finals: Sequence[str], labels: list[str]
 ) -> Recomputation:
-    """The operator for a relation that has the groups, and then the columns of `split`."""
+    """The operator that computes results from `partials`, whose columns are the groups and then those of `split`."""
     key = columns(groups)
     by = columns(groups + len(split.values))
     stored = columns(len(split.partials), len(by))

@@ -1,4 +1,9 @@
-"""Binds a query to its tables: settles the types that are in doubt, or explains why the query is invalid."""
+"""Binds a query to its tables, or explains why the query is invalid.
+
+Each input becomes an empty DuckDB table, and DuckDB is asked for the columns of the result. Inferred types can be the
+reason why that fails. A column without values in the sample is text, for example, so `sum(fee)` does not bind. Such a
+column is a *doubt* (`doubts.py`), and other types are tried for it before the failure is reported.
+"""
 
 from __future__ import annotations
 
@@ -40,14 +45,27 @@ def _types_of(table: Table) -> dict[str, DataType]:
 
 
 class BoundQuery:
+    """A valid query and the final types of its tables.
+
+    Attributes:
+        query, tables, text: The query, its tables and its SQL, after all rewriting.
+        written, declared_tables: The syntax tree and the tables before that.
+        translation: The rewriting for PostgreSQL's values, if any table has those.
+        described: The name and DuckDB type of each result column.
+        names: The column names of each output.
+    """
+
     def __init__(self, database: Database, sql: str, tables: Mapping[str, Table]) -> None:
-        self.database, self.syntax = database, Syntax(database)
+        self.database = database
+        self.syntax = Syntax(database)
         self.query = Query(self.syntax, sql)
         self.tables = {name: self._table(reference, tables) for name, reference in self.query.references.items()}
-        self.written, self.declared_tables = self.query.node, list(self.tables.values())
+        self.written = self.query.node
+        self.declared_tables = list(self.tables.values())
         self.is_followed = any(table.followed for table in self.tables.values())
         for name, table in self.tables.items():
             self._declare(name, with_numbers(self.query.node, table, self.tables))
+
         self.query.node = with_filenames(self.syntax, self.query.node, self.tables)
         spell_view_times(database, self.syntax, self.query)
         views = {name: tables[name] for name in self.query.script.followed_views if name in tables}
@@ -56,16 +74,18 @@ class BoundQuery:
         column_types = chain.from_iterable(table.columns.values() for table in self.tables.values())
         if any('_ns' in kind for kind in column_types):
             self.query.node = with_microseconds(self.syntax, self.query.node, self._binding_failure)
+
         self.text = self.syntax.query(self.query.node)
         self.described = self._describe()
         check_width(len(self.described))
-        # Of the columns of each output.
         self.names = [distinct_names(name for name, _ in self.described)]
         if (count := len(self.query.script.destinations)) > 1:
             self.names = output_columns(database, self.syntax, self.query.node, count)
 
     def _create(self, name: str, types: Mapping[str, DataType] | None = None) -> None:
-        self._create_table(input_name(list(self.tables).index(name)), types or _types_of(self.tables[name]))
+        """Creates or replaces the empty table of an input, and that of its late rows. `types` override its own."""
+        number = list(self.tables).index(name)
+        self._create_table(input_name(number), types or _types_of(self.tables[name]))
         if self._has_late_rows(name):
             self._create(late_name(name), types)
 
@@ -80,19 +100,22 @@ class BoundQuery:
 
     def _translate(self, views: Mapping[str, Table]) -> Translation:
         """Gives the tables the types in which their columns are stored, and rewrites the query for those."""
-        written, hidden = self.query.node, HiddenViews(self.syntax, self.query.node, views)
+        written = self.query.node
+        # A view that is followed in PostgreSQL is already translated, so an empty table stands in for it.
+        hidden = HiddenViews(self.syntax, written, views)
         for stand_in, name in hidden.names.items():
             self._create_table(stand_in, _types_of(views[name]))
         try:
             declared = self.database.describe(self.syntax.query(hidden.query))
         except DuckError:
-            declared = []  # such as a product with too many decimal places
+            declared = []  # It may still bind once translated, as a product with too many decimal places does.
         for name, table in self.tables.items():
             self._declare(name, stored_table(table))
         inputs = {input_name(n): named for n, named in enumerate(self.tables.items())}
         for stand_in, name in hidden.names.items():
-            inputs[stand_in] = name, stored_table(views[name])
-            self._create_table(stand_in, _types_of(inputs[stand_in][1]))
+            stored = stored_table(views[name])
+            inputs[stand_in] = name, stored
+            self._create_table(stand_in, _types_of(stored))
         translation = translate(self.database, self.syntax, hidden.query, inputs, declared)
         self.query.node = hidden.restored(translation.query)
         read = {node['table_name'] for node in walk(hidden.query) if node.get('type') == 'BASE_TABLE'}
@@ -100,22 +123,29 @@ class BoundQuery:
         return replace(translation, query=self.query.node, original=written, views=list(views), view_inputs=unread)
 
     def _describe(self) -> list[tuple[str, ...]]:
+        """The columns of the result. After each failure to bind, retypes one column and tries again."""
         while True:
             try:
                 return self.database.describe(self.text)
             except DuckError as error:
                 message, position = self._binding_failure() or (error.summary, None)
             failed = [node for node in walk(self.query.node) if position and node.get('query_location') == position]
-            doubts = doubts_in(failed, self.tables)
-            # An error in a macro, or about a field of a text, has no place that names its column.
-            named = doubts_in(with_owners(self.query.node), self.tables) if is_about_text(message) else []
-            suspects = doubts or [(name, path) for name, path in named if not self.tables[name].doubts[path]]
-            is_retyped = any(self._retype(name, path, message, position if doubts else None) for name, path in suspects)
+            suspects = doubts_in(failed, self.tables)
+            suspect_position = position if suspects else None
+            if not suspects and is_about_text(message):
+                # An error in a macro, or about a field of a string, does not point at its column. So suspect every
+                # column without values that the query names.
+                named = doubts_in(with_owners(self.query.node), self.tables)
+                suspects = [(name, path) for name, path in named if not self.tables[name].doubts[path]]
+            is_retyped = any(self._retype(name, path, message, suspect_position) for name, path in suspects)
             if not (is_retyped or self._read_list_as_text(message, position, failed)):
                 raise self._binding_error(explained(self.query.sql, message, position), position, suspects)
 
     def _read_list_as_text(self, message: str, position: int | None, failed: list[Tree]) -> bool:
-        """Finds a column in `Table.lists` that causes a binding failure. The failed expression may have an alias."""
+        """Reads a column of values such as `1,5` as text instead of numbers, if that removes a binding failure.
+
+        The columns that the failed expression names are tried first. It may reach the others through an alias.
+        """
         named = set(map(member_name, walk(failed)))
         suspects = []
         for name, table in self.tables.items():
@@ -135,8 +165,12 @@ class BoundQuery:
             return False
         for kind in TYPES_TO_TRY:
             self._declare(name, with_type(table, path, kind))
-            other, place = self._binding_failure() or ('', None)
-            if not other or (place != position if position else other != message and is_about_text(other)):
+            next_message, next_position = self._binding_failure() or ('', None)
+            if position:
+                is_another_failure = next_position != position
+            else:
+                is_another_failure = next_message != message and is_about_text(next_message)
+            if not next_message or is_another_failure:
                 return True
         self._declare(name, table)
         return False
@@ -148,23 +182,25 @@ class BoundQuery:
         self._create(name)
 
     def tables_with_visible_fields(self) -> set[str]:
-        """The open tables of which a further field would change the columns of the result, or its values."""
+        """The tables in which a field that the sample lacked would change the result, as with `SELECT *`."""
         found = set()
         for name, table in self.tables.items():
-            if table.is_open:
-                self._create(name, widened(table))
-                try:
-                    is_same = self.database.describe(self.text) == self.described
-                except DuckError:
-                    is_same = False  # such as a UNION of two stars
-                self._create(name)
-                if not is_same or reads_whole_values(self.query.node, table, self.tables.values()):
-                    found.add(name)
+            if not table.is_open:
+                continue
+            self._create(name, widened(table))
+            try:
+                is_same = self.database.describe(self.text) == self.described
+            except DuckError:
+                is_same = False  # A UNION of two stars, for example, no longer binds.
+            self._create(name)
+            if not is_same or reads_whole_values(self.query.node, table, self.tables.values()):
+                found.add(name)
         return found
 
     def _table(self, reference: Reference, tables: Mapping[str, Table]) -> Table:
         """The table of a reference, with the event time that the query gives it."""
-        name, place = reference.name, self.query.places[reference.name]
+        name = reference.name
+        place = self.query.places[name]
         if reference.late_of is not None:
             timed = self._table(self.query.references[reference.late_of], tables)
             if obstacle := obstacle_to_late_rows(reference.late_of, timed):
@@ -185,32 +221,39 @@ class BoundQuery:
                 raise self.query.error(
                     f'{name} has no column {column}. Its columns are: {commas(table.columns)}.', place
                 )
-        if table.time is not None and table.doubts.get(table.time) == '':
+        if table.time is not None and table.doubts.get(table.time) == '':  # The sample has no times.
             table = with_type(table, table.time, 'timestamptz')
         check_passed_time(self.query, name, table)
         check_time_type(self.query, reference, table)
         return table
 
     def _binding_failure(self, query: Tree | None = None) -> tuple[str, int | None] | None:
-        """Binds the tree instead of the generated text, because its nodes know their place in the user's query."""
+        """DuckDB's error message and its position in the user's text, or None if the query binds.
+
+        This binds the tree instead of the generated text, because only its nodes have those positions.
+        """
         self.database.run('SET errors_as_json = true')
         tree = self.syntax.serialized(query or self.query.node)
-        padding = ' ' * len(self.query.sql.encode())  # an error without a place gets that of the call
+        # An error without a position gets that of the call below, which must lie beyond the user's text.
+        padding = ' ' * len(self.query.sql.encode())
         try:
             self.database.describe(f'FROM {padding}json_execute_serialized_sql({tree})')
         except DuckError as error:
             details = json.loads(str(error))
-            return details['exception_message'], int(details['position']) if details.get('position') else None
+            position = int(details['position']) if details.get('position') else None
+            return details['exception_message'], position
         finally:
             self.database.run('SET errors_as_json = false')
         return None
 
     def _binding_error(self, message: str, position: int | None, doubts: list[tuple[str, str]]) -> SqlError:
+        """DuckDB's message without its unhelpful suggestions, and with notes on likely remedies."""
         message = re.sub(r'\s*Candidate bindings:.*', '', message).strip().replace('\t', '  ')
         if doubts:
             message = re.sub(r'\s*Candidate functions:.*', '', message, flags=re.DOTALL)
         if 'extension' in message and 'INSTALL' in message:
-            message = f"{message.partition(chr(10))[0]} RainStorm does not load DuckDB's extensions."
+            first_line = message.partition('\n')[0]
+            message = f"{first_line} RainStorm does not load DuckDB's extensions."
         position = place_of_duplicate(self.query.node, message) or position
         text = ''
         for name, column in doubts:

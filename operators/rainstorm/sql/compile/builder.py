@@ -1,4 +1,14 @@
-"""Collects the stores and statements of a plan, and has the linear rules.
+"""The plan under construction, to which each rule adds its stores and statements.
+
+A *store* is an append-only table of changes, and a *statement* appends the rows of a query to one during a flush. A
+rule for a stateful operator uses the builder in this order:
+
+    builder.describe(...)                    name the operator for `rainstorm plan`
+    store = builder.store(relation, key)     store its input
+    output = Relation(...)                   query `store.new` and `store.old` for the changes of its output
+    builder.keyed(inputs, output, key)       report its key, so that several tasks can share its state
+
+The rules for filters and projections need no store, and are here too.
 
 ../README.md defines the notation of the formulas and examples in this folder.
 """
@@ -19,6 +29,7 @@ from ..duckdb.text import (
     commas,
     consolidated,
     hashed,
+    negated,
     parameter,
     union_all,
 )
@@ -30,11 +41,13 @@ from .event_time import BEFORE, NOW
 from .labels import label_of
 from .notes import Notes
 from .partitioning import KeyedOperator, Partitioner
-from .relation import Relation, Step, Term, smallest_keys
+from .relation import Origin, Relation, Step, Term, smallest_keys
 from .sliding import is_unnest, projected_bounds
 from .stamps import Stamps
 
+# Wraps a query for stored rows in one for fewer rows that mean the same.
 Merge = Callable[[str], str]
+# The last step that has been flushed. The rows of later steps are new.
 FLUSHED = parameter('flushed')
 ONCE = 'runs once, when its input has ended'
 # DuckDB binds about a megabyte of generated text in a second. CTEs that each read the previous one twice double it.
@@ -66,7 +79,10 @@ class Store:
 
 class Builder:
     def __init__(self, database: Database, syntax: Syntax, inputs: list[Input], edition: int = LATEST_EDITION) -> None:
-        self.database, self.syntax, self.inputs, self.edition = database, syntax, inputs, edition
+        self.database = database
+        self.syntax = syntax
+        self.inputs = inputs
+        self.edition = edition
         self.stores: list[StoreLayout] = []
         self.statements: list[Statement] = []
         self.operators: list[Operator] = []
@@ -74,25 +90,33 @@ class Builder:
         self.waits = False
         self.needs_order = False
         # Whether full joins, tagged unions and casts may have keys (`optional_keys.py`), and whether one has.
-        self.allows_optional_keys, self.has_optional_keys = True, False
+        self.allows_optional_keys = True
+        self.has_optional_keys = False
         # Whether `ordered_windows.py`, `picks.py` and `versions.py` may apply, and whether the first one has.
-        self.allows_final_rows, self.has_final_rows = True, False
-        self.partitioner, self.notes = Partitioner(), Notes()
+        self.allows_final_rows = True
+        self.has_final_rows = False
+        self.partitioner = Partitioner()
+        self.notes = Notes()
         # The stores that a flush both fills and empties.
         self.scratch: list[str] = []
-        self.late_counts: dict[str, str] = {}  # as in `Plan`
-        self.closings: dict[str, list[Closing]] = {}  # likewise
-        self.insert_only: list[str] = []  # likewise
+        # These three become the members of `Plan` with the same names.
+        self.late_counts: dict[str, str] = {}
+        self.closings: dict[str, list[Closing]] = {}
+        self.insert_only: list[str] = []
         self.stamps = Stamps(inputs, self.late_counts)
         # The key of each store of the operator that was described last.
         self._store_keys: dict[str, Sequence[str]] = {}
         self._described_bytes = 0
         self._types: dict[str, list[str]] = {}  # by query
-        self._placeholders = defaultdict(lambda: 'NULL::BIGINT', {f'batch{n}': f'shape{n}' for n in range(len(inputs))})
+        # Stand-ins for the parameters of a query, so that DuckDB can report its types before it runs.
+        self._placeholders: dict[str, str] = defaultdict(lambda: 'NULL::BIGINT')
         for n in range(len(inputs)):
-            self._placeholders.update({f'{NOW}.ended{n}': 'false', f'{BEFORE}.ended{n}': 'false'})
+            self._placeholders[f'batch{n}'] = f'shape{n}'
+            self._placeholders[f'{NOW}.ended{n}'] = 'false'
+            self._placeholders[f'{BEFORE}.ended{n}'] = 'false'
 
     def types_of(self, query: str) -> list[str]:
+        """The DuckDB types of the columns of a query."""
         self._described_bytes += len(query)
         if self._described_bytes > DESCRIBED_BYTES_MAX:
             raise UnreadablePlan('a query of this size')
@@ -106,17 +130,26 @@ class Builder:
         return self.types_of(f'SELECT {commas(as_columns(expressions))} FROM ({relation.terms[0].query})')
 
     def variants(self, relation: Relation, start: int = 0) -> list[str]:
-        """What `net` must compare beside the columns, if these are numbered from `start`."""
+        """Expressions that distinguish values which compare equal, such as 30 days and a month.
+
+        They number the columns from `start`.
+        """
         return variants_of(columns(relation.width, start), self.expression_types(relation, relation.columns))
 
     def describe(self, name: str, rule: str, key: Sequence[str], state: str, grows: str = '') -> None:
-        """Begins an operator. Its stores follow. `grows` completes "cost grows with", if the cost of a change does."""
+        """Begins an operator, which owns the stores that are added next.
+
+        If the cost of a change depends on the state, `grows` completes the phrase "cost grows with".
+        """
         self.operators.append(Operator(name, self.with_growth(rule, grows), tuple(key), state))
         self.notes.add_operator()
         self._store_keys = {}
 
     def with_growth(self, rule: str, grows: str) -> str:
-        """The first edition declares none, because its plans are compared with stored ones by their rules."""
+        """Appends `grows` to the text of a rule.
+
+        Plans of the first edition omit it, because they are compared with stored plans by this text.
+        """
         return rule + GROWS + grows if grows and self.edition >= LEVEL_COST else rule
 
     def label(self, relation: Relation, expression: Tree) -> str:
@@ -135,7 +168,11 @@ class Builder:
         """
         if condition is None:
             return relation
-        fixed = {column_index(a) for a, operator, b in comparisons(condition) if operator == '=' and not columns_in(b)}
+        # After `WHERE a = 1`, the key (a, b) shrinks to (b).
+        fixed = set()
+        for left, operator, right in comparisons(condition):
+            if operator == '=' and not columns_in(right):
+                fixed.add(column_index(left))
         filtered = relation.pick(range(relation.width), self.syntax.text(condition))
         return replace(filtered, keys=smallest_keys(key.difference(fixed) for key in relation.keys))
 
@@ -153,20 +190,26 @@ class Builder:
         projected = relation.then(step, [self.label(relation, expression) for expression in expressions])
         projected = self.with_cast_keys(relation, projected, self._cast_sources(relation, expressions))
         floors, domains = projected_bounds(self.syntax, relation, expressions)
-        if any(map(is_unnest, walk(list(expressions)))):
+        repeats_rows = any(map(is_unnest, walk(list(expressions))))
+        if repeats_rows:
             projected = replace(projected, keys=(), joined_key=None)
-        constants = {
-            **projected.constants,
-            **{n: (expression,) for n, expression in enumerate(expressions) if _is_literal(expression)},
-        }
+        constants = dict(projected.constants)
+        for position, expression in enumerate(expressions):
+            if _is_literal(expression):
+                constants[position] = (expression,)
         return replace(projected, floors=floors, domains=domains, constants=constants)
 
     def _cast_sources(self, relation: Relation, expressions: Sequence[Tree]) -> dict[int, int]:
-        keyed = frozenset[int]().union(*relation.keys)
-        possible = (
-            (n, expression) for n, expression in enumerate(expressions) if keyed.intersection(columns_in(expression))
-        )
-        return {n: old for n, expression in possible if (old := self.distinct_column(relation, expression)) is not None}
+        """Maps each output column that copies or safely casts a key column to the position of that column."""
+        key_columns = frozenset[int]().union(*relation.keys)
+        sources = {}
+        for position, expression in enumerate(expressions):
+            if key_columns.isdisjoint(columns_in(expression)):
+                continue
+            source = self.distinct_column(relation, expression)
+            if source is not None:
+                sources[position] = source
+        return sources
 
     def distinct_column(self, relation: Relation, expression: Tree) -> int | None:
         """The column that an expression copies, perhaps with casts that keep its values distinct."""
@@ -180,7 +223,7 @@ class Builder:
         return index if all(map(keeps_distinct, types, types[1:])) else None
 
     def with_cast_keys(self, before: Relation, after: Relation, sources: Mapping[int, int]) -> Relation:
-        """As in `cast_keys.py`, if optional keys are allowed."""
+        """Gives `after` the keys of `before` that survive casts (`cast_keys.py`), if optional keys are allowed."""
         keyed = with_cast_keys(before, after, sources) if self.allows_optional_keys else after
         self.has_optional_keys |= (keyed.keys, keyed.not_null) != (after.keys, after.not_null)
         return keyed
@@ -196,9 +239,14 @@ class Builder:
         is_hashed: bool = True,
         shared_key: Sequence[str] | None = None,
     ) -> Store:
-        """Stores the changes of a relation, with the hash of the expressions `key` if they are ever looked up.
+        """Adds a store, and the statements that append the changes of `relation` to it.
 
-        `shared_key` is the key of its operator, by which tasks share the store, if that is not `key`.
+        Args:
+            key: The expressions whose hash is the column `h`, by which rows are looked up.
+            merge: How compaction shrinks the rows. By default, retractions cancel equal rows.
+            dead: A condition for the flushed rows that compaction may drop.
+            is_hashed: False saves computing the hash, if no row is ever looked up.
+            shared_key: The key by which tasks share the store, if that is not `key`.
         """
         name = name or f'store{len(self.stores)}'
         self.notes.add_store(name, relation, key)
@@ -208,17 +256,19 @@ class Builder:
         types = self.expression_types(relation, names)
         if merge is None and not relation.append_only:
             merge = lambda rows: consolidated(rows, ['h', *names], variants_of(names, types))  # noqa: E731
-        merging = merge and merge(parameter('rows'))
-        layout = StoreLayout(name, types, merging, dead, bool(key) and dead is None)
+        merge_query = merge(parameter('rows')) if merge else None
+        layout = StoreLayout(name, types, merge_query, dead, is_sorted=bool(key) and dead is None)
         self.database.run(layout.creation)
         self.stores.append(layout)
-        self.insert_only += [name] * relation.append_only
+        if relation.append_only:
+            self.insert_only.append(name)
         store = Store(layout.name, merge or (lambda rows: rows))
         for term in relation.terms:
             self.insert(store, term, names, key)
         return store
 
     def insert(self, store: Store, term: Term, names: Sequence[str], key: Sequence[str]) -> None:
+        """Appends the rows of a term to a store: in a flush if the term has causes, and otherwise for each batch."""
         query = f'SELECT {commas(f"{hashed(key)} AS h", names, "w")} FROM ({term.query})'
         self.types_of(query)  # A statement that does not bind must fail now, not in the job.
         if term.causes:
@@ -234,9 +284,13 @@ class Builder:
         """A relation that several operators can read. They see the same rows, even if the query has ties."""
         if relation.is_constant or not any(term.is_costly for term in relation.terms):
             return relation
-        store, origins = self.store(relation, dead='true'), [term.origins for term in relation.terms]
+        store = self.store(relation, dead='true')
         self.scratch.append(store.name)
-        term = replace(store.changes()[0], origins=sum(origins, ()) * all(origins), complete=relation.complete)
+        origins: list[Origin] = []
+        if all(term.origins for term in relation.terms):
+            for term in relation.terms:
+                origins += term.origins
+        term = replace(store.changes()[0], origins=tuple(origins), complete=relation.complete)
         return replace(relation, terms=(term,))
 
     def keyed(
@@ -251,8 +305,8 @@ class Builder:
         """All rows of a static relation, for use in the first flush. They are stored only if they arrive in batches."""
         self.waits = True
         if all(term.causes for term in relation.terms):
-            rows = union_all(f"SELECT {commas('0::UBIGINT AS h', relation.columns, 'w')} FROM ({term.query})"
-                             for term in relation.terms)  # fmt: skip
+            selected = commas('0::UBIGINT AS h', relation.columns, 'w')
+            rows = union_all(f'SELECT {selected} FROM ({term.query})' for term in relation.terms)
             return merge(rows) if merge and needs_merge else rows
         store = self.store(relation, key, merge=merge, dead='true', is_hashed=False)
         return store.merge(store.all) if needs_merge else store.all
@@ -269,10 +323,14 @@ class Builder:
                       FROM all(S) GROUP BY k
         """
         term = Term(f'SELECT *, 1::BIGINT AS w FROM ({query})', frozenset({START}), is_costly=True)
-        return Relation((term,), tuple(labels), True, True, all(relation.is_constant for relation in inputs))
+        is_constant = all(relation.is_constant for relation in inputs)
+        return Relation((term,), tuple(labels), append_only=True, is_static=True, is_constant=is_constant)
 
     def may_level(self, relation: Relation, key: Collection[int]) -> bool:
-        """Whether an operator would keep its rows for later changes, and may use the rules that make those cheap."""
+        """Whether an operator may use the rules whose cost is *level*, which means independent of the state's size.
+
+        They only pay off if a key can always get further rows.
+        """
         is_complete = any(complete.issubset(key) for complete in relation.complete)
         closes = any(n in relation.floors for n in key)
         return self.edition >= LEVEL_COST and not (relation.is_static or is_complete or closes)
@@ -285,10 +343,10 @@ class Builder:
         With `only_adds` nothing can be retracted, so a row is not replaced by one that compares equal.
         """
         names = columns(width)
-        output = self.store(Relation((fresh,), ('',) * width, False), key)
+        output = self.store(Relation((fresh,), ('',) * width, append_only=False), key)
         self.notes.stores[output.name].is_output = True
-        self.statements.pop()
-        retracted = f'SELECT {commas(names, "-w AS w")} FROM ({stale(output)})'
+        self.statements.pop()  # The real statement reads the store, so it could not be written before that existed.
+        retracted = negated(stale(output), names)
         variants = [] if only_adds else variants_of(names, self.stores[-1].types)
         difference = consolidated(union_all([fresh.query, retracted]), names, variants)
         self.insert(output, replace(fresh, query=difference), names, key)

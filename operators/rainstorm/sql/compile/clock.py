@@ -1,11 +1,13 @@
-"""The rules for comparisons with the job's clock, which `clock_calls.py` has replaced with markers.
+"""The rules for comparisons with the job's clock, such as `ts > now() - INTERVAL 1 HOUR`.
 
-A row is stored with the value that each marker compares. The other side, the *bound*, rises with the clock, so a tick
-changes only the stored rows whose value is between the previous and the present bound:
+`clock_calls.py` has replaced each comparison with a call, its *marker*. One side is a *value* of the row, here `ts`,
+and is stored with the row. The other side, the *bound*, rises with the clock. So a tick changes the outcome only for
+the stored rows whose value is between the previous and the present bound:
 
     crossing = rows of old(R) with bound(before) <= value <= bound(now)
 
-A row is dead once all bounds have passed its values. A later deletion still matches, because its outcome is final.
+A row can be dropped once all bounds have passed its values. If it is deleted later, the deletion gets the same outcome,
+because that is final. ../README.md defines the notation of the formulas.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ from .relation import Relation, Step, Term
 
 @dataclass(frozen=True)
 class _Test:
-    """A marker, whose value is the column `value`."""
+    """One comparison of the stored column `value`. Its methods give SQL, for the flush `NOW` or the one `BEFORE`."""
 
     value: str
     test: ClockTest
@@ -36,11 +38,12 @@ class _Test:
 
     @property
     def final_outcome(self) -> str:
-        """Once the bound has passed the value."""
+        """The outcome once the bound has passed the value."""
         return f'CASE WHEN {self.value} IS NOT NULL THEN {not self.expires} END'
 
     @property
     def expires(self) -> bool:
+        """Whether the comparison ends up false."""
         return self.test.operator in ('>', '>=', '=')
 
     @property
@@ -49,7 +52,7 @@ class _Test:
         return self.test.operator in ('<', '<=') and not self.test.margin
 
     def is_final(self, when: str) -> str:
-        """A condition that is never null."""
+        """A condition for the rows whose outcome can no longer change. It is never null."""
         bound = at_clock(self.test.bound, when, self.test.margin)
         return f'({self.value} IS NULL OR coalesce({self.value} < {bound}, false))'
 
@@ -199,6 +202,7 @@ def _lifted(builder: Builder, trees: Any, markers: Sequence[str], first: int) ->
 
 
 def _store(builder: Builder, rows: Relation, tests: Sequence[_Test], expiring: Sequence[_Test]) -> Store:
+    """Stores rows until all their outcomes are final, or until one of the `expiring` tests has failed for good."""
     builder.describe('clock', 'keeps each row until now() has passed it', (), 'bounded')
     are_all_final = ' AND '.join(test.is_final(BEFORE) for test in tests)
     have_expired = [test.is_final(BEFORE) for test in expiring]
@@ -212,7 +216,10 @@ def _crossing(store: Store, tests: Sequence[_Test]) -> str:
 
 
 def _checked(term: Term, stored: Relation, step: Step) -> Term:
-    """If the stored rows come straight from a table, one that would fail a later expression becomes a dead letter."""
+    """Traces a term back to its table, if it has just one.
+
+    Each batch is then checked, so a row that would fail a later expression becomes a dead letter on arrival.
+    """
     origin, *others = stored.terms
     if others or origin.table is None:
         return term

@@ -40,7 +40,9 @@ CLOCK_TIME = '__clock_time'
 # No change of a zone's offset is larger than half of this, and a bound may pass through local time twice.
 LOCAL_MARGIN_SECONDS = 4 * 3600
 
-_DATE, _LOCAL = f'{CLOCK_TIME}::DATE', f'{CLOCK_TIME}::TIMESTAMP'
+_DATE = f'{CLOCK_TIME}::DATE'
+_LOCAL = f'{CLOCK_TIME}::TIMESTAMP'
+# The keywords that read the clock, and their definitions.
 _KEYWORDS = {
     'current_timestamp': CLOCK_TIME,
     'current_date': _DATE,
@@ -48,10 +50,13 @@ _KEYWORDS = {
     'current_time': f'{CLOCK_TIME}::TIMETZ',
     'localtime': f'{_LOCAL}::TIME',
 }
-# By name and number of arguments. The argument is c0.
+# The same for functions, by name and number of arguments. The argument is c0.
 _FUNCTIONS = {
-    **{(name, 0): CLOCK_TIME for name in ('now', 'get_current_timestamp', 'transaction_timestamp')},
-    **{(name, 0): _DATE for name in ('current_date', 'today')},
+    ('now', 0): CLOCK_TIME,
+    ('get_current_timestamp', 0): CLOCK_TIME,
+    ('transaction_timestamp', 0): CLOCK_TIME,
+    ('current_date', 0): _DATE,
+    ('today', 0): _DATE,
     ('current_localtimestamp', 0): _LOCAL,
     ('get_current_time', 0): _KEYWORDS['current_time'],
     ('current_localtime', 0): _KEYWORDS['localtime'],
@@ -92,7 +97,8 @@ CLOCK_WORDS = r'\b(now\s*\(|current_(timestamp|date)\b)'
 class ClockTest:
     """`value operator bound`, where `bound` is an expression of `CLOCK_TIME`.
 
-    It is never below what it was `margin` seconds earlier. Only a bound in local time needs a margin.
+    The bound is never below what it was `margin` seconds earlier. The margin is 0 unless the bound is in local time,
+    which goes back when daylight saving ends.
     """
 
     operator: str
@@ -135,6 +141,7 @@ def clock_calls(query: Tree, column_names: Collection[str] = ()) -> list[Tree]:
 
 
 def _definition(node: Tree) -> str | None:
+    """The node as an expression of `CLOCK_TIME`, or None if it does not read the clock."""
     if node.get('class') == 'COLUMN_REF':
         return _KEYWORDS.get('.'.join(node['column_names']).lower())
     return _FUNCTIONS.get((function_name(node), len(arguments(node)))) if function_name(node) else None
@@ -147,19 +154,15 @@ def with_clock_time(syntax: Syntax, query: Tree, calls: Collection[Tree]) -> Tre
     def change(node: Tree) -> Tree | None:
         if 'select_list' in node:
             changed = {name: replaced(part, change) for name, part in node.items()}
-            return {**changed, 'select_list': list(map(named, node['select_list'], changed['select_list']))}
+            items = map(syntax.with_name_of, node['select_list'], changed['select_list'])
+            return {**changed, 'select_list': list(items)}
         if id(node) not in found:
             return None
         given = replaced(arguments(node), change)
-        tree = _expression(syntax, str(_definition(node)))
+        tree = syntax.expression(str(_definition(node)))
         for part in walk(tree):
             part['query_location'] = node.get('query_location')
         return {**substituted(tree, lambda n: given[n]), 'alias': node.get('alias', '')}
-
-    def named(before: Tree, after: Tree) -> Tree:
-        if after == before or before.get('alias') or any(node.get('class') == 'STAR' for node in walk(before)):
-            return after
-        return {**after, 'alias': syntax.text(before)}
 
     result: Tree = replaced(query, change)
     return result
@@ -186,11 +189,6 @@ def _reads_rows(node: Tree) -> bool:
     return is_column or node.get('class') in ('SUBQUERY', 'WINDOW') or function_name(node) in AGGREGATES
 
 
-def _expression(syntax: Syntax, text: str) -> Tree:
-    tree: Tree = syntax.parse(f'SELECT {text}')['select_list'][0]
-    return tree
-
-
 def _is_comparison(node: Tree) -> bool:
     return 'class' in node and node.get('type') in (*_OPERATORS, 'COMPARE_BETWEEN', 'COMPARE_IN', 'COMPARE_NOT_IN')
 
@@ -214,7 +212,7 @@ class _Marking:
         self._error = error
 
     def marked(self, tree: Any) -> Any:
-        """Inner comparisons come first, because the row's side may have a subquery or a CASE."""
+        """The tree with its markers. It works bottom-up, because the row's side may have a subquery or a CASE."""
         if isinstance(tree, list):
             return [self.marked(item) for item in tree]
         if not isinstance(tree, dict) or is_constant(tree):
@@ -224,7 +222,7 @@ class _Marking:
             return node
         comparisons, connective = _simple_comparisons(node)
         parts = [self._marker(part) if _has_clock(part) else part for part in comparisons]
-        whole = _expression(self._syntax, connective.join(columns(len(parts))))
+        whole = self._syntax.expression(connective.join(columns(len(parts))))
         return {**substituted(whole, lambda n: parts[n]), 'alias': node.get('alias', '')}
 
     def _marker(self, comparison: Tree) -> Tree:
@@ -240,12 +238,15 @@ class _Marking:
         test = ClockTest(operator, self._syntax.text(bound), margin)
         # A string takes the type of the other side.
         row = f'coalesce(c0, {_sample(test.bound)})' if is_constant(value) else 'c0'
-        call = _expression(self._syntax, f'{MARKER}({row}, {literal(json.dumps(astuple(test)))})')
+        call = self._syntax.expression(f'{MARKER}({row}, {literal(json.dumps(astuple(test)))})')
         marker: Tree = substituted(call, lambda _: value)
         return marker
 
     def _margin(self, bound: Tree, place: Tree) -> int:
-        """That of `ClockTest`, for an expression of c0. Raises SqlError unless each of its steps is known to rise."""
+        """`ClockTest.margin` for a bound in which c0 is the clock.
+
+        It unwraps one function at a time, and raises SqlError at any that may fall when the clock rises.
+        """
         syntax = self._syntax
         if bound['class'] == 'COLUMN_REF':
             return 0
@@ -276,6 +277,7 @@ class _Marking:
         raise self._error(_FALLS, place)
 
     def _is_midnight(self, time: Tree) -> bool:
+        """Whether a time is always the start of a day. Adding months to such times keeps their order."""
         # A followed view names its zone, so its midnight passes through an instant and back to local time.
         if function_name(time) == 'timezone' and len(arguments(time)) == 2:
             zone, instant = arguments(time)
@@ -290,7 +292,7 @@ class _Marking:
 
     def _sample(self, expression: Tree) -> str:
         """A value of the same type."""
-        clock = _expression(self._syntax, CLOCK_TIME)
+        clock = self._syntax.expression(CLOCK_TIME)
         return _sample(self._syntax.text(substituted(expression, lambda _: clock)))
 
 

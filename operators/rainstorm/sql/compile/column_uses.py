@@ -1,4 +1,8 @@
-"""What the text of a query shows about a column that could have either of two types. Names are matched in any scope."""
+"""Finds out how a query uses a column, so that type inference can choose between two types for it.
+
+A column may hold dates or text, for example. `WHERE day <> 'unknown'` only works with text, and `text_uses` reports
+that string. Only the syntax is read, so columns are matched by name, whatever table or subquery they belong to.
+"""
 
 from __future__ import annotations
 
@@ -21,15 +25,16 @@ _COMPARING_CLASSES = ('COMPARISON', 'BETWEEN', 'OPERATOR')
 
 
 class TextUses(NamedTuple):
-    """`strings` are the constants that meet the column, and `misfits` those of them that its other type cannot hold."""
-
+    # The string constants that the query compares with the column, or chooses in its place.
     strings: list[str]
+    # The strings that the column's other type cannot hold.
     misfits: list[str]
+    # Whether the query does nothing with the column but pass it on.
     is_only_copied: bool
 
 
 def column_names(query: Tree) -> list[str]:
-    """As in `Outline`."""
+    """The names of the columns that a query mentions, in lower case, and '*' if it may also read others."""
     nodes = list(walk(query))
     counted = _counted(nodes)
     rows = row_names(nodes)
@@ -55,7 +60,7 @@ def _counted(nodes: Sequence[Tree]) -> set[int]:
 
 @deep_recursion()
 def text_uses(sql: str, column: str, kind: str, known: Collection[str]) -> TextUses:
-    """For a column that is text or has the type `kind`. `known` are the columns of its table."""
+    """How a query uses a column that is either text or of the type `kind`. `known` are the columns of its table."""
     name = column.lower()
     others = {other.lower() for other in known}
     with closing(Database()) as database:
@@ -80,7 +85,10 @@ def _misfits(database: Database, strings: list[str], target: str) -> list[str]:
 
 
 def _strings_beside(node: Tree, dependent: Collection[int]) -> list[str]:
-    """The strings that a node compares with a dependent operand, or chooses instead of one."""
+    """The strings that a node compares with the column, or chooses instead of it.
+
+    `dependent` has the ids of the nodes whose values come from the column.
+    """
     if node.get('class') == 'CASE':
         operands = case_results(node)
     elif function_name(node) in ('nullif', 'ifnull', 'if', 'least', 'greatest'):

@@ -1,5 +1,8 @@
 """Shows each row of a lookup join the table as of its own commit, if both come from one database.
 
+In `orders JOIN lookup(prices)`, `orders` is the *stream*, and each order must get the price that was valid when the
+order was committed.
+
 A flush may cover any number of transactions, and their changes arrive by table. So the source gives each change the
 position of its commit in the server's log, and the flush joins each row with the versions that were valid there.
 
@@ -15,6 +18,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from ..duckdb.text import commas, hashed, parameter, union_all, with_keys_of
 from ..plan import COMMIT, Table
@@ -23,61 +27,85 @@ from .builder import Builder, Store
 from .history import History
 from .relation import Relation, Step, Term
 
+# How a term selects its weight from a table. `appended` finds this text, and puts the commit in its place.
 _WEIGHT = '1::BIGINT AS w FROM {}'
-_GROUPING = ('aggregate', 'session')
+_GROUPING_OPERATORS = ('aggregate', 'session')
 _VALIDITY = 'valid_from, valid_until, w'
+# How generated SQL names the batch of an input, and a store.
+_BATCH_NUMBER = re.compile(r'\0batch(\d+)\0')
+_STORE_NAME = re.compile(r'\bstore\d+\b')
+
+
+class _CommitSource(NamedTuple):
+    """Where the commits of some rows can be read."""
+
+    database: int
+    table: str  # the batch or the store, as the SQL spells it
+    column: str
 
 
 class Commits:
-    """`streams` names the tables that the query reads outside of lookups."""
+    """Tracks commits through the lookups of one query. `streams` names the tables that it reads outside of lookups."""
 
     def __init__(self, builder: Builder, tables: Mapping[str, Table], streams: Collection[str]) -> None:
-        self._builder, self._tables = builder, list(tables.values())
+        self._builder = builder
+        self._tables = list(tables.values())
         self._streams = {n for n, name in enumerate(tables) if name in streams}
-        # For each store of `stored`, its database and the column of the commit.
-        self._outputs: dict[str, tuple[int, str]] = {}
+        # The outputs of earlier lookups, by the name of their store.
+        self._outputs: dict[str, _CommitSource] = {}
 
-    def _origin(self, term: Term) -> tuple[int, str, str] | None:
-        """The database of a term that has its commits, the table that it reads, and the commit there (2)."""
-        found = None
-        if term.table is not None and not term.causes and (table := self._tables[term.table]).has_commits:
-            assert table.database is not None
-            found = table.database, parameter(f'batch{term.table}'), COMMIT
-        elif len(term.causes) == 1 and (name := min(term.causes)) in self._outputs:
-            found = self._outputs[name][0], f'{name} ', self._outputs[name][1]
-        return found if found and term.query.count(_WEIGHT.format(found[1])) == 1 else None
+    def _source_of(self, term: Term) -> _CommitSource | None:
+        """None if the rows never had commits, or have lost them in a stateful operator (2)."""
+        source = None
+        if term.table is not None and not term.causes:
+            table = self._tables[term.table]
+            if table.has_commits:
+                assert table.database is not None
+                source = _CommitSource(table.database, parameter(f'batch{term.table}'), COMMIT)
+        elif len(term.causes) == 1:
+            (store,) = term.causes
+            source = self._outputs.get(store)
+        if source is None:
+            return None
+        is_read_once = term.query.count(_WEIGHT.format(source.table)) == 1
+        return source if is_read_once else None
 
     def database_of(self, stream: Relation) -> int | None:
-        """The one in which all of these rows have a commit, if there is one."""
-        databases = {origin and origin[0] for origin in map(self._origin, stream.terms)}
+        """The database in which all of these rows have a commit, if there is one."""
+        sources = map(self._source_of, stream.terms)
+        databases = {source.database if source else None for source in sources}
         return databases.pop() if len(databases) == 1 else None
 
     def are_shared(self, stream: Relation, table: Relation) -> bool:
-        """Whether both sides come from one database. Raises SqlError if they do, and a row has lost its commit."""
-        ours = {self._tables[n].database for n in self._inputs_of(stream, is_stream=True) & self._streams}
-        if not (shared := ours & {self._tables[n].database for n in self._inputs_of(table)} - {None}):
+        """Whether both sides come from one database. Raises SqlError if they do, and a row has lost its commit (3)."""
+        stream_inputs = self._inputs_of(stream, stops_at_aggregates=True) & self._streams
+        stream_databases = {self._tables[n].database for n in stream_inputs}
+        table_databases = {self._tables[n].database for n in self._inputs_of(table)}
+        shared = (stream_databases & table_databases) - {None}
+        if not shared:
             return False
-        if shared != {self.database_of(stream)}:  # (3)
+        if shared != {self.database_of(stream)}:
             raise lookup_error(
                 'lookup() cannot show these rows the table as of their commit. Name both tables in the same query, '
                 'and put the lookup before other joins, window functions, DISTINCT and a UNION with another source.'
             )
         return True
 
-    def _inputs_of(self, relation: Relation, is_stream: bool = False) -> set[int]:
-        """The tables that some rows come from; for a stream, other than through an aggregate (3)."""
+    def _inputs_of(self, relation: Relation, stops_at_aggregates: bool = False) -> set[int]:
+        """The numbers of the inputs that feed a relation. It follows each store back to the queries that fill it."""
         builder = self._builder
         found: set[int] = set()
         seen: set[str] = set()
         queries = [term.query for term in relation.terms]
-        for query in queries:  # which grows by the writers of each store that is read
-            found.update(map(int, re.findall(r'\0batch(\d+)\0', query)))
-            stores = set(re.findall(r'\bstore\d+\b', query)).intersection(builder.notes.stores)
+        while queries:
+            query = queries.pop()
+            found.update(map(int, _BATCH_NUMBER.findall(query)))
+            stores = set(_STORE_NAME.findall(query)).intersection(builder.notes.stores)
             for name in stores - seen:
                 seen.add(name)
                 note = builder.notes.stores[name]
-                is_grouped = name not in builder.scratch and builder.operators[note.operator].name in _GROUPING
-                if is_stream and is_grouped:
+                is_state = name not in builder.scratch
+                if stops_at_aggregates and is_state and builder.operators[note.operator].name in _GROUPING_OPERATORS:
                     continue
                 queries += [statement.query for statement in builder.statements if statement.store == name]
                 for table in builder.inputs:
@@ -85,52 +113,59 @@ class Commits:
         return found
 
     def appended(self, stream: Relation) -> Relation:
-        """Rows that have a `database_of`, with their commit as a further column."""
+        """The stream with the commit of each row as a further column. `database_of` must have found its database."""
         terms = []
         for term in stream.terms:
-            origin = self._origin(term)
-            assert origin is not None
-            _, source, commit = origin
+            source = self._source_of(term)
+            assert source is not None
             if term.table is not None:
                 self._builder.inputs[term.table].has_commits = True
-            rows = term.query.replace(_WEIGHT.format(source), f'{commit} AS w FROM {source}')
-            query = f'SELECT {commas(stream.columns, f"w AS c{stream.width}", "1::BIGINT AS w")} FROM ({rows})'
-            terms.append(replace(term, query=query))
-        return Relation(tuple(terms), (*stream.labels, 'commit'), True)
+            rows = term.query.replace(_WEIGHT.format(source.table), f'{source.column} AS w FROM {source.table}')
+            terms.append(replace(term, query=_with_commit_column(stream, rows)))
+        return Relation(tuple(terms), (*stream.labels, 'commit'), append_only=True)
 
     def stored(self, output: Relation, database: int) -> Relation:
-        """Rows whose weights are their commits, as an ordinary relation in which a later lookup finds these (2)."""
-        (term,), commit = output.terms, f'c{output.width}'
-        query = f'SELECT {commas(output.columns, f"w AS {commit}", "1::BIGINT AS w")} FROM ({term.query})'
-        store = self._builder.store(Relation((replace(term, query=query),), (*output.labels, ''), True), dead='true')
+        """Stores the output of a lookup, whose weights are its commits, so that a later lookup can read those.
+
+        Returns the same rows with the weight 1.
+        """
+        (term,) = output.terms
+        term = replace(term, query=_with_commit_column(output, term.query))
+        store = self._builder.store(Relation((term,), (*output.labels, ''), append_only=True), dead='true')
         self._builder.scratch.append(store.name)
-        self._outputs[store.name] = database, commit
+        # The space keeps store1 from matching store12.
+        self._outputs[store.name] = _CommitSource(database, f'{store.name} ', f'c{output.width}')
         rows = f'SELECT {commas(output.columns, _WEIGHT.format(store.name))} WHERE step > {parameter("flushed")}'
         return replace(output, terms=(Term(rows, frozenset({store.name})),))
 
     def versions(self, table: Relation, key: Sequence[str], rows: Store, stream: Store) -> str:
         """The rows that a table has had since the previous flush, with the commits between which each was valid.
 
-        `rows` stores the table by the join's `key`. C has the current rows of its source, H the new changes of those in
-        their order, and f is the filters and projections in between.
+        R is `rows`, which stores the table by the join's `key`, and L is `stream`. C has the current rows of the
+        table's source, and H their new changes in order. f is the filters and projections between C and R. ../README.md
+        defines the rest of the notation.
 
             touched  = old(C)[H]
             versions = net(old(R)[new(L)] - f(touched)), each valid until the first truncation
                      + f(upserts in touched + H), each valid until the next change of its key or truncation
         """
-        (term, *others), inputs = table.terms, self._builder.inputs
-        is_keyed = not others and term.table is not None and inputs[term.table].changing and inputs[term.table].key
+        term, *others = table.terms
+        inputs = self._builder.inputs
+        is_keyed = term.table is not None and inputs[term.table].changing and inputs[term.table].key
         current = Store(min(term.causes, default=''), lambda rows: rows)
-        if term.table is None or not is_keyed or _applied(term.steps, current.new, 'w') != term.query:
+        only_filters_and_projects = not others and _applied(term.steps, current.new, 'w') == term.query
+        if term.table is None or not is_keyed or not only_filters_and_projects:
             raise lookup_error(
                 'lookup() can show a row its own database as of its commit only through a view that filters and '
                 'projects one table with a primary key. Use one lookup() for each table.'
             )
         inputs[term.table].has_commits = True
         history = History(self._builder, term.table)
-        touched, changed = history.touched(current), history.versions(history.by_commit)
+        touched = history.touched(current)
+        changed = history.versions(history.by_commit)
 
         def converted(source: str, kept: str) -> str:
+            """f: turns rows of C into rows of R, and passes on the columns `kept`."""
             selected = commas(f'{hashed(key)} AS h', table.columns, kept)
             return f'SELECT {selected} FROM ({_applied(term.steps, source, kept)})'
 
@@ -139,6 +174,12 @@ class Commits:
         validity = f'-1::BIGINT AS valid_from, {history.first_truncation} AS valid_until, w'
         parts = [f'SELECT {commas("h", table.columns, validity)} FROM ({untouched})', converted(changed, _VALIDITY)]
         return f'WITH touched AS MATERIALIZED ({touched}) {union_all(parts)}'
+
+
+def _with_commit_column(relation: Relation, rows: str) -> str:
+    """Moves the commits of `rows` from their weight to a column after those of `relation`."""
+    selected = commas(relation.columns, f'w AS c{relation.width}', '1::BIGINT AS w')
+    return f'SELECT {selected} FROM ({rows})'
 
 
 def _applied(steps: Sequence[Step], rows: str, kept: str) -> str:

@@ -2,6 +2,9 @@
 
 DuckDB optimizes the query, and `reader.py` applies a rule to each clause, which adds stores and statements. If no rule
 covers some part, such as a recursive CTE, the plan stores all input and recomputes the whole query instead.
+
+A table is *followed* if it never ends, and *static* if the first flush can wait for all its rows. A query is *bounded*
+if none of its tables is followed.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ from ..duckdb.syntax import Tree, ctes_of, walk
 from ..duckdb.text import columns, commas, distinct_names, identifier, parameter, without_nul
 from ..duckdb.types import from_duck, parse_duck
 from ..meaning import json_meanings
-from ..plan import ARRIVAL, LATEST_EDITION, LEVEL_COST, RESULT, Output, Plan, Table
+from ..plan import LATEST_EDITION, LEVEL_COST, RESULT, Output, Plan, Table
 from ..read.new_fields import known_fields
 from ..script.copies import check_key
 from ..script.script import output_name, with_materialized_views
@@ -47,15 +50,14 @@ from .maintained import ALL_RULES, LaterRules, with_kept_sinks
 from .money import trying_money_as_text
 from .notes import Notes
 from .number_casts import cast_texts
-from .outputs import combined, cte_columns, tagged_query, untagged
-from .partitioning import with_event_time
+from .outputs import cte_columns, tagged_query, untagged
 from .passed_time import compile_passing_time, result_floors, timed_like
 from .places import repeatable
 from .reader import PlanReader, used_columns
 from .references import Query, input_name
 from .refused_views import check_each_view
 from .relation import Relation
-from .rules import with_types
+from .result_store import result_rows
 from .sessions import with_session_markers
 from .sorted_rows import Sorted
 from .sources import source
@@ -135,6 +137,8 @@ def _compile_query(
 
 @dataclass(frozen=True)
 class NotedPlan:
+    """A plan, with what `views.py` needs to say which view each operator and store belongs to."""
+
     plan: Plan
     notes: Notes
     query: Query
@@ -184,7 +188,7 @@ class _Compiler(BoundQuery):
         return {name.lower() for name in names}
 
     def use_clock(self) -> None:
-        """Rewrites the query to read the job's clock. A bounded one can no longer be bound, but only run."""
+        """Rewrites the query to read the job's clock. A bounded query then has a placeholder, and no longer binds."""
         query = self.query
         if calls := clock_calls(query.node, self._column_names):
             query.node = with_clock_time(self.syntax, query.node, calls)
@@ -194,21 +198,27 @@ class _Compiler(BoundQuery):
                 query.node = with_pinned_markers(self.syntax, with_markers(self.syntax, query.node, query.error))
             self.text = self.syntax.query(query.node)
 
-    def compile(self) -> Plan:
-        volatile = self.query.volatile(self._column_names)
-        if volatile and self.is_followed:
+    def _check_followed(self, volatile: tuple[str, Tree] | None) -> None:
+        """Refuses what only a bounded query may use. `volatile` is a call such as random(), and its node."""
+        if volatile:
             call, place = volatile
             raise self.query.error(
                 f'{call} cannot be used on followed input, because the result would depend on when a row is '
                 'processed. Use a column of the input or a constant.',
                 place,
             )
-        if self.is_followed and (collation := self.query.collated_key()):
+        if collation := self.query.collated_key():
             raise self.query.error(
                 'COLLATE cannot be used in a key or a result on followed input, because keys are compared exactly. '
                 'Use lower(...) or strip_accents(...) instead.',
                 collation,
             )
+
+    def compile(self) -> Plan:
+        """Applies the rules, or else falls back to recomputing the whole query."""
+        volatile = self.query.volatile(self._column_names)
+        if self.is_followed:
+            self._check_followed(volatile)
         reason = None
         try:
             if not volatile and (self.is_followed or not self.has_clock):
@@ -230,7 +240,7 @@ class _Compiler(BoundQuery):
             raise SqlError(f'cannot compile the query: {error.summary}') from None
 
     def add_advice(self, plan: Plan) -> None:
-        """Adds what no statement depends on. It is about the query as it was written, before any rewriting."""
+        """Adds `never_null` and the warnings about PostgreSQL's dialect. Both describe the query as it was written."""
         has_postgres = any(table.is_postgres for table in self.tables.values())
         if not (has_postgres or any(output.key for output in plan.each_output())):
             return
@@ -260,6 +270,7 @@ class _Compiler(BoundQuery):
         return self._read(optimized, uses_time=False)
 
     def _optimized(self, optimizers: Sequence[str]) -> Tree:
+        """DuckDB's optimized plan, as the syntax tree of an equivalent query."""
         allow_optimizers(self.database, optimizers)
         try:
             text = with_session_markers(self.syntax, self.text)
@@ -269,9 +280,11 @@ class _Compiler(BoundQuery):
             raise UnreadablePlan("DuckDB's plan") from error
 
     def _followed(self, optimized: Tree) -> tuple[Plan, Builder]:
+        """Compiles a followed query. With a lateral join, DuckDB offers two plans, and the cheaper one is used."""
+
         def compiled(tree: Tree) -> tuple[Plan, Builder]:
             def read(rules: LaterRules) -> tuple[Plan, Builder]:
-                return self._read(tree, True, rules), self.builder
+                return self._read(tree, uses_time=True, rules=rules), self.builder
 
             return with_kept_sinks(read, self.like, self.prefers_changes)
 
@@ -285,6 +298,7 @@ class _Compiler(BoundQuery):
         )
 
     def _sources(self, used: list[set[int]], static: list[bool]) -> tuple[Builder, list[tuple[Relation, list[int]]]]:
+        """Starts a plan. For each input, also returns its relation and the positions of the columns that it keeps."""
         inputs, positions = inputs_of(self, used)
         builder = Builder(self.database, self.syntax, inputs, self.edition)
         sources = [(source(builder, n, is_static), positions[n]) for n, is_static in enumerate(static)]
@@ -292,6 +306,7 @@ class _Compiler(BoundQuery):
         return builder, sources
 
     def _read(self, optimized: Tree, uses_time: bool, rules: LaterRules = ALL_RULES) -> Plan:
+        """Applies the rules to an optimized query. With `uses_time`, a table with event time is never static."""
         static = [not (table.followed or (uses_time and table.is_timed)) for table in self.tables.values()]
         builder, sources = self._sources([used_columns(optimized, input_name(n)) for n in range(len(static))], static)
         builder.allows_optional_keys, builder.allows_final_rows = rules
@@ -341,7 +356,7 @@ class _Compiler(BoundQuery):
             ctes = []
             for n, (table, (_, kept), rows) in enumerate(zip(tables, sources, inputs)):
                 values = commas(with_unread_columns(table, kept))
-                ctes.append(f'{input_name(n)}({commas(_column_names(table))}) AS (SELECT {values} FROM ({rows}))')
+                ctes.append(f'{input_name(n)}({commas(_quoted_columns(table))}) AS (SELECT {values} FROM ({rows}))')
             with_clause = f'WITH {commas(ctes)}' if ctes else ''
             return f'{with_clause} SELECT {commas(selected)} FROM ({text}) AS q({commas(names)})'
 
@@ -353,35 +368,19 @@ class _Compiler(BoundQuery):
         warnings = [warning] if reason and tables else []
         return self._plan(builder, [*map(Sorted, outputs)], static, warnings, is_whole=True)
 
-    def _results(self, builder: Builder, outputs: list[Sorted]) -> tuple[Relation, list[Output]]:
-        """The rows of the result's store, and the outputs in them."""
-        relations = []
-        described = []
-        types = [kind for _, kind in self.described]
-        for rows, names in zip(outputs, self.names):
-            own = types[: len(names)]
-            types = types[len(names) :]
-            result, time = with_event_time(with_types(builder, rows.relation, own))
-            key, may_repeat_nulls = _result_key(result, names)
-            order = commas(rows.order, ARRIVAL) if rows.is_stable else commas(rows.order)
-            relations.append(result)
-            described.append(Output(names, [], key, result.append_only, order, time, may_repeat_nulls))
-        if len(outputs) == 1:
-            return relations[0], described
-        result, positions = combined(builder, relations, [len(names) for names in self.names])
-        return result, [replace(output, positions=own) for output, own in zip(described, positions)]
-
     def _plan(
         self, builder: Builder, rows: list[Sorted], static: list[bool], warnings: list[str], is_whole: bool
     ) -> Plan:
+        """Adds the store of the results, and assembles the plan from what the builder has collected."""
         self.builder = builder
         for number, output_rows in enumerate(rows):
             builder.notes.results[output_name(number)] = output_rows.relation.labels[: output_rows.width]
-        result, outputs = self._results(builder, rows)
+        result, outputs = result_rows(builder, rows, self.names, [kind for _, kind in self.described])
         builder.store(result, dead=f'step <= {parameter("released")}', name=RESULT)
         builder.stores[-1].merge = None  # Merging would mix released rows with others.
         if not builder.operators:
             builder.describe('select', 'applies to each change', (), 'none')
+        # `decision` is how tasks can share the query, or else the reason why they cannot.
         if len(outputs) == 1:
             whole = outputs[0]
             outputs = []
@@ -428,16 +427,5 @@ class _Compiler(BoundQuery):
         )
 
 
-def _result_key(result: Relation, names: Sequence[str]) -> tuple[tuple[str, ...] | None, bool]:
-    """A key among the columns that the result shows, and whether two rows may share it if it has a null."""
-    for key in result.keys:
-        if key.issubset(range(len(names))):
-            return tuple(names[n] for n in sorted(key)), False
-    joined = result.joined_key.columns if result.joined_key is not None else None  # that of a full join
-    if joined is not None and max(joined) < len(names):
-        return tuple(names[n] for n in sorted(set(joined))), True
-    return None, False
-
-
-def _column_names(table: Table) -> list[str]:
+def _quoted_columns(table: Table) -> list[str]:
     return [identifier(name) for name in distinct_names(table.columns)]

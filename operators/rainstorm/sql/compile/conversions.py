@@ -29,16 +29,23 @@ _OF_NUMBERS = _OF_ANY_TYPE | frozenset(
     '+ - * / abs round floor ceil least greatest nullif sum avg mean min max arg_min arg_max min_by max_by '
     'stddev stddev_samp stddev_pop variance var_samp var_pop row_number rank dense_rank count_star count_if'.split()
 )
-# These give another value the type of a null.
+# Functions whose result can depend on the type of an argument that is null, as in ifnull(x, 0).
 _WITH_DEFAULT = frozenset('if ifnull least greatest lag lead list_value array_value typeof'.split())
-# DuckDB's planner has replaced each cast of a literal that succeeds.
+# A cast of a string literal. One that is left in a plan fails, because DuckDB's planner has evaluated all others.
 _FAILING_CAST = re.compile(r"CAST\(CAST\('(?:[^']|'')*' AS VARCHAR\) AS ")
+# The classes of nodes that only pass values on, and of those that treat equal numbers alike.
 _TRANSPARENT = ('COLUMN_REF', 'SUBQUERY', 'STAR')
 _NUMERIC_CLASSES = ('COMPARISON', 'BETWEEN', 'CONJUNCTION', 'CASE', 'OPERATOR')
+_CAST_TO_FRACTION = re.compile(r'AS "?(DOUBLE|DECIMAL)"?(\(\d+, ?\d+\))?\)$')
 _NUMBER_TYPE = r'DOUBLE|FLOAT|DECIMAL|NUMERIC|U?(?:TINY|SMALL|BIG|HUGE)INT|U?INTEGER'
 _SCALAR_TYPE = rf'(?:{_NUMBER_TYPE}|VARCHAR|BOOLEAN|DATE|TIME\w*(?: WITH TIME ZONE)?)(?:\(\d+, ?\d+\))?'
-# What a wider type may change in generated SQL: casts, the zeros of 1.0, parentheses, quotes and spaces.
-_CASTS = re.compile(rf"""(?:::| AS )"?{_SCALAR_TYPE}"?(?!\w)|\bCAST\b|(?<=\d)\.0+\b|[()'\s]""")
+# What a wider type may change in generated SQL.
+_CASTS = re.compile(
+    rf'(?:::| AS )"?{_SCALAR_TYPE}"?(?!\w)'  # the target of a cast
+    r'|\bCAST\b'
+    r'|(?<=\d)\.0+\b'  # the fraction of 1.0
+    r"|[()'\s]"
+)
 _STORE = re.compile(r'\bstore\d+\b')
 
 
@@ -80,7 +87,7 @@ def _widened_columns(old: Plan, new: Plan, only_numbers: bool) -> tuple[set[str]
                 numbers.add(name.lower())
             elif only_numbers or not _is_castable(narrow, wide):
                 return None
-            elif wide[0] == 'string' and has_tiers(old):  # all columns sort them, and 9 would now follow 10
+            elif wide[0] == 'string' and has_tiers(old):  # Tiers are sorted by all columns, and 9 would now follow 10.
                 return None
             else:
                 others.add(name.lower())
@@ -88,7 +95,10 @@ def _widened_columns(old: Plan, new: Plan, only_numbers: bool) -> tuple[set[str]
 
 
 def needed_spellings(old: Plan, new: Plan) -> Iterator[tuple[str, str]]:
-    """The table and name of each column that `new` reads differently unless all its values have been as written."""
+    """The table and name of each text column whose state can only be cast if no value has lost its spelling.
+
+    The input `007`, for example, was stored as 7, and would be cast to '7'.
+    """
     forgets_rows = _is_stateless(old) and (old.append_only or old.key is not None)
     for before, after in zip(old.inputs, new.inputs):
         new_commas = set(after.spelling.get('commas', ())).difference(before.spelling.get('commas', ()))
@@ -195,7 +205,10 @@ def _is_stateless(plan: Plan) -> bool:
 
 
 def _is_castable(narrow: DataType, wide: DataType) -> bool:
-    """DuckDB would spell a time or a fraction differently from the input."""
+    """Whether a cast gives what reading the wider type would.
+
+    As text, a time or a fraction may be spelled otherwise.
+    """
     if wide[0] == 'string':
         return narrow[0] in ('boolean', 'date') or (is_number(narrow) and 'int' in narrow[0])
     return str(wide[0]).startswith('timestamp')
@@ -222,7 +235,7 @@ def _is_numeric(node: Tree, syntax: Syntax) -> bool:
     if kind in ('FUNCTION', 'WINDOW'):  # the first argument of timed() only looks like a row
         return str(node['function_name']).lower() in (*_OF_NUMBERS, 'timed')
     if kind == 'CAST':  # a cast to an integer rounds a half differently from a double and from a decimal
-        return bool(re.search(r'AS "?(DOUBLE|DECIMAL)"?(\(\d+, ?\d+\))?\)$', syntax.text({**node, 'alias': ''})))
+        return bool(_CAST_TO_FRACTION.search(syntax.text({**node, 'alias': ''})))
     return kind is None or kind in (*_TRANSPARENT, *_NUMERIC_CLASSES)
 
 

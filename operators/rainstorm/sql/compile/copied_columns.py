@@ -9,11 +9,12 @@ from ..duckdb.database import Database
 from ..duckdb.syntax import Syntax, Tree, ctes_of, walk
 from .references import Query, input_name
 
+# The members of a star's node that make it more than `*` or `* EXCLUDE (name)`.
 _STAR_OPTIONS = ('columns', 'expr', 'replace_list', 'rename_list', 'qualified_exclude_list')
 
 
 def copied_columns(sql: str, columns: Collection[str]) -> dict[str, str]:
-    """For each such column of a query over one table, the name of its result.
+    """Maps each column that a query over one table only copies to its name in the result.
 
     `SELECT *, price * 2 FROM t WHERE id > 0` copies all but `price` and `id`.
     """
@@ -25,7 +26,10 @@ def copied_columns(sql: str, columns: Collection[str]) -> dict[str, str]:
 
 
 def loaded_columns(sql: str, tables: Mapping[str, Sequence[str]], outputs: Collection[int]) -> dict[str, list[str]]:
-    """For each of `tables` that only the outputs at these positions read, the columns that all of its readers copy."""
+    """The columns of each table that all its readers only copy.
+
+    A table is left out if anything reads it but the outputs at the positions `outputs`.
+    """
     with closing(Database()) as database:
         query = Query(Syntax(database), sql)
     count = len(query.script.destinations)
@@ -48,12 +52,11 @@ def loaded_columns(sql: str, tables: Mapping[str, Sequence[str]], outputs: Colle
     return loaded
 
 
-def _copies(node: Tree, columns: Collection[str]) -> dict[str, str]:
+def _split_select(node: Tree, columns: Collection[str]) -> tuple[list[tuple[str, str]], list[Tree]]:
+    """The plain columns of a SELECT, each with its name in the result, and all its other expressions."""
     by_name = {name.lower(): name for name in columns}
-    if len(by_name) < len(columns) or node['from_table']['column_name_alias']:
-        return {}
     table = node['from_table']['alias'].lower()
-    pairs: list[tuple[str, str]] = []  # each selected column, and the name of its result
+    pairs: list[tuple[str, str]] = []
     expressions: list[Tree] = [node['where_clause']]
     for item in node['select_list']:
         path = item.get('column_names', [item.get('relation_name', ''), '*'])
@@ -66,6 +69,16 @@ def _copies(node: Tree, columns: Collection[str]) -> dict[str, str]:
             pairs.append((by_name[name], item['alias'] or by_name[name]))
         else:
             expressions.append(item)
+    return pairs, expressions
+
+
+def _copies(node: Tree, columns: Collection[str]) -> dict[str, str]:
+    """`copied_columns` for one SELECT: the columns that it selects once, and that no expression reads."""
+    differ_only_in_case = len({name.lower() for name in columns}) < len(columns)
+    if differ_only_in_case or node['from_table']['column_name_alias']:
+        return {}
+    table = node['from_table']['alias'].lower()
+    pairs, expressions = _split_select(node, columns)
     used: set[str] = set()
     for expression in walk(expressions):
         names = [name.lower() for name in expression.get('column_names', ())]

@@ -1,4 +1,9 @@
-"""Columns that a sample left as text, although they may mean numbers or times (`Table.doubts`)."""
+"""Warns where a query may misread a column that was inferred as text.
+
+A *doubt* is a column or a nested field that the sample left as text, although it may mean numbers or times.
+`Table.doubts` maps it to an example value, such as `1,200`, or to '' if the sample had none. Sorting such a column puts
+10 before 9, and a cast may take `05/01/26` for the wrong day. Neither fails, so both get a warning with a remedy.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +21,15 @@ from ..read.members import PATH_SEPARATOR, column_of_path
 from ..read.spellings import AMBIGUOUS
 from ..script.script import read_script
 
-# With the position of the first argument that each compares.
+# The functions that order their arguments, each with the position of the first argument that it compares.
 ORDERING_FUNCTIONS = {
     **dict.fromkeys(('min', 'max', 'least', 'greatest', 'median', 'quantile', 'quantile_disc'), 0),
     **dict.fromkeys(('list_min', 'list_max', 'list_sort', 'list_reverse_sort', 'array_sort'), 0),
     **dict.fromkeys(('arg_min', 'arg_max', 'argmin', 'argmax', 'min_by', 'max_by'), 1),
 }
-_SHORT_DATE = r'\d\d?([/.-])\d\d?\1\d\d'
+_SHORT_DATE = r'\d\d?([/.-])\d\d?\1\d\d'  # 05/01/26
+_DECIMAL_COMMA = r'-?\d+,\d\d?'  # 12,50
+_THOUSANDS_COMMA = r'\d,\d{3}\b'  # 1,200
 # The types to try for a column without values, if the query cannot use it as text.
 TYPES_TO_TRY = ('double', 'timestamptz', 'int64', 'boolean', 'list<string>', 'list<double>')
 
@@ -34,16 +41,16 @@ def explain_doubt(table: str, column: str, example: str) -> str:
 
 
 def remedy_for(table: Table, column: str) -> str:
-    """A cast would misread 1.200 and 05/01/26, so it is not recommended for them."""
+    """Advice on how to give a column its type. A cast is not advised for 1.200 or 05/01/26, which it may misread."""
     example = table.doubts[column]
     if _is_ambiguous(table, column):
         return "Say what the point means, with csv(..., decimal := ',') or decimal := '.'."
     if re.match(_SHORT_DATE, example):
         formats = ' or '.join(f"'{pattern}'" for pattern in _date_formats(example))
         return f'Give csv() its format, as in dateformat := {formats}, or convert it with strptime().'
-    if re.fullmatch(r'-?\d+,\d\d?', example):
+    if re.fullmatch(_DECIMAL_COMMA, example):
         return "If the comma marks decimals, read the file with csv(..., decimal := ',')."
-    option = " For a CSV file, csv(..., thousands := ',') reads it." if re.search(r'\d,\d{3}\b', example) else ''
+    option = " For a CSV file, csv(..., thousands := ',') reads it." if re.search(_THOUSANDS_COMMA, example) else ''
     return f'Declare its type, or convert it with try_cast(), replace() or strptime().{option}'
 
 
@@ -63,7 +70,7 @@ def _is_ambiguous(table: Table, column: str) -> bool:
 
 
 def cast_warnings(query: Tree, tables: Mapping[str, Table]) -> list[str]:
-    """DuckDB's casts give each text one meaning. Columns are recognized by name, without regard to the scope."""
+    """Warns about casts of ambiguous numbers and dates. Columns are matched by name, in any scope."""
     cast_names = set()
     for node in walk(query):
         if node.get('class') != 'CAST':
@@ -88,7 +95,7 @@ def doubts_in(tree: Tree | list[Tree], tables: Mapping[str, Table]) -> list[tupl
 
 
 def text_order_warnings(query: Tree, tables: Mapping[str, Table], plan: Plan) -> list[str]:
-    """Text puts 10 before 9. A column without values may still get another type."""
+    """Warns about doubts that the query orders. It skips those without values, which may still get another type."""
     with_values = {}
     for name, table in tables.items():
         doubts = {path: example for path, example in table.doubts.items() if example}
@@ -97,7 +104,7 @@ def text_order_warnings(query: Tree, tables: Mapping[str, Table], plan: Plan) ->
 
 
 def late_order_warnings(sql: str, name: str, table: Table, plan: Plan) -> list[str]:
-    """The same for the doubts of a table whose columns stay text after their first values."""
+    """`text_order_warnings` for a running query, once columns without values have got some and stayed text."""
     with closing(Database()) as database:
         return _order_warnings(read_script(Syntax(database), sql).node, {name: table}, plan)
 
@@ -128,10 +135,10 @@ def ordered_names(query: Tree, plan: Plan) -> set[str]:
         elif node.get('class'):
             computed.add(node['alias'].lower())
             ordered_within.update(_ordered(node, ()))
-    # In `replace(fee, ',', '')::DOUBLE AS fee`, the alias hides the column. In `max(fee) AS fee`, it is too late.
+    # After `replace(fee, ',', '')::DOUBLE AS fee`, the name means a number. `max(fee) AS fee` has ordered the text.
     hidden = computed - ordered_within
     ordered = set(_ordered(query, list(plan.columns))) - hidden
-    while True:
+    while True:  # Follow each chain of aliases back to its column.
         originals = {name for alias, name in renamings if alias in ordered}
         if originals <= ordered:
             return ordered
@@ -147,12 +154,12 @@ def _doubts(tables: Mapping[str, Table]) -> Iterator[tuple[str, str, str]]:
 
 
 def _name(node: Tree) -> str:
-    """That of a column or field, '*' for a star, and '' for another node."""
+    """The name of a column or field, '*' for a star, and '' for any other node."""
     return '*' if node.get('class') == 'STAR' else member_name(node)
 
 
 def _ordered(query: Tree, result: Sequence[str]) -> Iterator[str]:
-    """The names of the columns whose order matters."""
+    """The names that a tree sorts by or compares. `result` names its output columns, for `ORDER BY 1`."""
     for node in walk(query):
         function = str(node.get('function_name')).lower()
         if function in ORDERING_FUNCTIONS:

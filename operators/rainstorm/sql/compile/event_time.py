@@ -1,5 +1,8 @@
 """Derives from the watermarks which values a column can no longer take.
 
+The lowest value that a column can still take is its *floor*. Once the floor has passed a group, the group's result is
+final and its state can be dropped. A function is *rising* if it never falls when its argument rises.
+
     floor(time column) = the watermark of its table
     floor(f(x))        = f(floor(x)), if f never falls when x rises
     passed(x, now)     = the table has ended, or x < floor(x) at the watermark of this flush
@@ -38,7 +41,7 @@ _SORTABLE_FORMAT = re.compile(r'%Y([-/]?%m([-/]?%d([ T]?%H(:?%M(:?%S|:00)?|:00(:
 
 @dataclass(frozen=True)
 class Floor:
-    """No row of a later flush is below the least of `bounds`, or null.
+    """Limits on the values of a column. No row of a later flush is null, or below the least of `bounds`.
 
     Each bound is the number of an input and an expression of its `WATERMARK`, which is in microseconds. The bound is
     infinitely low until the input has a watermark, and infinitely high once it has ended.
@@ -55,7 +58,7 @@ class Floor:
         return Closing([bound for _, bound in self.bounds], list(self.peaks))
 
     def exceeds(self, value: str, when: str) -> str:
-        """A condition that is never null."""
+        """SQL for whether the floor is above `value` in the flush `NOW` or `BEFORE`. It is never null."""
         conditions = []
         for table, bound in self.bounds:
             limit = bound.replace(WATERMARK, parameter(f'{when}.watermark{table}'))
@@ -68,11 +71,12 @@ class Floor:
         return Floor(tuple((table, f'{before}({bound}){after}') for table, bound in self.bounds))
 
     def computed(self, rising: str) -> Floor:
-        """As `mapped`, for a column that has the value of that expression, and so has peaks too."""
+        """Like `mapped`, but also maps the peaks. That is only right for a column that equals the expression."""
         before, after = re.split(r'\bc\d+\b', rising)
         return replace(self.mapped(rising), peaks=tuple(f'{before}({peak}){after}' for peak in self.peaks))
 
     def lowered_to(self, other: Floor) -> Floor:
+        """The floor of a column that has the values of both, as after a UNION ALL."""
         peaks = self.peaks + other.peaks if self.peaks and other.peaks else ()
         return Floor(tuple(dict.fromkeys(self.bounds + other.bounds)), tuple(dict.fromkeys(peaks)))
 
@@ -97,7 +101,7 @@ def floor_of(syntax: Syntax, expression: Tree, floors: Mapping[int, Floor]) -> F
 
 
 def rising_step(syntax: Syntax, expression: Tree) -> tuple[Tree, str] | None:
-    """The operand of the outermost function, and that function of c0, if it never falls when the operand rises."""
+    """Splits off the outermost function if it is rising: `year(c3 + x)` gives the tree of `c3 + x`, and 'year(c0)'."""
     if expression['class'] == 'CAST':
         return _rising_cast(syntax, expression)
     if declared := _declared_rising(syntax, expression):
@@ -124,7 +128,7 @@ def _rising_cast(syntax: Syntax, cast: Tree) -> tuple[Tree, str] | None:
     child = cast['child']
     target = syntax.text({**cast, 'child': column(0)})
     kind = target.removeprefix('CAST(c0 AS ').removesuffix(')').strip('"').upper()
-    if kind in _TIMES and child['class'] == 'CAST':  # as `nanoseconds.py` rounds down
+    if kind in _TIMES and child['class'] == 'CAST':  # `nanoseconds.py` rounds a time down by casting it through text.
         inner = syntax.text({**child, 'child': column(0)})
         is_through_text = inner.replace('"', '') == 'CAST(c0 AS VARCHAR)'
         if is_through_text and column_index(child['child']) is not None:
@@ -135,7 +139,10 @@ def _rising_cast(syntax: Syntax, cast: Tree) -> tuple[Tree, str] | None:
 
 
 def _declared_rising(syntax: Syntax, expression: Tree) -> tuple[Tree, str] | None:
-    """The step `list_transform([operand], lambda RISING: ...)[1]` of `script/window_bounds.py`."""
+    """Recognizes `list_transform([operand], lambda RISING: ...)[1]`.
+
+    That is how `script/window_bounds.py` declares that a function is rising.
+    """
     if function_name(expression) != 'array_extract':
         return None
     mapping = _without_casts(arguments(expression)[0])
@@ -177,7 +184,7 @@ def _is_fixed_length(syntax: Syntax, constant: str) -> bool:
 
 
 def column_floor(syntax: Syntax, expression: Tree, floor: Floor) -> tuple[int, Floor] | None:
-    """Given that `expression` is not below `floor`, a column and what that column is not below."""
+    """The inverse of `floor_of`: if `c3 + 5` has the floor f, returns the column 3 and the floor f - 5."""
     if (index := column_index(expression)) is not None:
         return index, floor
     name = function_name(expression)

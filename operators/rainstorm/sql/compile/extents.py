@@ -11,7 +11,7 @@ merges the extents of a key that are less than a gap apart.
     X += SELECT k, first, last, -w FROM join(all(X)[due]) WHERE last + INTERVAL 1 MINUTE <= floor(ts)
 
 Here `due` are the extents that the watermark has left behind in this flush. The weights of a closed session add up to
-zero, so compaction drops it. `edit/store_graph.py` recognizes these statements.
+zero, so compaction drops it. `edit/store_graph.py` recognizes these statements, and ../README.md defines the notation.
 """
 
 from __future__ import annotations
@@ -45,20 +45,22 @@ def store_extents(builder: Builder, spec: Sessions, held: Store, contents: Conte
     floor = spec.rows.floors[spec.time]
     time = f'c{spec.time}'
     gap = f'to_microseconds({spec.gap})'
+    # The columns of X.
     key = columns(len(spec.key))
     groups = columns(len(contents.groups), len(key))
     partials = columns(len(contents.split.partials), len(key + groups))
     first, last = columns(2, len(key + groups + partials))
     names = [*key, *groups, *partials, first, last]
 
-    of_rows = [aggregate for aggregate, _ in contents.split.partials]
+    # The first statement. Rows in one bucket are less than a gap apart, so they belong to one session.
+    of_rows = [partial.aggregate for partial in contents.split.partials]
     summary = commas(spec.key_names, contents.groups, of_rows, f'min({time})', f'max({time})', 'sum(w)::BIGINT')
     buckets = commas(spec.key_names, contents.groups, f'time_bucket({gap}, {time})')
     grouped = f'SELECT {summary} FROM ({held.new}) GROUP BY {buckets}'
     fresh = Term(f'FROM ({grouped}) AS t({commas(names, "w")})', frozenset({held.name}))
     hidden = [''] * len(groups + partials)
     key_labels = [spec.rows.labels[position] for position in spec.key]
-    extents = Relation((fresh,), (*key_labels, *hidden, START, END), False)
+    extents = Relation((fresh,), (*key_labels, *hidden, START, END), append_only=False)
     types = builder.expression_types(extents, partials)
     totals = zip(contents.split.combined(partials), types, partials)
     combined = [f'{total}::{kind} AS {name}' for total, kind, name in totals]
@@ -80,10 +82,12 @@ def store_extents(builder: Builder, spec: Sessions, held: Store, contents: Conte
 
     store = builder.store(extents, key, merge=joined)
     builder.closings[store.name] = [floor.closing]
+    # The second statement retracts the sessions that have closed.
     due = f'{store.all} WHERE {is_closed(NOW)} AND (step > {FLUSHED} OR NOT {is_closed(BEFORE)})'
     closing = f'SELECT {commas(names, "-w AS w")} FROM ({joined(with_keys_of(store.all, due))})'
     builder.insert(store, Term(f'{closing} WHERE {is_closed(NOW)}', frozenset({TIME, held.name})), names, key)
 
+    # How the stores are shown to the user.
     builder.notes.stores[held.name].title = 'waiting rows'
     note = builder.notes.stores[store.name]
     note.title = 'open sessions'

@@ -1,4 +1,7 @@
-"""Keeps `min`, `max` and the picks of changing rows in tiers (`tiers.py`), because no partial result survives a delete.
+"""Computes `min`, `max` and *picks*, such as `arg_max`, over rows that can be deleted.
+
+When the minimum is deleted, the next value is needed, so all rows are kept. `tiers.py` ranks them, and keeps the first
+few of each group in a small store, the *head*.
 
 All such calls of an aggregate share one ranking. Each call is a *part* of it, with columns of its own that are null in
 the rows of the other parts. So one order serves all, and each call ignores the rows of the others.
@@ -44,7 +47,10 @@ def side_by_side(rows: Relation, groups: int, parts: Sequence[Sequence[int]]) ->
 
 
 class Extremes:
-    """The first columns of `rows` are the groups. The final expressions call the ranked columns `r0, r1, ...`."""
+    """Collects the calls of one aggregate, whose input has `groups` leading columns to group by.
+
+    Each call gets a *final expression*, which computes it from the ranked columns `r0, r1, ...` of the head.
+    """
 
     def __init__(self, groups: int) -> None:
         self._groups = groups
@@ -63,22 +69,27 @@ class Extremes:
 
     def picked(self, pick: Pick, positions: Sequence[int]) -> str:
         """The final expression for a pick whose operands are in these columns."""
-        (test, value, *keys), (stored_test, _, *stored_keys) = self._add_part(positions)
-        self._order.append(f'{pick.sort_key(f"{stored_test} IS NOT NULL", stored_keys)} ASC NULLS LAST')
+        ranked, stored = self._add_part(positions)
+        test, value, *keys = ranked
+        stored_test, _, *stored_keys = stored
+        sort_key = pick.sort_key(f'{stored_test} IS NOT NULL', stored_keys)
+        self._order.append(f'{sort_key} ASC NULLS LAST')
         return pick.of(value, f'{test} IS NOT NULL', keys)
 
     def _add_part(self, positions: Sequence[int]) -> tuple[list[str], list[str]]:
-        """The names of its columns in the final expressions, and in the stores."""
+        """Adds a part. Returns the names of its columns in the final expressions, and their names in the stores."""
         start = self._width
         self.parts.append(positions)
         return [f'r{start + n}' for n in range(len(positions))], columns(len(positions), self._groups + start)
 
     def store(self, builder: Builder, ranked: Relation) -> Store:
-        """The head, for the rows of `side_by_side`."""
-        head = tiered(builder, ranked, Ranking(range(self._groups), self._order, 1, [ranked.width - 1]), 'values')
+        """Stores the rows of `side_by_side` in tiers, and returns the head."""
+        part_column = ranked.width - 1
+        head = tiered(builder, ranked, Ranking(range(self._groups), self._order, 1, [part_column]), 'values')
         for note in builder.notes.stores.values():
-            if note.labels is ranked.labels:
-                note.labels, note.repeated = ranked.labels[:-1], frozenset()
+            if note.labels is ranked.labels:  # The user is not shown the number of the part.
+                note.labels = ranked.labels[:part_column]
+                note.repeated = frozenset()
         return head
 
     def named(self, rows: str) -> str:

@@ -62,9 +62,10 @@ def reach_in_time(call: Tree) -> Tree | None:
 
 
 def needed_rows(syntax: Syntax, call: Tree) -> str | None:
-    """A condition for QUALIFY that more rows can make false, but never true again. None if no row is needed.
+    """A QUALIFY condition for the rows that later results of a call need, or None if they need no row.
 
-    The call has its tiebreakers, and neither totals nor a `reach_in_time`.
+    More rows never make the condition true again, so a row that fails it can be dropped. The call's order must have no
+    ties. Calls with running totals or a RANGE frame are handled elsewhere (`histories.py`).
     """
     name = call['function_name']
     given = arguments(call)
@@ -82,7 +83,7 @@ def needed_rows(syntax: Syntax, call: Tree) -> str | None:
 
 
 def _deciding_rows(syntax: Syntax, call: Tree, present: list[str]) -> str | None:
-    """For a frame from the start of the partition."""
+    """`needed_rows` for a frame from the start of the partition. `present` has the test for IGNORE NULLS, if any."""
     name = call['function_name']
     given = arguments(call)
     texts = [syntax.text(argument) for argument in given]
@@ -119,7 +120,7 @@ def _among_first(
     values: Sequence[str] = (),
     rank: str = 'row_number',
 ) -> str | None:
-    """The first `count` of the rows that pass the `tests`, in each partition and for each of the `values`."""
+    """A condition for the first `count` rows that pass the `tests`, per partition and combination of `values`."""
     passed = [f'(({test}) IS TRUE)' for test in tests]
     by = commas(map(syntax.text, call['partitions']), passed, values)
     partition = f'PARTITION BY {by} ' if by else ''

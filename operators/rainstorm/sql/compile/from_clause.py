@@ -2,6 +2,9 @@
 
 Each item gives its rows and its *scope*, which has the names of their columns. Unused columns are dropped at once, so
 that no join stores them. In `SELECT t.v FROM t JOIN u ON t.k = u.k`, the scope of `u` has only `u.k`.
+
+`shows_order` means that the result depends on the order of the rows, as with `first(v)`. The rows then carry
+*tiebreakers*: hidden columns, such as the position in the input, that make this order repeatable (`ties.py`).
 """
 
 from __future__ import annotations
@@ -108,6 +111,7 @@ class FromReader:
         return Sorted(constant.pick(range(len(scope))))
 
     def _side(self, table: Tree, used: set[Name], shows_order: bool) -> Side:
+        """One side of a join. Its tiebreakers get names, so that they pass through the join like other columns."""
         rows, scope = self.read(table, used, shows_order=shows_order)
         names = [self._tiebreaker_name(rows.relation) for _ in rows.tiebreakers]
         return rows.relation.pick([*range(rows.width), *rows.tiebreakers]), [*scope, *names]
@@ -141,7 +145,8 @@ class FromReader:
         left, left_scope = self._side(table['left'], used, shows_order)
         if is_lateral(table):
             return self._lateral(left, left_scope, other, shows_order)
-        shows_order = shows_order and kind not in ('SEMI', 'ANTI', 'MARK', 'SINGLE') and not is_lookup(other)
+        repeats_left_rows = kind not in ('SEMI', 'ANTI', 'MARK', 'SINGLE')
+        shows_order = shows_order and repeats_left_rows and not is_lookup(other)
         right, right_scope = self._side(other, used, shows_order)
         condition = resolved(table['condition'], left_scope + right_scope)
         spec = Join(left, right, 'FULL' if kind == 'OUTER' else kind, condition, table['ref_type'] == 'ASOF')
@@ -154,6 +159,7 @@ class FromReader:
 
 
 def _with_tiebreakers(table: Relation, spec: Input) -> Sorted:
+    """Orders the rows of a changing table by their key, and those of any other table by their arrival."""
     if spec.changing or spec.is_versioned:
         return Sorted(table.pick([*range(table.width), *spec.key]), ties=len(spec.key), is_total=bool(spec.key))
     return Sorted(numbered(table), ties=1, is_total=True)

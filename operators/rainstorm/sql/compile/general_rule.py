@@ -1,4 +1,14 @@
-"""The general rule, which recomputes the keys that changed, and its forms for keys that get no further rows."""
+"""The general rule, which maintains any operator by running it again on the stored rows of the keys that changed.
+
+It has four forms, depending on how long a key can get further rows:
+
+    Builder.static    All input has ended before the first flush, so the operator runs once.
+    _at_once          All rows of a key come in one flush, as those of a session do.
+    _when_closed      The watermark closes each key, as it does a window.
+    _on_each_change   A key can always change, so its earlier output must be retracted.
+
+../README.md defines the notation of the formulas.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +30,13 @@ from .relation import Relation, Term
 
 @dataclass(frozen=True)
 class Reading:
-    """What the body of an operator reads after one of `stores` has changed: `rows`, for the keys in `changed`."""
+    """What an operator reads in a flush."""
 
+    # New rows in any of these make it run.
     stores: Sequence[Store]
+    # A query for the hashes of the keys that changed.
     changed: str
+    # For each input, a query for the rows of those keys.
     rows: Sequence[str]
 
     @staticmethod
@@ -61,7 +74,7 @@ class Recomputation:
     needs_merge: bool = True
     # Stores the inputs in another way, and gives the queries for `body`. Only for an operator that `may_level`.
     read: Callable[[], Reading] | None = None
-    # What the cost of a change grows with. Empty if it is level, and None for all rows of a key.
+    # What the cost of a change grows with. Empty if it does not grow, and None for the default: the rows of its key.
     grows: str | None = None
 
 
@@ -149,7 +162,7 @@ def _at_once(builder: Builder, operator: Recomputation, key: list[str], relation
     complete = tuple(whole_key for whole_key in relation.complete if whole_key.issubset(operator.key))
     floors = {n: relation.floors[n] for n in operator.key if n in relation.floors}
     term = Term(query, frozenset({store.name}), is_costly=True, complete=complete)
-    return Relation((term,), tuple(operator.labels), True, floors=floors)
+    return Relation((term,), tuple(operator.labels), append_only=True, floors=floors)
 
 
 def _when_closed(builder: Builder, operator: Recomputation, key: list[str], relation: Relation) -> Relation:
@@ -181,7 +194,7 @@ def _when_closed(builder: Builder, operator: Recomputation, key: list[str], rela
 
 
 def _note_results(operator: Recomputation, notes: Sequence[StoreNote]) -> None:
-    """Names the columns of an operator's output store, and of the results that its partial ones stand for."""
+    """Records how to show an operator's stores to the user. Partial results are shown as the results they stand for."""
     is_aggregate = operator.name == 'aggregate'
     for note in notes:
         if note.is_output:
@@ -195,5 +208,6 @@ def _note_results(operator: Recomputation, notes: Sequence[StoreNote]) -> None:
 
 
 def _body_rows(operator: Recomputation, relation: Relation, store: Store, rows: str) -> str:
+    """Prepares stored rows for `operator.body`. Unless that reads weights, a row of weight n is repeated n times."""
     rows = store.merge(rows) if operator.needs_merge else rows
     return rows if operator.merge or relation.append_only else expanded(rows)

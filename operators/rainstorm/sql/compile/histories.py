@@ -1,6 +1,14 @@
-"""What the rules in `ordered_windows.py` remember of the rows that they have emitted.
+"""The state of window functions over event time: what `ordered_windows.py` remembers of the rows that it has emitted.
 
-Each function here keeps one store. It gets a query for the due rows, and returns one that has further columns.
+A row is *due* in the flush in which the watermark passes it. Its result also depends on earlier rows, which are kept in
+one of three forms:
+
+    with_earlier_rows      the few rows that are still needed, as for lag()
+    with_totals            running totals, as for sum()
+    with_only_first_rows   the keys so far, for deduplication
+
+Each method adds one store. It takes a query for the due rows, and returns it with further columns for the results.
+../README.md defines the notation of the formulas.
 """
 
 from __future__ import annotations
@@ -55,7 +63,9 @@ class History:
         self.keeps_values = False
 
     def with_earlier_rows(self, rows: str, calls: Mapping[int, Tree], place: int) -> str:
-        """Adds the column N for each of `calls`. H has the rows that `frames.py` names. Only due rows have a `place`.
+        """Computes `calls`, each into the column whose position is its key, from stored rows.
+
+        The store H has the rows that `frames.py` asks for. The column `place` is null in those, and set in due rows.
 
             new(out) = the due rows of window(old(H)[due] + due)
             new(H)   = needed(due)
@@ -143,7 +153,7 @@ class History:
         return f'(c0 - {text} - INTERVAL {syntax.evaluate(hours)} HOUR)'
 
     def with_totals(self, rows: str, calls: Mapping[int, tuple[Running, str]], time: int) -> str:
-        """Adds the column N for each of `calls`, which come with their types. C has the totals of each partition.
+        """Computes `calls`, which come with their types, from a store C with the totals of each partition.
 
             new(out) = result(latest(old(C)[due]) combined with window(due))
             new(C)   = latest(old(C)[due]) combined with totals(due)
@@ -226,7 +236,7 @@ class History:
     def _store(
         self, rows: Relation, title: str, merge: Merge | None = None, dead: str | None = None, is_small: bool = True
     ) -> Store:
-        """The first columns of `rows` are the key. `is_small` says that `merge` limits the rows of each key."""
+        """Adds a store for `rows`, which begin with the key. `is_small` means that each key keeps only a few."""
         floors = self._due.floors
         ends = []
         for position, source in enumerate(self._key):
@@ -243,8 +253,9 @@ class History:
         return store
 
     def _near(self, stored: str) -> str:
-        """Those rows whose partitions may have a due row."""
-        keys = f'SELECT {hashed([f"c{n}" for n in self._key])} AS h FROM ({self._term.query})'
+        """Narrows stored rows to the partitions that may have a due row."""
+        key_hash = hashed([f'c{n}' for n in self._key])
+        keys = f'SELECT {key_hash} AS h FROM ({self._term.query})'
         return with_keys_of(stored, keys)
 
     def _joined(self, kind: str, stored: str, values: Sequence[str] = ()) -> str:
@@ -255,4 +266,5 @@ class History:
 
 
 def _renamed(used: Sequence[int]) -> list[str]:
+    """A select list that gives stored columns the names that they have in the due rows."""
     return [f'c{position} AS c{n}' for position, n in enumerate(used)]

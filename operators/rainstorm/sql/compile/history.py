@@ -1,4 +1,9 @@
-"""Keeps every change of a keyed table until the next flush, for the rules to which their net effect is not enough."""
+"""Keeps every change of a keyed table until the next flush.
+
+If a price goes from 1 to 2 to 3 between two flushes, most rules only see that 3 has replaced 1. Two need each *version*
+of the row, with the span in which it was valid: a lookup as of a commit (`commits.py`), and the test whether a change
+came too late for its window (`stamps.py`).
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,11 @@ _END = f'{(1 << 63) - 1}::BIGINT'
 
 
 class History:
-    """The store has each change with its position and commit. `run/history.py` adds truncations, with the weight 0."""
+    """Queries over the store of one input's changes, which is added on first use.
+
+    Each change has its position in the input and its commit. Its weight is 1 for an upsert and -1 for a delete.
+    `run/history.py` adds truncations, with the weight 0.
+    """
 
     def __init__(self, builder: Builder, table: int) -> None:
         spec = builder.inputs[table]
@@ -29,17 +38,20 @@ class History:
         self._variants = builder.variants(self._changes().pick(range(len(spec.columns))))
 
     def _changes(self) -> Relation:
-        """The changes of a batch. A rejected row has values that could fail an expression."""
+        """The changes of a batch. A delete keeps only its key, because it may be a rejected row with bad values."""
         spec = self._spec
         table = self._table
         values = []
         for position, name in enumerate(self._names):
             values.append(name if position in spec.key else f'CASE WHEN is_put THEN {name} END AS {name}')
-        values.append(f'{parameter(f"position{table}")} + 2 * n + is_put::BIGINT AS {self._position}')
-        values.append(f'{COMMIT if spec.has_commits else "0::BIGINT"} AS {self._commit}')
+        # The change n has two positions, so that the delete of an update comes before its insert.
+        batch_start = parameter(f'position{table}')
+        values.append(f'{batch_start} + 2 * n + is_put::BIGINT AS {self._position}')
+        commit = COMMIT if spec.has_commits else '0::BIGINT'
+        values.append(f'{commit} AS {self._commit}')
         weight = '(CASE WHEN is_put THEN 1 ELSE -1 END)::BIGINT AS w'
         query = f'SELECT {commas(values, weight)} FROM {parameter(f"batch{table}")}'
-        return Relation((Term(query, frozenset(), table),), (*spec.columns, '', 'commit'), True)
+        return Relation((Term(query, frozenset(), table),), (*spec.columns, '', 'commit'), append_only=True)
 
     def touched(self, current: Store) -> str:
         """The rows that the changed keys had at the previous flush."""
@@ -47,7 +59,10 @@ class History:
 
     @property
     def by_commit(self) -> str:
-        """The changes with their `place` and `valid_from`. A new copy has a commit only in its truncation."""
+        """The changes, with their position as `place` and their commit as `valid_from`.
+
+        When a table is copied again, its rows have no commit, and take that of the truncation before them.
+        """
         since = f'max({self._commit}) OVER (ORDER BY {self._position}) AS valid_from'
         return f'SELECT {commas(self._names, f"{self._position} AS place", since, "w")} FROM ({self._new})'
 
@@ -57,7 +72,10 @@ class History:
         return f'(SELECT coalesce(min({self._commit}), {_END}) FROM ({self._new}) WHERE w = 0)'
 
     def versions(self, changes: str) -> str:
-        """The rows of the CTE `touched` and of `changes`, each `valid_until` its key's next change or a truncation."""
+        """Each version of the changed rows, with `valid_until`: the next change of its key, or the next truncation.
+
+        `changes` has the columns of `by_commit`. The caller defines the CTE `touched`, whose rows come before all.
+        """
         events = union_all([changes, f'SELECT {commas(self._names, "-1", "-1", "w")} FROM touched'])
         key = commas(f'c{n}' for n in self._spec.key)
         replaced = f'lead(valid_from, 1, {_END}) OVER (PARTITION BY {key} ORDER BY place)'
@@ -75,11 +93,12 @@ class History:
         builder = self._builder
         (term,) = rows.terms
         current = Store(min(term.causes), lambda rows: rows)
+        # This term only gives M its columns. The running query fills it.
         shape = Term('SELECT 0::BIGINT AS c0, 0::BIGINT AS c1, 1::BIGINT AS w', frozenset())
-        rises = builder.store(Relation((shape,), ('', ''), True), dead='true')
+        rises = builder.store(Relation((shape,), ('', ''), append_only=True), dead='true')
         self._spec.rises = rises.name
-        query = self._stamped_query(current, rises)
-        store = builder.store(Relation((Term(query, frozenset({self._spec.history})),), rows.labels, True), dead='true')
+        stamped = Term(self._stamped_query(current, rises), frozenset({self._spec.history}))
+        store = builder.store(Relation((stamped,), rows.labels, append_only=True), dead='true')
         builder.scratch += [rises.name, store.name]
         builder.stamps.add(term, Stamped(self._table, store.new, store.name))
 

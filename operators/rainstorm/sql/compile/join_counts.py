@@ -5,7 +5,10 @@ and only then are its left rows read. So one more order of a customer reads neit
 
     flips = sign(all(N)[new(N)]) - sign(old(N)[new(N)])
 
-The notation is that of `join_rule.py`.
+A SEMI join keeps the left rows that have a match, and an ANTI join the others. A MARK join keeps all, and adds a
+boolean column, the *mark*. To *judge* a left row is to look up which of these outcomes it has.
+
+L is the store of the left rows, F that of the flips, and * a join. ../README.md defines the rest of the notation.
 """
 
 from __future__ import annotations
@@ -28,8 +31,9 @@ _OLD_WEIGHT = f'CASE WHEN step <= {FLUSHED} THEN w ELSE 0 END'
 
 
 def counting_rule(rule: JoinRule) -> CountingRule | None:
-    """The rule of this file for the join of `rule`, if one applies and reads less."""
-    builder, spec = rule.builder, rule.spec
+    """A counting rule for the join of `rule`, or None if none applies or `rule` reads no more rows."""
+    builder = rule.builder
+    spec = rule.spec
     if builder.edition < LEVEL_COST or spec.is_asof or spec.kind not in (*EXISTENCE, 'LEFT'):
         return None
     if spec.kind == 'MARK' and len(rule.equalities) != len(conjuncts(spec.condition)):
@@ -44,26 +48,32 @@ def counting_rule(rule: JoinRule) -> CountingRule | None:
 
 
 def _in_rule(rule: JoinRule) -> CountingRule | None:
-    """For `x IN (SELECT y ...)` as a value. DuckDB writes its correlation with IS NOT DISTINCT FROM."""
-    builder, spec = rule.builder, rule.spec
+    """The rule for `x IN (SELECT y ...)` as a value.
+
+    DuckDB compares x and y with `=`, and the columns of a correlation with IS NOT DISTINCT FROM.
+    """
+    builder = rule.builder
+    spec = rule.spec
     values = [comparison for comparison in rule.comparisons if comparison.operator == '=']
-    if len(rule.equalities) + len(values) != len(conjuncts(spec.condition)):
-        return None
-    ours = builder.expression_types(spec.left, [builder.syntax.text(value.left) for value in values])
-    theirs = builder.expression_types(spec.right, [builder.syntax.text(value.right) for value in values])
-    if ours != theirs or any(parse_duck(kind)[0] in _NESTED_TYPES for kind in ours):
-        return None  # a null inside a nested value has rules of its own
     matched = [*rule.equalities, *values]
-    if all(
-        is_never_null(builder, spec.left, value.left) and is_never_null(builder, spec.right, value.right)
-        for value in values
-    ):
+    has_other_conditions = len(matched) != len(conjuncts(spec.condition))
+    if has_other_conditions:
+        return None
+    left_types = builder.expression_types(spec.left, [builder.syntax.text(value.left) for value in values])
+    right_types = builder.expression_types(spec.right, [builder.syntax.text(value.right) for value in values])
+    if left_types != right_types or any(parse_duck(kind)[0] in _NESTED_TYPES for kind in left_types):
+        return None  # a null inside a nested value has rules of its own
+
+    def has_no_nulls(value: Comparison) -> bool:
+        return is_never_null(builder, spec.left, value.left) and is_never_null(builder, spec.right, value.right)
+
+    if all(map(has_no_nulls, values)):
         return CountingRule(builder, spec, matched)
     return _NullAwareRule(builder, spec, matched) if len(values) == 1 else None
 
 
 class CountingRule(JoinRule):
-    """`matched` are the equalities by which rows are looked up. N has a column for each of them."""
+    """A join that counts its matches. Rows are looked up by the equalities `matched`, and N has a column for each."""
 
     def __init__(self, builder: Builder, spec: Join, matched: Sequence[Comparison]) -> None:
         super().__init__(builder, spec)
@@ -101,7 +111,8 @@ class CountingRule(JoinRule):
         self._describe('counts the matches of each key', 'unbounded', grows=self._growth())
         if spec.kind == 'LEFT' or self.counts_pairs:
             return self._beside_pairs()
-        left, counts = self._store_left(spec.left), self._store_right()
+        left = self._store_left(spec.left)
+        counts = self._store_right()
         flips = self._store_flips(counts)
         append_only = spec.kind == 'SEMI' and spec.left.append_only and spec.right.append_only
         rows = self._judged_changes(left, counts, flips.new)
@@ -111,15 +122,20 @@ class CountingRule(JoinRule):
         return super()._growth() if self.counts_pairs else ''
 
     def _beside_pairs(self) -> Relation:
-        """For a join that stores its right rows too. With `counts_pairs`, a key has only one left row."""
-        builder, spec = self.builder, self.spec
+        """`changes` for a join that also needs the matching pairs: to emit them, or to test the rest of its condition.
+
+        With `counts_pairs`, a key has only one left row, so the count of a key is that of its row.
+        """
+        builder = self.builder
+        spec = self.spec
         left, right = self._stores()
-        builder.notes.stores[left.name].title, builder.notes.stores[right.name].title = 'left rows', 'right rows'
+        builder.notes.stores[left.name].title = 'left rows'
+        builder.notes.stores[right.name].title = 'right rows'
         pairs = JoinRule(builder, replace(spec, kind='INNER')).inner_changes(left, right)
         causes = [left.name, right.name]
         if self.counts_pairs:
-            are_kept = spec.left.append_only and spec.right.append_only
-            matches = Relation((Term(pairs, frozenset(causes)),), spec.left.labels + spec.right.labels, are_kept)
+            append_only = spec.left.append_only and spec.right.append_only
+            matches = Relation((Term(pairs, frozenset(causes)),), spec.left.labels + spec.right.labels, append_only)
             counts = self._store_counts(matches, self.left_values)
         else:
             matches = Relation(right.changes(), spec.right.labels, spec.right.append_only)
@@ -127,13 +143,13 @@ class CountingRule(JoinRule):
         rows = self._judged_changes(left, counts, self._flips(counts))
         causes.append(counts.name)
         if spec.kind == 'SEMI' and matches.append_only:
-            return self._relation(rows, causes, True, {})
+            return self._relation(rows, causes, append_only=True, floors={})
         if spec.kind != 'LEFT':
-            return self._relation(self._net(rows), causes, False, {})
+            return self._relation(self._net(rows), causes, append_only=False, floors={})
         unmatched = consolidated(rows, spec.left.columns, builder.variants(spec.left))
         nulls = [f'NULL::{kind}' for kind in builder.expression_types(spec.right, spec.right.columns)]
         padded = f'SELECT {commas(spec.left.columns, nulls, "w")} FROM ({unmatched})'
-        return self._relation(union_all([pairs, padded]), causes, False, {})
+        return self._relation(union_all([pairs, padded]), causes, append_only=False, floors={})
 
     def _store_left(self, rows: Relation, dead: str | None = None) -> Store:
         return self.builder.store(rows, self.left_values, dead=dead, shared_key=self.left_key)
@@ -143,7 +159,7 @@ class CountingRule(JoinRule):
         return self._store_counts(self.spec.right, values)
 
     def _store_counts(self, matches: Relation, values: Sequence[str]) -> Store:
-        """N, whose weights are the counts. Values that compare equal, such as 0.0 and -0.0, share one."""
+        """Adds the store N, whose weights are the counts. Equal values, such as 0.0 and -0.0, share a count."""
         labels = [self.builder.label(self.spec.right, equality.right) for equality in self.matched]
         labels += [''] * (len(values) - len(labels))
         keys = matches.then(Step(tuple(values)), labels)
@@ -179,19 +195,20 @@ class CountingRule(JoinRule):
         self.builder.scratch.append(flips.name)
         return flips
 
-    def _with_counts(self, left_rows: str, word: str, counts: str, selected: Sequence[str]) -> str:
+    def _with_counts(self, left_rows: str, join_words: str, counts: str, selected: Sequence[str]) -> str:
         """Joins left rows with rows of N on the key, and on what the condition asks of the left row alone."""
         names = columns(len(self.key), self.spec.left.width)
-        conditions = ['left_h = right_h'] * (word == 'JOIN')
+        conditions = ['left_h = right_h'] if join_words == 'JOIN' else []
         for value, equality, name in zip(self.left_values, self.matched, names):
             conditions.append(f'({value}) {_OPERATORS[equality.operator]} {name}')
         return (
             f'SELECT {commas(self.spec.left.columns, selected)} FROM ({left_rows}) AS l({self.left_names}) '
-            f'{word} ({counts}) AS r({commas("right_h", names, "right_w")}) '
+            f'{join_words} ({counts}) AS r({commas("right_h", names, "right_w")}) '
             f'ON {" AND ".join(conditions + self._left_conditions)}'
         )
 
     def _looked_up(self, rows: str, left: Store, right: Store) -> str:
+        """Judges new left rows by the present counts, which are in `right`."""
         present = right.merge(with_keys_of(right.all, left.new))
         if self.spec.kind == 'MARK':
             marker = f'{MARKER} AS c{self.spec.left.width}'
@@ -200,7 +217,7 @@ class CountingRule(JoinRule):
 
     def _judged_changes(self, left: Store, counts: Store, flips: str) -> str:
         """The changes of the output, or for a left join those of its unmatched rows. They are not yet netted."""
-        if self.spec.kind == 'MARK':
+        if self.spec.kind == 'MARK':  # A flip retracts the row with one mark, and inserts it with the other.
             corrections = ['unnest([true, false])', 'w * right_w * unnest([1, -1])']
         else:
             corrections = ['w * right_w' if self.spec.kind == 'SEMI' else '-w * right_w']
@@ -217,16 +234,20 @@ class _NullAwareRule(CountingRule):
         null   if the group has a null, or if x is null and the group has any row
         false  otherwise
 
-    N counts the nulls of a group like any other value. If x may be null, it also counts all rows of the group, in a row
-    whose value and further column are null. Both have the hash of the left rows whose x is null.
+    N counts the nulls of a group like any other value. If x may be null, N also has the *total* of each group. A
+    further column then tells the two apart: it is null in a total, and 1 otherwise. Both have a null as their value,
+    and so the same hash as the left rows whose x is null.
     """
 
     def __init__(self, builder: Builder, spec: Join, matched: Sequence[Comparison]) -> None:
         super().__init__(builder, spec, matched)
         self._has_totals = not is_never_null(builder, spec.left, matched[-1].left)
-        self._group, self._value = self.key[:-1], self.key[-1]
-        self.count_columns = columns(len(self.key) + self._has_totals)
-        self._is_total = f'{self.count_columns[-1]} IS NULL' if self._has_totals else 'false'
+        self._group = self.key[:-1]
+        self._value = self.key[-1]
+        self._is_total = 'false'
+        if self._has_totals:
+            self.count_columns = columns(len(self.key) + 1)
+            self._is_total = f'{self.count_columns[-1]} IS NULL'
 
     def changes(self) -> Relation:
         """Judges the new left rows, and judges again the old ones that a flip can affect.
@@ -239,9 +260,11 @@ class _NullAwareRule(CountingRule):
             result += SELECT k, w FROM net(WITH judged AS (new(T) UNION ALL affected), counts AS (all(N)[judged]) ...)
                       WHERE NOT mark
         """
-        builder, spec = self.builder, self.spec
+        builder = self.builder
+        spec = self.spec
         self._describe('counts the matches of each key, and the nulls', 'unbounded')
-        left, counts = self._store_left(spec.left), self._store_right()
+        left = self._store_left(spec.left)
+        counts = self._store_right()
         flips = self._store_flips(counts)
         names = commas('h', spec.left.columns, 'w')
         judged = [
@@ -251,14 +274,17 @@ class _NullAwareRule(CountingRule):
         if not is_never_null(builder, spec.right, self.matched[-1].right):
             others = with_keys_of(self._rows_beside_nulls(left, flips), flips.new, 'ANTI')
             judged.append(f'SELECT {names}, true FROM ({others})')
+        # Each row is inserted with its present mark, and an old one is also retracted with its previous mark.
         marks = f'unnest([{self._mark("has")}, {self._mark("had")}]) AS c{spec.left.width}'
         weights = 'unnest([w, CASE WHEN is_old THEN -w ELSE 0 END]) AS w'
         rows = self._marked(union_all(judged), counts, [marks, weights])
-        return self._relation(self._net(f'FROM ({rows}) WHERE w <> 0'), [left.name, flips.name], False, {})
+        changes = self._net(f'FROM ({rows}) WHERE w <> 0')
+        return self._relation(changes, [left.name, flips.name], append_only=False, floors={})
 
     def _rows_beside_nulls(self, left: Store, flips: Store) -> str:
         """The old left rows of the groups that have got their first null, or lost their last one."""
-        builder, side = self.builder, self.spec.left
+        builder = self.builder
+        side = self.spec.left
         null_flips = f'{flips.new} AND {self._value} IS NULL AND NOT ({self._is_total})'
         if not self._group:
             return f'FROM ({left.old}) SEMI JOIN (SELECT true AS flipped FROM ({null_flips})) ON flipped'
@@ -270,7 +296,7 @@ class _NullAwareRule(CountingRule):
         return f'SELECT * REPLACE ({hashed(self.left_values)} AS h) FROM ({rows})'
 
     def _store_counts(self, matches: Relation, values: Sequence[str]) -> Store:
-        return super()._store_counts(matches, [*values, *['1'] * self._has_totals])
+        return super()._store_counts(matches, [*values, '1'] if self._has_totals else values)
 
     def _counted(self, rows: str) -> str:
         if not self._has_totals:
@@ -284,7 +310,7 @@ class _NullAwareRule(CountingRule):
 
     def _mark(self, tense: str) -> str:
         """The result for a row of `_marked`: the present one for 'has', and that of the previous flush for 'had'."""
-        is_unknown = f'whole.{tense}_value'  # which is the null
+        is_unknown = f'whole.{tense}_value'  # The value of the row `whole` is null.
         if self._has_totals:
             is_unknown += f' OR (({self.left_values[-1]}) IS NULL AND whole.{tense}_rows)'
         return f'CASE WHEN own.{tense}_value THEN true WHEN {is_unknown} THEN NULL ELSE false END'

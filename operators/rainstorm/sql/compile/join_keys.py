@@ -1,4 +1,9 @@
-"""Finds the comparisons between the sides of a join, and the keys of its output."""
+"""Finds the comparisons between the sides of a join, and the keys of its output.
+
+A key is a set of column positions in which no two rows agree. In `orders JOIN users ON orders.user = users.id`, where
+`id` is a key of `users`, an order has at most one match. So each key of `orders` is also a key of the join. A sink
+needs such a key to update rows in place.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,10 @@ _MIRRORED = {'<': '>', '<=': '>=', '>': '<', '>=': '<='}
 
 @dataclass(frozen=True)
 class Comparison:
-    """`left operator right`, where each expression numbers the columns of its own side from 0."""
+    """`left operator right`, where each expression numbers the columns of its own side from 0.
+
+    The operator 'is' stands for IS NOT DISTINCT FROM.
+    """
 
     left: Tree
     operator: str
@@ -80,7 +88,10 @@ def joined_keys(
 
 
 def full_join_key(builder: Builder, left: Relation, right: Relation, condition: Tree | None) -> JoinedKey | None:
-    """For a join on nothing but the keys of both sides. With another condition, two rows of a key might not match."""
+    """The key of a full join whose condition only equates the keys of both sides, and otherwise None.
+
+    Under any further condition, two rows with the same key might not match, and would both be in the output.
+    """
     compared = cross_comparisons(condition, left.width)
     pairs = []
     may_repeat_nulls = False
@@ -114,7 +125,7 @@ def _is_cast_twice(expression: Tree) -> bool:
 
 
 def _compared_type(builder: Builder, comparison: Comparison) -> str:
-    """As in `JoinedKey.compared_as`."""
+    """The type to which a comparison casts its columns, or '' if it has no cast."""
     for operand in (comparison.left, comparison.right):
         if cast := re.fullmatch(r'CAST\(c\d+ AS (.+)\)', builder.syntax.text(operand)):
             return cast[1]
@@ -139,7 +150,7 @@ def is_never_null(builder: Builder, side: Relation, expression: Tree) -> bool:
 
 
 def _distinct_column(builder: Builder, side: Relation, expression: Tree) -> int | None:
-    """As `_whole_column`, with the further casts that give optional keys."""
+    """Like `_whole_column`, but accepts any cast that keeps values distinct. Such keys are optional ones."""
     index = _whole_column(builder, side, expression)
     if index is None:
         index = builder.distinct_column(side, expression)

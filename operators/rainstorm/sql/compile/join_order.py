@@ -1,8 +1,11 @@
 """Chooses the order of inner joins. No sizes are known, and every intermediate result is stored.
 
-The order is the query's own, except that a join waits while a better one is possible:
+The order is the query's own, except that a join waits while a better one is possible. From best to worst, a join has:
 
-    an equality  <  an equality that covers no key, where both sides have one  <  another condition  <  none
+1. an equality;
+2. an equality that covers no key although both sides have one, so that it is probably many-to-many;
+3. another condition;
+4. no condition.
 
 `FROM parts p, suppliers s, items i WHERE p.id = i.part AND s.id = i.supplier` becomes (p join i) join s.
 A join of timed rows may free its state only in the query's order, so with these only a cross product waits.
@@ -26,6 +29,7 @@ from .joins import join
 from .relation import Relation
 from .scopes import Name, Scope, name_of, references, resolved, scope_of
 
+# Some rows, and the names of their columns.
 Side = tuple[Relation, Scope]
 
 
@@ -72,7 +76,10 @@ def join_chain(builder: Builder, table: Tree, read: Callable[[Tree], Side]) -> S
 
 
 def _flattened(table: Tree, aliases: dict[Name, Name]) -> tuple[list[Tree], list[Tree]]:
-    """The tables and conditions of a chain. A join in parentheses stays whole if it has an equality."""
+    """The tables and conditions of a chain. A join in parentheses stays whole if it has an equality.
+
+    A subquery that only filters a join is dissolved. `aliases` then maps its column names to the original ones.
+    """
     if node := _filtered_join(table):
         tables, conditions = _flattened(node['from_table'], aliases)
         for alias, name in zip(scope_of(table), map(name_of, node['select_list'])):

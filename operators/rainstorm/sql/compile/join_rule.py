@@ -1,6 +1,10 @@
 """The rules for a single join. A condition numbers the right side's columns after the left side's.
 
 In the formulas, L and R are the two sides, and `*` is the join. Its key is the equalities of its condition.
+../README.md defines the rest of the notation.
+
+Besides SQL's kinds of join, DuckDB's plans have two for subqueries. MARK adds a boolean column that says whether a left
+row has a match, and SINGLE is a left join that allows at most one match.
 """
 
 from __future__ import annotations
@@ -14,7 +18,8 @@ from ..duckdb.text import as_columns, cancelled, columns, commas, consolidated, 
 from ..plan import LEVEL_COST, TIME
 from ..script.window_bounds import is_hop_table
 from .builder import FLUSHED, ONCE, Builder, Store
-from .event_time import BEFORE, NOW, Floor, column_floor, floor_of
+from .event_time import BEFORE, NOW, Floor
+from .join_expiry import Expiry, expiry_of
 from .join_keys import Comparison, cross_comparisons, is_unique_on
 from .relation import Relation, Step, Term
 from .versions import versions_of
@@ -48,32 +53,6 @@ class Join:
         total = self.left.width + self.right.width
         condition = substituted(self.condition, lambda n: column((n + self.right.width) % total))
         return Join(self.right, self.left, kind, condition)
-
-
-@dataclass(frozen=True)
-class _Expiry:
-    """A stored row can match no later row of the other side once one of its expressions is below its floor.
-
-        x = y, x > y or x >= y in the condition:  the row expires when x is null or x < floor(y)
-
-    With `FROM e JOIN f ON e.ts >= f.ts AND e.ts <= f.ts + INTERVAL 1 MINUTE`, compaction drops these rows:
-
-        of E, by the watermark of f:  e.ts IS NULL OR passed(e.ts, before)
-        of F, by the watermark of e:  f.ts + INTERVAL 1 MINUTE IS NULL
-                                      OR passed(f.ts + INTERVAL 1 MINUTE, before)
-    """
-
-    limits: list[tuple[str, Floor]]
-    # The floors of the rows that have not expired, including those still to come.
-    floors: dict[int, Floor]
-
-    def condition(self, when: str) -> str:
-        tests = [f'{value} IS NULL OR {floor.exceeds(value, when)}' for value, floor in self.limits]
-        return f'({" OR ".join(tests)})'
-
-    @property
-    def dead(self) -> str | None:
-        return self.condition(BEFORE) if self.limits else None
 
 
 class JoinRule:
@@ -115,6 +94,7 @@ class JoinRule:
         return builder.store(left, self.left_key, dead=left_dead), builder.store(right, self.right_key, dead=right_dead)
 
     def _net(self, rows: str, only_cancels: bool = False) -> str:
+        """Merges equal output rows. With `only_cancels`, it is enough that inserts and retractions cancel out."""
         variants = self.builder.variants(self.spec.left)
         if self.spec.kind not in EXISTENCE:
             variants += self.builder.variants(self.spec.right, self.spec.left.width)
@@ -130,7 +110,7 @@ class JoinRule:
         self.builder.describe(f'{name} join', rule, key, state, grows)
 
     def _growth(self) -> str:
-        """What a change must read although it may match none of it, as in `Operator.grows`."""
+        """What the cost of a change grows with: the rows that it must read, although it may match none of them."""
         if self.is_left_unique and self.is_right_unique:
             return ''
         if self.equalities:
@@ -214,9 +194,11 @@ class JoinRule:
             self._describe('joins each change with constant rows', 'none')
         step = Step(tuple(self.outputs), None, self._clause(rows), self.spec.left.width if is_cross else None)
         output = self.spec.left.then(step, labels)
-        inner = range(right.width if self.spec.is_inner else 0)
-        domains = {self.spec.left.width + n: f'SELECT c{n} FROM ({rows})' for n in inner}
-        return replace(output, domains={**output.domains, **domains})
+        domains = dict(output.domains)
+        if self.spec.is_inner:
+            for n in range(right.width):
+                domains[self.spec.left.width + n] = f'SELECT c{n} FROM ({rows})'
+        return replace(output, domains=domains)
 
     def once(self) -> Relation:
         """Both sides are static, so the join runs once, in the first flush.
@@ -271,7 +253,7 @@ class JoinRule:
         left = self.spec.left
         stamps = self.builder.stamps
         if left.floors and len(left.terms) == 1 and (stamped := stamps.of(left.terms[0])):
-            changes = Relation((Term(stamped.query, frozenset({stamped.cause})),), left.labels, True)
+            changes = Relation((Term(stamped.query, frozenset({stamped.cause})),), left.labels, append_only=True)
             store = self._store_left(changes, dead='true')
             self.builder.scratch.append(store.name)
             query = self._looked_up(store.new, store, right)
@@ -288,7 +270,7 @@ class JoinRule:
                       UNION ALL
                       SELECT t.k, t.w * u.w FROM all(T) JOIN new(U) ON t.h = u.h AND t.k = u.k
 
-        If only the right side has deletes, the sides swap roles. `_Expiry` says when a stored row is dead.
+        If only the right side has deletes, the sides swap roles. `join_expiry.py` says when a stored row is dead.
         """
         spec = self.spec
         mirrored = [comparison.mirrored() for comparison in self.comparisons]
@@ -306,11 +288,15 @@ class JoinRule:
         return self._relation(self.inner_changes(left, right), [left.name, right.name], append_only, floors)
 
     def inner_changes(self, left: Store, right: Store) -> str:
-        """A new row must not keep its pairs with deleted rows: they cancel out, but could fail an expression first."""
-        is_left_kept = self.spec.left.append_only
-        is_right_kept = self.spec.right.append_only
+        """A query for the formula of `inner`.
 
-        # Each of many new rows would otherwise be paired with every version of a row that changes often.
+        Pairs of a new row and a deleted one are netted away at once. They would cancel out later too, but could fail an
+        expression first.
+        """
+        left_only_adds = self.spec.left.append_only
+        right_only_adds = self.spec.right.append_only
+
+        # A changing side is merged first. Otherwise each new row would meet every version of a row that changes often.
         def with_new_left(right_rows: str) -> str:
             if self._right_fans_out:
                 right_rows = right.merge(with_keys_of(right_rows, left.new))
@@ -321,13 +307,13 @@ class JoinRule:
                 left_rows = left.merge(with_keys_of(left_rows, right.new))
             return self._probe(left_rows, right.new, is_left_large=True)
 
-        if is_left_kept and not is_right_kept:
+        if left_only_adds and not right_only_adds:
             parts = [with_new_right(left.old), with_new_left(right.all)]
         else:
             parts = [with_new_left(right.old), with_new_right(left.all)]
-        if is_left_kept and is_right_kept:
+        if left_only_adds and right_only_adds:
             return union_all(parts)
-        if is_left_kept or is_right_kept:
+        if left_only_adds or right_only_adds:
             return union_all([parts[0], self._net(parts[1])])
         # A side that fans out has been netted, so merging equal pairs would save little.
         return self._net(union_all(parts), only_cancels=self.builder.edition >= LEVEL_COST)
@@ -388,10 +374,11 @@ class JoinRule:
         self._describe(rule, 'unbounded', grows=self._growth())
         left, right = self._stores()
 
-        def part(left_rows: str, right_rows: str, near: Store, weight: str) -> str:
-            matches = right.merge(with_keys_of(right_rows, near.new))
-            is_ready = spec.right.append_only or spec.kind in EXISTENCE
-            return self._joined(left.merge(left_rows), matches if is_ready else expanded(matches), weight)
+        def part(left_rows: str, right_rows: str, changed: Store, weight: str) -> str:
+            matches = right.merge(with_keys_of(right_rows, changed.new))
+            if not spec.right.append_only and spec.kind not in EXISTENCE:
+                matches = expanded(matches)  # The join ignores their weights, so each copy needs a row.
+            return self._joined(left.merge(left_rows), matches, weight)
 
         parts = [
             part(with_keys_of(left.new, right.new, 'ANTI'), right.all, left, 'w'),
@@ -402,24 +389,10 @@ class JoinRule:
         append_only = spec.kind == 'SEMI' and not spec.is_asof and spec.left.append_only and spec.right.append_only
         return self._relation(expanded(query) if append_only else query, [left.name, right.name], append_only, {})
 
-    def _expiry(self, side: Relation, other_floors: Mapping[int, Floor], comparisons: list[Comparison]) -> _Expiry:
-        syntax = self.builder.syntax
-        expiry = _Expiry([], {})
+    def _expiry(self, side: Relation, other_floors: Mapping[int, Floor], comparisons: list[Comparison]) -> Expiry:
         if not (self.spec.left.append_only and self.spec.right.append_only):
-            return expiry
-        for comparison in comparisons:
-            is_bounded_below = comparison.operator in ('=', 'is', '>', '>=')
-            floor = floor_of(syntax, comparison.right, other_floors) if is_bounded_below else None
-            if floor is None:
-                continue
-            expiry.limits.append((syntax.text(comparison.left), floor))
-            bound = column_floor(syntax, comparison.left, floor)
-            if bound is None:
-                continue
-            position, unexpired_floor = bound
-            if position in side.floors:
-                expiry.floors.setdefault(position, side.floors[position].lowered_to(unexpired_floor))
-        return expiry
+            return Expiry([], {})  # A delete may come at any time, and must find the matches of its row.
+        return expiry_of(self.builder.syntax, side, other_floors, comparisons)
 
 
 def _conditions_on_right(spec: Join) -> list[Tree]:
@@ -434,6 +407,6 @@ def _netted(builder: Builder, side: Relation) -> Relation:
     variants = builder.variants(side)
     terms = []
     for term in side.terms:
-        is_batch = not term.causes  # of an append-only table
+        is_batch = not term.causes  # A batch of an append-only table has nothing to cancel.
         terms.append(term if is_batch else replace(term, query=consolidated(term.query, side.columns, variants)))
     return replace(side, terms=tuple(terms))

@@ -1,4 +1,8 @@
-"""Chooses the rule for a join, and composes the outer joins that have none of their own."""
+"""Chooses the cheapest rule for a join, from those in `join_rule.py` and `join_counts.py`.
+
+The choice depends on how each side changes. A side is *constant* if it reads no table, and *static* if its tables end
+before the first flush. Right and full joins have no rule of their own, and are composed from the others.
+"""
 
 from __future__ import annotations
 
@@ -91,7 +95,7 @@ def _full(builder: Builder, spec: Join) -> Relation:
 
 
 def _asof_outer(builder: Builder, spec: Join) -> Relation:
-    """An as-of join, plus the right rows that no left row has chosen. DuckDB's own never ends without a left row.
+    """An as-of join, plus the right rows that no left row has chosen. DuckDB's own would hang on an empty left side.
 
         L asof right join R = (L asof join R) + (R except all distinct(the columns of R in L asof join R), with nulls)
 

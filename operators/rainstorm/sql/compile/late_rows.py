@@ -33,7 +33,7 @@ def late_table(table: Table) -> Table:
 
 
 def obstacle_to_late_rows(name: str, table: Table) -> str:
-    """Why a timed table has no such input, or ''."""
+    """Why late() cannot read a timed table, or '' if it can."""
     if table.changing:
         return f'the rows of {name} change, and a late change still updates its row. Remove late()'
     if table.meanings:
@@ -43,7 +43,7 @@ def obstacle_to_late_rows(name: str, table: Table) -> str:
 
 
 class LateView:
-    """Copies the views of one `call` of late(). `late_input` replaces the table at the end of their chain."""
+    """Copies the chain of views behind one call of late(). `late_input` replaces the table at its end."""
 
     def __init__(
         self, syntax: Syntax, views: TimedViews, late_input: Callable[[Tree], Tree], error: Callable[[str], SqlError]
@@ -55,11 +55,13 @@ class LateView:
 
     def of(self, cte: Tree, place: Tree) -> Tree:
         """A subquery for the late rows of a view. It has the alias and the column names of the table `place`."""
-        rows = self._subquery(self._query(cte['value']['query_node'], cte['key']), cte['key'], cte['value']['aliases'])
+        definition = self._query(cte['value']['query_node'], cte['key'])
+        rows = self._subquery(definition, cte['key'], cte['value']['aliases'])
         query = {**self._syntax.parse('FROM t'), 'from_table': rows}
         return self._subquery(query, place.get('alias') or cte['key'], place.get('column_name_alias', []))
 
     def _query(self, node: Tree, view: str) -> Tree:
+        """A copy of one SELECT of a view that reads the late rows."""
         if found := obstacle_in(node):
             problem = f'late() takes a view that only filters and projects a timed source, but {view} has {found}'
             raise self._error(f'{problem}. Put timed() into a view of its own, and pass that.')
@@ -67,10 +69,11 @@ class LateView:
         if (cte := self._views.cte_behind(table)) is not None:
             table = self.of(cte, table)
         elif table['type'] == 'SUBQUERY':
-            table = {**table, 'subquery': {**table['subquery'], 'node': self._query(table['subquery']['node'], view)}}
+            inner = self._query(table['subquery']['node'], view)
+            table = {**table, 'subquery': {**table['subquery'], 'node': inner}}
         else:
             table = self._late_input(table)
-        # Later steps change trees in place. Its own CTEs have been copied into the FROM clause.
+        # The copy is deep, because later steps change trees in place. Its CTEs are now inlined in the FROM clause.
         own = deepcopy({name: member for name, member in node.items() if name not in ('from_table', 'cte_map')})
         return {**own, 'from_table': table, 'cte_map': {'map': []}}
 

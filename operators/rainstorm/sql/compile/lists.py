@@ -1,7 +1,8 @@
-"""Decides whether `2,4` is a number or a list, where the file does not show that (`Table.lists`).
+"""Decides whether a CSV value such as `2,4` is the number 2.4 or a list, where the file does not show that.
 
-It stays as it was written if the query only copies it, or does not accept a number. Otherwise it is a number, as it is
-between semicolons. So a use that is not recognized here never compares numbers as text.
+`Table.lists` has such columns, each with the type that it would have as a number. The query decides. A column stays
+text if the query only copies it, or does not bind with a number. Any other use makes it a number, so a use that is not
+recognized here never compares numbers as text. `Table.spelling['commas']` lists the columns that became numbers.
 """
 
 from __future__ import annotations
@@ -15,13 +16,17 @@ from ..plan import Plan, Table
 from .dependent_nodes import is_joined_by_name, uses_of
 from .number_casts import is_cast_to
 
+# The functions that only count values, pass them on or concatenate them.
 _COPYING = frozenset('count first last any_value lag lead list array_agg string_agg concat ||'.split())
 _NUMBER = re.compile(r'[-+.\d]*\d')
 _COPYING_TYPES = ('COLUMN_REF', 'STAR', 'OPERATOR_IS_NULL', 'OPERATOR_IS_NOT_NULL')
 
 
 def with_numbers(query: Tree, table: Table, tables: Mapping[str, Table]) -> Table:
-    """`tables` are all that the query reads. Names are matched in any scope."""
+    """The table with number types for the possible lists that the query computes with.
+
+    `tables` are all that the query reads. Names are matched in any scope.
+    """
     if not table.lists:
         return table
     known: set[str] = set()
@@ -41,6 +46,7 @@ def numbers_of(table: Table) -> list[str]:
 
 
 def as_text(table: Table, column: str) -> Table:
+    """Undoes `with_numbers` for one column."""
     spelling = table.spelling.copy()
     spelling['commas'] = [name for name in spelling['commas'] if name != column]
     return replace(table, columns={**table.columns, column: 'string'}, spelling=spelling)
@@ -59,6 +65,7 @@ def list_warnings(tables: Mapping[str, Table], plan: Plan) -> Iterator[str]:
 
 
 def only_copies(query: Tree, column: str, known: set[str]) -> bool:
+    """Whether no use of a column needs it to be a number. `known` has the names of all input columns."""
     if is_joined_by_name(query, column):
         return False
     trees = [query]
@@ -68,7 +75,7 @@ def only_copies(query: Tree, column: str, known: set[str]) -> bool:
 
 
 def _numbered_keys(node: Tree) -> Iterator[Tree]:
-    """For `ORDER BY 2`, a modifier with what it may mean."""
+    """Resolves each sort key such as `ORDER BY 2` to an ORDER BY of the expression that it may mean."""
     selected = node.get('select_list', [])
     for key in order_keys(node):
         position = constant_of(key)
@@ -81,7 +88,7 @@ def _numbered_keys(node: Tree) -> Iterator[Tree]:
 
 
 def _copies(node: Tree) -> bool:
-    """Mixing it with a string such as '2,4' or 'none' counts, because that is no number."""
+    """Whether one use leaves the column as text. Comparing it with '2,4' or 'none' does, as those are no numbers."""
     if operands := _alternatives(node):
         constants = map(constant_of, operands)
         return any(isinstance(constant, str) and not _NUMBER.fullmatch(constant) for constant in constants)

@@ -1,5 +1,8 @@
 """The rule for `JOIN lookup(source)`, and what it requires of its two sides.
 
+`orders JOIN lookup(prices)` enriches each order once, with the price at that moment. Unlike in an ordinary join, a
+later price changes no result, so the orders need not be kept.
+
 1. The left side, the *stream*, must be append-only: a retraction would need the table as it was for the first row.
 2. A database table that is the stream stands for its inserts. Any other change fails the job, unless the user has
    declared with `inserts := true` that it does not count.
@@ -25,7 +28,7 @@ from .relation import Relation, Term
 
 
 class ChangingStream(Exception):
-    """The query must be compiled again with `tables`, in which more stand for their inserts (2)."""
+    """Asks to compile the query again with `tables`, in which the stream's tables stand for their inserts (2)."""
 
     def __init__(self, tables: dict[str, Table]) -> None:
         self.tables = tables
@@ -122,9 +125,11 @@ class _LookupRule(JoinRule):
         key = [builder.label(spec.left, equality.left) for equality in self.equalities]
         rule = f'joins each new row once, with the table as it is {when}'
         builder.describe('lookup join', rule, key, 'bounded', '' if self.is_right_unique else self._growth())
+
         stream = spec.left if database is None else commits.appended(spec.left)
         left = builder.store(stream, self.left_key, dead='true')
         right = builder.store(spec.right, self.right_key)
+
         # The commit of a row passes through the join in the place of its weight.
         weight = 'w' if database is None else f'c{spec.left.width} AS w'
         rows = f'SELECT {commas("h", spec.left.columns, weight)} FROM ({left.new})'
@@ -135,10 +140,12 @@ class _LookupRule(JoinRule):
             matches = right.merge(with_keys_of(right.all, left.new))
         query = self._joined(rows, matches if spec.right.append_only else expanded(matches))
         term = Term(query, frozenset({left.name}), is_costly=True, complete=spec.left.complete)
-        output = Relation((term,), spec.labels, True)
-        # Two rows may have met different versions of the table, so its keys alone identify none.
+        output = Relation((term,), spec.labels, append_only=True)
+
+        # Two rows may have met different versions of a table row, so the table's keys are no keys of the output. That
+        # is also true of a left join.
         kind = 'LEFT' if spec.kind == 'INNER' else spec.kind
-        keys = joined_keys(builder, spec.left, spec.right, kind, False, self.comparisons)
+        keys = joined_keys(builder, spec.left, spec.right, kind, is_asof=False, compared=self.comparisons)
         if database is not None:
             output = commits.stored(output, database)
         return replace(output, keys=keys, not_null=spec.left.not_null, floors=spec.left.floors)

@@ -57,7 +57,9 @@ def with_microseconds(syntax: Syntax, query: Tree, bind: Bind) -> Tree:
 
 
 def _types_in(message: str) -> tuple[str, ...]:
-    return tuple(kind for kind in _MICROSECONDS if kind in message.partition('\n')[0])
+    """The nanosecond types that the first line of an error message names."""
+    first_line = message.partition('\n')[0]
+    return tuple(kind for kind in _MICROSECONDS if kind in first_line)
 
 
 class _Rewriter:
@@ -105,7 +107,11 @@ class _Rewriter:
         return result
 
     def _type(self, query: Tree, node: Tree, operand: Tree) -> str | None:
-        """The type of an operand in its scope, from the error of a function that takes no time."""
+        """The type of an operand in its scope.
+
+        DuckDB does not report the types of inner expressions, so this binds chr(operand), and reads the type from the
+        error.
+        """
         if operand['class'] == 'CONSTANT':
             return None
         probe = self._replaced(query, node, self._applied('chr(c0)', operand))
@@ -114,7 +120,7 @@ class _Rewriter:
         return found[1] if found else None
 
     def _applied(self, expression: str, operand: Tree) -> Tree:
-        result: Tree = substituted(self._syntax.parse(f'SELECT {expression}')['select_list'][0], lambda _: operand)
+        result: Tree = substituted(self._syntax.expression(expression), lambda _: operand)
         return result
 
     def _replaced(self, tree: Any, old: Tree, new: Tree) -> Any:
@@ -126,14 +132,10 @@ class _Rewriter:
             if 'select_list' not in node:
                 return None
             query = {name: replaced(part, change) for name, part in node.items()}
-            return {**query, 'select_list': list(map(self._named, node['select_list'], query['select_list']))}
+            items = map(self._syntax.with_name_of, node['select_list'], query['select_list'])
+            return {**query, 'select_list': list(items)}
 
         return replaced(tree, change)
-
-    def _named(self, before: Tree, after: Tree) -> Tree:
-        if after == before or before.get('alias') or any(node.get('class') == 'STAR' for node in walk(before)):
-            return after
-        return {**after, 'alias': self._syntax.text(before)}
 
 
 def _operands(tree: Any) -> Iterator[Tree]:

@@ -23,10 +23,12 @@ class Label(str):
 
 @dataclass
 class StoreNote:
-    """`operator` is the number of the last one that was described before the store. `key` has expressions."""
+    """How to show one store."""
 
+    # The number of the operator that owns it.
     operator: int
     labels: Sequence[str]
+    # The expressions by which it is looked up.
     key: Sequence[str]
     # The columns that only repeat an earlier one.
     repeated: frozenset[int] = frozenset()

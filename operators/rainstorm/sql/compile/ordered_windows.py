@@ -1,11 +1,13 @@
-"""The rules for window functions whose order is the one in which their rows become final, so that no result changes.
+"""The rules for window functions that only look back in time, so that each result is emitted once and never changes.
 
-The rows of a flush that sort before all later rows are *due*. The input has no deletes, and one of two orders:
+In `lag(v) OVER (ORDER BY ts)`, a row's result is final once the watermark has passed it. The row is then *due*: it
+sorts before all rows that are still to come. The input must have no deletes, and one of two orders:
 
     event time    due = the rows of all(W) with passed(ts, now) and not passed(ts, before)
     arrival       due = new(W)
 
-Each row waits in W until it is due, so the input need not be sorted. `histories.py` keeps what later rows need.
+Each row waits in the store W until it is due, so the input need not be sorted. `histories.py` keeps what later rows
+need, in a store H. ../README.md defines the rest of the notation.
 """
 
 from __future__ import annotations
@@ -32,7 +34,9 @@ from .window_functions import shared_partitions, winning_rows
 def ordered_window(
     builder: Builder, relation: Relation, calls: list[Tree], ties: list[int], condition: Tree | None
 ) -> Relation | None:
-    """As `window_functions.window`, for calls without their tiebreakers `ties`. Returns None if a result could change.
+    """The relation with a further column for each call, or None if a result could change after it was emitted.
+
+    The columns `ties` order the rows that the calls leave tied. `condition` is a later filter on the results.
 
         new(out) = the due rows of window(what is kept of earlier rows + due)
 
@@ -94,7 +98,7 @@ def _is_prompt(builder: Builder, causes: Collection[str]) -> bool:
 
 
 def _sort_keys(syntax: Syntax, call: Tree) -> list[Tree]:
-    """Its ORDER BY, without what is equal in all rows of a partition."""
+    """The ORDER BY of a call, without the keys that are equal in all rows of a partition."""
     fixed = set(map(syntax.text, call['partitions']))
     orders = (order for order in call['orders'] if columns_in(order['expression']))
     return [order for order in orders if syntax.text(order['expression']) not in fixed]
@@ -118,7 +122,14 @@ def _event_time(syntax: Syntax, relation: Relation, calls: list[Tree]) -> Tree |
 
 
 class _Window:
-    """Its rows have the input's columns, the computed keys and time, a column for each call, and a unique place."""
+    """Builds the operator. Its queries have these columns, in this order:
+
+    - the input's columns, and then any computed partition keys and time (`_stored`);
+    - the result of each call (`_calls`);
+    - a number that is unique among the due rows (`_place`).
+
+    `time` is None for the order of arrival. `is_first` means that only the first row of each key is wanted.
+    """
 
     def __init__(
         self,
@@ -172,7 +183,7 @@ class _Window:
         return {**call, 'partitions': partitions, 'orders': orders}
 
     def _floors_with(self, time: Tree) -> dict[int, Floor]:
-        """The floors that hold for the waiting rows because their time is not below its own."""
+        """The floors of the output. A waiting row may be below those of the input, unless they follow from its time."""
         assert self._time is not None
         stored = self._stored
         floors = {n: floor for n, floor in stored.floors.items() if _is_function_of(stored, n, self._time)}
@@ -201,7 +212,7 @@ class _Window:
         order = commas(f'c{n}' for n in sorted_by)
         query = f'SELECT {commas(columns(self._place), "1::BIGINT AS w")} FROM ({rows}) ORDER BY {order}'
         term = Term(query, due.terms[0].causes, is_costly=True)
-        output = Relation((term,), (*stored.labels, *self._labels), True, floors=self._floors)
+        output = Relation((term,), (*stored.labels, *self._labels), append_only=True, floors=self._floors)
 
         slots = {waiting: key}
         for history in histories:
@@ -236,7 +247,7 @@ class _Window:
         (term,) = store.changes()
         if self._limits:
             term = Term(f'{store.all} WHERE {passed(NOW)} AND NOT {passed(BEFORE)}', frozenset({TIME}))
-        return store.name, Relation((term,), self._stored.labels, True, floors=self._floors)
+        return store.name, Relation((term,), self._stored.labels, append_only=True, floors=self._floors)
 
     def _with_calls(self, due: Relation) -> tuple[str, list[History]]:
         """A query for the due rows with the results of all calls, and a history for each PARTITION BY."""
@@ -274,8 +285,9 @@ class _Window:
         return rows
 
     def _totals(self, calls: Mapping[int, Tree], rows: str) -> dict[int, tuple[Running, str]]:
-        """The calls that have totals, with their types."""
-        syntax, found = self._builder.syntax, {}
+        """The calls that can be computed from running totals, each with the type of its result."""
+        syntax = self._builder.syntax
+        found = {}
         for n, call in calls.items():
             selected = commas(map(syntax.text, [call, *arguments(call)]))
             kind, *types = self._builder.types_of(f'SELECT {selected} FROM ({rows})')
@@ -300,7 +312,7 @@ def _follows_input_order(call: Tree) -> bool:
 
 
 def _is_function_of(relation: Relation, index: int, time: int) -> bool:
-    """Whether the last steps of all terms have computed a column from nothing but what they have copied to `time`."""
+    """Whether the column `index` was computed from the column `time` alone, as date_trunc('day', ts) is from ts."""
     # Both columns are traced back through the steps, for as long as `time` is a mere copy.
     needed = {index}
     source = time

@@ -1,4 +1,9 @@
-"""What the text of a query shows before its tables are known."""
+"""Summarizes what the text of a script shows before the columns of its tables are known.
+
+A job needs this first, to know which sources to sample and which sinks to open. For
+`COPY (SELECT city FROM 'visits.csv') TO 'out.csv'`, the outline has one reference and one destination, and says that
+the script works row by row.
+"""
 
 from __future__ import annotations
 
@@ -36,24 +41,25 @@ class Outline:
     destinations: Sequence[Destination]
     # Whether it is nothing but a SELECT.
     is_plain: bool
-    # Its text, if it is such a SELECT and would not change the rules for other queries in the same plan.
+    # Its text for use as a view in a larger plan. None unless it is plain, and would not change that plan's rules.
     view_text: str | None
     # Whether an expression in it could fail for a row, which would become a dead letter.
     can_reject_rows: bool
     # Whether such an expression is in a SELECT list.
     computes_columns: bool
+    # Whether it only filters and converts the rows of one table.
     is_row_by_row: bool
     # Whether it takes rows in the order of their arrival, as list() and LIMIT do without ORDER BY.
     depends_on_order: bool
     # Each string that is not the name of a table, with its place.
     strings: Sequence[tuple[str, int]]
-    # As in `Query`.
+    # If it has a lookup(), the tables that it reads inside of one, and those that it reads outside.
     looked_up: Sequence[str] = ()
     read_directly: Sequence[str] = ()
     reads_clock: bool = False
     # Every name that may mean a column, in lower case, and '*' if it may read columns without naming them.
     column_names: Sequence[str] = ()
-    # As in `Script`.
+    # These two are the members of `Script` with the same names.
     copied_views: Sequence[str | None] = ()
     loads: Sequence[Load] = ()
     # By the name of each function that it calls, in lower case, the byte of the first call.
@@ -105,7 +111,7 @@ def outline_of(sql: str) -> Outline:
 
 
 def _view_text(query: Query) -> str | None:
-    """It keeps the comments before the statement, so that its places stay the same."""
+    """See `Outline.view_text`. Leading comments are kept, so that errors point at the same lines."""
     needs_whole = any(node.get('type') in ('COLLATE', 'RECURSIVE_CTE_NODE') for node in walk(query.node))
     is_timed = query.takes_time or any(table.time for table in query.references.values())
     if not query.script.is_plain or needs_whole or is_timed or query.volatile(()) or query.looked_up:
@@ -124,6 +130,7 @@ def _calls(query: Tree) -> dict[str, int]:
 
 
 def _depends_on_order(node: Tree) -> bool:
+    """Whether one node makes the result depend on the order in which rows arrive."""
     modifiers = node.get('modifiers', ())
     kinds = {modifier['type'] for modifier in modifiers}
     picks_rows = 'LIMIT_MODIFIER' in kinds or any(modifier.get('distinct_on_targets') for modifier in modifiers)
@@ -131,6 +138,7 @@ def _depends_on_order(node: Tree) -> bool:
         return True
     if node.get('class') == 'WINDOW' and node.get('arg_orders'):
         return False
+    # These are json_group_array() and the like.
     collects = function_name(node) in AGGREGATE_MACROS and '_group_' in function_name(node)
     return collects or node.get('ref_type') == 'POSITIONAL' or depends_on_order(node)
 

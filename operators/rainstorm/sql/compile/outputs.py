@@ -26,11 +26,15 @@ def output_columns(database: Database, syntax: Syntax, query: Tree, count: int) 
 
 
 def cte_columns(database: Database, syntax: Syntax, query: Tree, cte: str) -> list[str]:
-    return distinct_names(name for name, _ in database.describe(_with_ctes(syntax, query, f'FROM {identifier(cte)}')))
+    described = database.describe(_with_ctes(syntax, query, f'FROM {identifier(cte)}'))
+    return distinct_names(name for name, _ in described)
 
 
 def combined(builder: Builder, outputs: Sequence[Relation], widths: Sequence[int]) -> tuple[Relation, list[list[int]]]:
-    """The rows of all outputs, and where the columns of each are. Those beyond its width are hidden, and come last."""
+    """The rows of all outputs, and the positions of each output's columns in them.
+
+    `widths` says how many columns each output shows. Its further ones, such as sort keys, come after all shown ones.
+    """
     types = [builder.expression_types(output, output.columns) for output in outputs]
     shown = []  # the number of an output, and the position of a column in it
     hidden = []
@@ -54,7 +58,7 @@ def combined(builder: Builder, outputs: Sequence[Relation], widths: Sequence[int
 
 
 def tagged_query(syntax: Syntax, query: Tree, widths: Sequence[int], types: Sequence[str]) -> str:
-    """For a script that is recomputed as a whole: a query for the columns of all outputs, and the number of one."""
+    """Like `combined`, but as one SQL query, for a script that is recomputed as a whole."""
     parts = []
     start = 0
     for number, width in enumerate(widths):
@@ -67,7 +71,7 @@ def tagged_query(syntax: Syntax, query: Tree, widths: Sequence[int], types: Sequ
 
 
 def untagged(rows: Relation, widths: Sequence[int]) -> list[Relation]:
-    """The outputs in the rows of `tagged_query`."""
+    """Splits the rows of `tagged_query` into its outputs again."""
     tag = f'c{rows.width - 1}'
     outputs = []
     start = 0

@@ -1,7 +1,8 @@
 """Lets an aggregate over sliding windows group its rows before they are repeated for each window.
 
-All rows of a bucket, or *pane*, belong to the same windows. So only the partial results of each pane are joined with
-the constants. This applies to input without deletes.
+A query repeats its rows by joining them with constants, such as range(5) for five overlapping windows. All rows of a
+time bucket, or *pane*, belong to the same windows. So it is enough to repeat the partial results of each pane. This
+applies to input without deletes.
 
     partial by window(new(R) join constants) = combine by window(partial by pane(new(R)) join constants)
 
@@ -26,18 +27,19 @@ _INPUT = '\0input\0'
 
 @dataclass(frozen=True)
 class Panes:
-    """`rows` is the term before its join, with the pane in place of each group.
-
-    After the clause `joined`, `groups` gives the groups from the columns `pane0, pane1, ...`.
-    """
-
+    # A query for the rows before they are repeated, with the pane in place of each group.
     rows: str
+    # The JOIN clause that repeats them.
     joined: str
+    # After that join, these expressions compute the groups from the columns `pane0, pane1, ...`.
     groups: list[str]
 
 
 def panes_of(syntax: Syntax, term: Term, groups: int) -> Panes | None:
-    """For a term whose first columns are groups. None unless it repeats its rows, and only groups tell them apart."""
+    """Splits the input of an aggregate, whose first `groups` columns are grouped by.
+
+    Returns None unless the term repeats its rows, and the copies differ only in those columns.
+    """
     # The join with constants must be the last step that joins or filters.
     start = max((n for n, step in enumerate(term.steps) if step.joined or step.condition), default=None)
     if start is None:
@@ -85,7 +87,7 @@ def _without_steps(query: str, steps: tuple[Step, ...]) -> str | None:
 
 
 def _composed(syntax: Syntax, steps: tuple[Step, ...]) -> list[Tree] | None:
-    """The columns after the last step as expressions of the join's, unless a step adds rows."""
+    """The columns after the last step, as expressions of those after the first. None with an unnest or a lambda."""
     outputs = [column(n) for n in range(len(steps[0].expressions))]
     for step in steps[1:]:
         trees = syntax.parse(f'SELECT {commas(step.expressions)}')['select_list'] if step.expressions else []
@@ -96,7 +98,10 @@ def _composed(syntax: Syntax, steps: tuple[Step, ...]) -> list[Tree] | None:
 
 
 def _row_parts(expression: Tree, first_constant: int) -> list[Tree] | None:
-    """The largest parts that read only the row. None if they are combined by more than arithmetic."""
+    """The largest subexpressions that read the row and no joined constant: `bucket` in `bucket - to_minutes(i)`.
+
+    Returns None if they are combined by more than arithmetic.
+    """
     used = columns_in(expression)
     if not used or used[0] >= first_constant:
         return []

@@ -1,8 +1,13 @@
-"""Splits aggregates into partial results, which a store can merge, and final expressions over those."""
+"""Splits aggregates into partial results, which a store can merge, and final expressions over those.
+
+`avg(x)`, for example, stores a sum and a count for each batch. Its final expression divides the sum of the sums by the
+sum of the counts. `w` is the weight of a row, which is negative for a delete.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from ..duckdb.syntax import Syntax, Tree, arguments, function_name
 from ..duckdb.text import literal
@@ -15,8 +20,15 @@ _SUMS = ('sum', 'avg', 'mean')
 _FLOATS = ('DOUBLE', 'FLOAT')
 
 
+class Partial(NamedTuple):
+    # The SQL that computes it from the rows of a batch.
+    aggregate: str
+    # The function that combines several such results. It is empty if a pick combines them.
+    combiner: str
+
+
 class Partials:
-    """Splits aggregates in two: partial results for each batch, and final results from these.
+    """Collects what the calls of one aggregate must store.
 
     A stored row has the groups, further grouping `values`, and the `partials`. The final expressions call these
     `v0, v1, ...` and `p0, p1, ...`.
@@ -40,28 +52,24 @@ class Partials:
         self.values: list[str] = []
         # Whether a group may have any number of stored rows.
         self.is_unlimited = False
-        # The aggregate of a batch, and the function that combines such aggregates.
-        self.partials: list[tuple[str, str]] = []
-        # For a partial result that a pick combines, that pick and the numbers of its count and sort keys.
+        self.partials: list[Partial] = []
+        # A pick, such as arg_max, takes its value from one row. For the number of each partial result that a pick
+        # combines, this has the pick, and the numbers of its count and its sort keys.
         self.picks: dict[int, tuple[Pick, list[int]]] = {}
 
     @property
     def names(self) -> list[str]:
         """What the final expressions call the columns between the groups and the weight."""
-        return [*(f'v{n}' for n in range(len(self.values))), *(f'p{n}' for n in range(len(self.partials)))]
+        values = [f'v{n}' for n in range(len(self.values))]
+        return values + [f'p{n}' for n in range(len(self.partials))]
 
     def picked(self, pick: Pick, operands: Sequence[str]) -> str:
         """The final expression for a pick, whose operands are in these columns."""
         test, value, *keys = operands
-        needed = [(f'count({test})', 'sum')]
-        for operand in (*keys, value):
-            needed.append((pick.of(operand, f'{test} IS NOT NULL', keys), ''))
-        indexes = []
-        for partial in needed:
-            if partial not in self.partials:  # picks with the same order share their count and keys
-                self.partials.append(partial)
-            indexes.append(self.partials.index(partial))
-        count_index, *key_indexes, value_index = indexes
+        passes = f'{test} IS NOT NULL'
+        count_index = self._index_of(f'count({test})', 'sum')
+        key_indexes = [self._index_of(pick.of(key, passes, keys), '') for key in keys]
+        value_index = self._index_of(pick.of(value, passes, keys), '')
         for index in (*key_indexes, value_index):
             self.picks[index] = pick, [count_index, *key_indexes]
         names = [f'p{n}' for n in range(len(self.partials))]
@@ -69,7 +77,7 @@ class Partials:
 
     def combined(self, names: Sequence[str]) -> list[str]:
         """For each partial result, the aggregate that combines it. `names` are their columns."""
-        found = [f'{how}({name})' for name, (_, how) in zip(names, self.partials)]
+        found = [f'{partial.combiner}({name})' for name, partial in zip(names, self.partials)]
         for n, (pick, (count, *keys)) in self.picks.items():
             found[n] = pick.of(names[n], f'{names[count]} > 0', [names[key] for key in keys])
         return found
@@ -88,7 +96,8 @@ class Partials:
         if total is None:
             return None
         count = self._count(value)
-        return f'CASE WHEN {count} > 0 THEN {total if name == "sum" else average(total, count, kind)} END'
+        result = total if name == 'sum' else average(total, count, kind)
+        return f'CASE WHEN {count} > 0 THEN {result} END'
 
     def _count(self, value: str) -> str:
         if self.append_only:
@@ -101,15 +110,13 @@ class Partials:
         if self.append_only:
             return self._partial(f'sum({value})')
         if kind not in _FLOATS:
-            wide = 'HUGEINT' if kind in INTEGERS else f'DECIMAL(38,{kind.partition(",")[2]}'
-            return self._partial(f'sum({value}::{wide} * w)')
+            return self._partial(f'sum({value}::{_widest(kind)} * w)')
         # A float cannot be subtracted again: 1e17 + 1.25 - 1e17 is 0. So each range of 32 exponents has an exact
         # integer sum, in units of a power of two. An infinity or NaN is its own unit.
         exponent = f'greatest(floor((log2(abs({value}::DOUBLE)) - 54) / 32) * 32, -1074)'
         unit = f'CASE WHEN {value} = 0 THEN 1 WHEN isfinite({value}) THEN pow(2, {exponent}) ELSE {value} END::DOUBLE'
         units = f'CASE WHEN isfinite({value}) THEN ({value}::DOUBLE / {unit})::HUGEINT ELSE 1 END'
-        self._partial(f'sum({units} * w)')
-        index = self.partials.index((f'sum({units} * w)', 'sum'))
+        index = self._index_of(f'sum({units} * w)', 'sum')
         return f'sum(p{index}::DOUBLE * {self.value(unit)})'
 
     def value(self, expression: str) -> str:
@@ -118,10 +125,16 @@ class Partials:
             self.values.append(expression)
         return f'v{self.values.index(expression)}'
 
-    def _partial(self, first: str, combine: str = 'sum') -> str:
-        if (first, combine) not in self.partials:
-            self.partials.append((first, combine))
-        return f'{combine}(p{self.partials.index((first, combine))})'
+    def _partial(self, aggregate: str, combiner: str = 'sum') -> str:
+        """Stores a partial result, and returns an expression for its total."""
+        return f'{combiner}(p{self._index_of(aggregate, combiner)})'
+
+    def _index_of(self, aggregate: str, combiner: str) -> int:
+        """The number of a partial result, which is added unless another call has it too."""
+        partial = Partial(aggregate, combiner)
+        if partial not in self.partials:
+            self.partials.append(partial)
+        return self.partials.index(partial)
 
 
 def operand_of(syntax: Syntax, call: Tree) -> tuple[str, ...]:
@@ -134,11 +147,11 @@ def operand_of(syntax: Syntax, call: Tree) -> tuple[str, ...]:
 
 
 def with_sum_for_count_if(syntax: Syntax, call: Tree) -> Tree:
-    """DuckDB's count_if(x) is a sum: it is null if no row has a value."""
+    """Rewrites count_if(x) as a sum. Like a sum, DuckDB's count_if is null if no row has a value."""
     if function_name(call) not in ('count_if', 'countif') or call['export_state']:
         return call
     (condition,) = arguments(call)
-    total = syntax.parse(f'SELECT sum(CAST(CAST({syntax.text(condition)} AS BOOLEAN) AS INTEGER))')['select_list'][0]
+    total = syntax.expression(f'sum(CAST(CAST({syntax.text(condition)} AS BOOLEAN) AS INTEGER))')
     return {**total, 'filter': call['filter'], 'distinct': call['distinct']}
 
 
@@ -146,8 +159,16 @@ def _has_total(kind: str) -> bool:
     return kind in INTEGERS or kind in _FLOATS or kind.startswith('DECIMAL')
 
 
+def _widest(kind: str) -> str:
+    """The widest integer type, or the widest decimal with the same scale."""
+    if kind in INTEGERS:
+        return 'HUGEINT'
+    scale = kind.partition(',')[2].removesuffix(')')
+    return f'DECIMAL(38,{scale})'
+
+
 def is_additive(name: str, kind: str) -> bool:
-    """Whether the partial results of an aggregate of this type can take a value back."""
+    """Whether a deleted value of the type `kind` can be subtracted from the partial results of an aggregate."""
     return name == 'count' or (name in _SUMS and _has_total(kind))
 
 
@@ -158,9 +179,7 @@ def average(total: str, count: str, kind: str) -> str:
     """
     if kind in _FLOATS:
         return f'{total}::DOUBLE / {count}'
-    if kind in INTEGERS:
-        kind = 'HUGEINT'
-    else:
-        total, kind = f"replace({total}::VARCHAR, '.', '')", f'DECIMAL(38,{kind.partition(",")[2]}'
+    if kind not in INTEGERS:
+        total = f"replace({total}::VARCHAR, '.', '')"  # DuckDB's state has the digits of a decimal as an integer.
     state = f'struct_pack(count := {count}::UBIGINT, value := {total}::HUGEINT)'
-    return f"finalize(to_aggregate_state({state}, 'avg', [{literal(kind)}]))"
+    return f"finalize(to_aggregate_state({state}, 'avg', [{literal(_widest(kind))}]))"

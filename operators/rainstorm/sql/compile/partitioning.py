@@ -4,14 +4,16 @@ The rule: every operator that keeps rows has a key, and these keys have a part i
 of its key by itself. So if its input comes from another operator, and a column of its key is, unchanged, a column of
 that operator's key, then both find all rows with one value of that column in the same task.
 
+Rows are assigned to *slots*, and slots to tasks:
+
     slot(row) = ten bits of hash(the common part of the keys)
 
 In `SELECT k, count(*) FROM t JOIN u USING (k) GROUP BY k, t.v`, the join has the key (k) and the aggregate (k, v).
 The rule generates no statement, but an expression for the slot of each store's rows:
 
-    T: (hash(t.k) >> 32) % 1024
-    U: (hash(u.k) >> 32) % 1024
-    P: (hash(k) >> 32) % 1024
+    the rows of t:         (hash(t.k) >> 32) % 1024
+    the rows of u:         (hash(u.k) >> 32) % 1024
+    the partial counts:    (hash(k) >> 32) % 1024
 
 A store that no keyed operator claims makes the query run in one task.
 """
@@ -29,7 +31,11 @@ SLOTS = 1024
 
 
 def slot_of(key: Sequence[str]) -> str:
-    """DuckDB's hash tables use the lowest and the highest bits, so those must not be alike in the rows of a task."""
+    """SQL for the slot of a row.
+
+    It uses middle bits of the hash, because DuckDB's hash tables use the lowest and the highest, which must therefore
+    vary among the rows of a task.
+    """
     return f'((hash({commas(key)}) >> 32) % {SLOTS})::SMALLINT'
 
 
@@ -64,7 +70,7 @@ class KeyedOperator:
 
 @dataclass(frozen=True)
 class _Edge:
-    """`pairs` are the positions in the keys of two operators that have the same value."""
+    """One operator reads another. Each of `pairs` has a position in the key of each, whose values are equal."""
 
     producer: int
     consumer: int
@@ -153,7 +159,10 @@ def _equal_parts(origin: Origin, key: Sequence[str]) -> frozenset[tuple[int, int
 
 
 def _spread(chosen: dict[int, int], edges: Sequence[_Edge]) -> dict[int, int]:
-    """A position in the key of each connected operator, such that all have the same value. Empty if there is none."""
+    """Extends `chosen`, which maps operators to positions in their keys, along the edges to all connected operators.
+
+    All chosen positions have the same value. The result is empty if that is impossible.
+    """
     for edge in edges:
         of_producer = chosen.get(edge.producer)
         of_consumer = chosen.get(edge.consumer)

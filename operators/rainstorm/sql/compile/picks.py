@@ -1,4 +1,4 @@
-"""Finds the aggregates that take their result from one row, so that `aggregates.py` can store only that row.
+"""Finds the *picks*: aggregates such as `arg_max`, whose result comes from one row, so that only that row is stored.
 
 With the tiebreakers of `ties.py`, each is `first`, `last` or `any_value` with an ORDER BY. A partial result has the
 value and the sort keys of the winning row, so
@@ -56,6 +56,7 @@ def is_pick(call: Tree) -> bool:
 
 
 def pick_of(syntax: Syntax, call: Tree) -> Pick | None:
+    """The pick for a call that has its tiebreakers, or None if the call is no pick."""
     name = function_name(call)
     if name not in BY_POSITION or call['distinct'] or call['export_state'] or not call['order_bys']['orders']:
         return None
@@ -76,8 +77,12 @@ def pick_of(syntax: Syntax, call: Tree) -> Pick | None:
 
 
 def _sort_keys(syntax: Syntax, order: Tree, is_reversed: bool) -> list[tuple[str, str]]:
-    """DuckDB's planner has turned the ORDER BY of a call into a single `create_sort_key(key, direction, ...)`."""
-    expression, direction = order['expression'], direction_of(order, is_reversed)
+    """The keys and directions of one ORDER BY term.
+
+    DuckDB's planner may have packed several into `create_sort_key(key, direction, ...)`.
+    """
+    expression = order['expression']
+    direction = direction_of(order, is_reversed)
     if function_name(expression) != 'create_sort_key':
         return [(syntax.text(expression), direction)]
     texts = [syntax.text(argument) for argument in arguments(expression)]

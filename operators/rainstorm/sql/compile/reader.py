@@ -2,6 +2,13 @@
 
 Each clause turns one `Relation` into the next. In `SELECT k, sum(v) FROM t WHERE v > 0 GROUP BY k`, `from_clause.py`
 gives the changes of t, `filtered` applies the condition, and `aggregate` adds the store for the sums.
+
+Much of this file is about the order of rows, which stores do not keep. `shows_order` means that a later clause depends
+on it, as `first(v)` does. The rows then carry hidden columns: their sort keys, and *tiebreakers* (`ties`), such as the
+position in the input. These are *total* if no two rows agree in them. A *static* query, whose tables all end before it
+runs, needs no tiebreakers.
+
+To *lift* an aggregate or window call is to move it into an operator, and leave that operator's column in its place.
 """
 
 from __future__ import annotations
@@ -110,6 +117,7 @@ class PlanReader:
         return rows
 
     def _define(self, cte: Tree, owner: Tree, shows_order: bool) -> None:
+        """Reads a CTE of the query `owner`, and makes it available as a table."""
         is_ordered = not self._is_static and (shows_order or any(map(self._has_ties, walk(owner))))
         rows = self._cte(cte, is_ordered)
         timed = with_view_time(self._builder, cte['key'], rows.relation)
@@ -126,6 +134,10 @@ class PlanReader:
         if not self._is_static:
             inputs = [self._with_one_tiebreaker(part) for part in parts]
             return Sorted(rules.set_operation(self._builder, kind, keeps_duplicates, inputs), ties=1)
+        return self._in_order_of_parts(parts)
+
+    def _in_order_of_parts(self, parts: list[Sorted]) -> Sorted:
+        """A static UNION ALL that returns one part after the other, each in its own order."""
         directions: tuple[str, ...] = ('ASC',)  # the number of the part sorts first
         for part in parts:
             directions += part.directions
@@ -139,7 +151,7 @@ class PlanReader:
         return Sorted(relation, directions, is_stable=True, sorted_tables=frozenset(tables))
 
     def _with_one_tiebreaker(self, rows: Sorted) -> Relation:
-        """The parts of a UNION ALL have only the numbers of their rows in common."""
+        """Gives a part of a UNION ALL one tiebreaker of the type that all parts share: its row number, or null."""
         first = [f'c{n}' for n in rows.tiebreakers[:1]]
         is_number = self._builder.expression_types(rows.relation, first) == ['BIGINT']
         return rows.relation.then(Step((*columns(rows.width), first[0] if is_number else 'NULL::BIGINT')))
@@ -151,6 +163,7 @@ class PlanReader:
         return any(map(shows_ties, walk([node['select_list'], node['having']]))) or self._is_distinct_on(node)
 
     def _is_distinct_on(self, node: Tree) -> bool:
+        """Whether a SELECT has a DISTINCT ON that must choose a row, because it selects more than its targets."""
         targets: list[Tree] = []
         for modifier in node['modifiers']:
             targets += modifier.get('distinct_on_targets', ())
@@ -176,13 +189,15 @@ class PlanReader:
         return is_plain and not has_marker(node) and not any(map(reorders, walk(node['from_table'])))
 
     def _input_shows_order(self, node: Tree, modifiers: dict[str, Tree], shows_order: bool) -> bool:
+        """Whether the order of the rows in the FROM clause can affect the result."""
         selected = list(walk(node['select_list']))
         if self._is_static:
             is_reordered = modifiers.keys() - {'LIMIT_MODIFIER'} or is_grouped(node) or any(map(is_window, selected))
             return (shows_order and not is_reordered) or any(map(depends_on_order, selected))
         if self._has_ties(node):
             calls = filter(shows_ties, walk([node['select_list'], node['having']]))
-            has_picks = self._builder.allows_final_rows and all(map(is_pick, calls))  # these keep no rows in order
+            # A pick, such as arg_max, stores only its winning row, so it cannot rely on the order of its store.
+            has_picks = self._builder.allows_final_rows and all(map(is_pick, calls))
             return has_picks or not self._groups_batches(node)
         return shows_order and not is_grouped(node) and 'DISTINCT_MODIFIER' not in modifiers
 
@@ -244,7 +259,10 @@ class PlanReader:
     def _project(
         self, relation: Relation, outputs: list[Tree], texts: list[str], targets: int
     ) -> tuple[Relation, list[int]]:
-        """Computes the outputs, and gives the positions of the last `targets`. Those reuse an equal earlier column."""
+        """Computes the outputs, and returns the positions of the last `targets`, which are those of DISTINCT ON.
+
+        A target that equals an earlier output reuses its column.
+        """
         first_target = len(outputs) - targets
         key = [texts.index(text) for text in texts[first_target:]]
         width = max(first_target, max(key, default=-1) + 1)
@@ -254,18 +272,22 @@ class PlanReader:
     def _item_numbers(self, outputs: list[Tree]) -> list[Tree]:
         """For each list that `outputs` unnest, the position of the item."""
         lists = dict.fromkeys(self._syntax.text(arguments(part)[0]) for part in walk(outputs) if is_unnest(part))
-        return [self._syntax.parse(f'SELECT unnest(range(len({items})))')['select_list'][0] for items in lists]
+        return [self._syntax.expression(f'unnest(range(len({items})))') for items in lists]
 
     def _distinct(self, rows: Sorted, key: list[int], texts: list[str], shown: int) -> Sorted:
+        """DISTINCT, or DISTINCT ON the columns `key`.
+
+        `texts` has the SQL of all columns, of which `shown` are selected.
+        """
         relation = rows.relation
         order = [f'c{shown + n} {direction}' for n, direction in enumerate(rows.directions)]
         order += columns(rows.ties, shown + len(order))
-        if set(texts) <= {texts[n] for n in key}:
+        key_texts = {texts[n] for n in key}
+        if key_texts.issuperset(texts):
             relation = rules.distinct(self._builder, relation)
             relation = replace(relation, keys=(*relation.keys, frozenset(key)))
         else:
-            keys = {texts[n] for n in key}
-            sorting = [ordering for ordering, text in zip(rows.order, texts[shown:]) if text not in keys]
+            sorting = [ordering for ordering, text in zip(rows.order, texts[shown:]) if text not in key_texts]
             first = first_of_each_key(self._builder, relation, key, sorting, list(rows.tiebreakers))
             relation = first or rules.distinct_on(self._builder, relation, key, order)
         return replace(rows, relation=relation.pick(range(shown + len(order))))
@@ -294,7 +316,10 @@ class PlanReader:
         having: Tree | None,
         ties: list[int],
     ) -> tuple[Relation, list[Tree], list[Tree]]:
-        """The groups and aggregates, the calls of the latter, and `outputs` as expressions of these."""
+        """Applies GROUP BY and HAVING.
+
+        Returns the grouped rows, the aggregate calls, and `outputs` as expressions of the grouped rows.
+        """
         texts = [self._syntax.text(group) for group in groups]
         calls: list[Tree] = []
         lift_call = self._lifting(calls, len(groups))
@@ -320,6 +345,7 @@ class PlanReader:
     def _window(
         self, relation: Relation, outputs: list[Tree], wanted: Tree | None, ties: list[int], is_aggregated: bool
     ) -> tuple[Relation, list[Tree]]:
+        """Adds a column for each window call. Also returns `outputs` as expressions of the new relation."""
         relation, outputs = with_outcomes(self._builder, relation, outputs, lambda node: not has_window(node))
         calls: list[Tree] = []
         lift_call = self._lifting(calls, relation.width)
@@ -346,7 +372,7 @@ class PlanReader:
 
 
 def _total(relation: Relation, ties: list[int], is_total: bool, values: Sequence[int]) -> list[int]:
-    """The tiebreakers, and the columns `values` if two rows may agree in those."""
+    """The tiebreakers, followed by the columns `values` if the tiebreakers alone may leave ties."""
     is_total = is_total or any(key <= set(ties) for key in relation.keys)
     return ties if is_total else list(dict.fromkeys([*ties, *values]))
 

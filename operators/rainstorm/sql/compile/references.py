@@ -1,4 +1,9 @@
-"""Reads the user's query before it is bound: which tables it names, and whether it does anything that is refused."""
+"""Reads the user's query before it is bound: which tables it names, and whether it does anything that is refused.
+
+DuckDB never opens a source. Each one in the query is replaced with a numbered table, and becomes a `Reference`:
+
+    FROM timed(csv('orders.csv'), 'ts')   becomes   FROM __input0 AS orders
+"""
 
 from __future__ import annotations
 
@@ -22,6 +27,7 @@ from .limits import check_size, check_tree
 from .timed_views import TimedViews
 
 _QUERY_NODES = ('SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE', 'CTE_NODE')
+# The clauses in which a collation cannot reach a key.
 _WITHOUT_KEYS = ('where_clause', 'having', 'orders')
 _TIMED_USAGE = "write timed('orders.csv', 'time_column', late := '10s', idle := '1m')"
 _VIEW_USAGE = "use a view or CTE, as in WITH e AS (SELECT *, epoch_ms(ms) AS ts FROM 'a.jsonl') FROM timed(e, 'ts')"
@@ -66,7 +72,7 @@ class Query:
         self._syntax = syntax
         self.time_zone = syntax.time_zone
         self.references: dict[str, Reference] = {}
-        self.places: dict[str, Tree] = {}
+        self.places: dict[str, Tree] = {}  # the node that first names each table, for errors
         self.takes_time: dict[str, Tree] = {}  # the calls of timed() without a column, by their tables
         check_size(sql)
         self.script = read_script(syntax, sql)
@@ -140,6 +146,7 @@ class Query:
         return None
 
     def _rewritten(self, tree: Any, ctes: frozenset[str]) -> Any:
+        """A copy of a tree with numbered inputs for its sources. `ctes` has the names of the CTEs in scope."""
         if isinstance(tree, list):
             return [self._rewritten(item, ctes) for item in tree]
         if not isinstance(tree, dict) or is_constant(tree):
@@ -162,12 +169,9 @@ class Query:
                 return self._timed(tree, ctes)
             if name == 'late':
                 return self._late(tree)
-            if name == 'csv':
-                return self._input(tree, self._csv(tree['function'], tree))
-            if name == 'lines':
-                return self._input(tree, self._lines(tree['function'], tree))
-            if name == 'source':
-                return self._input(tree, self._source(tree['function'], tree))
+            if name in ('csv', 'lines', 'source'):
+                read_call = {'csv': self._csv, 'lines': self._lines, 'source': self._source}[name]
+                return self._input(tree, read_call(tree['function'], tree))
             if name not in TABLE_FUNCTIONS:
                 remedy = "Name a source in quotes, as in FROM 'orders.csv', and RainStorm reads it."
                 raise self.error(f'the table function {name}() is not available. {remedy}', tree)
@@ -193,7 +197,9 @@ class Query:
         return {**members, 'cte_map': {'map': definitions}}
 
     def _timed(self, table: Tree, ctes: frozenset[str]) -> Tree:
+        """Replaces a call of timed() with its source or view, and records the event time."""
         given = self._timed_arguments(table)
+        # Without a column, timed(stream) takes the event time that an earlier step has given the stream.
         stream = '.'.join(given['source'].get('column_names', ())) if list(given) == ['source'] else ''
         if stream and stream.lower() not in ctes:
             self.takes_time.setdefault(stream, table)
@@ -242,6 +248,7 @@ class Query:
         return self._views.timed(view, timing['time'], index, table)
 
     def _late(self, call: Tree) -> Tree:
+        """Replaces a call of late() with the late rows of its view or source."""
         given = call['function']['arguments']
         argument = given[0]['expression'] if len(given) == 1 and not given[0]['name'] else {}
         name = '.'.join(argument['column_names']) if 'column_names' in argument else None
@@ -250,7 +257,7 @@ class Query:
             raise self.error(f'late() takes the name of a timed view; {LATE_USAGE}', call)
 
         def late_rows(source: str, table: Tree) -> Tree:
-            return self._input(table, Reference(late_name(source), False, late_of=source))
+            return self._input(table, Reference(late_name(source), is_quoted=False, late_of=source))
 
         def late_input(table: Tree) -> Tree:
             inputs = {input_name(number): source for number, source in enumerate(self.references)}
@@ -259,12 +266,13 @@ class Query:
             return late_rows(inputs[table['table_name']], {**table, 'query_location': call['query_location']})
 
         if name is not None and (cte := self._views.cte_named(name)) is not None:
-            return LateView(self._syntax, self._views, late_input, lambda text: self.error(text, call)).of(cte, call)
+            view = LateView(self._syntax, self._views, late_input, lambda text: self.error(text, call))
+            return view.of(cte, call)
         source = name or str(path)
         return late_rows(source, {**call, 'alias': call.get('alias') or default_alias(source)})
 
     def _check_late_rows(self) -> None:
-        """The call of timed() may come after that of late()."""
+        """Checks that each late() reads a timed table. This runs last, because timed() may come later in the text."""
         for name, reference in self.references.items():
             source = self.references.get(reference.late_of or '')
             if reference.late_of is not None and (source is None or source.time is None):
@@ -281,7 +289,7 @@ class Query:
                 self._syntax.evaluate(f"try_strptime('', {literal(date_format)})")
             except DuckError as error:
                 raise self.error(f'dateformat of csv() is invalid: {error.summary}', table) from None
-        return Reference(path, True, csv=options)
+        return Reference(path, is_quoted=True, csv=options)
 
     def _source(self, call: Tree, table: Tree) -> Reference:
         try:
@@ -296,16 +304,17 @@ class Query:
             return replace(self._lines(first, table), source=options)
         if not isinstance(path := constant_of(first), str):
             raise self.error(f'source() needs a path or a URL in quotes; {SOURCE_USAGE}', table)
-        return Reference(path, True, source=options)
+        return Reference(path, is_quoted=True, source=options)
 
     def _lines(self, call: Tree, table: Tree) -> Reference:
         try:
             path, options = lines_arguments(call)
         except ValueError as error:
             raise self.error(str(error), table) from None
-        return Reference(path, True, lines=options)
+        return Reference(path, is_quoted=True, lines=options)
 
     def _word(self, node: Tree) -> str:
+        """The text of an argument of timed() that is a name or a string."""
         if node['class'] == 'COLUMN_REF':
             return '.'.join(node['column_names'])
         if node['class'] == 'CONSTANT' and node['literal']['kind'] == 'STRING':
@@ -315,6 +324,7 @@ class Query:
         raise self.error(f'this argument of timed() must be a name or a string; {remedy}', node)
 
     def _duration(self, name: str, node: Tree, table: Tree) -> str:
+        """The argument `name` of timed() as a string such as '10s'. It may be written as an INTERVAL."""
         is_interval = function_name(node).startswith('to_') or node['class'] == 'CAST'
         if is_interval and not columns_in(node):
             seconds = self._syntax.evaluate(f'epoch(({self._syntax.text(node)})::INTERVAL)')
@@ -340,6 +350,7 @@ class Query:
         self.references[name] = reference
 
     def _input(self, table: Tree, reference: Reference) -> Tree:
+        """Records a reference, and returns the node of its numbered input, which replaces `table`."""
         known = self.references.setdefault(reference.name, reference)
         if (known.csv, known.lines, known.source) != (reference.csv, reference.lines, reference.source):
             raise self.error(f'{reference.name} is read twice, with different options. Use the same.', table)

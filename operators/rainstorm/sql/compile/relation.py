@@ -1,4 +1,14 @@
-"""How a relation changes, and what is known about its rows."""
+"""The values that the rules pass to each other while a query is compiled.
+
+A `Relation` is an intermediate result, such as the output of a join. It holds no rows. It holds SQL for its *changes*,
+which are rows with a weight `w` (1 inserts, -1 retracts), and facts that let later rules keep less state, such as its
+keys. Columns are known by position, and are called `c0, c1, ...` in the SQL.
+
+The changes are the union of several `Term`s, because they can have several causes. A filter or a projection is a
+`Step`, which wraps the query of each term:
+
+    Step(('c1',), 'c0 > 0').applied_to('...')   gives   SELECT c1 AS c0, w FROM (...) WHERE c0 > 0
+"""
 
 from __future__ import annotations
 
@@ -13,7 +23,7 @@ from .event_time import Floor
 # More alternatives would only slow the compilation of large joins.
 KEYS_MAX = 16
 EVENT_TIME = 'event_time'
-# What the rules add: the 1 of count(*), and the padding and the number of an output.
+# The constants that the rules add, which cannot fail: the 1 of count(*), an output's number, and typed nulls.
 _SAFE_CONSTANT = re.compile(r'\d{1,9}(::INTEGER)?|NULL::(\w+(\([\d, ]+\))?|TIMESTAMP WITH TIME ZONE)')
 # DuckDB's plan spells out every cast, so this compares two integers.
 _SAFE_CONDITION = re.compile(r'\(c\d+ [<>=!]{1,2} CAST\(-?\d{1,9} AS (INTEGER|BIGINT)\)\)')
@@ -95,9 +105,9 @@ class Term:
     causes: frozenset[str]
     table: int | None = None
     steps: tuple[Step, ...] = ()
-    # Whether the query does more than read new rows, so that a second reader should not run it again.
+    # Whether the query does more than read new rows. If so, its rows are stored rather than computed for each reader.
     is_costly: bool = False
-    # Empty if the rows have passed no operator that keeps state.
+    # The last stateful operators that the rows have passed, for `partitioning.py`. Empty if there are none.
     origins: tuple[Origin, ...] = ()
     # `query` with the further column `EVENT_TIME`, if the last such operator had a column that rises with event time.
     timed: str = ''
@@ -203,7 +213,7 @@ class Relation:
 
     @property
     def complete(self) -> tuple[frozenset[int], ...]:
-        """As for a `Term`. Several terms could have rows of the same group in different flushes."""
+        """See `Term.complete`. With several terms, the rows of one group could come in different flushes."""
         return self.terms[0].complete if len(self.terms) == 1 and self.append_only else ()
 
     def then(self, step: Step, labels: Sequence[str] | None = None) -> Relation:
@@ -236,6 +246,7 @@ class Relation:
         return Relation(terms, tuple(labels), self.append_only)
 
     def pick(self, indexes: Iterable[int], condition: str | None = None) -> Relation:
+        """Selects the columns at these positions, from the rows that meet the condition."""
         return self.then(Step(tuple(f'c{n}' for n in indexes), condition))
 
 
@@ -254,6 +265,7 @@ class Sessions:
 
 
 def plain_column(expression: str) -> int | None:
+    """The position of the column if the expression is only a column: 3 for `c3`, and None for `c3 + 1`."""
     return int(expression[1:]) if re.fullmatch(r'c\d+', expression) else None
 
 

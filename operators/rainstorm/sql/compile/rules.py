@@ -1,4 +1,11 @@
-"""The rules for DISTINCT, set operations and LIMIT."""
+"""The rules for DISTINCT, set operations and LIMIT.
+
+UNION ALL needs no state. The others describe themselves as a `Recomputation` for the *general rule*, which stores their
+input and runs them again for the keys that changed (`general_rule.py`). Where they can, they tell it to store less,
+such as only the first rows of a LIMIT.
+
+../README.md defines the notation of the formulas.
+"""
 
 from __future__ import annotations
 
@@ -39,16 +46,17 @@ def distinct(builder: Builder, relation: Relation) -> Relation:
 
 
 def distinct_operator(builder: Builder, relation: Relation) -> Recomputation:
-    names, everything = relation.columns, range(relation.width)
+    names = relation.columns
     # Values that compare equal are counted apart, so that the result never shows one that was deleted.
     variants = [] if relation.append_only else builder.variants(relation)
+    select = 'SELECT DISTINCT' if variants else 'SELECT'
     return Recomputation(
         'distinct',
-        lambda rows: f'SELECT {"DISTINCT " * bool(variants)}{commas(names)} FROM ({rows})',
-        relation.labels,
-        everything,
-        lambda rows: consolidated(rows, ['h', *names], variants),
-        'keeps a count for each row',
+        body=lambda rows: f'{select} {commas(names)} FROM ({rows})',
+        labels=relation.labels,
+        key=range(relation.width),
+        merge=lambda rows: consolidated(rows, ['h', *names], variants),
+        rule='keeps a count for each row',
         only_adds=relation.append_only,
         is_orderless=True,
         grows='',
@@ -56,9 +64,10 @@ def distinct_operator(builder: Builder, relation: Relation) -> Recomputation:
 
 
 def with_common_types(builder: Builder, inputs: Sequence[Relation]) -> list[Relation]:
+    """Casts the inputs to the types that their UNION has."""
     selected = commas(inputs[0].columns, 'w')
     samples = [f'SELECT {selected} FROM ({relation.terms[0].query})' for relation in inputs]
-    common = builder.types_of(union_all(samples))[:-1]  # without that of the weight
+    common = builder.types_of(union_all(samples))[:-1]  # The last column is the weight.
     return [with_types(builder, relation, common) for relation in inputs]
 
 
@@ -163,15 +172,17 @@ def set_operation(builder: Builder, kind: str, keeps_duplicates: bool, inputs: S
     builder.waits |= kind == 'EXCEPT' and any(side.is_static for side in others)
     operator = Recomputation(
         kind.lower(),
-        lambda *sides: word.join(f'SELECT {commas(first.columns)} FROM ({rows})' for rows in sides),
-        first.labels,
-        range(first.width),
+        body=lambda *sides: word.join(f'SELECT {commas(first.columns)} FROM ({rows})' for rows in sides),
+        labels=first.labels,
+        key=range(first.width),
         only_adds=first.append_only and others_only_add,
         is_orderless=True,
     )
     if builder.edition >= LEVEL_COST and not all(side.is_static for side in inputs):
         operator = _counting_copies(builder, operator, inputs, keeps_duplicates)
-    keys = first.keys or (() if keeps_duplicates else (frozenset(range(first.width)),))
+    keys = first.keys
+    if not keys and not keeps_duplicates:
+        keys = (frozenset(range(first.width)),)
     return replace(recompute(builder, operator, *inputs), keys=keys, not_null=first.not_null)
 
 
@@ -225,7 +236,7 @@ def distinct_on(builder: Builder, relation: Relation, key: Sequence[int], order:
 
 
 def limit_each_table(builder: Builder, relation: Relation, count: int, excepted: Collection[int | None]) -> Relation:
-    """Keeps the first `count` rows of each part of a UNION ALL that reads batches, so that its table can be satisfied.
+    """Limits each part of a UNION ALL that reads a table to `count` rows, so that reading the table can stop early.
 
         limit(A + B) = limit(limit(A) + limit(B))
 

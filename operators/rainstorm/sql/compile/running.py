@@ -1,11 +1,14 @@
-"""Splits a window function over all earlier rows into totals of the earlier flushes, and its values in this one.
+"""Computes a cumulative window function from running totals, so that it keeps no earlier rows.
 
-Call                           Totals                        Combined by
-sum, count, min, bit_or, ...   the same function             +, least, | and so on
-avg                            sum and count                 +
-variance, stddev               count, mean, variance, range  the formula of Chan, Golub and LeVeque
-row_number, rank               the number of rows            +
-dense_rank                     the number of distinct values +
+For `sum(v) OVER (ORDER BY ts)`, a row's result is the stored total of all earlier flushes, combined with the same
+window function over the rows of this flush.
+
+    Call                           Totals                          Combined by
+    sum, count, min, bit_or, ...   the same function               +, least, | and so on
+    avg                            sum and count                   +
+    variance, stddev               count, mean, variance, range    the formula of Chan, Golub and LeVeque
+    row_number, rank               the number of rows              +
+    dense_rank                     the number of distinct values   +
 """
 
 from __future__ import annotations
@@ -19,8 +22,10 @@ from ..duckdb.types import INTEGERS
 from .frames import RANKS, has_all_earlier_rows
 from .partials import average
 
+# An SQL expression for each total, by the name of its function, such as 'sum' and 'count' for avg().
 Totals = Mapping[str, str]
 
+# How two totals of a function give one.
 _COMBINED = {
     **dict.fromkeys(('sum', 'count', 'count_star', 'count_if', 'countif', 'fsum', 'kahan_sum', 'sumkahan'), '{} + {}'),
     'product': '{} * {}',
@@ -32,7 +37,7 @@ _COMBINED = {
     'bit_or': '{} | {}',
     'bit_xor': 'xor({}, {})',
 }
-# A mean is rounded, so equal values would otherwise have a tiny variance.
+# The variance of a population and of a sample. A mean is rounded, so equal values need a test to give exactly 0.
 _OF_ALL = 'CASE WHEN {min} = {max} THEN 0 ELSE {var_pop} END'
 _OF_SAMPLE = f'CASE WHEN {{count}} > 1 THEN {_OF_ALL} * {{count}} / ({{count}} - 1) END'
 _SPREADS = {
@@ -45,19 +50,21 @@ _SPREADS = {
 
 @dataclass(frozen=True)
 class Running:
-    """Each total has the name of its function."""
+    """The SQL for the totals of one call."""
 
     # An aggregate for each total of some rows.
     aggregates: Totals
     # A window function for each total of the rows in a frame.
     windows: Totals
+    # Gives the result of the call from its totals.
     result: Callable[[Totals], str]
 
     def combined(self, earlier: Totals, later: Totals) -> Totals:
         """The totals of two sets of rows. Those of an empty set may be null."""
         both = {name: _COMBINED[name].format(earlier[name], later[name]) for name in earlier if name in _COMBINED}
         if 'var_pop' in earlier:
-            share, shift = f'({later["count"]} / ({both["count"]}))', f'({later["avg"]} - {earlier["avg"]})'
+            share = f'({later["count"]} / ({both["count"]}))'
+            shift = f'({later["avg"]} - {earlier["avg"]})'
             spreads = f'{earlier["var_pop"]} * (1 - {share}) + {later["var_pop"]} * {share}'
             both['avg'] = f'{earlier["avg"]} + {shift} * {share}'
             both['var_pop'] = f'{spreads} + {shift} * {shift} * {share} * (1 - {share})'
@@ -65,7 +72,7 @@ class Running:
 
 
 def running(syntax: Syntax, call: Tree, types: list[str]) -> Running | None:
-    """None if a call has no totals. `types` are those of its arguments."""
+    """The running totals of a window call, or None if it has none. `types` are the types of its arguments."""
     name = call['function_name']
     if not has_all_earlier_rows(syntax, call) or call['distinct'] or len(types) > 1:
         return None
@@ -87,6 +94,7 @@ def running(syntax: Syntax, call: Tree, types: list[str]) -> Running | None:
 
 
 def _of_functions(syntax: Syntax, call: Tree, names: list[str], result: Callable[[Totals], str]) -> Running:
+    """Totals that apply each of the functions `names` to the arguments, the filter and the frame of a call."""
     given = commas(map(syntax.text, arguments(call)))
     condition = f' FILTER (WHERE {syntax.text(call["filter_expr"])})' if call['filter_expr'] else ''
     aggregates = {}

@@ -2,7 +2,8 @@
 
 The bounds of a session are known only once it has closed. So each filter, group and argument is either *early*, if it
 reads no bound, or *late*, if it reads only the bounds and the key. Early ones are computed for each row, and stored
-with the extents X of `extents.py`. Late ones are computed for the closed extents.
+with the *extents* X of `extents.py`, which are the time spans of the open sessions. Late ones are computed when a
+session closes, and complete its partial results P. ../README.md defines the rest of the notation.
 
     new(X) = extents(partial(new(R))) - closed
     new(P) = late(closed)
@@ -35,17 +36,20 @@ from .sessions import RULE, closed_sessions
 
 @dataclass(frozen=True)
 class SessionPartials:
-    """`partials` has the groups, and then the columns of `split`, of which `finals` are expressions."""
-
+    # The groups of the aggregate, followed by the columns of `split`.
     partials: Relation
     split: Partials
+    # For each call, the expression that computes it from those columns.
     finals: Sequence[str]
 
 
 def session_partials(
     builder: Builder, stand_in: Relation, groups: list[Tree], calls: list[Tree]
 ) -> SessionPartials | None:
-    """For the stand-in of `sessions.py`. None if the aggregate needs the rows, and then nothing has been built."""
+    """Builds the sessions for an aggregate, in place of the `stand_in` that `sessions.py` has given it.
+
+    Returns None, and builds nothing, if the aggregate needs the rows.
+    """
     (term,) = stand_in.terms
     assert term.sessions is not None
     rule = _Rule(builder, term.sessions)
@@ -66,7 +70,7 @@ def session_partials(
 
 
 def _inlined(syntax: Syntax, steps: Sequence[Step], width: int) -> tuple[list[Tree], list[Tree]]:
-    """The conditions of the steps in their order, and their last columns, as expressions of their input."""
+    """Collapses filters and projections into their conditions and final columns, as expressions of their input."""
     conditions: list[Tree] = []
     sources = [column(position) for position in range(width)]
     for step in steps:
@@ -78,10 +82,15 @@ def _inlined(syntax: Syntax, steps: Sequence[Step], width: int) -> tuple[list[Tr
 
 
 class _Rule:
-    """Takes expressions of the rows of the sessions, whose columns the two bounds follow."""
+    """Collects the filters and calls, and then builds the stores.
+
+    The expressions that it takes read the columns of the sessions' input, followed by the start and the end.
+    """
 
     def __init__(self, builder: Builder, spec: Sessions) -> None:
-        self._builder, self._spec, self._text = builder, spec, builder.syntax.text
+        self._builder = builder
+        self._spec = spec
+        self._text = builder.syntax.text
         self._bounds = [spec.rows.width, spec.rows.width + 1]
         self.split = Partials(append_only=True)
         # The expression of each column of E.
@@ -101,25 +110,27 @@ class _Rule:
 
     def filter(self, conditions: Sequence[Tree]) -> None:
         for condition in conditions:
-            if not self.is_early(condition):
-                self._late_conditions.append(condition)
-            else:
+            if self.is_early(condition):
                 self._passes = self._guarded(self._text(condition))
+            else:
+                self._late_conditions.append(condition)
 
     def _guarded(self, expression: str) -> str:
-        """An expression may fail for the rows that the filter drops."""
+        """Evaluates an expression only for the rows that pass the filters, because it may fail for the others."""
         return f'CASE WHEN {self._passes} THEN {expression} END' if self._passes else expression
 
     def _hold(self, expression: str) -> str:
-        """The column of E that has an expression."""
+        """Adds an expression to the columns of E, unless it is there, and returns its column."""
         if expression not in self._held:
             self._held.append(expression)
         return f'c{self._held.index(expression)}'
 
     def early_final(self, call: Tree) -> str | None:
+        """The final expression for a call that reads no bound, or None if it has no partial results."""
         builder = self._builder
         pick = pick_of(builder.syntax, call) if builder.allows_final_rows else None
-        operands = [self._guarded(operand) for operand in (pick.operands if pick else operand_of(builder.syntax, call))]
+        unguarded = pick.operands if pick else operand_of(builder.syntax, call)
+        operands = [self._guarded(operand) for operand in unguarded]
         if not operands:
             return None
         names = [self._hold(operand) for operand in operands]
@@ -129,7 +140,7 @@ class _Rule:
         return self.split.final(call, names[0], kind)
 
     def late_final(self, call: Tree, has_one_session: bool) -> str | None:
-        """For calls such as `max(window_end)`, to which it does not matter how many rows have a value."""
+        """The same for a call such as `max(window_end)`. It must not depend on how many rows have each value."""
         name = function_name(call)
         if has_one_session and name in BY_POSITION:
             name = 'min'  # all rows of the group agree
@@ -148,14 +159,21 @@ class _Rule:
         stored: list[str] = []  # the columns of E by which X is grouped
 
         def early(name: str) -> Tree:
+            """Groups X by a column of E, and returns the column that has it in X."""
             if name not in stored:
                 stored.append(name)
             return column(len(spec.key) + stored.index(name))
 
         conditions = [early(self._hold(self._passes))] if self._passes else []
-        by: list[Tree | None] = []  # None for a late one, whose columns are not known yet
+        by: list[
+            Tree | None
+        ] = []  # A late group is None for now, because the positions of the bounds are not known yet.
         for group in groups:
-            by.append(None if self._is_late(group) else early(self._hold(self._guarded(self._text(group)))))
+            if self._is_late(group):
+                by.append(None)
+            else:
+                name = self._hold(self._guarded(self._text(group)))
+                by.append(early(name))
         for value in self.split.values:
             by.append(None if value in self._late_values else early(value))
         closed = self._closed(stored)
@@ -177,7 +195,8 @@ class _Rule:
 
     def _closed(self, groups: Sequence[str]) -> Relation:
         """The extents that close, with the number of their rows as the weight."""
-        builder, spec = self._builder, self._spec
+        builder = self._builder
+        spec = self._spec
         key = range(len(spec.key))
         shown = [spec.rows.labels[position] for position in spec.key]
         state = 'distinct values of open sessions' if self.split.is_unlimited else 'bounded'
@@ -186,7 +205,8 @@ class _Rule:
         held = builder.store(rows.rows, rows.key_names, dead='true')
         extents = store_extents(builder, rows, held, Contents(groups, self.split))
 
-        labels = [*shown, *[''] * (len(groups) + len(self.split.partials)), START, END]
+        hidden = [''] * (len(groups) + len(self.split.partials))
+        labels = [*shown, *hidden, START, END]
         query = f'SELECT {commas(columns(len(labels)), "-w AS w")} FROM ({extents.new} AND w < 0)'
         # It gets a store of its own, in which an edit can filter the sessions.
         term = Term(query, frozenset({TIME, held.name}), is_costly=True)

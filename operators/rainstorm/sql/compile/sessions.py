@@ -4,7 +4,8 @@
 
     min(ts) OVER (PARTITION BY key, 'tag'), max(ts) OVER (PARTITION BY key, 'tag')
 
-DuckDB optimizes around these as it may around sessions, and the tag, which has the gap, marks them in its plan.
+These two *markers* never run. DuckDB moves filters around them only as it may around sessions, and the tag, which has
+the gap, identifies them in its plan. ../README.md defines the notation of the formulas.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from dataclasses import replace
 
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, replaced, walk
-from ..duckdb.text import as_columns, columns, commas, expanded, with_keys_of
+from ..duckdb.text import as_columns, columns, commas, expanded, negated, with_keys_of
 from ..plan import TIME
 from ..script.window_bounds import END, SESSION_TAG, START, session_bounds
 from .builder import Builder, Store
@@ -28,11 +29,13 @@ _STATE = 'all rows of open sessions'
 
 
 def with_session_markers(syntax: Syntax, query: str) -> str:
-    """The query for planning."""
+    """The query with markers in place of the bounds of its sessions."""
 
     def marker(call: Tree) -> Tree | None:
         if gap_of(call) is None:
             return None
+        # The real start is the latest opening so far, a max(), and the real end is a min(). The markers are the
+        # reverse.
         name = 'min' if call['function_name'] == 'max' else 'max'
         time = {'name': '', 'expression': call['orders'][0]['expression']}
         return {**call, 'function_name': name, 'qualified_name': {'path': [name]}, 'arguments': [time], 'orders': []}
@@ -42,8 +45,11 @@ def with_session_markers(syntax: Syntax, query: str) -> str:
 
 def gap_of(call: Tree) -> int | None:
     """The gap in microseconds, if a node is a bound of a session."""
-    for node in walk(call['partitions'][-1:] if call.get('class') == 'WINDOW' else []):
-        if (text := str(node.get('literal', {}).get('text'))).startswith(SESSION_TAG):
+    if call.get('class') != 'WINDOW':
+        return None
+    for node in walk(call['partitions'][-1:]):
+        text = str(node.get('literal', {}).get('text'))
+        if text.startswith(SESSION_TAG):
             return int(text.removeprefix(SESSION_TAG))
     return None
 
@@ -64,11 +70,27 @@ def sessions(builder: Builder, relation: Relation, calls: list[Tree], is_aggrega
     With `is_aggregated`, only filters and projections lead from the result to an aggregate. The result may then be a
     stand-in, which that aggregate must replace: by `with_session_rows`, or by `session_partials.py`.
     """
-    text, gap = builder.syntax.text, gap_of(calls[0])
-    definitions = {tuple(map(text, [*call['partitions'], *arguments(call)])) for call in calls}
+    spec = _definition(builder, relation, calls)
+    rows = spec.rows
+    if not (rows.append_only and spec.time in rows.floors):
+        output = _recomputed(builder, spec)
+    elif is_aggregated:
+        output = _stand_in(spec)
+    else:
+        output = _when_closed(builder, spec)
+    start = rows.width
+    end = start + 1
+    bounds = [end if call['function_name'] == 'max' else start for call in calls]
+    return replace(output, keys=rows.keys, not_null=rows.not_null).pick([*range(relation.width), *bounds])
+
+
+def _definition(builder: Builder, relation: Relation, calls: list[Tree]) -> Sessions:
+    """Reads the key, the time and the gap from the markers. A computed key or time becomes a further column."""
+    gap = gap_of(calls[0])
+    definitions = {tuple(map(builder.syntax.text, [*call['partitions'], *arguments(call)])) for call in calls}
     if gap is None or len(definitions) > 1:
         raise UnreadablePlan('sessions beside another window function')
-    operands = [*calls[0]['partitions'][:-1], *arguments(calls[0])]
+    operands = [*calls[0]['partitions'][:-1], *arguments(calls[0])]  # The last partition key is the tag.
     computed = [operand for operand in operands if column_index(operand) is None]
     rows = builder.project(relation, [*map(column, range(relation.width)), *computed])
     positions = []
@@ -76,19 +98,11 @@ def sessions(builder: Builder, relation: Relation, calls: list[Tree], is_aggrega
         position = column_index(operand)
         positions.append(relation.width + computed.index(operand) if position is None else position)
     *key, time = positions
-    spec = Sessions(rows, list(dict.fromkeys(key)), time, gap)
-    if not (rows.append_only and time in rows.floors):
-        output = _recomputed(builder, spec)
-    elif is_aggregated:
-        output = _stand_in(spec)
-    else:
-        output = _when_closed(builder, spec)
-    bounds = [rows.width + (call['function_name'] == 'max') for call in calls]
-    return replace(output, keys=rows.keys, not_null=rows.not_null).pick([*range(relation.width), *bounds])
+    return Sessions(rows, list(dict.fromkeys(key)), time, gap)
 
 
 def _stand_in(spec: Sessions) -> Relation:
-    """Has the types and the properties of `_when_closed`, but no store."""
+    """A relation with the types and the properties that `_when_closed` would give, but without its stores."""
     time = f'c{spec.time}'
     selected = commas(as_columns([*spec.rows.columns, time, time]), 'w')
     term = Term(f'SELECT {selected} FROM ({spec.rows.terms[0].query})', frozenset({TIME}), sessions=spec)
@@ -108,10 +122,12 @@ def with_session_rows(builder: Builder, relation: Relation) -> Relation:
 
 def closed_sessions(spec: Sessions, term: Term, labels: Sequence[str], key: Sequence[int]) -> Relation:
     """The relation of a term that emits whole sessions. Its last two columns are their bounds."""
-    first, last = len(labels) - 2, len(labels) - 1
+    first = len(labels) - 2
+    last = len(labels) - 1
     complete = frozenset([*key, first]), frozenset([*key, last])
+    # A session that is still open ends less than a gap before the watermark, or later.
     floor = spec.rows.floors[spec.time].mapped(f'(c0 - to_microseconds({spec.gap - 1}))')
-    return Relation((replace(term, complete=complete),), tuple(labels), True, floors={last: floor})
+    return Relation((replace(term, complete=complete),), tuple(labels), append_only=True, floors={last: floor})
 
 
 def _labels(spec: Sessions) -> tuple[str, ...]:
@@ -150,7 +166,8 @@ def _when_closed(builder: Builder, spec: Sessions) -> Relation:
     closed = f'{extents.new} AND w < 0'
     first, last = columns(2, rows.width)
     theirs = [f'key{n}' for n in range(len(spec.key))]
-    matches = [*map('{} IS NOT DISTINCT FROM {}'.format, spec.key_names, theirs), f'c{spec.time} >= {first}']
+    matches = [f'{name} IS NOT DISTINCT FROM {other}' for name, other in zip(spec.key_names, theirs)]
+    matches.append(f'c{spec.time} >= {first}')
     # Rows of earlier sessions, and their retractions, come before `first`.
     joined = (
         f'SELECT {commas(rows.columns, first, last, "w")} FROM ({with_keys_of(held.all, closed)}) '
@@ -166,6 +183,9 @@ def _when_closed(builder: Builder, spec: Sessions) -> Relation:
 
 
 def _free(builder: Builder, spec: Sessions, held: Store, emitted: Term) -> None:
-    """No condition on a row says that its session has closed, so it is retracted, and compaction drops both."""
-    retracted = f'SELECT {commas(spec.rows.columns, "-w AS w")} FROM ({emitted.query})'
+    """Retracts the emitted rows from `held`, so that compaction drops them.
+
+    A `dead` condition could not, because a row alone does not show that its session has closed.
+    """
+    retracted = negated(emitted.query, spec.rows.columns)
     builder.insert(held, Term(retracted, emitted.causes), spec.rows.columns, spec.key_names)

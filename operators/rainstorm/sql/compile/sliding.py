@@ -1,4 +1,7 @@
-"""Finds the floor of a sliding window's start, which a query derives from the event time in one of two ways.
+"""Finds the *floor* of a sliding window's start: the lowest value that it can still take, given the watermark.
+
+Windows below the floor are complete (`event_time.py`). A query derives the start from the event time in one of two
+ways:
 
     time_bucket(INTERVAL '1 min', ts) - to_minutes(i)        with i from a constant table or list
     unnest(range(time_bucket(...) - INTERVAL '4 min', ...))  or unnest([...]), in the select list
@@ -31,7 +34,7 @@ from .relation import Relation
 def projected_bounds(
     syntax: Syntax, relation: Relation, expressions: Sequence[Tree]
 ) -> tuple[dict[int, Floor], dict[int, str]]:
-    """The floors and domains of a projection."""
+    """The floors and the domains of the columns that `expressions` compute, by position."""
     floors = {}
     domains = {}
     # Several lists are unnested side by side, and the shorter ones are padded with null.
@@ -60,6 +63,7 @@ def _domain(syntax: Syntax, expression: Tree, domains: Mapping[int, str]) -> str
 
 
 def _floor(syntax: Syntax, expression: Tree, relation: Relation) -> Floor | None:
+    """The floor of an expression. Its bounds come from a row's earliest window, and its peaks from the latest."""
     if not relation.floors:
         return None
     floor = _extreme(syntax, expression, relation, is_least=True)
@@ -85,13 +89,12 @@ def _extreme(syntax: Syntax, expression: Tree, relation: Relation, is_least: boo
 
 
 def _extreme_items(syntax: Syntax, items: Tree, is_least: bool) -> list[Tree]:
-    """Expressions of which one is the least item of a list, or at least its greatest; none if that is not known."""
+    """The candidates for the least item of a list, or for an upper limit of its items. Empty if they are unknown."""
     if items['class'] == 'CAST':
         target = syntax.text({**items, 'child': column(0)})
         kind = target.removeprefix('CAST(c0 AS ').removesuffix(')').strip().removesuffix('[]')
         inner = _extreme_items(syntax, items['child'], is_least)
-        casts = [f'SELECT CAST({syntax.text(item)} AS {kind})' for item in inner]
-        return [syntax.parse(cast)['select_list'][0] for cast in casts]
+        return [syntax.expression(f'CAST({syntax.text(item)} AS {kind})') for item in inner]
     name = function_name(items)
     given = arguments(items)
     if name == 'list_value':
@@ -125,6 +128,6 @@ def _at_extreme_offset(syntax: Syntax, node: Tree, domains: Mapping[int, str], i
     if extreme is None:
         return None
     kind = syntax.evaluate(f'SELECT any_value(typeof(x)) {offsets}')
-    (constant,) = syntax.parse(f'SELECT {literal(extreme)}::{kind}')['select_list']
+    constant = syntax.expression(f'{literal(extreme)}::{kind}')
     time, offset = node['arguments']
     return {**node, 'arguments': [time, {**offset, 'expression': constant}]}

@@ -1,11 +1,21 @@
-"""The rules for the tables of a query."""
+"""Turns the batches of each input into a relation: rows with the weight 1 for an insert, and -1 for a retraction.
+
+An append-only table needs no state. The others store their current rows, to know what a change retracts:
+
+    _upserts    a table that changes by key
+    _counted    a changing table without a key
+    _versions   a table that is replaced as a whole, such as the file of a lookup
+
+Besides its columns `c0, c1, ...`, a batch has each row's number `n`, and `is_put`, which is false for a delete.
+../README.md defines the notation of the formulas.
+"""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
 from ...formats.data_types import format_type, parse_type
-from ..duckdb.text import columns, commas, consolidated, expanded, parameter, union_all, with_keys_of
+from ..duckdb.text import columns, commas, consolidated, expanded, negated, parameter, union_all, with_keys_of
 from ..duckdb.types import from_duck, parse_duck, to_duck
 from ..plan import CLOCK, COMMIT, START
 from .builder import Builder, Store
@@ -30,7 +40,7 @@ def truncation(table: int) -> str:
 
 
 def source(builder: Builder, table: int, is_static: bool) -> Relation:
-    """A table as a relation. Each row of an append-only table is an insert; `_upserts` and `_counted` have others.
+    """The relation of the input with the number `table`. Each row of an append-only table is an insert.
 
         new(R) = the rows of the batch, each with the weight 1
 
@@ -43,12 +53,15 @@ def source(builder: Builder, table: int, is_static: bool) -> Relation:
     """
     spec = builder.inputs[table]
     types = [to_duck(parse_type(type_name)) for type_name in spec.columns.values()]
+    # This empty table stands in for a batch when the builder asks DuckDB for the types of a query.
     shape = commas([f'c{n} {kind}' for n, kind in enumerate(types)], 'n BIGINT', 'is_put BOOLEAN', f'{COMMIT} BIGINT')
     builder.database.run(f'CREATE OR REPLACE TABLE shape{table} ({shape})')
-    rows = f'SELECT {commas(columns(len(types)), "1::BIGINT AS w")} FROM {parameter(f"batch{table}")}'
-    relation = Relation((Term(rows, frozenset(), table),), tuple(spec.columns), True, is_static)
+    selected = commas(columns(len(types)), '1::BIGINT AS w')
+    term = Term(f'SELECT {selected} FROM {_batch(table)}', frozenset(), table)
+    relation = Relation((term,), tuple(spec.columns), append_only=True, is_static=is_static)
     if spec.changing:
-        relation = (_counted if spec.is_keyless else _upserts)(builder, table, relation)
+        rule = _counted if spec.is_keyless else _upserts
+        relation = rule(builder, table, relation)
         if spec.is_stamped:
             History(builder, table).stamp_changes(relation)
     elif spec.is_versioned:
@@ -62,6 +75,10 @@ def source(builder: Builder, table: int, is_static: bool) -> Relation:
     return replace(relation, keys=keys, not_null=frozenset(() if spec.has_null_keys else spec.key), floors=floors)
 
 
+def _batch(table: int) -> str:
+    return parameter(f'batch{table}')
+
+
 def _watermark(table: int, time_type: str) -> Floor:
     bound = _TIME_OF_MICROSECONDS[time_type].format(WATERMARK)
     typed = f'{bound}::{to_duck(parse_type(time_type))}'
@@ -69,20 +86,23 @@ def _watermark(table: int, time_type: str) -> Floor:
 
 
 def time_type_of(duck_type: str) -> str | None:
-    """The one of `TIME_TYPES` that a type of DuckDB is."""
+    """RainStorm's name for a DuckDB type, if the type can hold event time."""
     kind = format_type(from_duck(parse_duck(duck_type)))
     return kind if kind in TIME_TYPES and duck_type not in ('TIMESTAMP_S', 'TIMESTAMP_MS') else None
 
 
 def microseconds_of(time: str, time_type: str) -> str:
-    """An event time, rounded down. `epoch_us` could round a row into the next window, and so close its own."""
+    """SQL for an event time in microseconds, rounded down.
+
+    With nanoseconds, `epoch_us` could round a row up into the next window, and so close the row's own.
+    """
     if not time_type.endswith('_ns'):
         return f'epoch_us({time})'
     return f'epoch_ns({time}) // 1000 - (epoch_ns({time}) % 1000 < 0)::BIGINT'
 
 
 def with_view_time(builder: Builder, cte: str, rows: Relation) -> Relation:
-    """The rows of a CTE. That of a timed view has the event time first (`timed_views.py`).
+    """If a CTE is a timed view, gives its first column, the event time, a floor (`timed_views.py`).
 
         floor(c0) = the watermark of the view's table
 
@@ -101,8 +121,9 @@ def with_view_time(builder: Builder, cte: str, rows: Relation) -> Relation:
 def numbered(rows: Relation) -> Relation:
     """An append-only table with a further column, which rises with the arrival of a row in any table."""
     (term,) = rows.terms
+    assert term.table is not None
     number = f'({parameter("arrived")} + n)::BIGINT AS c{rows.width}'
-    query = f'SELECT {commas(rows.columns, number, "1::BIGINT AS w")} FROM {parameter(f"batch{term.table}")}'
+    query = f'SELECT {commas(rows.columns, number, "1::BIGINT AS w")} FROM {_batch(term.table)}'
     return replace(rows, terms=(replace(term, query=query),), labels=(*rows.labels, ''))
 
 
@@ -110,7 +131,8 @@ def _upserts(builder: Builder, table: int, batch: Relation) -> Relation:
     """Turns upserts and deletes by key into weighted changes, by comparing them with the stored current rows.
 
     Until the flush they wait in a store P, with a position, and the weight -1 for a delete. A truncation sets the
-    parameter `cut` to the next position. The current rows C count as position -1, which is otherwise the cut.
+    parameter `cut` to the next position, which voids everything before it. Without one, the cut is -1. The current
+    rows C count as position -1, so only a truncation voids them.
 
         waiting = rows of new(P) at or after the cut
         new(C)  = net(upserts in latest(waiting) - old(C)[waiting])
@@ -123,8 +145,11 @@ def _upserts(builder: Builder, table: int, batch: Relation) -> Relation:
 
     After a truncation, an earlier statement has already retracted all of C.
     """
-    spec, names, position = builder.inputs[table], batch.columns, f'c{batch.width}'
-    key, cut = [f'c{n}' for n in spec.key], parameter(f'cut{table}')
+    spec = builder.inputs[table]
+    names = batch.columns
+    position = f'c{batch.width}'
+    key = [f'c{n}' for n in spec.key]
+    cut = parameter(f'cut{table}')
     shown = [batch.labels[n] for n in spec.key]
 
     def latest(rows: str) -> str:
@@ -146,9 +171,12 @@ def _upserts(builder: Builder, table: int, batch: Relation) -> Relation:
     builder.describe(f'table {spec.name}', 'keeps the current row of each key', shown, 'unbounded')
     current = builder.replacing(Term(puts, frozenset({pending.name})), batch.width, key, stale)
     builder.notes.stores[current.name].labels = batch.labels
-    emptied = consolidated(f'SELECT {commas(names, "-w AS w")} FROM ({current.all})', names, builder.variants(batch))
+
+    emptied = consolidated(negated(current.all, names), names, builder.variants(batch))
     builder.insert(current, Term(emptied, frozenset({truncation(table)})), names, key)
     builder.statements.insert(-1, builder.statements.pop())  # The truncation comes before the waiting rows.
+
+    # `Input.known` finds the earlier values of a key, among the waiting rows and also among the current ones.
     stored = current.merge(with_keys_of(current.all, 'FROM wanted'))
     spec.known = union_all([spec.known, f'SELECT {commas("h", names)}, -1, w FROM ({stored}) WHERE -1 >= {cut}'])
     return replace(batch, terms=(replace(current.changes()[0], table=table),), append_only=False)
@@ -168,28 +196,31 @@ def _counted(builder: Builder, table: int, batch: Relation) -> Relation:
                  UNION ALL
                  SELECT k, v, -w FROM all(C)[waiting])
     """
-    spec, names, variants = builder.inputs[table], batch.columns, builder.variants(batch)
+    spec = builder.inputs[table]
+    names = batch.columns
+    variants = builder.variants(batch)
+    cut = parameter(f'cut{table}')
     pending = builder.store(_events(table, batch), names, dead='true')
-    waiting = f'{pending.new} AND c{batch.width} >= {parameter(f"cut{table}")}'
+    waiting = f'{pending.new} AND c{batch.width} >= {cut}'
 
     def present(*parts: str) -> str:
         rows = union_all(f'SELECT {commas(names, "w")} FROM ({part})' for part in parts)
         return f'SELECT * FROM ({consolidated(rows, names, variants)}) WHERE w > 0'
-
-    def negated(rows: str) -> str:
-        return f'SELECT {commas(names, "-w AS w")} FROM ({rows})'
 
     if batch.is_static:
         builder.waits = True
         builder.describe(f'table {spec.name}', 'keeps its changes until the end', (), 'bounded')
         return replace(batch, terms=(Term(expanded(present(waiting)), frozenset({START}), table),))
     builder.describe(f'table {spec.name}', 'counts the copies of each current row', (), 'unbounded')
+    # Both statements of the store read it. So a simpler one gives it its types, and is then replaced.
     emptying = Term(present(waiting), frozenset({truncation(table)}))
-    current = builder.store(Relation((emptying,), batch.labels, False), names)
-    builder.statements.pop()  # Both of its statements read the store, which did not exist yet.
-    builder.insert(current, replace(emptying, query=consolidated(negated(current.all), names, variants)), names, names)
+    current = builder.store(Relation((emptying,), batch.labels, append_only=False), names)
+    builder.statements.pop()
+    emptied = consolidated(negated(current.all, names), names, variants)
+    builder.insert(current, replace(emptying, query=emptied), names, names)
+
     stored = with_keys_of(current.all, waiting)
-    difference = consolidated(union_all([present(waiting, stored), negated(stored)]), names, variants)
+    difference = consolidated(union_all([present(waiting, stored), negated(stored, names)]), names, variants)
     builder.insert(current, Term(difference, frozenset({pending.name})), names, names)
     return replace(batch, terms=(replace(current.changes()[0], table=table),), append_only=False)
 
@@ -208,10 +239,12 @@ def _versions(builder: Builder, table: int, batch: Relation) -> Relation:
                  UNION ALL
                  SELECT k, v, -w FROM all(C))
     """
-    version, arriving, complete = f'c{batch.width}', parameter(f'position{table}'), parameter(f'cut{table}')
+    version = f'c{batch.width}'
+    arriving = parameter(f'position{table}')
+    complete = parameter(f'cut{table}')
     rows = batch.then(Step((*batch.columns, f'{arriving}::BIGINT')))
     builder.describe(f'table {builder.inputs[table].name}', 'keeps the rows of its latest version', (), 'bounded')
-    rows = replace(rows, terms=(replace(rows.terms[0], steps=()),))  # a constant cannot fail
+    rows = replace(rows, terms=(replace(rows.terms[0], steps=()),))  # That step cannot fail, so batches need no check.
     pending = builder.store(rows, dead=f'{version} NOT IN ({arriving}, {complete})')
     fresh = f'SELECT {commas(batch.columns, "w")} FROM ({pending.all}) WHERE {version} = {complete}'
     current = builder.replacing(Term(fresh, frozenset({truncation(table)})), batch.width, (), lambda store: store.all)
@@ -221,7 +254,8 @@ def _versions(builder: Builder, table: int, batch: Relation) -> Relation:
 
 def _events(table: int, batch: Relation) -> Relation:
     """The changes of a batch with their positions as a further column, and the weight -1 for a delete."""
-    position = f'{parameter(f"position{table}")} + 2 * n + is_put::BIGINT AS c{batch.width}'
+    batch_start = parameter(f'position{table}')
+    position = f'{batch_start} + 2 * n + is_put::BIGINT AS c{batch.width}'  # An update deletes before it inserts.
     weight = '(CASE WHEN is_put THEN 1 ELSE -1 END)::BIGINT AS w'
-    events = f'SELECT {commas(batch.columns, position, weight)} FROM {parameter(f"batch{table}")}'
-    return Relation((Term(events, frozenset(), table),), (*batch.labels, ''), True)
+    events = f'SELECT {commas(batch.columns, position, weight)} FROM {_batch(table)}'
+    return Relation((Term(events, frozenset(), table),), (*batch.labels, ''), append_only=True)

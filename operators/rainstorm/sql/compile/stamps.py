@@ -1,5 +1,7 @@
 """Decides by the order of the input, and not by the timing of flushes, whether a change of a timed table is late.
 
+An update of a row from 10:30 is late for its hour if a row from 11:05 came before it, even if one flush has both.
+
 1. A change counts for the windows that were open before its transaction, or without transactions before its record.
 2. So `history.py` *stamps* each change with that watermark. The stamp travels in the place of the weight, which
    stateless steps and joins with static tables pass on. Its lowest bit is set for an insert.
@@ -20,11 +22,13 @@ from .relation import Relation, Term
 
 # Microseconds that still fit when they are doubled. The lowest stands for a table that has no watermark yet.
 _TIME_MAX = (1 << 62) - 1
-_WATERMARK, _WEIGHT = f'nullif(w >> 1, {-_TIME_MAX})', '(2 * (w & 1) - 1)::BIGINT AS w'
+# These take a stamp apart again.
+_WATERMARK = f'nullif(w >> 1, {-_TIME_MAX})'
+_WEIGHT = '(2 * (w & 1) - 1)::BIGINT AS w'
 
 
 def stamp(watermark: str, weight: str) -> str:
-    """The column `w` of a change whose weight is 1 or -1 (2)."""
+    """Packs a watermark and a weight of 1 or -1 into the column `w` (2)."""
     return f'2 * least(greatest({watermark}, {-_TIME_MAX}), {_TIME_MAX}) + ({weight} > 0)::BIGINT AS w'
 
 
@@ -38,14 +42,15 @@ class Stamped:
 
 
 class Stamps:
-    """Adds to `late_counts`, which is as in `Plan`."""
+    """Knows which terms of a plan have a stamped twin, and adds the queries of `Plan.late_counts`."""
 
     def __init__(self, inputs: list[Input], late_counts: dict[str, str]) -> None:
-        self._inputs, self._late_counts = inputs, late_counts
+        self._inputs = inputs
+        self._late_counts = late_counts
         self._by_query: dict[str, Stamped] = {}
 
     def add(self, term: Term, stamped: Stamped) -> None:
-        """`term` has no steps yet."""
+        """Records that `stamped` has the changes of `term`, to which no filter or projection has been applied yet."""
         self._by_query[term.query] = stamped
 
     def of(self, term: Term) -> Stamped | None:
@@ -70,25 +75,33 @@ class Stamps:
         may_have_late_changes = not relation.append_only and any(table.keeps_late for table in self._inputs)
         if not passed or not may_have_late_changes:
             return relation
-        terms = tuple(self._unless(passed, term, relation.columns) for term in relation.terms)
+        terms = tuple(self._without_late(passed, term, relation.columns) for term in relation.terms)
         return replace(relation, terms=terms)
 
-    def _unless(self, passed: str, term: Term, names: list[str]) -> Term:
-        if term.is_judged or len(term.causes) != 1 or TIME in term.causes:  # the changes of a table come from one store
+    def _without_late(self, passed: str, term: Term, names: list[str]) -> Term:
+        """Counts the late changes of a term, and drops them if they have stamps.
+
+        `passed` is a condition for the keys that were closed at the previous flush.
+        """
+        reads_one_store = len(term.causes) == 1 and TIME not in term.causes  # as the changes of a table do
+        if term.is_judged or not reads_one_store:
             return term
-        if (stamped := self.of(term)) is None:  # the operator ignores them (4)
+        stamped = self.of(term)
+        if stamped is None:  # The operator itself ignores the keys that it has emitted (4).
             self._count(min(term.causes), f'FROM ({term.query}) WHERE {passed}', names)
             return replace(term, is_judged=True)
         is_late = passed.replace(parameter(f'{BEFORE}.watermark{stamped.table}'), _WATERMARK)
-        late, kept = (
-            f'SELECT {commas(names, _WEIGHT)} FROM (FROM ({stamped.query}) WHERE {condition})'
-            for condition in (is_late, f'NOT ({is_late})')
-        )
+        selected = commas(names, _WEIGHT)
+        late = f'SELECT {selected} FROM (FROM ({stamped.query}) WHERE {is_late})'
+        kept = f'SELECT {selected} FROM (FROM ({stamped.query}) WHERE NOT ({is_late}))'
         self._count(stamped.cause, late, names)
         return replace(term, query=kept, causes=frozenset({stamped.cause}), is_judged=True)
 
     def _count(self, cause: str, late: str, names: list[str]) -> None:
-        """An update is one row with each sign. One that the operator would not have noticed does not count."""
+        """Adds the changes in `late` to the count for the store `cause`.
+
+        An update is two rows, but counts once, and not at all if it leaves the columns `names` alone.
+        """
         changes = 'greatest(sum(greatest(w, 0)), sum(greatest(-w, 0)))'
         count = f'SELECT coalesce({changes}, 0)::BIGINT FROM ({consolidated(late, names)})'
         others = self._late_counts.get(cause)

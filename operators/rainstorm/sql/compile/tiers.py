@@ -22,6 +22,9 @@ The keys in U are *rebalanced*. Their pool is net(P[U] + H[U] + the opened tiers
 
 A change far from the top moves to its tier without reading it. A tier is opened only after about as many changes as
 the tier before it has rows, so the average change reads a constant number of rows.
+
+U, V and Z are emptied by each flush. The code calls them `due`, `opened` and `pool`. A row's *place* is its rank in the
+pool of its partition. A[B] means the rows of A whose key is in B; ../README.md defines the rest of the notation.
 """
 
 from __future__ import annotations
@@ -29,7 +32,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from ..duckdb.text import columns, commas, consolidated, union_all, with_keys_of
+from ..duckdb.text import columns, commas, consolidated, negated, union_all, with_keys_of
 from ..plan import Plan
 from .builder import Builder, Store
 from .relation import Relation, Term
@@ -42,8 +45,10 @@ LAST_TIER = 3
 # Far more rows than any store has. Places beyond it would overflow.
 COUNT_MAX = 1 << 40
 RULE = 'keeps the rows in tiers by rank'
-# In the head, a row's tier is one of these. A pivot has that of the tail, and counts the rows sent there as its weight.
-_RECENT, _FIRST_TIER = -1, 0
+# The tier column of a row in the head. A pivot has the number of the tier that it begins, from 1 on, and its weight
+# counts the rows that were sent there.
+_RECENT = -1
+_FIRST_TIER = 0
 
 
 @dataclass(frozen=True)
@@ -60,7 +65,11 @@ class Ranking:
 
 
 def tiered(builder: Builder, relation: Relation, ranking: Ranking, title: str = 'rows') -> Store:
-    """The head. Its `merge` gives the wanted rows and some later ones, whose weights may be wrong. None exceeds N."""
+    """Stores a relation in tiers, and returns the head.
+
+    Its `merge` gives the wanted rows, and some later ones whose weights may be wrong. No weight exceeds
+    `ranking.count`.
+    """
     return _Tiers(builder, relation, ranking, title).head()
 
 
@@ -68,13 +77,10 @@ def has_tiers(plan: Plan) -> bool:
     return any(operator.rule.startswith(RULE) for operator in plan.operators)
 
 
-def _negated(rows: str, names: Sequence[str]) -> str:
-    return f'SELECT {commas(names, "-w AS w")} FROM ({rows})'
-
-
 class _Tiers:
     def __init__(self, builder: Builder, relation: Relation, ranking: Ranking, title: str) -> None:
-        self._builder, self._ranking = builder, ranking
+        self._builder = builder
+        self._ranking = ranking
         self._names = relation.columns
         self._tier, self._place, self._is_pivot = columns(3, relation.width)
         self._key = [f'c{n}' for n in ranking.key]
@@ -89,6 +95,7 @@ class _Tiers:
         builder.notes.stores[self._head.name].condition = f'{self._tier} <= {_FIRST_TIER}'
 
     def head(self) -> Store:
+        """Adds the statements in the order in which a flush runs them."""
         due = self._find_due()
         opened = self._open_tiers(due)
         pool = self._assign_tiers(due, opened)
@@ -105,10 +112,11 @@ class _Tiers:
         return Store(self._head.name, candidates)
 
     def _find_due(self) -> Store:
-        """U, with the last tier of each key (3)."""
+        """Adds U: the keys with too many recent changes (3), each with the number of its last tier."""
         changes = f'SELECT {commas("h", self._names, str(_RECENT), "w")} FROM ({self._changes.new})'
         heads = self._head.merge(with_keys_of(self._head.all, self._changes.new))
-        most = f'CASE WHEN max({self._tier}) > {_FIRST_TIER} THEN {SLACK} ELSE {self._last_place(0) + SLACK} END'
+        has_pivots = f'max({self._tier}) > {_FIRST_TIER}'
+        most = f'CASE WHEN {has_pivots} THEN {SLACK} ELSE {self._last_place(0) + SLACK} END'
         selected = commas(self._key, f'max({self._tier})', '1::BIGINT')
         query = (
             f'SELECT {selected} FROM ({union_all([heads, changes])}) GROUP BY {commas("h", self._partition)} '
@@ -117,58 +125,76 @@ class _Tiers:
         return self._scratch(self._relation(query, len(self._key) + 1, self._changes), columns(len(self._key)))
 
     def _open_tiers(self, due: Store) -> Store:
-        """V, with the columns of a partition and the tier (2)."""
-        width, key = len(self._partition) + 1, columns(len(self._key))
+        """Adds V: the partition and number of each tier that must be read, to refill the head (2) or to be split."""
+        width = len(self._partition) + 1
+        key = columns(len(self._key))
         shape = f'SELECT {commas(self._partition, self._tier, "w")} FROM ({self._head.all})'
         opened = self._scratch(self._relation(shape, width), key, columns(width))
         with_pivots = f'{due.new} AND c{len(self._key)} > {_FIRST_TIER}'
         is_short = f'place <= {self._ranking.count + SLACK}'
         sizes = ' '.join(f'WHEN {tier} THEN {2 * self._last_place(tier)}' for tier in range(1, LAST_TIER))
+        is_overgrown = f'w > CASE pivot_tier {sizes} END'
         first_pivots = f'FROM ({self._pool(with_pivots, opened)}) WHERE pivot_tier = first_tier'
         query = (
             f'SELECT {commas(self._partition, "pivot_tier", "1::BIGINT")} FROM ({first_pivots}) '
-            f'WHERE {is_short} OR w > CASE pivot_tier {sizes} END'
+            f'WHERE {is_short} OR {is_overgrown}'
         )
+        # Each run opens one more tier of a partition. The later runs happen only if the first has opened any.
         for cause in [due] + [opened] * (LAST_TIER - 1):
             (term,) = self._relation(query, width, cause).terms
             self._builder.insert(opened, term, columns(width), columns(width))
         return opened
 
     def _assign_tiers(self, due: Store, opened: Store) -> Store:
-        """Z, with each row's tier, its place, and whether it is a pivot."""
+        """Adds Z: the rows to rebalance, each with its new tier, its place, and whether it is a pivot."""
         places = ' '.join(f'WHEN place <= {self._last_place(tier)} THEN {tier}' for tier in range(LAST_TIER))
         # A row before the first pivot also precedes all rows of that pivot's tier, so it cannot move beyond them.
         by_rank = f'least(CASE {places} ELSE {LAST_TIER} END, first_tier)'
         is_divided = f'first_tier IS NOT NULL OR last_place > {self._last_place(0)}'
-        tier = f'CASE WHEN {is_divided} THEN coalesce(preceding_tier, {by_rank}) ELSE {_RECENT} END'  # (1)
+        # A small partition stays whole in the head, where its rows count as recent (1).
+        tier = f'CASE WHEN {is_divided} THEN coalesce(preceding_tier, {by_rank}) ELSE {_RECENT} END'
         selected = commas(self._names, tier, 'place', 'pivot_tier IS NOT NULL', 'w')
         query = f'SELECT {selected} FROM ({self._pool(due.new, opened)})'
-        # Only this rebalancing adds to the tail. As a cause, it shows an edit that its rows reach the results.
+        # The tail never triggers this statement. It is listed as a cause so that an edit sees that its rows are read.
         return self._scratch(self._relation(query, len(self._names) + 3, due, opened, self._tail), self._key)
 
     def _move_to_tail(self, pool: Store, opened: Store) -> None:
+        """Replaces the opened tiers with the rows of the pool that are beyond the first tier."""
         names = [*self._names, self._tier]
         moved = f'SELECT {commas(names, "w")} FROM ({self._beyond_head(pool)} AND NOT {self._is_pivot})'
-        removed = _negated(self._in_tiers(self._tail.all, opened, 'SEMI'), names)
+        removed = negated(self._in_tiers(self._tail.all, opened, 'SEMI'), names)
         difference = consolidated(union_all([moved, removed]), names, self._variants)
         self._add(self._tail, difference, [*self._partition, self._tier], pool, opened)
 
     def _replace_head(self, pool: Store, due: Store) -> None:
-        names, tiers = [*self._names, self._tier], [*self._partition, self._tier]
+        """Replaces the heads of the due keys with their new first tier, and a pivot for each further tier."""
+        names = [*self._names, self._tier]
+        tiers = [*self._partition, self._tier]
         leaders = f'SELECT {commas(names, "w")} FROM ({pool.new} AND {self._tier} <= {_FIRST_TIER})'
+
+        # The first row of a tier becomes its pivot. An earlier pivot stands for all rows of a tier that stays closed.
+        beyond = self._beyond_head(pool)
         size = f'sum(CASE WHEN {self._is_pivot} THEN w ELSE 1 END)::BIGINT AS size'
-        starts = f'SELECT {commas(tiers, f"min({self._place}) AS {self._place}", size)} '
-        starts += f'FROM ({self._beyond_head(pool)}) GROUP BY ALL'
+        first_place = f'min({self._place}) AS {self._place}'
+        starts = f'SELECT {commas(tiers, first_place, size)} FROM ({beyond}) GROUP BY ALL'
         is_start = _matching([*tiers, self._place], [*tiers, self._place])
-        pivots = f'SELECT {commas([f"ours.{name}" for name in names], "size")} '
-        pivots += f'FROM ({self._beyond_head(pool)}) ours JOIN ({starts}) theirs ON {is_start}'
-        removed = _negated(with_keys_of(self._head.all, due.new), names)
+        selected = commas([f'ours.{name}' for name in names], 'size')
+        pivots = f'SELECT {selected} FROM ({beyond}) ours JOIN ({starts}) theirs ON {is_start}'
+
+        removed = negated(with_keys_of(self._head.all, due.new), names)
         difference = consolidated(union_all([leaders, pivots, removed]), names, self._variants)
         self._add(self._head, difference, self._key, pool, due)
 
     def _pool(self, keys: str, opened: Store) -> str:
-        """The rows and the remaining pivots of the keys in the query `keys`, with their places in their partitions."""
-        heads, listed = with_keys_of(self._head.all, keys), commas(self._names, 'w')
+        """The rows to rebalance for the query `keys`, and the pivots of their closed tiers, with these columns:
+
+        pivot_tier          the tier that a pivot begins; null for a row
+        place, last_place   its rank in the partition, and the highest rank there
+        preceding_tier      the tier of the nearest pivot at or before it, if any
+        first_tier          the tier of the partition's first pivot, if any
+        """
+        heads = with_keys_of(self._head.all, keys)
+        listed = commas(self._names, 'w')
         sources = [
             with_keys_of(self._changes.new, keys),
             f'FROM ({heads}) WHERE {self._tier} <= {_FIRST_TIER}',
@@ -182,10 +208,11 @@ class _Tiers:
         partition = f'PARTITION BY {commas(self._partition)} ' if self._partition else ''
         so_far = f'({partition}ORDER BY {order} ROWS UNBOUNDED PRECEDING)'
         whole = f'({partition}ORDER BY {order} ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING)'
+        both = union_all([pivots, f'SELECT *, NULL FROM ({rows})'])
         return (
             f'SELECT *, row_number() OVER {so_far} AS place, max(pivot_tier) OVER {so_far} AS preceding_tier, '
             f'count(*) OVER {whole} AS last_place, min(pivot_tier) OVER {whole} AS first_tier '
-            f'FROM ({union_all([pivots, f"SELECT *, NULL FROM ({rows})"])})'
+            f'FROM ({both})'
         )
 
     def _in_tiers(self, rows: str, opened: Store, join: str) -> str:
@@ -208,11 +235,16 @@ class _Tiers:
         return f'SELECT {commas(self._names, f"{tier} AS {self._tier}", "w")} FROM ({rows})'
 
     def _relation(self, query: str, width: int, *causes: Store) -> Relation:
-        """The last column of `query` is the weight. Without causes it never runs, and only gives the types."""
+        """A relation for a query that ends with the weight. Without causes it never runs, and only gives the types."""
         named = f'FROM ({query}) AS t({commas(columns(width), "w")})'
-        return Relation((Term(named, frozenset(store.name for store in causes)),), ('',) * width, False)
+        term = Term(named, frozenset(store.name for store in causes))
+        return Relation((term,), ('',) * width, append_only=False)
 
     def _scratch(self, relation: Relation, key: Sequence[str], found_by: Sequence[str] = ()) -> Store:
+        """A store that each flush empties.
+
+        Tasks share it by `key`, and it is looked up by `found_by` if that is set.
+        """
         store = self._builder.store(relation, found_by or key, dead='true', shared_key=key)
         self._builder.scratch.append(store.name)
         return store

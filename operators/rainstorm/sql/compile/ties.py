@@ -1,7 +1,8 @@
 """Decides the order of rows where a followed query leaves it open, so that no flush or compaction can change a result.
 
-Joins, net() and DuckDB's sorts all reorder rows. So the rows that reach such a call carry hidden columns, the
-*tiebreakers*, and the call gets these as its last sort keys:
+Calls such as first() and row_number() depend on that order, but joins, compaction and DuckDB's sorts all reorder rows.
+So the rows that reach such a call carry hidden columns, the *tiebreakers*, and the call gets these as its last sort
+keys:
 
     an append-only table          the number of the row, which rises with its arrival
     a changing table, GROUP BY    the key
@@ -76,16 +77,21 @@ def _as_first(call: Tree) -> Tree:
 
 
 def _window(call: Tree, ties: list[Tree]) -> Tree:
-    """A further key of the window would shrink a frame that consists of peers, so there the call sorts by itself."""
-    own, edges = call.get('arg_orders') or [], (call['start'], call['end'])
+    """Adds tiebreakers to a window call, in a way that leaves its frame alone.
+
+    A RANGE or GROUPS frame includes the *peers* of a row, which sort equal, and a further sort key would separate them.
+    """
+    own = call.get('arg_orders') or []  # as in first_value(x ORDER BY y)
+    edges = (call['start'], call['end'])
     if call['function_name'] in _COUNTING:
         return {**call, 'orders': call['orders'] + ties}
     if call['exclude_clause'] in ('NO_OTHER', 'CURRENT_ROW'):
         if not call['orders'] and edges == ('UNBOUNDED_PRECEDING', 'CURRENT_ROW_RANGE'):
+            # Without ORDER BY all rows are peers, so the frame is the whole partition.
             return {**call, 'orders': ties, 'end': 'UNBOUNDED_FOLLOWING'}
         if all('ROWS' in edge or 'UNBOUNDED' in edge for edge in edges):
             return {**call, 'orders': call['orders'] + ties}
-    # An aggregate that sorts by itself would take quadratic time.
+    # Otherwise the call sorts each frame by itself. An aggregate is left alone, because it would take quadratic time.
     return {**call, 'arg_orders': own + call['orders'] + ties} if call['function_name'] in _PICKING else call
 
 

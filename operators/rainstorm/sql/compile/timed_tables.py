@@ -1,4 +1,11 @@
-"""Gives a table the event time that `timed(...)` names: one of its columns, or one that a view computes."""
+"""Gives a table the event time that `timed(...)` names: one of its columns, or one that a view computes.
+
+    timed('in.jsonl', 'ts')   The table's own column `ts` moves its watermark.
+    timed(events, 'ts')       The view `events` computes `ts`, for example with epoch_ms(ms).
+
+Late rows are dropped before they reach any view. So for the second form, `ViewTime` extracts a query that computes only
+the times of a batch. `timed_views.py` has already wrapped the view in a CTE by which it can be found.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +30,7 @@ from .timed_views import ONLY_FILTERS, TIME_COLUMN, TIMED_CTE
 
 
 def with_time(query: Query, reference: Reference, table: Table) -> Table:
-    """The table of a reference that is timed. Through a view, it has `late` and no `time`."""
+    """The table with the time and lateness of its reference. If a view computes the time, only `late` is set."""
     assert reference.time is not None
     place = query.places[reference.name]
     if table.changing and not table.key:
@@ -46,6 +53,7 @@ def check_passed_time(query: Query, name: str, table: Table) -> None:
 
 
 def check_time_type(query: Query, reference: Reference, table: Table) -> None:
+    """Refuses an event time that is not a timestamp or a date."""
     if table.time is None:
         return
     if (kind := table.columns[table.time]) in TIME_TYPES:
@@ -65,7 +73,7 @@ def check_time_type(query: Query, reference: Reference, table: Table) -> None:
 
 
 def _check_idle(query: Query, reference: Reference, time_type: str) -> None:
-    """An idle table's watermark follows the wall clock, which may be hours ahead of local time."""
+    """Refuses `idle` for local times: an idle table's watermark follows UTC, which may be hours ahead of them."""
     if reference.idle is not None and query.time_zone != UTC and 'tz' not in time_type:
         problem = f'idle of timed() needs times with a zone, because the job has the time zone {query.time_zone}'
         remedy = f'Declare {reference.time} as TIMESTAMPTZ, or cast it in a view.'
@@ -101,8 +109,9 @@ class ViewTime:
         return self._error(f'{ONLY_FILTERS}, but {self._reference.view} does more. {remedy}')
 
     def computed(self, spec: Input, positions: list[int]) -> ComputedTime:
-        """`positions` are those that the columns of `spec` have in the table."""
-        builder = Builder(self._database, self._syntax, [Input(spec.name, spec.columns, [], [], False, None, None)])
+        """Compiles the time over the input `spec`, whose columns have these `positions` in the table."""
+        plain = Input(spec.name, spec.columns, inferred=[], key=[], changing=False, time=None, late=None)
+        builder = Builder(self._database, self._syntax, [plain])
         try:
             tables = {self._name: (source(builder, 0, is_static=False), positions)}
             relation = PlanReader(builder, tables).query(self._plan).relation
@@ -115,7 +124,7 @@ class ViewTime:
                 raise self._error(f'{self._label} has the type {kind}. {remedy}')
             _check_idle(self._query, self._reference, time_type)
             query = _times(term.steps, len(positions), time_type)
-            builder.types_of(query.replace(parameter('batch'), parameter('batch0')))
+            builder.types_of(query.replace(parameter('batch'), parameter('batch0')))  # This checks that it binds.
         except (DuckError, UnreadablePlan):
             raise self._refusal() from None
         return ComputedTime(query, self._label, _copied_column(term.steps))
@@ -152,7 +161,7 @@ def _selecting(syntax: Syntax, query: Tree, cte: str, selected: str) -> Tree:
 
 
 def _clauses_around(tree: Any, name: str) -> list[list[Tree]]:
-    """The CTEs that the one with this name can see, by WITH clause, outermost first. It is the last of them."""
+    """The CTEs that the CTE `name` can see, grouped by WITH clause from the outermost, and ending with itself."""
     if isinstance(tree, dict):
         ctes = ctes_of(tree)
         children = [member for key, member in tree.items() if key != 'cte_map']
@@ -197,6 +206,7 @@ def _times(steps: tuple[Step, ...], width: int, time_type: str) -> str:
 
 
 def _copied_column(steps: tuple[Step, ...]) -> int | None:
+    """The input column that the steps copy to their first column, or None if they compute that."""
     column: int | None = 0
     for step in reversed(steps):
         column = None if column is None else plain_column(step.expressions[column])

@@ -169,11 +169,7 @@ class TimedViews:
 
     def _parsed(self, sql: str, call: Tree) -> Tree:
         """Parses generated SQL, so that an error in it points at the user's call."""
-        query = self._syntax.parse(sql)
-        for node in walk(query):
-            if 'query_location' in node:
-                node['query_location'] = call['query_location']
-        return query
+        return self._syntax.parse_at(sql, call['query_location'])
 
     def check_readers(self, query: Tree, source_names: list[str]) -> None:
         """Refuses a query that also reads part of a chain without timed(). `source_names` are the user's names."""

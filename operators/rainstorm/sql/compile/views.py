@@ -1,6 +1,7 @@
 """Describes a plan by the views and outputs of its script, for `rainstorm state` and the web UI.
 
-A plan has no names, so the query is compiled again. The notes of that run apply if it gives the same fingerprint.
+A stored plan does not have the names of views or columns. So the query is compiled again, and the compiler's notes
+(`notes.py`) supply them. They apply only if that gives the same plan, which it may not after an upgrade.
 
 DuckDB inlines a view that has one reader. A third run keeps all views apart, and an operator goes to an inlined view
 if that is the only one in which the run has found such an operator. Otherwise it stays with the reader.
@@ -28,7 +29,7 @@ from .timed_views import TIMED_CTE
 
 @dataclass(frozen=True)
 class ShownStore:
-    """The rows of the store `name` that meet `condition`. `key` and `finals` are as in `StoreNote`."""
+    """The rows of the store `name` that meet `condition`. `StoreNote` explains `key` and `finals`."""
 
     name: str
     title: str
@@ -45,7 +46,7 @@ class ShownOperator:
     rule: str
     key: Sequence[str]
     stores: Sequence[ShownStore]
-    # Among the operators of the plan. None if that is not known.
+    # Its index in `Plan.operators`. None if that is not known.
     position: int | None = None
 
 
@@ -63,9 +64,9 @@ class ShownView:
     # Unlike names, ids are unique.
     id: str = ''
     read_ids: list[str] = field(default_factory=list)
-    # Among the outputs, or among the tables.
+    # Its index among the outputs, or among the tables.
     position: int = 0
-    # The positions of those in the plan that do its work. None if that is not known.
+    # The indexes in `Plan.statements` of the statements that do its work. None if they are not known.
     statements: list[int] | None = None
 
 
@@ -78,7 +79,7 @@ def describe_views(
     outputs: Sequence[str],
     has_tables: bool = False,
 ) -> list[ShownView]:
-    """The views, and then the outputs, which have the names in `outputs`. `plan` was compiled from the others.
+    """The views, and then the outputs, which are named by `outputs`. The first three arguments compiled `plan`.
 
     With `has_tables`, the tables follow. Otherwise the stores of each belong to its first reader.
     """
@@ -100,7 +101,7 @@ def describe_views(
         inlining = _Inlining(layout, inlined, apart)
         owners = [inlining.owner(operator, host) for host, operator in zip(owners, plan.operators)]
         reasons = inlining.reasons()
-    views = []  # of each operator
+    views = []  # the view of each operator
     for position, (owner, operator, stores) in enumerate(zip(owners, plan.operators, _stores_by_operator(noted))):
         table = operator.name.removeprefix('table ')
         view = layout.keeper_of(table) if _is_table(operator) else layout.views[owner]
@@ -116,14 +117,18 @@ def describe_views(
 
 @deep_recursion()
 def uncompiled_views(sql: str, outputs: Sequence[str], has_tables: bool = False) -> list[ShownView]:
-    """For a query that has no plan yet."""
+    """Like `describe_views`, for a query that has no plan yet."""
     with closing(Database()) as database:
         layout = _Layout(Query(Syntax(database), sql), outputs, has_tables)
     return layout.explained(dict.fromkeys(layout.reads, 'the query is waiting for the first rows of its tables'))
 
 
 class _Layout:
-    """The definitions of a script, by the names of their CTEs. `reads` has only those that are used."""
+    """The views, outputs and tables of a script.
+
+    The *key* of each is the name of its CTE or input. `reads` maps the key of each definition that is used to the keys
+    that it names.
+    """
 
     def __init__(self, query: Query, outputs: Sequence[str], has_tables: bool) -> None:
         names = {output_name(n): name for n, name in enumerate(outputs)}
@@ -163,12 +168,12 @@ class _Layout:
         return ctes[0] if ctes and ctes[0] in self.reads else output_name(0)
 
     def host(self, key: str, inlined: Sequence[str]) -> str:
-        """The view or output that computes the rows of one."""
+        """The key of the definition that computes a view's rows: the view itself, or the reader that has inlined it."""
         readers = [reader for reader, read in self.reads.items() if key in read and reader != key]
         return self.host(readers[-1], inlined) if key in inlined and readers else key
 
     def keeper_of(self, table: str) -> ShownView:
-        """The table itself if it is listed, and otherwise its first reader."""
+        """Where the stores of a table are shown: under the table if it is listed, and otherwise its first reader."""
         (table_key,) = (key for key, name in self._tables.items() if name == table)
         if table_key in self.views:
             return self.views[table_key]
@@ -178,6 +183,7 @@ class _Layout:
         return self.views[output_name(0)]
 
     def explained(self, reasons: Mapping[str, str]) -> list[ShownView]:
+        """All views, with a note on each that stores nothing. `reasons` has notes that the caller knows, by key."""
         for key, view in self.views.items():
             if view.kind == 'table':
                 view.note = '' if view.operators else 'its rows go straight to its readers'
@@ -273,7 +279,7 @@ def _output_number(plan: Plan, query: str) -> int:
 
 
 def _pending_stores(plan: Plan) -> set[str]:
-    """Those that keep the changes of a table until the next flush."""
+    """The stores that keep the changes of a table until the next flush."""
     stores: set[str] = set()
     for table in plan.inputs:
         if table.changing:
@@ -282,7 +288,7 @@ def _pending_stores(plan: Plan) -> set[str]:
 
 
 def _operator_numbers(noted: NotedPlan) -> dict[str, int]:
-    """By store. A table stores its changes before it is described."""
+    """The number of each store's operator. A table's pending store is added just before its operator, not after."""
     pending = _pending_stores(noted.plan)
     numbers = {}
     for name, note in noted.notes.stores.items():
@@ -317,7 +323,7 @@ def _stores_by_operator(noted: NotedPlan) -> list[list[ShownStore]]:
 
 
 def _store_title(name: str, note: StoreNote, inputs: Sequence[str]) -> str:
-    """`inputs` has the stores of its operator's inputs."""
+    """What a store holds, for the user. `inputs` names the stores of its operator's inputs."""
     if note.is_output:
         return 'results'
     if note.finals:
@@ -334,8 +340,10 @@ def _columns(note: StoreNote, name_of: Callable[[str], str], has_position: bool)
 
 
 def _sorting(plan: Plan, number: int) -> ShownOperator:
+    """The operator to show for the final ORDER BY of an output, which the plan does not list."""
     if plan.outputs:
-        output, tag = plan.outputs[number], len(plan.stores[-1].types) - 1
+        output = plan.outputs[number]
+        tag = len(plan.stores[-1].types) - 1  # the column with the number of a row's output
         store = ShownStore(RESULT, 'results', dict(zip(output.positions, output.names)), condition=f'c{tag} = {number}')
     else:
         store = ShownStore(RESULT, 'results', dict(enumerate(plan.columns)))

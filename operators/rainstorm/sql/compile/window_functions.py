@@ -1,4 +1,11 @@
-"""The rules for window functions whose results may change, and for top-N. `ordered_windows.py` has the others."""
+"""The rules for window functions whose results may change, and for top-N. `ordered_windows.py` has the others.
+
+In general, a change makes its whole partition be computed again. *Top-N* is a window with a filter on the rank, as in
+`QUALIFY rank() OVER (...) <= 3`. The rows that pass are its *winners*. Without deletes, the losers are dropped. With
+deletes they are kept, but apart from the winners, so that most changes do not read them (`leaders.py`).
+
+../README.md defines the notation of the formulas.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +51,10 @@ def window(builder: Builder, relation: Relation, calls: list[Tree], condition: T
         key.append(width + computed.index(partition) if index is None else index)
 
     # Filtering before the output is stored keeps a change of rank among the losers out of the changelog.
-    qualify = condition and text(substituted(condition, lambda n: column(n) if n < width else calls[n - width]))
+    qualify = ''
+    if condition:
+        sources = [*map(column, range(width)), *calls]
+        qualify = text(substituted(condition, lambda n: sources[n]))
     winners, is_first = winning_rows(builder, calls, condition, width)
 
     def body(rows: str) -> str:
@@ -80,7 +90,10 @@ def shared_partitions(syntax: Syntax, calls: Sequence[Tree]) -> list[Tree]:
 def window_condition(
     builder: Builder, relation: Relation, wanted: Tree | None, outputs: list[Tree], calls: list[Tree]
 ) -> Tree | None:
-    """`wanted`, a condition on `outputs`, in terms of the columns of `relation` and the calls that follow them."""
+    """Rewrites `wanted`, a condition on `outputs`, to read the columns of `relation` and the calls that follow them.
+
+    Returns None if any output is computed from those.
+    """
 
     def without_own_cast(output: Tree) -> Tree:
         """DuckDB's plan casts `min` and `max` to their own type."""
@@ -108,14 +121,17 @@ def _treats_ties_alike(call: Tree) -> bool:
 
 
 def winning_rows(builder: Builder, calls: list[Tree], condition: Tree | None, width: int) -> tuple[str | None, bool]:
-    """A condition that more rows can make false, but never true again, and whether only the first rank passes."""
+    """Recognizes top-N. Returns a condition for the winners or None, and whether only the first rank wins.
+
+    More rows can make that condition false, but never true again. In `condition`, the call is the column `width`.
+    """
     if len(calls) != 1:  # another call could need the losers
         return None, False
     (call,) = calls
     text = builder.syntax.text
     is_rank = call['function_name'] in RANKS and not call.get('arg_orders')
     for left, operator, right in comparisons(condition):
-        if column_index(left) != width:  # which is the column of the call
+        if column_index(left) != width:
             continue
         if is_rank and _is_upper_bound(operator, right):
             first_bound = 2 if operator == '<' else 1
@@ -160,7 +176,7 @@ def without_losers(operator: Recomputation, winners: str) -> Recomputation:
 
 
 def _changing_top(builder: Builder, operator: Recomputation, rows: Relation, call: Tree, count: int) -> Recomputation:
-    """The window operator of a call whose winners have at most the rank `count`."""
+    """Turns a window operator over changing rows into top-N, if a rule applies. No winner ranks below `count`."""
     text = builder.syntax.text
     name = call['function_name']
     orders = [(text(order['expression']), direction_of(order)) for order in call['orders']]
@@ -172,13 +188,15 @@ def _changing_top(builder: Builder, operator: Recomputation, rows: Relation, cal
     if name == 'row_number':
         ranking = Ranking(operator.key, [' '.join(order) for order in orders], count)
         top = with_leaders(builder, operator, rows, ranking)
+    elif orders:
+        top = with_tied_leaders(builder, operator, rows, orders, name, count)
     else:
-        top = with_tied_leaders(builder, operator, rows, orders, name, count) if orders else operator
+        top = operator
     return replace(top, name='top-N') if top.read else operator
 
 
 def _last_rank(builder: Builder, call: Tree, condition: Tree | None, width: int) -> int:
-    """A rank beyond which no row meets a condition that has `winning_rows`. 0 if it names none."""
+    """The last rank that can meet the condition of a top-N, or 0 if its bound is not a number."""
     if call['function_name'] not in RANKS:
         return 1
     bounds = []

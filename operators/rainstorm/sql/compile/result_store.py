@@ -1,0 +1,46 @@
+"""Turns the outputs of a query into the rows of its last store, and describes the key and the order of each."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from ..duckdb.text import commas
+from ..plan import ARRIVAL, Output
+from .builder import Builder
+from .outputs import combined
+from .partitioning import with_event_time
+from .relation import Relation
+from .rules import with_types
+from .sorted_rows import Sorted
+
+
+def result_rows(
+    builder: Builder, outputs: list[Sorted], output_names: list[list[str]], types: list[str]
+) -> tuple[Relation, list[Output]]:
+    """The rows to store, and the outputs in them. `types` has the column types of one output after the other."""
+    relations = []
+    described = []
+    for rows, names in zip(outputs, output_names):
+        own_types = types[: len(names)]
+        types = types[len(names) :]
+        result, time = with_event_time(with_types(builder, rows.relation, own_types))
+        key, may_repeat_nulls = _result_key(result, names)
+        order = commas(rows.order, ARRIVAL) if rows.is_stable else commas(rows.order)
+        relations.append(result)
+        described.append(Output(names, [], key, result.append_only, order, time, may_repeat_nulls))
+    if len(outputs) == 1:
+        return relations[0], described
+    result, positions = combined(builder, relations, [len(names) for names in output_names])
+    return result, [replace(output, positions=own) for output, own in zip(described, positions)]
+
+
+def _result_key(result: Relation, names: Sequence[str]) -> tuple[tuple[str, ...] | None, bool]:
+    """A key among the columns that the result shows, and whether two rows may share it if it has a null."""
+    for key in result.keys:
+        if key.issubset(range(len(names))):
+            return tuple(names[n] for n in sorted(key)), False
+    joined = result.joined_key.columns if result.joined_key is not None else None  # the key of a full join
+    if joined is not None and max(joined) < len(names):
+        return tuple(names[n] for n in sorted(set(joined))), True
+    return None, False
