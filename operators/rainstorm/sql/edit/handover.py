@@ -1,4 +1,8 @@
-"""What is left of earlier plans while they finish their windows, and the one plan that runs it beside the edited query.
+"""Runs an edited query beside what is left of its earlier versions, until those have finished their windows.
+
+Suppose that an hourly sum is edited at 10:20. The edited query has not seen the rows since 10:00, so the old one must
+finish that hour. A `Handover` has the edited plan, and the old *stores* (tables of state) and *writers* (statements
+that fill them) that are still needed. `Handover.combined` merges both into the one plan that runs.
 
 1. An output has at most one earlier version with windows. Its later version stores rows, but emits nothing yet.
 2. An output may have several versions with sessions. Each emits the sessions that begin in a `Span` of its own.
@@ -22,12 +26,13 @@ from .store_graph import StoreGraph, Writer, closed_at, output_store, with_store
 
 @dataclass(frozen=True)
 class OldColumn:
-    """A column of a table or an output. `place` is its position in the rows that a version writes."""
+    """A column that an earlier version reads from a table, or writes to an output."""
 
     name: str
     type: str
     meaning: Mapping[str, Any] | None = None
     is_inferred: bool = False
+    # For an output, the column's position and DuckDB type in the rows that the version writes.
     place: int = 0
     stored_as: str = ''
 
@@ -52,7 +57,8 @@ class Version:
 class Span:
     """The sessions of the store `emitted` that count: those whose start, in microseconds, is in (after, until].
 
-    None of them can begin once `tables` have reached the watermark `due`.
+    No session can begin at or before the last of these limits once `tables` have reached the watermark `due`. The three
+    stores are those of a `store_graph.Session`.
     """
 
     held: str
@@ -64,6 +70,7 @@ class Span:
     tables: Sequence[int]
 
     def contains(self, start: str) -> str:
+        """An SQL condition for whether the session that begins at `start` is in the span."""
         tests = []
         if self.after is not None:
             tests.append(f'epoch_us({start}) > {self.after}')
@@ -75,6 +82,7 @@ class Span:
         """A query for the open sessions that must close before the span can be forgotten."""
         layout = next(store for store in plan.stores if store.name == self.extents)
         assert layout.merge is not None
+        # A span without an end waits for the sessions before it, which it hides.
         awaited = self if self.until is not None else replace(self, after=None, until=self.after)
         merged = layout.merge.replace(parameter('rows'), f'SELECT * EXCLUDE (step) FROM {self.extents}')
         start = f'c{len(layout.types) - 2}'
@@ -126,7 +134,7 @@ class Handover:
         return sorted(every_column - always_filled)
 
     def without(self, versions: Collection[Version], spans: Collection[Span], skips: Collection[Skip]) -> Handover:
-        """Also without the stores that only those versions need."""
+        """The handover without these finished parts, and without the stores that only they need."""
         graph = self.graph()
         own = {store.name for store in self.plan.stores}
         kept = [version for version in self.versions if version not in versions]
@@ -150,7 +158,8 @@ class Handover:
         if self.is_over:
             return self.plan
         layout = _ResultLayout(self.plan, self.versions)
-        inputs = [_with_columns(spec, read) for spec, read in zip(self.plan.inputs, self.reads or self._no_reads)]
+        reads = self.reads or [[] for _ in self.plan.inputs]
+        inputs = [_with_columns(spec, read) for spec, read in zip(self.plan.inputs, reads)]
         # While an earlier version finishes its windows, the edited query emits nothing to that output (1).
         silent = {output_store(version.output) for version in self.versions if not version.session}
         statements = []
@@ -173,16 +182,12 @@ class Handover:
             obstacle='an earlier version is finishing its windows',
         )
 
-    @property
-    def _no_reads(self) -> list[list[OldColumn]]:
-        return [[] for _ in self.plan.inputs]
-
     def _with_whole_windows(self, writer: Writer) -> str:
-        """Its query, reading only the sessions (2) and windows (5) that count. Every session's rows are still freed."""
+        """A writer's query, restricted to the sessions (2) and windows (5) that its version may emit."""
         layouts = {store.name: store for store in (*self.plan.stores, *self.stores)}
         filtered = {}
         for span in self.spans:
-            if writer.store != span.held:
+            if writer.store != span.held:  # The rows of every closed session must still be freed.
                 start = f'c{len(layouts[span.emitted].types) - 2}'
                 filtered[span.emitted] = f'(FROM {span.emitted} WHERE {span.contains(start)})'
         for skip in self.skips:
@@ -198,15 +203,15 @@ class Handover:
             return [OldColumn(**column) for column in listed]
 
         return Handover(
-            Plan.from_json(data['plan']),
-            [Version(**{**version, 'columns': old_columns(version['columns'])}) for version in data['versions']],
-            [Span(**span) for span in data['spans']],
-            [StoreLayout(**store) for store in data['stores']],
-            [Writer(**writer) for writer in data['writers']],
-            [old_columns(read) for read in data['reads']],
-            data['needs_order'],
-            data['functions'],
-            [Skip(**skip) for skip in data.get('skips', ())],
+            plan=Plan.from_json(data['plan']),
+            versions=[Version(**{**item, 'columns': old_columns(item['columns'])}) for item in data['versions']],
+            spans=[Span(**span) for span in data['spans']],
+            stores=[StoreLayout(**store) for store in data['stores']],
+            writers=[Writer(**writer) for writer in data['writers']],
+            reads=[old_columns(read) for read in data['reads']],
+            needs_order=data['needs_order'],
+            functions=data['functions'],
+            skips=[Skip(**skip) for skip in data.get('skips', ())],
         )
 
 
@@ -225,7 +230,7 @@ def _with_columns(spec: Input, read: Sequence[OldColumn]) -> Input:
 
 
 def _reading(query: str, writer: Writer, spec: Input) -> str:
-    """An insertion that finds its columns where the batch of `spec` has them."""
+    """Adapts a query over a batch with the columns of `writer` to a batch with those of `spec`."""
     names = list(spec.columns)
     batch = parameter(f'batch{writer.table}')
     if names[: len(writer.columns)] == list(writer.columns):
@@ -236,14 +241,18 @@ def _reading(query: str, writer: Writer, spec: Input) -> str:
 
 
 class _ResultLayout:
-    """The result's store with the columns that only earlier versions have (4). They precede the hidden ones."""
+    """Widens the result's store by the columns that only earlier versions have (4).
+
+    They come after the edited query's shown columns, and before its hidden ones.
+    """
 
     def __init__(self, plan: Plan, versions: Sequence[Version]) -> None:
         self._versions = {version.store: version for version in versions}
         self._is_tagged = bool(plan.outputs)
         self._shown = len(plan.columns)
         own_types = plan.stores[-1].types
-        whole = Output(list(plan.columns), list(range(len(own_types))), None, True, '', plan.time)
+        positions = list(range(len(own_types)))
+        whole = Output(list(plan.columns), positions, key=None, append_only=True, order='', time=plan.time)
         outputs = plan.outputs or [whole]
 
         extra: dict[tuple[int, str], OldColumn] = {}  # by output and name
@@ -272,7 +281,7 @@ class _ResultLayout:
         )
 
     def _extended(self, output: Output, number: int, extra: Sequence[tuple[int, str]]) -> Output:
-        """An output with its own among the `extra` columns, which all outputs' hidden ones now follow."""
+        """An output in the wider store. `extra` has the output number and the name of each added column."""
         width = len(output.names)
         added = {}  # the position of each in the store
         for offset, (owner, name) in enumerate(extra):
@@ -286,7 +295,7 @@ class _ResultLayout:
         return replace(output, names=[*output.names, *added], positions=positions, time=time)
 
     def written(self, store: str, query: str) -> tuple[str, str]:
-        """The store and the query of a writer in the combined plan."""
+        """Redirects the writer of an output to the result's store, with all its columns. Others stay as they are."""
         if store in self._versions:
             values = self._values_of(self._versions[store])
         elif store not in map(output_store, range(len(self._outputs))):
@@ -299,6 +308,7 @@ class _ResultLayout:
         return RESULT, f'SELECT 0::UBIGINT AS h, {commas(as_columns(values))}, w FROM ({query})'
 
     def _values_of(self, version: Version) -> list[str]:
+        """An expression for each column of the result's store, over the rows of an earlier version."""
         output = self._outputs[version.output]
         values = [f'NULL::{kind}' for kind in self._types]
         if output.time is not None and output.time >= len(output.names) and version.time is not None:

@@ -1,4 +1,9 @@
-"""Collects the versions of outputs that must finish their windows or sessions, and builds the `Handover`.
+"""Decides up to which window or session the old version of an edited output runs, and builds the `Handover`.
+
+The edited query has not seen the rows of the windows that are open, so the old version must finish those. An hourly sum
+that is edited at 10:20 switches at the watermark 11:00 (`window_ends.py`). The stores that only the old version has are
+*lost*, and those that only the new one has are *gained*. The switch is exact only if all of them hold windows, or one
+operator's sessions.
 
 A session has no end that is known in advance. The running version finishes those that begin at most a gap after the
 newest row, and the new version emits the later ones, which no earlier row can belong to. That divides the sessions only
@@ -28,7 +33,10 @@ class Inexact(Exception):
 
 
 class OldVersions:
-    """Until `handover`, versions and spans have the names of the running plan."""
+    """Call `keep` or `finish` for each output whose state is not dropped, and then `handover`.
+
+    `newest` has each table's highest event time so far. Until `handover`, stores have their names in the running plan.
+    """
 
     def __init__(
         self, syntax: Syntax, running: Handover, plan: Plan, stores: KeptStores, newest: Sequence[int | None]
@@ -43,10 +51,11 @@ class OldVersions:
         self.partial = PartialWindows(self._ends, running, plan, stores, newest)
 
     def _pending(self, output: int) -> list[Version]:
+        """The versions of an output that are still finishing after an earlier edit."""
         return [version for version in self._running.versions if version.output == output]
 
     def keep(self, output: int) -> str:
-        """An earlier edit of the output continues as it is. Describes it, if there is one."""
+        """Lets the pending versions of an output continue. Returns their description, or '' if there are none."""
         pending = self._pending(output)
         self._versions += pending
         return self._description(pending[-1]) if pending else ''
@@ -82,7 +91,11 @@ class OldVersions:
         return self._description(versions[-1])
 
     def _finish_windows(self, output: int, tables: list[int], newest: int) -> Version:
-        """If an earlier edit is still pending, the version before it continues, and the one between is dropped."""
+        """The version that finishes the open windows, with the watermark at which it stops.
+
+        If an earlier edit is still pending, its old version runs for longer, and the one that has emitted nothing yet
+        is dropped.
+        """
         stores = self._stores
         pending = self._pending(output)
         lost, gained = stores.differences(output)
@@ -115,7 +128,11 @@ class OldVersions:
         return replace(version, until=until, tables=sorted({*tables, *version.tables}))
 
     def _end_before_longer(self, old: Mapping[str, Sequence[str]], new: Collection[str], newest: int) -> int | None:
-        """For a single operator with a single bound. Its store must begin empty, so that it skips the old starts."""
+        """Where the old version stops if sliding windows become longer, or None.
+
+        Each version must have one store of windows with one bound. The new store must begin empty, so that it skips the
+        old starts.
+        """
         bounds: list[str] = []
         for store_bounds in old.values():
             bounds += store_bounds
@@ -128,7 +145,7 @@ class OldVersions:
         return self._ends.end_before_longer(bounds[0], closings[0], newest)
 
     def _open_keys(self, graph: StoreGraph, windows: Mapping[str, Sequence[str]], time: int) -> set[str | None]:
-        """The bounds of the first window that is still open at a time, in the last operators."""
+        """The bounds of the first window that is open at a watermark. If windows feed others, only the last count."""
         earlier = set()
         for store in windows:
             earlier.update(graph.upstream(store))
@@ -140,6 +157,7 @@ class OldVersions:
     def _finish_sessions(
         self, output: int, sessions: tuple[Session, Session], tables: list[int], times: Sequence[int]
     ) -> Version:
+        """The version that finishes the open sessions. Also records the span of starts that it emits."""
         stores = self._stores
         old, new = sessions
         is_shared = old.extents in stores.origins.values() or new.extents in stores.origins
@@ -157,6 +175,7 @@ class OldVersions:
         return replace(self._version(output, tables), until=later.due, session=old.emitted)
 
     def _version(self, output: int, tables: list[int]) -> Version:
+        """Describes an output of the running plan. The caller sets `until`."""
         plan = self._running.plan
         described = plan.each_output()[output]
         types = plan.stores[-1].types
@@ -166,13 +185,14 @@ class OldVersions:
             meaning = asdict(described.meanings[name]) if name in described.meanings else None
             shown.append(OldColumn(name, kind, meaning, place=place, stored_as=types[place]))
         time = None if described.time is None else places[described.time]
-        return Version(output_store(output), output, shown, time, 0, tables)
+        return Version(output_store(output), output, shown, time, until=0, tables=tables)
 
     def handover(self) -> tuple[Handover, dict[str, str]]:
-        """Also returns, for each of its stores that starts with rows, the name in the running plan."""
+        """The handover, and for each of its stores that starts with rows, the name in the running plan."""
         graph = self._stores.old
         carried = self._stores.carried
-        # From each name in the running plan to that in the combined one. Of several heirs of a store, the first counts.
+        # Maps names in the running plan to names in the combined one. If a store is carried twice, the first copy
+        # counts.
         names = {origin: store for store, origin in reversed(carried.items())}
         own = self._own_stores(shared=names)
         roots = {version.store: f'version{number}' for number, version in enumerate(self._versions)}
@@ -240,6 +260,7 @@ class OldVersions:
 
 
 def _is_one_session(sessions: Sequence[Session], stores: Collection[str]) -> bool:
+    """Whether `stores` are the state of a single session operator, and nothing else."""
     return len(sessions) == 1 and set(stores) - {sessions[0].held} == {sessions[0].extents}
 
 

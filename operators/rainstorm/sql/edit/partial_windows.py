@@ -1,7 +1,8 @@
 """Finds the windows and sessions that the stores of an edited plan must not emit, because they may lack earlier rows.
 
-A store that begins empty skips every window that a row up to the newest one could belong to. A store that is carried
-keeps skipping what it did. An earlier version emits those windows, unless the user has dropped its state.
+A *store* is a table of the query's state. One that begins empty after the edit skips every window that a row up to the
+newest one could belong to. One that is *carried*, and so keeps its rows, goes on skipping what it did. The old version
+of the query emits the skipped windows, unless the user has dropped its state.
 
 If the newest row is from 10:03:10, a new hop() of four minutes skips the windows that begin by 10:03, and end by 10:07.
 """
@@ -21,7 +22,10 @@ from .window_ends import WindowEnds
 
 
 class PartialWindows:
-    """Stores have their names in the edited plan. Use it only after all state has been dropped."""
+    """Its results are cached, so read them only after the last `KeptStores.drop`.
+
+    Stores have their names in the edited plan, and `newest` has each table's highest event time so far.
+    """
 
     def __init__(
         self, ends: WindowEnds, running: Handover, plan: Plan, stores: KeptStores, newest: Sequence[int | None]
@@ -34,6 +38,7 @@ class PartialWindows:
 
     @cached_property
     def skips(self) -> list[Skip]:
+        """For each store of windows that lacks rows, the windows to leave out."""
         carried = self._stores.carried
         earlier = {skip.store: skip for skip in self._running.skips}
         skips = [replace(earlier[origin], store=store) for store, origin in carried.items() if origin in earlier]
@@ -48,20 +53,23 @@ class PartialWindows:
 
     @cached_property
     def spans(self) -> list[Span]:
+        """For each session operator that lacks rows, the sessions that it may emit."""
         carried = self._stores.carried
         earlier = {span.extents: span for span in self._running.spans}
         spans = []
         for session in self._stores.new.sessions(self._stores.new.stores):
             if session.extents in carried:
                 span = earlier.get(carried[session.extents])
+            elif self._newest_in(session.extents) is not None:
+                span = self.whole_sessions(session)
             else:
-                span = None if self._newest_in(session.extents) is None else self.whole_sessions(session)
+                span = None  # No row has arrived, so none is missing.
             if span is not None:
                 spans.append(replace(span, held=session.held, extents=session.extents, emitted=session.emitted))
         return spans
 
     def whole_sessions(self, session: Session) -> Span | None:
-        """Those that begin more than a gap after the newest row. None if that time is not known."""
+        """The sessions that begin more than a gap after the newest row. None if that time is not known."""
         (closing,) = self._plan.closings[session.extents]
         if not closing.peaks:
             return None
@@ -72,7 +80,7 @@ class PartialWindows:
             return None
         after = self._ends.microseconds(last)
         tables = self._timed_tables(session.extents)
-        return Span(session.held, session.extents, session.emitted, after, None, due, tables)
+        return Span(session.held, session.extents, session.emitted, after, until=None, due=due, tables=tables)
 
     def describe(self, output: int) -> list[str]:
         """What an output loses if no earlier version finishes its windows."""

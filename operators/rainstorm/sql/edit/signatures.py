@@ -1,5 +1,8 @@
 """Gives each store and output a signature, which is equal in two plans only if it gets the same rows in both.
 
+A *store* is a table of a query's state, and its *writers* are the statements that fill it. After an edit, a store keeps
+its rows if the old plan has one with the same signature, which is a hash of what its writers compute.
+
 The text of a statement changes when another output reads a further column or gets another filter, because the outputs
 are planned together. So a column is identified by how it is computed from the tables, and rows by their conditions:
 
@@ -39,6 +42,8 @@ def digest(*parts: Any) -> str:
 
 
 class Column(NamedTuple):
+    """A column in scope, as `table.name`. `value` is the signature of how it is computed."""
+
     table: str
     name: str
     value: str
@@ -46,7 +51,7 @@ class Column(NamedTuple):
 
 @dataclass(frozen=True)
 class Rows:
-    """The rows of `source` that meet all `conditions`."""
+    """What a query gives: the rows with the signature `source` that meet all `conditions`."""
 
     source: str
     columns: tuple[Column, ...]
@@ -54,11 +59,16 @@ class Rows:
 
     @staticmethod
     def opaque(source: str, names: Sequence[str] = (_OTHERS,)) -> Rows:
+        """Rows that are known only as a whole, so that each column is identified by its position."""
         return Rows(source, tuple(Column('', name, digest(source, place)) for place, name in enumerate(names)))
 
     @property
     def selection(self) -> str:
-        """Which rows there are. DuckDB adds the OR of a view's readers to the view, so an implied OR does not count."""
+        """The signature of which rows there are, whatever their columns.
+
+        DuckDB filters a view by the OR of its readers' conditions, so an OR that the other conditions imply does not
+        count.
+        """
         certain: set[str] = set()  # the tests that every row has passed
         for condition in self.conditions:
             if len(condition) == 1:
@@ -72,6 +82,7 @@ class Rows:
 
     @property
     def whole(self) -> str:
+        """The signature of the rows and all their columns."""
         return digest(self.selection, [(column.name, column.value) for column in self.columns])
 
     def value(self, *path: str) -> str:
@@ -93,12 +104,12 @@ class Signatures:
         self._plan = plan
         self._graph = graph
         self._trees: dict[str, Tree] = {}
-        self._written: dict[str, list[Rows]] = {}
+        self._written: dict[str, list[Rows]] = {}  # the results of `_writes`, by store
         # The same for a store in a cycle, by the path to it, and with the `_cycle_start` that it has caused.
         self._written_in_cycle: dict[tuple[str, ...], tuple[list[Rows], int]] = {}
-        self._path: list[str] = []  # the stores whose writers are being read
-        self._cycle_start = 0  # the first place in the path to which those have referred
-        self._netting = self._value(syntax.parse('SELECT sum(w) <> 0')['select_list'][0], Rows('', ()))
+        self._path: list[str] = []  # the stack of stores whose writers are being read
+        self._cycle_start = 0  # the lowest index in that stack to which a writer has referred back
+        self._netting = self._value(syntax.expression('sum(w) <> 0'), Rows('', ()))
 
     def of_store(self, store: str) -> str:
         layout = self._graph.stores[store]
@@ -137,10 +148,16 @@ class Signatures:
         return self._trees[query]
 
     def _writes(self, store: str) -> list[Rows]:
-        """What each writer adds. Inside a cycle that depends on where the cycle was entered, so it is kept by path."""
+        """The rows that each writer adds to a store.
+
+        Stores can read each other in a cycle. The result then depends on where the cycle was entered, so it is cached
+        by the whole path.
+        """
         if store in self._written:
             return self._written[store]
-        depth, outer_start, path = len(self._path), self._cycle_start, (*self._path, store)
+        depth = len(self._path)
+        outer_start = self._cycle_start
+        path = (*self._path, store)
         if path in self._written_in_cycle:
             written, start = self._written_in_cycle[path]
             self._cycle_start = min(outer_start, start)
@@ -159,10 +176,12 @@ class Signatures:
         return written
 
     def _store(self, store: str) -> Rows:
+        """The rows that a reader of a store gets."""
         layout = self._graph.stores[store]
         writers = self._graph.writers_to(store)
         names = ['h', *columns(len(layout.types)), 'w', 'step']
         tables = self._graph.tables(store)
+        # A looked-up file can be sent again, so its readers do not depend on which other columns were stored.
         is_reloaded = bool(tables) and all(self._plan.inputs[table].is_versioned for table in tables)
         if is_reloaded and self._holds_version(store, writers):
             *shown, _ = self._batch(min(tables)).columns
@@ -170,6 +189,7 @@ class Signatures:
         if store in self._path:
             self._cycle_start = min(self._cycle_start, self._path.index(store))
             return Rows.opaque(digest('cycle', len(self._path) - self._path.index(store)), names)
+        # A store that only passes rows on is transparent, so adding or removing one changes no signature.
         only_passes = self._graph.is_transient(store) or (is_reloaded and layout.dead is None)
         if only_passes and len(writers) == 1 and store not in writers[0].reads:
             (rows,) = self._writes(store)
@@ -179,9 +199,11 @@ class Signatures:
 
     @staticmethod
     def _holds_version(store: str, writers: Sequence[Writer]) -> bool:
+        """Whether it has the current version of a looked-up file, which its writer replaces at each `cut`."""
         return any(store in writer.reads and '\0cut' in writer.query for writer in writers)
 
     def _batch(self, table: int) -> Rows:
+        """The rows of an input. A column is identified by its name and type, and not by its position."""
         spec = self._plan.inputs[table]
         names = list(spec.columns)
         key = [names[position] for position in spec.key] if spec.changing else []
@@ -215,7 +237,7 @@ class Signatures:
         return Rows.opaque(source, [column.name for column in selected])
 
     def _only_nets(self, node: Tree) -> bool:
-        """Whether it is `text.consolidated`, which leaves the weight of each row as it is."""
+        """Whether a SELECT only merges equal rows (`text.consolidated`), which does not change what they mean."""
         *kept, weight = node['select_list']
         if not node['having'] or self._value(node['having'], Rows('', ())) != self._netting:
             return False
@@ -230,6 +252,7 @@ class Signatures:
         return frozenset(alternatives)
 
     def _selected(self, item: Tree, rows: Rows) -> list[Column]:
+        """The columns that one item of a select list gives."""
         if item['class'] != 'STAR':
             name = item['alias'] or item.get('column_names', [''])[-1]
             return [Column('', name, self._value(item, rows))]
@@ -245,7 +268,7 @@ class Signatures:
         return found
 
     def _table(self, table: Tree, outer: Rows) -> Rows:
-        """`outer` has the columns that a lateral function may read."""
+        """The rows of an item of a FROM clause. `outer` has the columns that a lateral function may read."""
         if table['type'] == 'JOIN':
             return self._join(table)
         if table['type'] == 'SUBQUERY' and not table['sample']:

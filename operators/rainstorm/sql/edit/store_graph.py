@@ -1,4 +1,8 @@
-"""A plan as a graph of stores. Everything is read from its statements, so it works for the plans of every release."""
+"""A plan as a graph, whose nodes are its *stores* (tables of state) and whose edges are the statements that fill them.
+
+An edit must know what feeds each output of the running plan, and which stores hold windows or sessions. The text of
+that query is gone, and an earlier release may have compiled it. So everything is recognized in the generated SQL.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +16,11 @@ from ..plan import CLOCK, RESULT, START, TIME, Plan, StoreLayout
 
 # Quoted text comes first, so that a user's string is never taken for the name of a store.
 _READ = re.compile(r"""'[^']*'|"[^"]*"|(?<=FROM )((?:store|earlier)\d+)\b""")
+# The BOUND of each `coalesce(c0 < BOUND, false)` that `Floor.exceeds` writes. It ends before the next test, or the end.
 _BOUND = re.compile(r'coalesce\(c\d+ < (.*?), false\)\)(?= AND \(\0|\) OR \(\(\0|\)\)$)', re.DOTALL)
 _ANY_WATERMARK = re.compile(parameter(rf'{BEFORE}\.watermark\d+'))
 _ANY_END = re.compile(parameter(rf'{BEFORE}\.ended\d+'))
+# The gap and the time column of a session, as `compile/extents.py` writes them.
 _GAP = re.compile(r'to_microseconds\((\d+)\) <= c\d+, true\) AS opens')
 _SESSION_TIME = re.compile(r'min\((c\d+)\), max\(')
 
@@ -37,7 +43,10 @@ def closed_at(windows: StoreLayout, watermark: int) -> str:
 
 @dataclass(frozen=True)
 class Writer:
-    """A statement, or with `table` an insertion, whose batch has these `columns`."""
+    """A query that adds rows to `store`.
+
+    It runs in a flush after one of `causes`, or for each batch of `table`, which has these `columns`.
+    """
 
     store: str
     query: str
@@ -62,7 +71,7 @@ class Writer:
 
 
 def writers_of(plan: Plan) -> list[Writer]:
-    """In the order of the plan. Those of the result's store write to an `output_store`."""
+    """All writers in the order of the plan. One that adds results is given the `output_store` of its output."""
     writers = []
     for table, spec in enumerate(plan.inputs):
         writers += [Writer(store, query, (), table, list(spec.columns)) for store, query in spec.inserts]
@@ -78,16 +87,15 @@ def writers_of(plan: Plan) -> list[Writer]:
 
 @dataclass(frozen=True)
 class Session:
-    """The stores of `compile/sessions.py`. `time` is a column of `held`, and `gap` is in microseconds.
+    """The stores of one session operator (`compile/sessions.py`)."""
 
-    If the extents have partial results, `held` is transient. The last two columns of the others are the bounds.
-    """
-
+    # The rows of the open sessions. It is transient if the extents have partial results.
     held: str
+    # The open sessions, and those that a flush closes. The last two columns of both are the start and the end.
     extents: str
     emitted: str
-    time: str
-    gap: int
+    time: str  # a column of `held`
+    gap: int  # in microseconds
 
 
 @dataclass
@@ -110,7 +118,10 @@ class StoreGraph:
         return self._by_store.get(store, [])
 
     def upstream(self, store: str, stops_at: Iterable[str] = (), only_followed: bool = False) -> set[str]:
-        """The stores on which the rows of one depend, apart from `stops_at` and what only those read."""
+        """The stores on which the rows of `store` depend, apart from `stops_at` and what only those read.
+
+        `only_followed` leaves out the stores in which rows are only looked up.
+        """
         found: set[str] = set()
         waiting = [store]
         stops = set(stops_at)
@@ -132,11 +143,11 @@ class StoreGraph:
         return tables
 
     def is_transient(self, store: str) -> bool:
-        """Whether each of its rows dies in its flush."""
+        """Whether a store keeps no rows from one flush to the next."""
         return self.stores[store].dead == 'true'
 
     def window_bounds(self, store: str) -> list[str]:
-        """For a store whose keys are emitted once and then freed: the floors of its key, in terms of `WATERMARK`."""
+        """For a store of windows, expressions of `WATERMARK` below which a key is closed. Empty for any other store."""
         dead = self.stores[store].dead or ''
         # Such a store has a reader that selects the rows which die in this flush.
         dead_now = dead.replace(f'{BEFORE}.', f'{NOW}.')
@@ -146,6 +157,7 @@ class StoreGraph:
         return [_ANY_WATERMARK.sub(WATERMARK, bound) for bound in _BOUND.findall(dead)]
 
     def sessions(self, among: Iterable[str]) -> list[Session]:
+        """The session operators whose extents are among these stores."""
         found = []
         for extents in sorted(among):
             if gap := _GAP.search(self.stores[extents].merge or ''):

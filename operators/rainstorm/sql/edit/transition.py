@@ -1,9 +1,14 @@
-"""Decides how each output of a running query continues under an edited plan. It changes nothing.
+"""Decides how each output of a running query continues after `rainstorm update --from-now`. It changes nothing.
 
-    the output's signature is the same        keep its state
-    it has the same state, or none            switch at the present position
-    only its windows or sessions differ       the running version finishes those that may hold earlier rows
-    anything else                             an obstacle, unless the user has dropped its state
+Such an edit does not read the input again, so the edited plan has only the state that it can take over from the running
+one (`kept_stores.py`). Each output gets one of four actions:
+
+    KEEP_STATE    The edit does not change it.
+    AT_POSITION   It needs the same state, or none, so the new query takes over at the next row.
+    BY_WINDOWS    Only its windows or sessions differ. The old query finishes those that may hold earlier rows.
+    DROPPED       It starts empty, which the user must allow with --drop-state.
+
+Whatever forbids the edit is collected as an `Obstacle`, so that the user sees all problems at once.
 """
 
 from __future__ import annotations
@@ -24,19 +29,29 @@ from .kept_stores import KeptStores
 from .old_versions import Inexact, OldVersions
 from .store_graph import output_store
 
-KEEP_STATE, AT_POSITION, BY_WINDOWS, DROPPED = 'keep-state', 'switch-at-position', 'windows-switch', 'state-dropped'
+KEEP_STATE = 'keep-state'
+AT_POSITION = 'switch-at-position'
+BY_WINDOWS = 'windows-switch'
+DROPPED = 'state-dropped'
+# Remedies.
 UNDO = 'undo that part of the edit'
+_REBUILD = 'run `rainstorm update` without --from-now to build a new version'
 
 
 @dataclass(frozen=True)
 class Edit:
-    """The lists have an entry for each table or output.
+    """The facts on which the decision rests.
 
     Attributes:
-        newest: The highest event time that the table has had, in microseconds.
-        lateness: The table's allowed lateness before and after the edit, in microseconds, if it is known.
-        named: The outputs whose state the user has dropped.
-        covered: The outputs that read a view whose state the user has dropped, and `named_stores` has that state.
+        running: The running plan, with any earlier versions that are still finishing.
+        plan: The edited plan.
+        outputs: The name of each output.
+        followed: For each table, whether it may never end.
+        newest: For each table, its highest event time so far, in microseconds.
+        lateness: For each table, its allowed lateness before and after the edit, in microseconds, if it is known.
+        named: The outputs that --drop-state names.
+        covered: The outputs that read a view that --drop-state names.
+        named_stores: The stores of those views.
     """
 
     running: Handover
@@ -49,6 +64,9 @@ class Edit:
     covered: Collection[int] = ()
     named_stores: Collection[str] = ()
 
+    def may_drop(self, output: int) -> bool:
+        return output in self.named or output in self.covered
+
 
 @dataclass(frozen=True)
 class Obstacle:
@@ -58,7 +76,10 @@ class Obstacle:
 
 @dataclass(frozen=True)
 class OutputChange:
-    """`retyped` leaves out the numbers that only become wider. `nulled` are as in `Handover.nulled_columns`."""
+    """What happens to one output and its columns.
+
+    `retyped` leaves out numbers that only become wider. `nulled` are null in some rows while two versions run.
+    """
 
     name: str
     action: str
@@ -71,7 +92,7 @@ class OutputChange:
 
 @dataclass
 class Transition:
-    """With `obstacles`, the rest is incomplete.
+    """The decision. If there are `obstacles`, the edit is refused and the other members are incomplete.
 
     Attributes:
         origins: For each store of the combined plan that starts with rows, its name in the running plan.
@@ -98,6 +119,7 @@ def plan_transition(edit: Edit) -> Transition:
 
 
 def _obstacles_in_shape(old: Plan, new: Plan) -> list[Obstacle]:
+    """The differences that keep two plans from being compared table by table, and output by output."""
     problems = []
     before = [spec.name for spec in old.inputs]
     after = [spec.name for spec in new.inputs]
@@ -117,7 +139,8 @@ class _Decision:
         self._versions = OldVersions(syntax, edit.running, edit.plan, self._stores, edit.newest)
         self._obstacles: list[Obstacle] = []
         self._rewindowed: set[int] = set()
-        self._described = list(zip(edit.running.plan.each_output(), edit.plan.each_output()))
+        self._old_outputs = edit.running.plan.each_output()
+        self._new_outputs = edit.plan.each_output()
 
     def transition(self) -> Transition:
         self._check_tables()
@@ -128,7 +151,8 @@ class _Decision:
         outputs = [replace(change, nulled=handover.nulled_columns(number)) for number, change in enumerate(changes)]
 
         stores = self._stores
-        # Each reader must get a waiting row exactly once, which only a store of the edited plan guarantees.
+        # Rows that wait for a flush must reach each reader exactly once. Unless the edited plan takes over their store,
+        # they are flushed before the switch.
         shared = set(origins.values()).intersection(stores.carried.values())
         transient = {store for store in stores.old.stores if stores.old.is_transient(store)}
         if stores.reloads:
@@ -139,12 +163,14 @@ class _Decision:
         return Transition(handover, outputs, obstacles, origins, needs_flush, stores.reloads, self._rewindowed)
 
     def _drop_state(self) -> None:
-        edit, stores = self._edit, self._stores
+        """Applies --drop-state."""
+        edit = self._edit
+        stores = self._stores
         # Only a change drops state, so that a repeated command does not drop it again.
         changed = [number for number in range(len(edit.outputs)) if self._is_changed(number)]
         for number in changed:
             stores.drop(stores.new.upstream(output_store(number)).intersection(edit.named_stores))
-            if number in edit.named or number in edit.covered:
+            if edit.may_drop(number):
                 self._drop_output(number)
 
     def _refuse(self, problem: str, remedy: str = UNDO) -> None:
@@ -167,48 +193,56 @@ class _Decision:
         return is_rewritten or any(stores.differences(number))
 
     def _drop_output(self, number: int) -> None:
-        """A changed output keeps what it can."""
-        stores, store = self._stores, output_store(number)
+        """Empties the new stores of an output, and whatever must start again with them. It keeps the others."""
+        stores = self._stores
         _, gained = stores.differences(number)
         stores.drop(name for name in gained if name not in stores.origins)
-        if not self._described[number][1].append_only:
-            stores.drop([store])
+        if not self._new_outputs[number].append_only:
+            # Otherwise it would retract results that the new query has never emitted.
+            stores.drop([output_store(number)])
 
     def _output(self, number: int) -> OutputChange:
-        edit, stores = self._edit, self._stores
-        name = edit.outputs[number]
+        stores = self._stores
+        name = self._edit.outputs[number]
         is_changed = self._is_changed(number)
         has_lost_state = not stores.dropped.isdisjoint(stores.new.upstream(output_store(number)))
         self._check_lookups(number)
-        is_permitted = number in edit.named or number in edit.covered
-        of_clocks = self._changes_of_lateness(number)
+        lateness_notes = self._changes_of_lateness(number)
         if not (is_changed or has_lost_state):
-            notes = [self._versions.keep(number) or ('it keeps its state' if of_clocks else 'it is unchanged')]
-            notes += of_clocks
-            if is_permitted:
+            summary = 'it keeps its state' if lateness_notes else 'it is unchanged'
+            notes = [self._versions.keep(number) or summary, *lateness_notes]
+            if self._edit.may_drop(number):
                 notes.append('nothing is dropped, because --drop-state applies only to what the edit changes')
             return OutputChange(name, KEEP_STATE, '; '.join(notes))
-        old, new = self._described[number]
-        added = [column for column in new.columns if column not in old.columns]
-        removed = [column for column in old.columns if column not in new.columns]
-        retyped = [column for column, kind in old.columns.items() if not _widens(kind, new.columns.get(column, kind))]
-        action, detail = DROPPED, ''
+
+        old = self._old_outputs[number].columns
+        new = self._new_outputs[number].columns
+        added = [column for column in new if column not in old]
+        removed = [column for column in old if column not in new]
+        retyped = [column for column, kind in old.items() if not _widens(kind, new.get(column, kind))]
+        action, detail = self._switch(number, has_lost_state)
+        return OutputChange(name, action, '; '.join([detail, *lateness_notes]), added, removed, retyped)
+
+    def _switch(self, number: int, has_lost_state: bool) -> tuple[str, str]:
+        """The action for an output that cannot continue as it is, and its description."""
+        edit = self._edit
+        name = edit.outputs[number]
         if not self._can_restart(number):
-            detail = 'it cannot start from now'
-        elif has_lost_state and not is_permitted:
-            self._refuse(f'{name} shares state that --drop-state would drop', f'add --drop-state {name}')
-        elif not (has_lost_state or number in edit.named):
+            return DROPPED, 'it cannot start from now'
+        if has_lost_state:
+            if not edit.may_drop(number):
+                self._refuse(f'{name} shares state that --drop-state would drop', f'add --drop-state {name}')
+        elif number not in edit.named:
             try:
-                action, detail = self._exactly(number)
+                return self._exact_switch(number)
             except Inexact as reason:
-                if not is_permitted:
+                if not edit.may_drop(number):
                     remedy = f'pass --drop-state {name} to compute it from the rows that arrive from now on'
                     self._refuse(f'{name} {reason}', remedy)
-        detail = '; '.join([detail or self._losses(number), *of_clocks])
-        return OutputChange(name, action, detail, added, removed, retyped)
+        return DROPPED, self._losses(number)
 
     def _changes_of_lateness(self, number: int) -> list[str]:
-        """They change which rows an output gets, but none of its statements."""
+        """Notes on each table of an output whose allowed lateness changes. No statement shows such a change."""
         notes = []
         for table in sorted(self._stores.new.tables(output_store(number))):
             name = self._edit.plan.inputs[table].name
@@ -221,14 +255,13 @@ class _Decision:
         """Describes an output whose state is dropped."""
         notes = ['it starts empty, so its results count only the rows from now on']
         notes += self._versions.partial.describe(number)
-        if not self._described[number][1].append_only:
+        if not self._new_outputs[number].append_only:
             notes.append('each delivered row stays until its key gets a new result, even if the new query omits it')
         return '; '.join(notes)
 
-    def _exactly(self, number: int) -> tuple[str, str]:
-        """Raises Inexact."""
-        old, new = self._described[number]
-        if not (old.append_only and new.append_only):
+    def _exact_switch(self, number: int) -> tuple[str, str]:
+        """An action that loses no row, and its description. Raises Inexact if there is none."""
+        if not (self._old_outputs[number].append_only and self._new_outputs[number].append_only):
             raise Inexact('is a result over all earlier rows, and the edit changes it')
         if not any(self._stores.differences(number)):
             pending = self._versions.keep(number)
@@ -238,14 +271,14 @@ class _Decision:
         return (BY_WINDOWS, pending) if pending else (AT_POSITION, 'no window is open, so the new query takes over')
 
     def _can_restart(self, number: int) -> bool:
-        """Whether the rows from now on are enough to give a changed output a meaning."""
+        """Whether a changed output can be computed from the rows from now on. If not, it adds the obstacles."""
         edit = self._edit
         name = edit.outputs[number]
         earlier_obstacles = len(self._obstacles)
-        old, new = self._described[number]
+        old = self._old_outputs[number]
+        new = self._new_outputs[number]
         if _awaits_passed_time(edit.running.plan) or _awaits_passed_time(edit.plan):
-            problem = f'{name} has windows over the event time of an earlier query'
-            self._refuse(problem, 'run `rainstorm update` without --from-now to build a new version')
+            self._refuse(f'{name} has windows over the event time of an earlier query', _REBUILD)
         elif old.append_only != new.append_only:
             self._refuse(f'{name} would switch between plain rows and results that change')
         elif old.key != new.key and (new.is_maintained or not new.append_only):
@@ -255,14 +288,15 @@ class _Decision:
             spec = edit.plan.inputs[table]
             if spec.changing or spec.is_versioned:
                 problem = f'{name} depends on the present rows of {spec.name}, which may still be updated or deleted'
-                self._refuse(problem, 'run `rainstorm update` without --from-now to build a new version')
+                self._refuse(problem, _REBUILD)
         if not any(edit.followed[table] for table in tables):
             self._refuse(f'{name} reads no followed source, so the edit would have no effect on it')
         return len(self._obstacles) == earlier_obstacles
 
     def _check_lookups(self, number: int) -> None:
-        """A table that is not sent again must keep its stores."""
-        edit, stores = self._edit, self._stores
+        """Refuses a new store for a table that has ended or is looked up, unless its rows will be sent again."""
+        edit = self._edit
+        stores = self._stores
         store = output_store(number)
         looked_up = stores.looked_up(number)
         for name in sorted(stores.new.upstream(store).difference(stores.carried)):
@@ -280,7 +314,7 @@ class _Decision:
                 self._refuse(f'{spec.name} is also read outside lookup(), so its columns must stay')
 
     def _check_old_versions(self, handover: Handover) -> None:
-        """They run beside the edited query, so they get its input columns and functions, and write to its outputs."""
+        """Old versions share the edited query's input columns, functions and outputs, so those must still suit them."""
         self._check_old_inputs(handover)
         self._check_old_functions(handover)
         self._check_old_outputs(handover)
@@ -307,7 +341,7 @@ class _Decision:
     def _check_old_outputs(self, handover: Handover) -> None:
         for version in handover.versions:
             output = self._edit.outputs[version.output]
-            _, edited = self._described[version.output]
+            edited = self._new_outputs[version.output]
             for column in version.columns:
                 new_type = edited.columns.get(column.name, column.type)
                 if not _widens(column.type, new_type):
@@ -316,10 +350,15 @@ class _Decision:
 
 
 def _awaits_passed_time(plan: Plan) -> bool:
-    """Such a query does not know the newest time of its rows, and so not which windows have begun."""
+    """Whether a plan has windows over the event time of an earlier query.
+
+    It then does not know the newest time of its rows, and so cannot tell which windows have begun.
+    """
     return plan.reads_passed_time and any(TIME in statement.causes for statement in plan.statements)
 
 
 def _widens(old: str, new: str) -> bool:
-    narrow, wide = parse_type(old), parse_type(new)
+    """Whether a type stays the same, or is a number that only becomes wider."""
+    narrow = parse_type(old)
+    wide = parse_type(new)
     return old == new or (is_number(narrow) and is_number(wide) and common_type(narrow, wide) == wide)

@@ -10,6 +10,10 @@ If the newest row is from 10:02:30, T is 10:03 for windows of a minute, and 10:0
 
 Sliding windows that become longer are divided by their starts instead, because a common end would repeat some starts.
 The old plan emits those that begin by the newest row, and the new plan skips them (`partial_windows.py`).
+
+A plan does not record the length of its windows. It only has *bounds*: SQL expressions of the watermark that give the
+first window which is still open. A window ends wherever a bound changes, so the ends are found by evaluating the bounds
+at candidate times. A *peak* is a similar expression for the last window that a row can belong to.
 """
 
 from __future__ import annotations
@@ -26,7 +30,7 @@ from ..plan import Closing
 _SEARCHED_MAX = 1 << 52
 # Windows of 7 minutes and of an hour need 14 rounds, and weeks and months up to 28.
 _ROUNDS_MAX = 64
-# In a time zone, a bound takes far longer to plan than to compute, so each query tries many times.
+# In a time zone, a bound takes far longer to plan than to compute, so each query tries many candidates.
 _CANDIDATES_MAX = 256
 _CANDIDATE = '__candidate'
 _SECOND = 1_000_000
@@ -102,6 +106,7 @@ class WindowEnds:
         return int(self._evaluate(f'epoch_us({time})') or 0)
 
     def _next_end(self, bounds: Sequence[str], start: int) -> int | None:
+        """The first time from `start` on at which one of the bounds changes."""
         tests = []
         for bound, earlier in zip(bounds, self.values(bounds, start - 1)):
             value = 'NULL' if earlier is None else literal(earlier)
@@ -109,7 +114,7 @@ class WindowEnds:
         return self._first_time(' OR '.join(tests), start)
 
     def _first_time(self, condition: str, start: int) -> int | None:
-        """The first time from `start` on for which a condition of `_CANDIDATE` holds that then stays true."""
+        """The first time from `start` on that meets a condition on `_CANDIDATE`. All later times must meet it too."""
         low = start - 1
         step = _SECOND
         limit = start + _SEARCHED_MAX

@@ -1,4 +1,8 @@
-"""Reads `COPY (query) TO 'url' (options)` and `COPY view TO 'url' (options)`."""
+"""Reads `COPY (query) TO 'url' (options)` and `COPY view TO 'url' (options)`.
+
+DuckDB gives syntax trees only for queries. So the statement is taken apart here, as a `Span` of the script's text, and
+DuckDB parses only its query and its values.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +16,7 @@ from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, function_name
 from .statements import NAME, Span
 
 _CHOICES = {'format': ('json', 'jsonl', 'csv', 'parquet'), 'keep': ('all', 'last')}
+# Each option, with the types that its value may have.
 _KINDS: dict[str, tuple[type, ...]] = {
     'format': (str,),
     'columns': (str, list),
@@ -35,11 +40,11 @@ class Destination:
 
 
 def read_copy(syntax: Syntax, copy: Span) -> tuple[Tree, Destination]:
-    """`copy` follows the word COPY."""
+    """The query and the destination of a statement. `copy` is its text after the word COPY."""
     query, rest = copy.take_group()
     view, rest = rest.take(NAME if query is None else '')
     keyword, rest = rest.take(r'TO\b')
-    url, rest = rest.take("'_+'")
+    url, rest = rest.take("'_+'")  # A span shows the contents of a string as underscores.
     if not (keyword and url):
         raise rest.error(f'invalid COPY; {_USAGE}')
     _, rest = rest.take(r'WITH\b')
@@ -94,7 +99,7 @@ def _option(syntax: Syntax, item: Span) -> tuple[str, Any]:
 
 
 def _value(node: Tree) -> Any:
-    """The names of columns need no quotes."""
+    """The value of an option, or None if it is invalid. The names of columns need no quotes."""
     if function_name(node) in ('row', 'list_value'):
         items = [_value(argument) for argument in arguments(node)]
         return items if all(isinstance(item, str) for item in items) else None

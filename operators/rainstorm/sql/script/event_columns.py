@@ -1,4 +1,9 @@
-"""Finds the event time of a table from the text of a query, for a window function that does not name it."""
+"""Finds the event time of a table from the text of a query, for a tumble(), hop() or session() that does not name it.
+
+It follows the column of `timed()` through views, subqueries and joins. Here the event time of `e` is `sold_at`:
+
+    WITH e AS (SELECT ts AS sold_at, price FROM timed('orders.csv', 'ts'))
+"""
 
 from __future__ import annotations
 
@@ -73,7 +78,7 @@ def _selected(query: Tree, ctes: Mapping[str, Tree]) -> list[str]:
 
 
 def _timed_alias(table: Tree, ctes: Mapping[str, Tree]) -> str | None:
-    """That of the only table in a join that has an event time."""
+    """The name of a table, or of the only table in a join that has an event time."""
     if table['type'] != 'JOIN':
         return alias_of(table).lower()
     timed_sides = [side for side in (table['left'], table['right']) if event_columns(side, ctes)]
@@ -81,7 +86,7 @@ def _timed_alias(table: Tree, ctes: Mapping[str, Tree]) -> str | None:
 
 
 def alias_of(table: Tree) -> str:
-    """The name of an item of a FROM clause. That of `timed(csv('orders.csv'), ...)` is `orders`."""
+    """The name of an item of a FROM clause: `orders` for `timed(csv('orders.csv'), ...)`."""
     if table['alias']:
         return str(table['alias'])
     if table['type'] != 'TABLE_FUNCTION':

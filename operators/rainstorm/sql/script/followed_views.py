@@ -1,7 +1,8 @@
 """Lets a script read a followed view in each way that it can read a source.
 
-`CREATE FOLLOWED VIEW "postgres://db/shop/sales" AS ...` is generated (`graph/followed_views.py`), and is named as the
-user has named the source. These then read it, under the alias `sales`:
+A *followed view* is a view in PostgreSQL, which RainStorm keeps current by following its tables.
+`graph/followed_views.py` adds its definition to the script, under the URL that the user wrote:
+`CREATE FOLLOWED VIEW "postgres://db/shop/sales" AS ...`. These are rewritten to read it, under the alias `sales`:
 
     FROM 'postgres://db/shop/sales'
     FROM source('postgres://db/shop/sales', follow := true)

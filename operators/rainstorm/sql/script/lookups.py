@@ -1,9 +1,10 @@
 """Marks the table of each `JOIN lookup(source)` in a way that survives DuckDB's optimizer.
 
-    o JOIN lookup('products.csv') p ON ...
-    o JOIN (WITH __lookup7 AS MATERIALIZED (FROM 'products.csv') FROM __lookup7) p ON ...
+    before   o JOIN lookup('products.csv') p ON ...
+    after    o JOIN (WITH __lookup7 AS MATERIALIZED (FROM 'products.csv') FROM __lookup7) p ON ...
 
 DuckDB pushes filters into that subquery and prunes its columns, but it neither inlines the CTE nor reorders joins.
+So the compiler can still tell a lookup from an ordinary join in the optimized plan (`compile/lookups.py`).
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ _JOIN_TYPES = ('INNER', 'LEFT', 'SEMI', 'ANTI')
 
 
 def lookup_error(problem: str) -> SqlError:
-    """For a lookup in DuckDB's plan, which has lost its place."""
+    """An error that points at a call of lookup(), for use where the node has no position in the user's text."""
     return SqlError(problem, near=r'\blookup\s*\(')
 
 
@@ -44,16 +45,14 @@ def _is_call(table: Tree) -> bool:
 
 
 def _marked(syntax: Syntax, sql: str, call: Tree) -> Tree:
+    """The subquery that replaces a call. The call's position in the text makes the name of its CTE unique."""
     given = call['function']['arguments']
     place = call['query_location']
     source = given[0]['expression'] if len(given) == 1 and not given[0]['name'] else {}
     if not (name := _name_of(source)):
         raise at_place(f'lookup() takes one source or view; {_USAGE}', sql, place)
     cte = f'{_PREFIX}{place}'
-    marked: Tree = syntax.parse(f'FROM (WITH {cte} AS MATERIALIZED (FROM t) FROM {cte})')['from_table']
-    for node in walk(marked):
-        if 'query_location' in node:
-            node['query_location'] = place
+    marked: Tree = syntax.parse_at(f'FROM (WITH {cte} AS MATERIALIZED (FROM t) FROM {cte})', place)['from_table']
     query = marked['subquery']['node']['cte_map']['map'][0]['value']['query_node']
     if function_name(source):
         query['from_table'] = {**call, 'function': source, 'alias': '', 'column_name_alias': [], 'sample': None}
@@ -65,7 +64,7 @@ def _marked(syntax: Syntax, sql: str, call: Tree) -> Tree:
 
 
 def _name_of(source: Tree) -> str:
-    """That of a view, or the path or URL of a source. It is empty for anything else."""
+    """The name of a view, or the path or URL of a source. It is empty for anything else."""
     if function_name(source):
         return next(map(_name_of, arguments(source)), '')
     name = constant_of(source) or '.'.join(source.get('column_names', ()))

@@ -1,4 +1,10 @@
-"""Replaces each call of a macro with its body, so that every later check and rule sees what is computed."""
+"""Replaces each call of a macro with its body, so that every later check and rule sees what is computed.
+
+    CREATE MACRO net(gross, rate := 0.19) AS gross / (1 + rate);
+    SELECT net(price)   becomes   SELECT price / (1 + 0.19) AS "net(price)"
+
+A body must mean the same wherever it is put. So it may name only its parameters, and its lambdas get fresh names.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +24,8 @@ NODES_MAX = 200_000
 _USAGE = 'write CREATE MACRO net(gross, rate := 0.19) AS gross / (1 + rate)'
 _LAMBDA_PARAMETER = '__item'
 _SCHEMAS = ('main', 'system', 'pg_catalog')
-# As a whole key, these would name a column of the result. GROUP BY looks for a name in the input first.
+# The classes of nodes that mean a result column when they are a whole key, as in ORDER BY 2. A name does so too, except
+# in GROUP BY, which looks in the input first.
 _POSITIONS = ('CONSTANT', 'POSITIONAL_REFERENCE')
 _POSITIONS_AND_NAMES = (*_POSITIONS, 'COLUMN_REF')
 
@@ -69,13 +76,13 @@ class Macros:
         return parameters
 
     def _closed(self, expression: Span, parameters: Collection[str]) -> Tree:
-        """An expression that names only `parameters`. Any other name would mean something else at each call."""
+        """Parses a body or a default. It refuses any name but `parameters`, which would differ from call to call."""
         tree: Tree = self.expanded(expression.expression(self._syntax))
         # The columns of a subquery could hide those of an argument.
         if any(node.get('class') == 'SUBQUERY' for node in walk(tree)):
             raise expression.error('a macro cannot contain a subquery. Create a view, and join it.')
         # With NULL in place of each parameter, only the other names are left.
-        null = self._syntax.parse('SELECT NULL')['select_list'][0]
+        null = self._syntax.expression('NULL')
         without_parameters = self._substituted(tree, dict.fromkeys(parameters, null))
         for node in walk(without_parameters):
             owner = _owner_of(node) if function_name(node) else []
@@ -135,14 +142,18 @@ class Macros:
         return {**body, 'alias': call['alias']}
 
     def _key(self, key: Tree, special: Collection[str] = _POSITIONS_AND_NAMES) -> Tree:
-        """A key of ORDER BY, GROUP BY or DISTINCT ON. A call that gives 2 does not mean the second column."""
+        """Expands a key of ORDER BY, GROUP BY or DISTINCT ON.
+
+        A call that expands to 2 must not mean the second column, so a result of a `special` class is wrapped in
+        coalesce().
+        """
         if key['class'] == 'COLLATE':
             return {**key, 'child': self._key(key['child'], special)}
         value: Tree = self._expanded(key)
         inner = value['child'] if value['class'] == 'COLLATE' else value
         if not self._is_call(key) or inner['class'] not in special:
             return value
-        wrapper = self._syntax.parse('SELECT coalesce(1)')['select_list'][0]
+        wrapper = self._syntax.expression('coalesce(1)')
         return {**wrapper, 'children': [value], 'query_location': key['query_location']}
 
     def _is_call(self, node: Tree) -> bool:
@@ -188,20 +199,22 @@ class Macros:
         return {**defaults, **values}
 
     def _substituted(self, body: Tree, values: Mapping[str, Tree]) -> Tree:
+        """A copy of `body` with the `values` in place of its parameters."""
+
         def change(node: Tree) -> Tree | None:
             if node.get('class') == 'LAMBDA' and 'KEYWORD' in node['syntax_type']:
                 return self._with_own_parameters(node, values)
-            if node.get('class') == 'FUNCTION' and (owner := _owner_of(node)):
-                if owner[0].lower() in values:  # text.lower()
-                    arguments = [{'name': '', 'expression': _reference(owner, node)}, *node['arguments']]
-                    plain = {'qualified_name': {'path': [node['function_name']]}, 'schema': '', 'catalog': ''}
-                    return self._substituted({**node, **plain, 'arguments': arguments}, values)
+            owner = _owner_of(node) if node.get('class') == 'FUNCTION' else []
+            if owner and owner[0].lower() in values:  # `text.lower()` becomes `lower(text)`.
+                arguments = [{'name': '', 'expression': _reference(owner, node)}, *node['arguments']]
+                plain = {'qualified_name': {'path': [node['function_name']]}, 'schema': '', 'catalog': ''}
+                return self._substituted({**node, **plain, 'arguments': arguments}, values)
             if node.get('class') != 'COLUMN_REF' or node['column_names'][0].lower() not in values:
                 return None
             first, *fields = node['column_names']
             value = values[first.lower()]
-            for field in fields:
-                access = self._syntax.parse(f'SELECT struct_extract(whole, {literal(field)})')['select_list'][0]
+            for field in fields:  # `address.city` becomes `struct_extract(address, 'city')`.
+                access = self._syntax.expression(f'struct_extract(whole, {literal(field)})')
                 access['arguments'][0]['expression'] = value
                 value = {**access, 'query_location': node['query_location']}
             return {**value, 'alias': node['alias']}

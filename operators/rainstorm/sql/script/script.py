@@ -33,6 +33,7 @@ _CREATE = r'CREATE\s+(?:OR\s+REPLACE\s+)?(?:TEMP(?:ORARY)?\s+)?(?:{})\b(?:\s+IF\
 CREATE_VIEW = _CREATE.format('VIEW')
 _TO_TABLE = "COPY (SELECT ...) TO 'postgres://app@db/shop/totals'"
 _SOURCE = "CREATE VIEW orders AS FROM source('kafka://broker/orders', key := 'id')"
+# Statements of other systems that a job refuses, each with what to write instead.
 _OTHER_SPELLINGS = {
     _CREATE.format(r'MATERIALIZED\s+VIEW'): f'Write CREATE VIEW, and keep a table up to date with {_TO_TABLE}.',
     _CREATE.format('SOURCE|STREAM'): f'Write {_SOURCE}.',
@@ -57,14 +58,15 @@ class Script:
     is_plain: bool
     # The statement of each view and output, by the name of its CTE.
     texts: Mapping[str, str]
-    # The views that stand for those of PostgreSQL, and for each output, the one that it only copies.
+    # The names of the views that stand for views in PostgreSQL.
     followed_views: Sequence[str] = ()
+    # For each output, the followed view that it only copies, if any.
     copied_views: Sequence[str | None] = ()
     loads: Sequence[Load] = ()
 
 
 def read_script(syntax: Syntax, sql: str) -> Script:
-    """Raises SqlError."""
+    """Reads a single query, or else several statements. Raises SqlError."""
     try:
         query = syntax.parse(sql)
     except SqlError:
@@ -79,8 +81,15 @@ def read_script(syntax: Syntax, sql: str) -> Script:
         reader.read(statement, is_last=statement is statements[-1])
     if not reader.outputs:
         raise SqlError("the SQL writes nothing. End it with a SELECT, or add COPY view TO 'url'.")
-    views = reader.followed_views, reader.copied_views
-    return Script(reader.combined(), reader.destinations, False, reader.texts, *views, reader.loads)
+    return Script(
+        node=reader.combined(),
+        destinations=reader.destinations,
+        is_plain=False,
+        texts=reader.texts,
+        followed_views=reader.followed_views,
+        copied_views=reader.copied_views,
+        loads=reader.loads,
+    )
 
 
 class _Reader:
@@ -115,7 +124,8 @@ class _Reader:
                 return
         for pattern, remedy in _OTHER_SPELLINGS.items():
             if keywords := statement.take(pattern)[0]:
-                raise statement.error(f'{" ".join(keywords.text.upper().split())} cannot run in a job. {remedy}')
+                words = ' '.join(keywords.text.upper().split())
+                raise statement.error(f'{words} cannot run in a job. {remedy}')
         query = statement.query(self._syntax)
         if not is_last:
             raise statement.error("only the last statement can be a SELECT. Write COPY (SELECT ...) TO 'url'.")
@@ -130,8 +140,8 @@ class _Reader:
             raise definition.error('invalid view; write CREATE VIEW name AS SELECT ...')
         if name.name.lower() in self._views:
             raise name.error(f'the view {name.name} is defined twice')
-        tree = self._checked(query.query(self._syntax))
-        if columns:  # those of a CTE may be more than it has, but not those of a subquery
+        tree = self._expanded(query.query(self._syntax))
+        if columns:  # They go on a subquery, where DuckDB refuses too many names. On a CTE it would ignore them.
             names = commas(identifier(column.name) for column, _ in columns)
             inner = tree
             tree = self._syntax.parse(f'FROM (SELECT 1) AS {identifier(name.name)}({names})')
@@ -145,11 +155,12 @@ class _Reader:
 
     def _output(self, query: Tree, destination: Destination) -> None:
         self.texts[output_name(len(self.outputs))] = self._text
-        self.outputs.append(self._checked(query))
+        self.outputs.append(self._expanded(query))
         self.destinations.append(destination)
         self.copied_views.append(copied_view(self.outputs[-1], self.followed_views, self._views.values()))
 
-    def _checked(self, query: Tree) -> Tree:
+    def _expanded(self, query: Tree) -> Tree:
+        """Rewrites the macros, lookups, followed views and windows of one statement into ordinary SQL."""
         for call in walk(query):
             if function_name(call) != 'source' or not call['arguments']:
                 continue
@@ -168,6 +179,7 @@ class _Reader:
         return cte
 
     def combined(self) -> Tree:
+        """The one query for the whole script. A single output needs no CTE, unless its own would hide a view."""
         views = self._used_views()
         first, *others = self.outputs
         own = first['cte_map']['map']
@@ -181,7 +193,11 @@ class _Reader:
         return {**product, 'cte_map': {'map': [*views, *outputs]}}
 
     def _used_views(self) -> list[Tree]:
-        """An unused view would open its sources. DuckDB might compute a shared one for each of its readers."""
+        """The CTEs of the views that an output needs.
+
+        An unused one is left out, because it would open its sources. A shared one is materialized, so that it is
+        computed once.
+        """
         readers = _tables_in(self.outputs)
         used = []
         copied = _late_views(self.outputs)  # late() needs a view's definition, but does not read its rows

@@ -1,4 +1,11 @@
-"""Cuts a script into statements, and those into the pieces for which DuckDB gives a syntax tree."""
+"""Cuts a script into statements, and those into the pieces for which DuckDB gives a syntax tree.
+
+DuckDB gives trees only for queries, so the words around them, as in CREATE VIEW, are matched with patterns. Those run
+on a *mask* of the same length, so that they never match inside a string or a comment:
+
+    script   COPY v TO 'a;b.csv'; -- done
+    mask     COPY v TO '_______';
+"""
 
 from __future__ import annotations
 
@@ -11,9 +18,13 @@ from ..duckdb.syntax import Syntax, Tree
 
 # A name, as a pattern for `Span.take`.
 NAME = r'(?:"_*"|[^\W\d][\w$]*)'
+# What the mask hides.
 _OPAQUE = re.compile(
-    r"""(?P<comment>--[^\r\n]*|/\*|\ufeff)|(?P<name>(?:"[^"]*")+)"""
-    r"""|(?<![\w$])[eE]'(?:[^'\\]|\\.|'')*'|(?:'[^']*')+|(?<![\w$])(?P<tag>\$(?:[^\W\d]\w*)?\$).*?(?P=tag)""",
+    r'(?P<comment>--[^\r\n]*|/\*|\ufeff)'  # a line comment, the start of a block comment, or a byte order mark
+    r'|(?P<name>(?:"[^"]*")+)'  # "a quoted name"
+    r"|(?<![\w$])[eE]'(?:[^'\\]|\\.|'')*'"  # E'a string with escapes'
+    r"|(?:'[^']*')+"  # 'a string'
+    r'|(?<![\w$])(?P<tag>\$(?:[^\W\d]\w*)?\$).*?(?P=tag)',  # $tag$a string$tag$
     re.DOTALL,
 )
 _COMMENT_MARKS = re.compile(r'/\*|\*/')
@@ -45,7 +56,7 @@ class Span:
         return at_place(message, self.sql, len(self.sql[: self.start].encode()))
 
     def between(self, start: int, end: int) -> Span:
-        """Without the space and the comments at both ends."""
+        """Another part of the script, without the space and the comments at both ends."""
         masked = self.mask[start:end]
         first = end - len(masked.lstrip())
         return replace(self, start=first, end=first + len(masked.strip()))
@@ -99,7 +110,10 @@ class Span:
         """Each bracket and comma, with the number of brackets that are open after it."""
         depth = 0
         for found in _PUNCTUATION.finditer(self.mask, self.start, self.end):
-            depth += (found[0] in '([{') - (found[0] in ')]}')
+            if found[0] in '([{':
+                depth += 1
+            elif found[0] in ')]}':
+                depth -= 1
             yield found.start(), found[0], depth
 
 

@@ -1,13 +1,14 @@
 """The queries that `tumble()`, `hop()` and `session()` stand for. Each is ordinary SQL, and so also right as a batch.
 
 They read the table `__rows`, whose time is `__time`. Windows have the bounds of `graph/alignment.py` and
-`graph/calendar.py`. Only functions that never fall are applied to the time, so both bounds get exact floors.
+`graph/calendar.py`, as in the Python API. Only functions that never fall are applied to the time. From that the
+compiler can tell when the watermark has closed a window (`compile/event_time.py`). Lengths are in microseconds.
 
     tumble:  window_start = time_bucket(size, ts, origin)
     hop:     window_start = time_bucket(slide, ts, origin) - i * slide,  for i < size // slide
 
 If the size is no multiple of the slide, the first rows of each slide are in one more window. A second part of a
-UNION ALL has those, because a condition after the join with `i` would keep rows from being grouped in panes.
+UNION ALL has those, because a condition on `i` would keep rows from being aggregated before they are repeated.
 """
 
 from __future__ import annotations
@@ -32,10 +33,10 @@ RISING = '__rising'
 HOUR = 3_600_000_000
 DAY = 86_400_000_000
 
-_MONDAY = 4 * DAY
+_MONDAY = 4 * DAY  # 1970-01-05
 # An origin is a local time, and some zones had odd offsets in 1970. So it is moved close to 2020.
 _RECENTLY = 18_262 * DAY
-# No month begins more than four days from where months of this length would.
+# 400 years have 146,097 days. No month begins more than four days from where months of this length would.
 _MEAN_MONTH = 146_097 * DAY // 4800
 # The time as a TIMESTAMP or TIMESTAMPTZ, also for a date. `compile/nanoseconds.py` rounds its operand down.
 _IN_MICROSECONDS = f"time_bucket(to_microseconds(1), {TIME}, TIMESTAMP '2020-01-01')"
@@ -59,7 +60,11 @@ class Length:
 
 
 def sliding_query(slide: Length, size: Length, offset: Length, has_zone: bool) -> str:
-    """With `has_zone`, a slide of months, of days, or of more than an hour that divides a day is on the local clock."""
+    """The query for hop(), or for tumble() if the slide equals the size.
+
+    With `has_zone`, windows follow the local clock if their slide is months, days, or more than an hour that divides a
+    day.
+    """
     step = slide.fixed
     is_whole_days = step % DAY == 0
     divides_day = step > HOUR and DAY % step == 0
@@ -85,28 +90,30 @@ def sliding_query(slide: Length, size: Length, offset: Length, has_zone: bool) -
 
 @dataclass(frozen=True)
 class _Part:
-    """Some windows of each row. `backs` is a query for `__back`: how long before the latest one each of them begins."""
+    """One part of the UNION ALL: the bounds of some windows of each row that meets `condition`."""
 
     start: str
     end: str
+    # A query with a row for each of these windows. Its `__back` is how long before the latest one that window begins.
     backs: str = ''
     condition: str = f'{TIME} IS NOT NULL'
 
 
 def _bucket(step: int, origin: int, time: str = TIME) -> str:
+    """SQL that rounds a time down to `origin` plus a multiple of `step`."""
     moment = datetime(1970, 1, 1) + timedelta(microseconds=_RECENTLY + (origin - _RECENTLY) % step)
     return f"time_bucket({_interval(step)}, {time}, TIMESTAMP '{moment}')"
 
 
 def _local_bucket(step: int, origin: int) -> str:
-    """The latest bound that the local clock has reached. It stays while the clock repeats an hour."""
+    """Like `_bucket`, on the local clock. The result never falls, even while the clock repeats an hour."""
     shown = _bucket(step, origin, f'{RISING}::TIMESTAMP')
     earlier = f'{shown} - {_interval(step)}'
     later = f'{shown} + {_interval(step)}'
     has_gone_back = f'{_first_instant(later)} <= {RISING}'
     was_skipped = f'{RISING} < {_first_instant(shown)}'
     after_change = f'WHEN {has_gone_back} THEN {later} WHEN {was_skipped} THEN {earlier} ELSE {shown}'
-    # This only saves time.
+    # Unless the zone's offset has changed within a day, those slow tests are skipped.
     is_usual_day = f'({RISING} - {_interval(DAY)})::TIMESTAMP = {RISING}::TIMESTAMP - {_interval(DAY)}'
     return _rising(_IN_MICROSECONDS, f'CASE WHEN {is_usual_day} THEN {shown} {after_change} END')
 
@@ -119,11 +126,12 @@ def _first_instant(local: str) -> str:
 
 
 def _as_time(local: str) -> str:
+    """Casts a local time to the type of the rows' time, which may have a zone."""
     return f'cast_to_type({local}, {_IN_MICROSECONDS})'
 
 
 def _rising(operand: str, body: str) -> str:
-    """`body` with `operand` as `RISING`. It must never fall when that rises, because the result gets a floor."""
+    """Computes `body` with `operand` as `RISING`, and promises the compiler that it never falls when that rises."""
     return f'list_transform([{operand}], lambda {RISING}: {body})[1]'
 
 
@@ -147,7 +155,11 @@ def _of_fixed_length(rounded: Callable[[int, int], str], slide: Length, size: Le
 
 
 def _of_months(time: str, slide: Length, size: Length, offset: Length) -> list[_Part]:
-    """Adding a month is not known to keep the order of times. So a bound is found from the middle of its month."""
+    """Windows of months.
+
+    Adding months can reorder times, so each bound adds a fixed length instead, which leads to the middle of the right
+    month, and then rounds down.
+    """
     year, month = divmod(offset.months % slide.months, 12)
     origin = f"TIMESTAMP '{1970 + year}-{month + 1:02}-01'"
     shift = _interval(offset.fixed)
@@ -186,7 +198,7 @@ def session_query(gap: int, keys: int) -> str:
 
 
 def session_bounds(time: str, tagged_key: list[str], key: list[str], gap: int) -> tuple[str, str, str]:
-    """Two select items that mark the first and last row of each session, and from those the two bounds."""
+    """SQL for the select items that mark a session's first and last row, and for its start and end, which read them."""
     order = in_order(key, time)
     tagged = in_order(tagged_key, time)
     opens = f'coalesce(lag({time}) OVER ({order}) + {_interval(gap)} <= {time}, true) AS __opens'
@@ -202,7 +214,10 @@ def in_order(key: list[str], order: str) -> str:
 
 
 def _with_bounds_last(query: str) -> str:
-    """`query` has them first, so that it is those of an earlier window that DuckDB renames, to `window_start_1`."""
+    """Moves the bounds to the end.
+
+    `query` has them first, so that if its input has such columns too, DuckDB renames those to `window_start_1`.
+    """
     return f'SELECT * EXCLUDE ({START}, {END}), {START}, {END} FROM ({query})'
 
 

@@ -1,4 +1,7 @@
-"""Reads the arguments of `tumble()`, `hop()` and `session()`, and recognizes the spellings of other systems."""
+"""Reads the arguments of `tumble()`, `hop()` and `session()`, and explains errors that come from Flink's spellings.
+
+`hop(orders, ts, '5m', size := '1h')` has the arguments `source`, `column`, `slide` and `size`.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ from ..duckdb.errors import at_place
 from ..duckdb.syntax import Tree, function_name
 from .statements import Span
 
-# The arguments that follow the source and the column, and the optional one.
+# For each function, the required arguments after the source and the column, and the optional one.
 _PARAMETERS = {'tumble': (('size',), 'offset'), 'hop': (('slide', 'size'), 'offset'), 'session': (('gap',), 'key')}
 _EXAMPLES = {
     'tumble': "INTERVAL '1 hour'",
@@ -18,7 +21,9 @@ _EXAMPLES = {
     'session': "INTERVAL '30 minutes', key := user_id",
 }
 _NAMES = '|'.join(_PARAMETERS)
+# TABLE(TUMBLE(...)), TUMBLE(TABLE t, ...) and TUMBLE(DATA => TABLE t, ...).
 _WITH_TABLE = re.compile(rf'(?i)\bTABLE\s*\(\s*({_NAMES})\s*\(|\b({_NAMES})\s*\(\s*(?:DATA\s*=>\s*)?TABLE\b')
+# DuckDB's errors for a call outside the FROM clause, and for a time that is no timestamp.
 _AS_SCALAR = re.compile(rf'(?i)Scalar Function with name ({_NAMES})(?:_start|_end|_rowtime)? does not exist')
 _NO_TIME = re.compile(r"'time_bucket\(INTERVAL, (.*), TIMESTAMP\)'")
 
@@ -38,7 +43,7 @@ def usage_of(name: str) -> str:
 
 
 def read_call(sql: str, table: Tree) -> WindowCall | None:
-    """None for any other node. The column has been left out if the other arguments would not suffice otherwise."""
+    """Reads a node if it calls one of these functions. With one argument too few, it has left out the column."""
     name = function_name(table['function']) if table.get('type') == 'TABLE_FUNCTION' else ''
     if name not in _PARAMETERS:
         return None

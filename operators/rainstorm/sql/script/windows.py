@@ -1,4 +1,11 @@
-"""Replaces each call of `tumble()`, `hop()` and `session()` with a subquery, which `window_bounds.py` writes."""
+"""Replaces each call of `tumble()`, `hop()` and `session()` with a subquery. In outline:
+
+    FROM tumble(orders, ts, '1h')
+    FROM (SELECT *, time_bucket(...) AS window_start, ... AS window_end FROM orders) AS orders
+
+This file evaluates and checks the arguments. `window_bounds.py` writes the subquery as a template, into which the
+user's table, time and key are then put as syntax trees, so that errors still point at the user's text.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +32,7 @@ _PLACE = 'query_location'
 # The months, days and microseconds of an interval.
 _PARTS = (
     "concat_ws(' ', year(__x) * 12 + month(__x), day(__x), "
-    "(hour(__x) * 60 + minute(__x)) * 60000000 + microsecond(__x))"
+    '(hour(__x) * 60 + minute(__x)) * 60000000 + microsecond(__x))'
 )
 _DAYLIGHT_SAVING_MINUTES = "(timezone(TIMESTAMPTZ '2026-07-01') - timezone(TIMESTAMPTZ '2026-01-01')) // 60"
 
@@ -94,12 +101,8 @@ class _Expansion:
         return {**replaced(table['from_table'], filled), **kept, 'alias': call.table['alias'] or alias}
 
     def _template(self, sql: str, call: WindowCall) -> Tree:
-        """An error in one of its nodes points at the call."""
-        query = self._syntax.parse(sql)
-        for node in walk(query):
-            if _PLACE in node:
-                node[_PLACE] = call.table[_PLACE]
-        return query
+        """Parses generated SQL, so that an error in it points at the call."""
+        return self._syntax.parse_at(sql, call.table[_PLACE])
 
     def _source(self, call: WindowCall) -> Tree:
         """The first argument as an item of a FROM clause."""
@@ -153,6 +156,7 @@ class _Expansion:
         return length
 
     def _evaluated(self, call: WindowCall, name: str) -> Length:
+        """Lets DuckDB evaluate an argument, which is an INTERVAL or a string such as '5m' or '3mo'."""
         given = call.given[name]
         word = constant_of(given)
         if isinstance(word, str):

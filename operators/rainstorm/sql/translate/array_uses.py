@@ -1,6 +1,8 @@
-"""Finds what a query does with an array of PostgreSQL, whose list has neither its bounds nor its dimensions.
+"""Finds what a query does with a PostgreSQL array, so that values which would give wrong results can be refused.
 
-The column is followed by its names, in any scope. Whatever is not known to ignore the bounds depends on them.
+An array may begin at any index, and have several dimensions. A DuckDB list keeps neither fact. That is harmless for
+`tags IS NULL`, but not for `tags[1]`. The column is followed by its name and aliases, in any scope. Any use that is not
+known to ignore the bounds counts as needing them.
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ _NULL_TESTS = ('OPERATOR_IS_NULL', 'OPERATOR_IS_NOT_NULL')
 
 
 def with_array_uses(meaning: Meaning, query: Tree, column: str) -> Meaning:
+    """The meaning of an array column, with whether the query copies it, reads its elements, or needs its bounds."""
     nodes = list(walk(query))
     items: list[Tree] = []
     for node in nodes:

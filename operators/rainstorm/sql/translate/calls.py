@@ -1,4 +1,12 @@
-"""Translates calls of functions, aggregates and window functions."""
+"""Rewrites calls of functions, aggregates and window functions, so that they treat values as PostgreSQL does.
+
+Each argument is a `Value`: an expression and its *meaning*, such as "text that is an enum" (`../meaning.py`). Its
+*depth* is the number of lists around it. A call is one of three kinds:
+
+    selection    It returns an argument, as max() does. The result keeps the meaning, and an enum is ranked by position.
+    comparison   It compares arguments, as LIKE does. For `citext`, that becomes ILIKE.
+    other        It gets each `numeric` as a decimal. Where its result may differ from PostgreSQL's, a warning is noted.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +24,7 @@ from .values import Value, origins_of
 _EXTREMES = frozenset('min max least greatest'.split())
 # These return their first argument, and compare the second.
 _BY_ORDER = re.compile(r'arg_?(min|max)\w*|(min|max)_by')
-# These return their first argument, in so many more lists.
+# These return their first argument. The number is the change in depth: list() adds a list, and unnest() removes one.
 _PASSING = {
     **dict.fromkeys('first last any_value arbitrary first_value last_value nth_value'.split(), 0),
     **dict.fromkeys(('list', 'array_agg'), 1),
@@ -30,6 +38,7 @@ _SORTING = re.compile(r'median|mode|\w*quantile\w*|histogram|min|max|(list|array
 # These take a number as text.
 _JOINING = frozenset('|| concat concat_ws string_agg'.split())
 _NESTING = frozenset('row struct_pack array_value'.split())
+# DuckDB's names for LIKE and NOT LIKE, and for the ILIKE of each.
 _WITHOUT_CASE = {'~~': '~~*', '!~~': '!~~*', 'like_escape': 'ilike_escape', 'not_like_escape': 'not_ilike_escape'}
 _PATTERNS = frozenset((*_WITHOUT_CASE, *_WITHOUT_CASE.values(), 'regexp_matches', 'regexp_full_match'))
 # The functions of text that ignore case for `citext`.
@@ -46,7 +55,7 @@ class Calls:
     def call(self, node: Tree, values: list[Value]) -> Value:
         """`values` are the translated arguments. The other parts of `node` have been translated too."""
         name = str(node['function_name']).lower()
-        may_compare_intervals = name in ('least', 'greatest')  # which have no meaning, but need a key there
+        may_compare_intervals = name in ('least', 'greatest')  # Intervals have no meaning, but see `_extreme`.
         if not any(value.meaning for value in values) and not may_compare_intervals:
             return Value(_with_arguments(node, values))
         if node['distinct'] and name == 'count':
@@ -106,6 +115,7 @@ class Calls:
         return values[0].of(tree)
 
     def _comparison(self, name: str, node: Tree, values: list[Value]) -> Value | None:
+        """Translates nullif(), a search in a list, or a pattern match. None if the call needs no such rule."""
         first = values[0]
         if name == 'nullif' and len(values) == 2:
             keys = self._comparisons.compared(values, is_order=False)
@@ -159,12 +169,15 @@ class Calls:
                 self._findings.differs(operand, 'computes with')
 
     def sorts_itself(self, value: Value) -> None:
-        """For an operation that sorts the values themselves, and not a key."""
+        """Notes a difference for an operation that sorts the values themselves, and cannot be given a sort key."""
         if value.meaning is not None and (value.meaning.collation or value.kind != 'char'):
             self._findings.differs(value, 'sorts')
 
     def result(self, tree: Tree, operands: Sequence[Value], is_nested: bool = False) -> Value:
-        """What is computed from text keeps its collation. A row is compared by its fields, and so not by their keys."""
+        """Gives an expression the meaning that it inherits from its operands, such as the collation of text.
+
+        `is_nested` means that it only packs them into a row or a struct.
+        """
         operands = [operand for operand in operands if operand.meaning is not None]
         if not operands:
             return Value(tree)

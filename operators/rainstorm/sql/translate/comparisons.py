@@ -1,11 +1,14 @@
-"""How values with a meaning are sorted, compared and combined.
+"""Rewrites operands so that DuckDB sorts, compares and combines them as PostgreSQL would.
+
+DuckDB holds several of PostgreSQL's types as plain text. The *meaning* of a `Value` says which type it really is, and a
+*key* is an expression that is compared in its place:
 
     enum      sorts by the position of its label
     citext    is compared in lower case, unless the other operand is text
     char      ignores the trailing spaces of a constant; the source has removed its own
     numeric   see `numbers.py`
 
-Whatever else depends on a type or a collation is noted as a difference.
+Whatever else depends on a type or a collation is noted as a difference, for which the user gets a warning.
 """
 
 from __future__ import annotations
@@ -30,6 +33,7 @@ class Comparisons:
         self.numbers = Numbers(trees, findings)
 
     def rewritten(self, sql: str, *operands: Tree) -> Tree:
+        """The expression `sql`, with the operands in place of `c0, c1, ...`. It notes that the query has changed."""
         self.findings.is_rewritten = True
         return self.trees.expression(sql, *operands)
 
@@ -42,7 +46,7 @@ class Comparisons:
         return self.rewritten(sql, value.tree)
 
     def order_key(self, value: Value) -> Tree:
-        """What DuckDB sorts as PostgreSQL sorts the value."""
+        """An expression that DuckDB sorts as PostgreSQL sorts the value."""
         meaning = value.meaning
         if meaning is None:
             return value.tree
@@ -56,18 +60,18 @@ class Comparisons:
         return self.equality_key(value)
 
     def equality_key(self, value: Value) -> Tree:
-        """What is equal in DuckDB if the values are equal in PostgreSQL."""
+        """An expression that is equal in DuckDB where the values are equal in PostgreSQL."""
         if value.meaning is not None and value.meaning.is_inexact:
             self.findings.differs(value, 'compares')
         return self._each(value, 'lower({})') if value.kind == 'citext' else value.tree
 
     def require_exact(self, value: Value) -> None:
-        """For an operation that compares the values themselves."""
+        """For an operation that cannot be given a key: notes a difference if equal values may differ as text."""
         if value.meaning is not None and (value.meaning.is_inexact or value.kind == 'citext'):
             self.findings.differs(value, 'compares')
 
     def compared(self, values: Sequence[Value], is_order: bool) -> list[Tree]:
-        """The operands of a comparison."""
+        """The keys for the operands of a comparison. `is_order` is set for < and the like, and not for =."""
         if any(meaning.is_number for meaning in meanings_of(values)):
             return self.numbers.compared(values, is_order)
         for value in values:
@@ -84,7 +88,7 @@ class Comparisons:
         return [self.equality_key(value) for value in united]
 
     def united(self, values: Sequence[Value]) -> list[Value]:
-        """Values of which one is chosen, as in CASE or UNION, with their common meaning."""
+        """Converts values of which one is chosen, as in CASE or UNION, to their common meaning."""
         meanings = meanings_of(values)
         if not meanings:
             return list(values)
@@ -104,7 +108,7 @@ class Comparisons:
         return self.rewritten(literal(text.rstrip(' '))) if text.endswith(' ') else value.tree
 
     def extreme(self, value: Value) -> Tree | None:
-        """A struct whose `value` is the value, and which sorts like it. None if the value itself does."""
+        """An argument for min() or max(): a struct of the sort key and the value. None if the value needs no key."""
         key = self.order_key(value)
         return None if key is value.tree else self.keyed(key, value)
 
@@ -113,7 +117,7 @@ class Comparisons:
 
 
 def _labels(meaning: Meaning) -> str:
-    """`_each` must not take braces in a label for its operand."""
+    """The labels of an enum as an SQL list. A `{}` in one is split, because `_each` would take it for its operand."""
     labels = (literal(label).replace('{}', "{' || '}") for label in meaning.labels)
     return f'[{commas(labels)}]::VARCHAR[]'
 
@@ -146,7 +150,11 @@ def _combined(meanings: Sequence[Meaning]) -> Meaning:
 
 
 def _mixed(meanings: Sequence[Meaning]) -> Meaning | None:
-    """PostgreSQL converts `citext` and `char` to text beside text. An enum keeps its order there, but not here."""
+    """The common meaning of different types.
+
+    Beside text, PostgreSQL converts `citext` and `char` to text. An enum would keep its order there, which it loses
+    here.
+    """
     for meaning in meanings:
         if meaning.kind in ('json', 'other'):
             return meaning

@@ -1,6 +1,10 @@
 """Finds the expressions over PostgreSQL's columns to which PostgreSQL would give another value.
 
-The query keeps DuckDB's meaning, and gets one warning. It is traced as in a translation, whose result is discarded.
+For example, `quantity / 2` is 3.5 in DuckDB where it is 3 in PostgreSQL. The query keeps DuckDB's meaning, and gets one
+warning that lists such places.
+
+The syntax alone gives the *suspects*. To learn the types and origins of their operands, the query is then *traced*: it
+is translated (`translation.py`), and only the record of each expression is kept.
 """
 
 from __future__ import annotations
@@ -36,7 +40,7 @@ def dialect_warnings(
     followed: Collection[str],
     nullability: Nullability,
 ) -> list[str]:
-    """`inputs` has each table by the name that the query has for it. At least one is PostgreSQL's.
+    """At most one warning. `inputs` has each table by its name in the query, and at least one is PostgreSQL's.
 
     `followed` names the views of the database, whose generated SQL already has PostgreSQL's meaning.
     """
@@ -47,7 +51,7 @@ def dialect_warnings(
     if not suspects:
         return []
     traced = _TracedQuery(trees, query, inputs)
-    # Whole hours, for example, are the same in both dialects.
+    # floor(minutes / 60), for example, is the same in both dialects.
     floored: set[int] = set()
     for node in written:
         if function_name(node) in ('floor', 'trunc'):
@@ -99,8 +103,8 @@ class _TracedQuery:
 
     def __init__(self, trees: Trees, query: Tree, inputs: Mapping[str, Table]) -> None:
         self._trees = trees
-        self._values: dict[int, Tree] = {}
-        self._postgres: set[int] = set()
+        self._values: dict[int, Tree] = {}  # the translation of each expression, by the id of its node
+        self._postgres: set[int] = set()  # the definitions of PostgreSQL's columns
         columns = {alias: list(self._columns(table)) for alias, table in inputs.items()}
         # What has been traced before an obstacle is still judged.
         with suppress(Untranslatable, DuckError, SqlError, UnreadablePlan):
@@ -114,6 +118,7 @@ class _TracedQuery:
             yield Column('', spelled, Value(defined(reference(spelled), definition)))
 
     def difference(self, node: Tree) -> str | None:
+        """How a suspect differs from PostgreSQL, as a phrase for the warning. None if it does not."""
         if node['type'] == 'DESCENDING':
             return self._of_order(node)
         if not self._is_of_postgres(node):
@@ -131,7 +136,7 @@ class _TracedQuery:
             return 'a cast to varchar(n), which cuts nothing here (use left())'
         kind = self._type_of(cast['child'])
         shape = decimal_of(kind)
-        if kind in INTEGERS or (shape and shape[1] <= DEFAULT_SCALE):
+        if kind in INTEGERS or (shape and shape.scale <= DEFAULT_SCALE):
             return None
         return f'::numeric, which keeps {DEFAULT_SCALE} decimal places here (give it a precision and a scale)'
 
@@ -154,10 +159,10 @@ class _TracedQuery:
         return None
 
     def _of_rounding(self, operands: list[Tree]) -> str | None:
-        """PostgreSQL would have computed a numeric here, or rounds a double to the even neighbour."""
+        """For round() of a DOUBLE. PostgreSQL either has a numeric there, or rounds a half to the even neighbour."""
         rounded = operands[0]
         if function_name(rounded) in _SUSPECTS and self._of_call(rounded):
-            return None  # that is reported itself
+            return None  # The operand has a warning of its own.
         if function_name(rounded) in _AVERAGES:
             return f'round of {function_name(rounded)}, which is a DOUBLE here and may round differently'
         return 'round of a DOUBLE, which may round a half differently'
@@ -166,7 +171,7 @@ class _TracedQuery:
         return self._trees.type_of(self._values[id(node)]) if id(node) in self._values else ''
 
     def _is_of_postgres(self, node: Tree) -> bool:
-        """count(*) reads no column, but the query has a table of PostgreSQL."""
+        """Whether an expression depends on a column of PostgreSQL. count(*) is assumed to, although it names none."""
         if id(node) not in self._values:
             return False
         parts = self._trees.parts_of(self._values[id(node)])

@@ -1,4 +1,10 @@
-"""Translates an expression, from its operands upwards."""
+"""Rewrites an expression so that DuckDB treats PostgreSQL's values in it as PostgreSQL does.
+
+It works from the operands upwards. Each gives a `Value`: its new tree and its *meaning*, such as "text that is a
+`citext`" (`../meaning.py`). If `mail` is such a column, `coalesce(mail, '')` passes the meaning on, and `mail = 'A'`
+becomes `lower(mail) = lower('A')`. This file has a method for each class of node. The rules for each meaning are in
+`comparisons.py`, `numbers.py` and `calls.py`.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +21,7 @@ from .values import Value, meanings_of, trees_of
 
 # A translated query, and its columns.
 Result = tuple[Tree, list[Column]]
-# In WITHIN GROUP, their values are what they are ordered by.
+# These aggregate the values that WITHIN GROUP orders them by, so no sort key can replace those.
 _ORDERED_SETS = ('quantile_disc', 'quantile_cont', 'mode')
 
 
@@ -71,16 +77,17 @@ class Expressions:
 
     def _column(self, node: Tree, scope: Scope) -> Value:
         names = node['column_names']
-        column, count = scope.find(names) or (None, 0)
-        if column is None:
+        found = scope.find(names)
+        if found is None:
             return Value(node)
+        column, length = found
+        if length != len(names):  # The remaining names select a field of the column.
+            meaning = column.value.meaning
+            return Value(node, meaning and replace(meaning, kind='text'), column.value.origins)
         tree = column.value.tree
-        if count == len(names):
-            is_named = tree['class'] == 'COLUMN_REF' and column.table
-            return column.value.of({**tree, **node} if is_named else {**tree, 'alias': node.get('alias', '')})
-        # The remaining names select a field of the column.
-        meaning = column.value.meaning
-        return Value(node, meaning and replace(meaning, kind='text'), column.value.origins)
+        if tree['class'] == 'COLUMN_REF' and column.table:
+            return column.value.of({**tree, **node})  # It keeps the user's spelling and position.
+        return column.value.of({**tree, 'alias': node.get('alias', '')})
 
     def _comparison(self, node: Tree, scope: Scope) -> Value:
         names = ('left', 'right') if 'left' in node else ('input', 'lower', 'upper')
@@ -120,7 +127,7 @@ class Expressions:
         return default.of({**node, 'case_checks': checks, 'else_expr': default.tree})
 
     def _cast(self, node: Tree, scope: Scope) -> Value:
-        """It is the user's choice of a meaning. A 'numeric' is cast from its text, so all its digits count."""
+        """CAST or COLLATE, which ends most meanings. A 'numeric' is cast from its text, so all its digits count."""
         value = self.value(node['child'], scope)
         tree = {**node, 'child': value.tree}
         meaning = value.meaning
@@ -150,12 +157,12 @@ class Expressions:
             is_by_value = node['distinct'] or function_name(node) in _ORDERED_SETS
             orders = self._orders(node['order_bys']['orders'], scope, is_by_value)
             call['order_bys'] = {**node['order_bys'], 'orders': orders}
-            if node['distinct'] and orders:  # DuckDB wants them to be its arguments
+            if node['distinct'] and orders:  # With DISTINCT, DuckDB requires the sort keys to equal the arguments.
                 values = [self._numbers.number(value) for value in values]
         return self._calls.call(call, values)
 
     def _orders(self, orders: Sequence[Tree], scope: Scope, is_by_value: bool) -> list[Tree]:
-        """With `is_by_value`, no key can stand in for the value."""
+        """Translates an ORDER BY in a call. With `is_by_value`, no key can stand in for a value."""
         translated = []
         for order in orders:
             value = self.value(order['expression'], scope)
@@ -166,7 +173,7 @@ class Expressions:
         return translated
 
     def _lambda(self, node: Tree, scope: Scope) -> Value:
-        if node['syntax_type'] == 'SINGLE_ARROW' and node['expr']['class'] == 'CONSTANT':  # JSON's operator
+        if node['syntax_type'] == 'SINGLE_ARROW' and node['expr']['class'] == 'CONSTANT':  # JSON's `doc -> 'name'`
             value = self.value(node['lhs'], scope)
             tree = {**node, 'lhs': value.tree}
             return value.of(tree) if value.kind == 'json' else Value(tree)
@@ -203,6 +210,7 @@ class Expressions:
         return Value({**tree, 'child': left_key, 'subquery': {**node['subquery'], 'node': query}})
 
     def _row_in(self, tree: Tree, row: Value, columns: Sequence[Value]) -> Value:
+        """`(a, b) IN (SELECT ...)`, whose fields cannot be given keys."""
         if any(value.kind == 'numeric' for value in columns):
             raise Untranslatable('a comparison of rows')
         for value in (row, *columns):

@@ -1,7 +1,10 @@
 """Finds the columns of a query that are never null, from the query as it was written.
 
-No result depends on this: it only chooses between a primary key and a unique constraint, and silences a warning. So
-whatever it does not understand may be null, and a table's NOT NULL may be dropped while the query runs.
+It starts from the tables' NOT NULL columns, and follows them through each clause. `WHERE x > 0` rules out a null x, for
+example, and a LEFT JOIN makes its right side nullable. Whatever it does not understand may be null.
+
+No result depends on this. It only chooses between a primary key and a unique constraint for a sink, and silences a
+warning about the order of nulls. So a table's NOT NULL may be dropped while the query runs.
 """
 
 from __future__ import annotations
@@ -21,14 +24,14 @@ _TOTAL = frozenset(
     'md5 date_trunc date_part time_bucket strftime year quarter month week day hour minute to_microseconds'.split()
 )
 _DIVISIONS = ('/', '//', '%')
-# These too, if their group has a row.
+# These aggregates are not null if their argument is not, and their group has a row.
 _OF_GROUPS = frozenset('sum min max avg'.split())
 _NULL_TESTS = ('OPERATOR_IS_NULL', 'OPERATOR_IS_NOT_NULL', 'COMPARE_DISTINCT_FROM', 'COMPARE_NOT_DISTINCT_FROM')
 
 
 @dataclass(frozen=True)
 class _Column:
-    """Its names are in lower case."""
+    """A column in scope, with its names in lower case."""
 
     table: str
     name: str
@@ -46,22 +49,23 @@ _Named = Mapping[str, 'Sequence[_Column] | None']
 
 
 class Nullability:
-    """`inputs` has each table by the name that the query has for it."""
+    """Analyzes a query when it is created. `inputs` has each table by the name that the query has for it."""
 
     def __init__(self, query: Tree, inputs: Mapping[str, Table]) -> None:
+        # Both have the ids of nodes.
         self._results: dict[int, Sequence[_Column] | None] = {}
         self._orders_without_nulls: set[int] = set()
         self._query(query, {name: _columns_of(table) for name, table in inputs.items()})
 
     def never_null(self, query: Tree, names: Sequence[str]) -> list[str]:
-        """Those among `names`, the result columns of the query or of one of its CTEs."""
+        """The result columns, called `names`, that are never null. `query` is the whole query or one of its CTEs."""
         columns = self._results.get(id(query))
         if columns is None or len(columns) != len(names):
             return []
         return [name for name, column in zip(names, columns) if column.is_never_null]
 
     def may_sort_nulls(self, order: Tree) -> bool:
-        """For an item of any ORDER BY in the query."""
+        """Whether an item of any ORDER BY in the query may meet a null."""
         return id(order) not in self._orders_without_nulls
 
     def _query(self, node: Tree, named: _Named) -> Sequence[_Column] | None:
@@ -101,7 +105,10 @@ class Nullability:
         return columns
 
     def _note_orders(self, clauses: Sequence[Tree], expressions: _Expressions, results: Sequence[_Column]) -> None:
-        """A name or a position stands for one of `results`, if it can. Subqueries have their own columns."""
+        """Records the sort keys in `clauses` that are never null, apart from those of subqueries.
+
+        A name or a position stands for one of `results`, if it can.
+        """
         nested: set[int] = set()
         for part in walk(clauses):
             if part.get('class') == 'SUBQUERY':
@@ -120,7 +127,8 @@ class Nullability:
         if node['type'] == 'EMPTY':
             return []
         if node['type'] == 'JOIN':
-            left, right = self._table(node['left'], named), self._table(node['right'], named)
+            left = self._table(node['left'], named)
+            right = self._table(node['right'], named)
             return None if left is None or right is None else _joined(node, left, right)
         if node['type'] == 'BASE_TABLE':
             columns = named.get(node['table_name'].lower())
@@ -174,10 +182,12 @@ class _Expressions:
         return kind == 'FUNCTION' and self._is_call_never_null(node)
 
     def _is_call_never_null(self, call: Tree) -> bool:
-        name, operands = function_name(call), arguments(call)
+        name = function_name(call)
+        operands = arguments(call)
         if name in _ALWAYS_SET:
             return True
-        is_total = name in _TOTAL or (name in _DIVISIONS and bool(constant_of(operands[-1])))
+        has_nonzero_divisor = name in _DIVISIONS and bool(constant_of(operands[-1]))
+        is_total = name in _TOTAL or has_nonzero_divisor
         has_rows = name in _OF_GROUPS and self.has_groups and not call['filter']
         return (is_total or has_rows) and all(map(self.is_never_null, operands))
 
@@ -217,7 +227,7 @@ def _united(parts: Sequence[Sequence[_Column] | None]) -> list[_Column] | None:
 
 
 def _filtered(columns: Sequence[_Column], condition: Tree | None) -> list[_Column]:
-    """A null passes neither IS NOT NULL nor a comparison."""
+    """The columns after a filter. A null passes neither IS NOT NULL nor a comparison."""
     required: list[_Column] = []
     for part in conjuncts(condition):
         if part['type'] in ('OPERATOR_IS_NOT_NULL', 'COMPARE_IN'):

@@ -1,6 +1,10 @@
-"""Compares and computes with a 'numeric', which is held as text (`read/postgres_values.py`).
+"""Rewrites comparisons and arithmetic for PostgreSQL's `numeric`, which may have more digits than DuckDB's 38.
 
-Comparisons work on the text, and are exact. Arithmetic casts it, usually to a decimal with 20 places.
+Such a value is held as text, with one spelling for each number (`read/postgres_values.py`). Its *size* is the number of
+decimal places that this text has at least. Comparisons work on the text, and are exact. Arithmetic casts it to the type
+in `Meaning.arithmetic`. For a `price` of the size 2, `price = 1.5` becomes `price = '1.50'`.
+
+In the SQL templates here, `c0` and `c1` stand for the operands.
 """
 
 from __future__ import annotations
@@ -9,6 +13,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 from decimal import Decimal
+from typing import NamedTuple
 
 from ...formats.data_types import parse_type
 from ..duckdb.errors import SqlError
@@ -32,23 +37,34 @@ _NARROW_DIGITS = 18
 
 
 def _product() -> str:
-    """With A and B as the nearest integers, a * b = A * b + (a - A) * B + (a - A) * (b - B). No term overflows."""
-    a, b = 'factors[1]', 'factors[2]'
+    """SQL for the product of two wide decimals, in which no term overflows.
+
+    With A and B as the nearest integers, `a * b = A * b + (a - A) * B + (a - A) * (b - B)`.
+    """
+    a = 'factors[1]'
+    b = 'factors[2]'
     half = f'DECIMAL({DECIMAL_DIGITS_MAX},{DECIMAL_DIGITS_MAX // 2})'
-    rest, other = f'({a} - round({a})::{_WIDE})', f'({b} - round({b})::{_WIDE})'
-    terms = f'round({a}) * {b} + {rest} * round({b}) + ({rest}::{half} * {other}::{half})::{_WIDE}'
+    a_rest = f'({a} - round({a})::{_WIDE})'
+    b_rest = f'({b} - round({b})::{_WIDE})'
+    terms = f'round({a}) * {b} + {a_rest} * round({b}) + ({a_rest}::{half} * {b_rest}::{half})::{_WIDE}'
     return f'list_transform([[c0::{_WIDE}, c1::{_WIDE}]], lambda factors: {terms})[1]'
 
 
-def decimal_of(kind: str) -> tuple[int, int] | None:
-    """The precision and scale of a type of DuckDB."""
+class DecimalShape(NamedTuple):
+    precision: int
+    scale: int
+
+
+def decimal_of(kind: str) -> DecimalShape | None:
+    """The shape of a DuckDB type, or None if it is no decimal."""
     found = re.fullmatch(r'DECIMAL\((\d+),(\d+)\)', kind)
-    return (int(found[1]), int(found[2])) if found else None
+    return DecimalShape(int(found[1]), int(found[2])) if found else None
 
 
 class Numbers:
     def __init__(self, trees: Trees, findings: Findings) -> None:
-        self._trees, self._findings = trees, findings
+        self._trees = trees
+        self._findings = findings
 
     def _rewritten(self, sql: str, *operands: Tree) -> Tree:
         self._findings.is_rewritten = True
@@ -64,7 +80,7 @@ class Numbers:
         return Value(tree, replace(value.meaning, kind='decimal'), value.origins)
 
     def key(self, value: Value) -> Tree:
-        """What sorts as a 'numeric' does."""
+        """An expression that sorts a 'numeric' by its value."""
         return self.number(value).tree if value.depth else self._rewritten(sort_key('c0'), value.tree)
 
     def compared(self, values: Sequence[Value], is_order: bool) -> list[Tree]:
@@ -100,11 +116,12 @@ class Numbers:
         may_be_rounded = value.meaning is not None and value.meaning.arithmetic
         if may_be_rounded or not _is_exact(kind):
             return None
-        is_fraction = shape and shape[0] == shape[1]  # which DuckDB writes as .5
+        is_fraction = shape and shape.precision == shape.scale  # DuckDB writes these as .5, without the zero.
         text = "regexp_replace(c0::VARCHAR, '^(-?)\\.', '\\10.')" if is_fraction else 'c0::VARCHAR'
         return self._rewritten(as_numeric(text, size), value.tree)
 
     def _constant(self, value: Value, size: int) -> Tree | None:
+        """A literal as the text of a 'numeric' of this size. None for any other expression."""
         if value.is_null:
             return value.tree
         text = literal_of(value.tree)[1].strip()
@@ -118,7 +135,7 @@ class Numbers:
         return self._rewritten(literal(f'{whole}.{fraction}' if fraction else whole))
 
     def united(self, values: Sequence[Value]) -> list[Value]:
-        """Values of which one is chosen, as in CASE. They stay text if they all can."""
+        """Gives one type to values of which one is chosen, as in CASE. They stay text if they all can."""
         numerics = set(_numeric_meanings(values))
         if len(numerics) != 1:
             return self.aligned(values)
@@ -137,7 +154,10 @@ class Numbers:
         return [Value(text, meaning, origins) for text in texts]
 
     def aligned(self, values: Sequence[Value]) -> list[Value]:
-        """As numbers with one scale, because DuckDB would round them to that of the one with the most whole digits."""
+        """Casts values to numbers with the largest of their scales.
+
+        DuckDB would instead round them to make room for the most whole digits.
+        """
         numbers = [self.number(value) for value in values]
         meaning = computed_meaning(numbers)
         trees = trees_of(numbers)
@@ -155,7 +175,7 @@ class Numbers:
             if kind in _FLOATS:
                 return trees  # DuckDB converts them all to that type
             if shape := decimal_of(kind):
-                scale = max(scale, shape[1])
+                scale = max(scale, shape.scale)
         wide = f'DECIMAL({DECIMAL_DIGITS_MAX},{scale})'
         scaled = []
         for tree, kind in zip(trees, kinds):
@@ -174,7 +194,7 @@ class Numbers:
         return self._rewritten(re.sub(r'[$,]', '', text))
 
     def product(self, left: Value, right: Value) -> Tree | None:
-        """That of two decimals, if DuckDB's own would overflow for ordinary values."""
+        """The product of two decimals. None unless DuckDB's own would overflow for ordinary values."""
         left_shape = decimal_of(self._trees.type_of(left.tree))
         right_shape = decimal_of(self._trees.type_of(right.tree))
         if left_shape is None or right_shape is None:
@@ -190,7 +210,7 @@ class Numbers:
 
 
 def computed_meaning(operands: Sequence[Value]) -> Meaning | None:
-    """That of a number which is computed from these."""
+    """The meaning of a number that is computed from these operands."""
     numbers = [meaning for meaning in meanings_of(operands) if meaning.is_number]
     if not numbers:
         return None

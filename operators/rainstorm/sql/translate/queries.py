@@ -1,4 +1,9 @@
-"""Translates a query with its CTEs and set operations, and lists the columns of its result."""
+"""Translates a query with its CTEs and set operations, and lists the columns of its result.
+
+To *translate* is to rewrite a syntax tree so that DuckDB treats PostgreSQL's values as PostgreSQL does
+(`translation.py`). Each column carries its *meaning*, such as "text that is an enum", to the queries that read it. If a
+UNION combines a `numeric`, which is held as text, with an integer, one of its parts must convert the column.
+"""
 
 from __future__ import annotations
 

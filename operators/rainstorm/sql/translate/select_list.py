@@ -1,4 +1,8 @@
-"""The select list of a query, to which GROUP BY, ORDER BY and DISTINCT ON can refer by position or by name."""
+"""The select list of a query, to which GROUP BY, ORDER BY and DISTINCT ON can refer by position or by name.
+
+A query over PostgreSQL's values is *translated*: `ORDER BY 2` needs a sort key if the second item is an enum, for
+example (`selects.py`). This file expands stars, resolves such references as DuckDB does, and preserves column names.
+"""
 
 from __future__ import annotations
 

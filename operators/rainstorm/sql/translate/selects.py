@@ -1,4 +1,4 @@
-"""Translates the clauses of a single SELECT.
+"""Rewrites the clauses of a single SELECT, so that DuckDB groups and sorts PostgreSQL's values as PostgreSQL does.
 
 A clause that groups or sorts gets a key in place of the value. If `mail` is a `citext`,
 
@@ -67,7 +67,7 @@ class Selects:
         return SelectList(items, values), scope
 
     def _grouping(self, node: Tree, selected: SelectList, scope: Scope) -> tuple[Tree, frozenset[str]]:
-        """The members of the node that make up its GROUP BY, and `Scope.grouped`."""
+        """The node's new members for GROUP BY, and the `identity` of each group that a key has replaced."""
         is_by_all = node['aggregate_handling'] == GROUP_BY_ALL
         if is_by_all:
             groups = [value for value in selected.values if _is_group(value.tree)]
@@ -144,7 +144,7 @@ class Selects:
         return [self._trees.expression(str(index + 1)) for index in range(len(selected.items))]
 
     def _key(self, node: Tree, key_of: Callable[[Value], Tree], selected: SelectList, scope: Scope) -> Tree:
-        """A reference to an item stays as it was written, if that item is its own key."""
+        """The key for a term of ORDER BY or DISTINCT ON. A reference to an item that needs none stays as written."""
         item = selected.find(node)
         if item is None:
             return key_of(self._expressions.value(node, scope))

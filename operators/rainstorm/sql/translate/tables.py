@@ -1,4 +1,9 @@
-"""Translates a FROM clause, and lists its columns."""
+"""Translates a FROM clause, and lists its columns with what they mean in PostgreSQL.
+
+To *translate* is to rewrite a syntax tree so that DuckDB treats PostgreSQL's values as PostgreSQL does
+(`translation.py`). If `mail` is a `citext`, `a JOIN b USING (mail)` becomes
+`a JOIN b ON lower(a.mail) = lower(b.mail)`.
+"""
 
 from __future__ import annotations
 
@@ -119,7 +124,7 @@ class Tables:
     def _using(
         self, join: Tree, shared: Sequence[str], left_columns: list[Column], right_columns: list[Column]
     ) -> tuple[Tree, list[Column], list[Column]]:
-        """Becomes ON, so that the columns can be compared by their keys. One of each pair stands for both."""
+        """Turns USING into ON, so that keys can be compared. Each pair of columns is hidden behind a merged one."""
         conditions = []
         for name in shared:
             left = visible_column(left_columns, name)

@@ -1,4 +1,12 @@
-"""Translates a whole query, and completes its plan with what that has found."""
+"""Rewrites a query so that DuckDB treats PostgreSQL's values as PostgreSQL does. This is the entry to the folder.
+
+DuckDB holds an enum, a `citext` or an unlimited `numeric` as text. The *meaning* of a column says what it really is
+(`../meaning.py`). `translate` traces such columns through the query and rewrites their uses, so that `ORDER BY status`
+sorts by the position of the label, for example. If they cannot be traced, it only casts each `numeric` at its table.
+
+After compilation, `Translation.complete` tells the plan which input values to check and how to write its results, and
+adds a warning wherever a result may still differ from PostgreSQL's.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +38,7 @@ Inputs = Mapping[str, tuple[str, Table]]
 
 
 def stored_table(table: Table) -> Table:
-    """With the types in which a query holds the values."""
+    """The table with the types in which a query holds its values."""
     columns = dict(table.columns)
     for name, meaning in table.meanings.items():
         if meaning.kind == 'numeric':
@@ -46,16 +54,18 @@ def _in_lists(kind: str, depth: int) -> str:
 
 @dataclass(frozen=True)
 class Translation:
-    """`results` has the meaning of each result column, if known, and `declared` its type without any meanings."""
-
     query: Tree
     original: Tree
     tables: Mapping[str, Table]
     findings: Findings
+    # The meaning of each result column. None if the columns could not be traced.
     results: Sequence[Meaning | None] | None
+    # The type that each result column would have without any meanings.
     declared: Sequence[str]
-    views: Sequence[str] = ()  # those among `tables` that are followed views, and so no inputs of the plan
-    view_inputs: Sequence[str] = ()  # those that only these views read
+    # The `tables` that are views in PostgreSQL, and so no inputs of the plan.
+    views: Sequence[str] = ()
+    # The tables that only those views read.
+    view_inputs: Sequence[str] = ()
 
     def complete(self, plan: Plan) -> None:
         for table in plan.inputs:
@@ -73,12 +83,12 @@ class Translation:
         """An input gets only the meanings for which it must convert or check its values."""
         if meaning.depth:
             meaning = with_array_uses(meaning, self.original, name)
-            if table.name in self.view_inputs:  # its SQL takes each array for a plain list
+            if table.name in self.view_inputs:  # The SQL of a view treats each array as a plain list.
                 meaning = replace(meaning, needs_bounds=True, is_iterated=True)
         if (table.name, name) in self.findings.limited:
             table.meanings[name] = meaning
         elif meaning.is_number or meaning.is_marked:
-            # The query depends on neither limit, so no value is checked against them.
+            # The query neither computes with it nor sorts by its labels, so no value needs to fit those.
             table.meanings[name] = replace(meaning, arithmetic='', labels=())
 
     def _add_result_meanings(self, plan: Plan) -> None:
@@ -110,13 +120,16 @@ class Translation:
         ]
 
     def _written(self, meaning: Meaning, stored: str, position: int) -> Meaning | None:
-        """A number that has more decimal places only for its arithmetic is written without those zeros."""
+        """The meaning with which a result column of the type `stored` is written, if it needs one.
+
+        A number that has gained decimal places only for its arithmetic is written without those zeros.
+        """
         if meaning.kind == 'numeric' or not meaning.is_number:
             return meaning if meaning.depth == stored.count('[]') else None
         shape = decimal_of(stored.replace('[]', ''))
         declared = decimal_of(self.declared[position].replace('[]', '')) if self.declared else None
-        size = declared[1] if declared else DEFAULT_SCALE
-        if shape is None or shape[1] < SCALE_MAX or shape[1] <= size:
+        size = declared.scale if declared else DEFAULT_SCALE
+        if shape is None or shape.scale < SCALE_MAX or shape.scale <= size:
             return None
         arithmetic = f'decimal({DECIMAL_DIGITS_MAX},{SCALE_MAX})'
         return Meaning('numeric', 'numeric', stored.count('[]'), size=size, arithmetic=arithmetic)
@@ -125,7 +138,9 @@ class Translation:
 def translate(
     database: Database, syntax: Syntax, query: Tree, inputs: Inputs, declared: Sequence[tuple[str, ...]]
 ) -> Translation:
-    """`inputs` have been through `stored_table`. `declared` describes the query before that; empty if it was invalid.
+    """Translates a query over `inputs`, which have been through `stored_table`.
+
+    `declared` has the name and type of each result column before that. It is empty if the query did not bind then.
 
     Raises:
         SqlError: The query compares an enum with a value that it does not have.
@@ -162,7 +177,7 @@ def _columns(trees: Trees, name: str, table: Table) -> list[Column]:
 
 
 def _converted_at_once(trees: Trees, query: Tree, inputs: Inputs, findings: Findings) -> Tree:
-    """A query whose columns cannot be traced reads each 'numeric' as a number, and may do anything with text."""
+    """The fallback: casts each 'numeric' where its table is read, and warns about other columns with a meaning."""
     sources = {}
     named: set[str] = set()
     reads_all = False
@@ -172,12 +187,16 @@ def _converted_at_once(trees: Trees, query: Tree, inputs: Inputs, findings: Find
     for alias, (name, table) in inputs.items():
         casts = []
         for column in _columns(trees, name, table):
-            meaning, spelled = column.value.meaning, identifier(column.name)
-            if meaning is not None and meaning.kind == 'numeric':
+            meaning = column.value.meaning
+            if meaning is None:
+                continue
+            if meaning.kind == 'numeric':
                 findings.limited |= column.value.origins
                 findings.rounded |= column.value.origins
-                casts.append(f'{spelled}::{sql_type(meaning.arithmetic)}{"[]" * meaning.depth} AS {spelled}')
-            elif meaning is not None and not meaning.is_number and (reads_all or column.name.lower() in named):
+                spelled = identifier(column.name)
+                kind = sql_type(meaning.arithmetic) + '[]' * meaning.depth
+                casts.append(f'{spelled}::{kind} AS {spelled}')
+            elif not meaning.is_number and (reads_all or column.name.lower() in named):
                 findings.differs(column.value, 'may compare')
         if casts:
             sources[alias] = trees.query(f'SELECT * REPLACE ({commas(casts)}) FROM {alias}')

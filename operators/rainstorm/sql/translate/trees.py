@@ -1,4 +1,9 @@
-"""Builds the syntax trees of a translation, and finds their types."""
+"""Builds the syntax trees that `translation.py` puts into a query, and finds the types of expressions.
+
+DuckDB reports only the types of a whole query's results. So each column reference is *marked* with the number of its
+*definition*, which is a type or the expression that computes it. The type of `price * 2` is then found by asking for
+that of `NULL::DECIMAL(9,2) * 2`. `unmarked` removes the marks at the end.
+"""
 
 from __future__ import annotations
 
@@ -24,13 +29,14 @@ class Untranslatable(Exception):
 
 class Trees:
     def __init__(self, database: Database, syntax: Syntax) -> None:
-        self._database, self.syntax = database, syntax
+        self._database = database
+        self.syntax = syntax
         self._templates: dict[str, Tree] = {}
         self._definitions: list[Tree | str] = []
-        self._written: list[Tree | str] = []  # the same, before their types took their place
+        self._types: dict[int, str] = {}  # of the definitions, as far as they have been asked for
 
     def query(self, sql: str) -> Tree:
-        """Its nodes have no place, so that no error points into the user's query for them."""
+        """Parses generated SQL. Its nodes get no positions, which would point into the user's query."""
         if sql not in self._templates:
             self._templates[sql] = _without(self.syntax.parse(sql), _PLACE)
         return self._templates[sql]
@@ -47,7 +53,6 @@ class Trees:
     def define(self, definition: Tree | str) -> int:
         """Registers a column by its expression or its type, which is '' if it is unknown."""
         self._definitions.append(definition)
-        self._written.append(definition)
         return len(self._definitions) - 1
 
     def type_of(self, tree: Tree) -> str:
@@ -68,18 +73,22 @@ class Trees:
 
     def resolved(self, tree: Tree) -> Tree:
         """The expression, or the column of a table, that a reference stands for."""
-        while _DEFINITION in tree and not isinstance(written := self._written[tree[_DEFINITION]], str):
-            tree = written
+        while _DEFINITION in tree:
+            definition = self._definitions[tree[_DEFINITION]]
+            if isinstance(definition, str):
+                break
+            tree = definition
         return tree
 
     def parts_of(self, tree: Tree) -> Iterator[Tree]:
-        """Its nodes, and those of the expressions that it refers to."""
-        waiting, visited = [tree], set()
+        """The nodes of an expression, and of all expressions that its columns stand for."""
+        waiting = [tree]
+        visited = set()
         while waiting:
             for node in walk(waiting.pop()):
                 yield node
                 number = node.get(_DEFINITION)
-                if number is not None and number not in visited and not isinstance(self._written[number], str):
+                if number is not None and number not in visited and not isinstance(self._definitions[number], str):
                     visited.add(number)
                     waiting.append(self.resolved(node))
 
@@ -88,12 +97,14 @@ class Trees:
         return tree.get(_DEFINITION) in definitions
 
     def _defined_type(self, number: int) -> str:
-        definition = self._definitions[number]
-        kind = self._definitions[number] = definition if isinstance(definition, str) else self.type_of(definition)
-        return kind
+        if number not in self._types:
+            definition = self._definitions[number]
+            self._types[number] = definition if isinstance(definition, str) else self.type_of(definition)
+        return self._types[number]
 
 
 def defined(node: Tree, definition: int) -> Tree:
+    """A copy of a node that is marked with a number from `Trees.define`."""
     return {**node, _DEFINITION: definition}
 
 
