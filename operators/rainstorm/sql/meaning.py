@@ -11,7 +11,8 @@ from .duckdb.types import DECIMAL_DIGITS_MAX, DataType, decimal_shape
 
 # The decimal places with which a query computes. PostgreSQL gives 1 / 3.0 as many.
 SCALE_MAX = 20
-# In place of a wider type for its column, a value asks for one for arithmetic, or for more labels.
+# A value that does not fit asks for a wider column type. With these prefixes, it asks instead for a wider type for
+# arithmetic, or for more enum labels.
 REQUEST = 'meaning '
 LABELS_REQUEST = f'{REQUEST}labels '
 _MEMBERS = {'isInexact': 'is_inexact', 'textCollation': 'text_collation'}
@@ -73,13 +74,14 @@ class Meaning:
         return self.is_json or self.depth > 0
 
     def of_column(self, declared: str) -> Meaning:
-        """A decimal is a 'numeric' if DuckDB has no type for all values of the declared one."""
+        """The meaning for a column of this type. A decimal with more digits than DuckDB has becomes a 'numeric'."""
         if self.kind != 'decimal':
             return self
         data_type = parse_type(declared)
         while data_type[0] == 'list':
             data_type = data_type[1]
-        (_, digits, scale), size = data_type, decimal_shape(data_type)[1]
+        _, digits, scale = data_type
+        _, size = decimal_shape(data_type)
         if digits is not None and digits <= DECIMAL_DIGITS_MAX:
             return replace(self, size=size)
         scale = SCALE_MAX if scale is None else min(scale, SCALE_MAX)
@@ -93,7 +95,7 @@ class Meaning:
 
 
 def json_meanings(columns: Mapping[str, str]) -> dict[str, Meaning]:
-    """For the columns with JSON at any depth. It compares as text, but its null still differs from NULL."""
+    """A meaning for each column with JSON at any depth, so that JSON's null stays distinct from NULL."""
     return {name: Meaning('plain', 'json') for name, kind in columns.items() if _has_json(parse_type(kind))}
 
 

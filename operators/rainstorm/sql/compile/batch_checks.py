@@ -5,29 +5,25 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ..duckdb.errors import DuckError
-from ..duckdb.text import (
-    columns,
-    commas,
-    hashed,
-    parameter,
-)
+from ..duckdb.text import columns, commas, hashed, parameter
 from ..plan import Input
 from .relation import Step, Term
 
 
 def add_checks(source: Input, term: Term, steps: list[Step], types_of: Callable[[str], list[str]]) -> None:
-    """Lets `absorb` find the rows of a batch that fail one of the steps."""
+    """Adds to `source` a check that fails if any row fails the steps, and queries for the numbers of those rows."""
     if not any(step.can_fail for step in steps):
         return
     # A later filter stays even if it cannot fail, because DuckDB may apply it first.
     while steps[-1].only_copies:
         steps.pop()
     width = len(source.columns)
-    # The further column is that of `numbered`. A join with constants may have one of the same name.
+    # A step may read the row's number (`sources.numbered`). A join with constants may have a column of the same name.
     number = [] if source.changing else [f'n AS c{width}']
-    selected = commas(columns(width), number, 'n AS w')
+    selected = commas(columns(width), number, 'n AS w')  # Steps pass the weight on, so it can carry the number too.
     batch = f'SELECT {selected} FROM {parameter(f"batch{term.table}")}'
-    batch += ' WHERE is_put' * source.changing
+    if source.changing:
+        batch += ' WHERE is_put'
     if source.changing or term.causes:  # otherwise the insertion itself runs them
         rows = batch
         for step in steps:

@@ -18,7 +18,7 @@ _CLAUSES = ('select_list', 'where_clause', 'group_expressions', 'having', 'quali
 
 def with_pinned_markers(syntax: Syntax, query: Tree) -> Tree:
     enriched = _enriched_ctes(query)
-    template = syntax.parse(f"SELECT {MARKER}(c0, c1 || (SELECT '{_PIN}'))")['select_list'][0]
+    template = syntax.expression(f"{MARKER}(c0, c1 || (SELECT '{_PIN}'))")
 
     def pin(node: Tree) -> Tree | None:
         if not is_marker(node):

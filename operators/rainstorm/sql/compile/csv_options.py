@@ -44,7 +44,8 @@ def source_options(call: Tree) -> dict[str, Any]:
 
 
 def _arguments(call: Tree, known: dict[str, tuple[type, ...]], usage: str) -> tuple[str, dict[str, Any]]:
-    function, given = function_name(call), call['arguments']
+    function = function_name(call)
+    given = call['arguments']
     path = constant_of(given[0]['expression']) if given and not given[0]['name'] else None
     if not isinstance(path, str):
         raise ValueError(f'{function}() needs a path in quotes; {usage}')
@@ -52,11 +53,14 @@ def _arguments(call: Tree, known: dict[str, tuple[type, ...]], usage: str) -> tu
 
 
 def _options(call: Tree, known: dict[str, tuple[type, ...]], usage: str) -> dict[str, Any]:
-    function, options = function_name(call), dict[str, Any]()
+    function = function_name(call)
+    options: dict[str, Any] = {}
     for argument in call['arguments'][1:]:
-        name, node = argument['name'].lower(), argument['expression']
+        name = argument['name'].lower()
+        node = argument['expression']
         if not name and node['type'] == 'COMPARE_EQUAL':  # header = true
-            name, node = '.'.join(node['left'].get('column_names', ())).lower(), node['right']
+            name = '.'.join(node['left'].get('column_names', ())).lower()
+            node = node['right']
         value = constant_of(node)
         if name in options or type(value) not in known.get(name, ()):
             problem = f'{function}() has an unknown, repeated or invalid option {name or "without a name"}'

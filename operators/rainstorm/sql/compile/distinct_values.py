@@ -26,9 +26,9 @@ from .rules import concatenate, distinct_operator
 def with_distinct_values(
     builder: Builder, rows: Relation, groups: int, positions: Sequence[int], keeps_rows: bool
 ) -> Relation:
-    """Appends a column for each of `positions`, which has each value once for each group, in further rows.
+    """Adds a column for each of `positions`, and further rows in which it has each value once for each group.
 
-    Without `keeps_rows` the others are left out, because no aggregate reads them.
+    Without `keeps_rows` the original rows are left out, because no aggregate reads them.
     """
     values = _distinct(builder, side_by_side(rows, groups, [[position] for position in positions]))
     labels = [*rows.labels, *values.labels[groups:]]
@@ -41,7 +41,8 @@ def with_distinct_values(
 
 def _distinct(builder: Builder, parts: Relation) -> Relation:
     values = parts.rearranged(Step(tuple(parts.columns[:-1])), parts.labels[:-1])
-    names, variants = values.columns, builder.variants(values)
+    names = values.columns
+    variants = builder.variants(values)
     terms = tuple(replace(term, query=consolidated(term.query, names, variants)) for term in values.terms)
 
     def difference(rows: str) -> str:

@@ -56,7 +56,7 @@ def _joined(table: Tree) -> list[Tree]:
 
 
 def _stars(tree: Any) -> Iterator[Tree]:
-    """Those of a subquery belong to its own tables."""
+    """The stars in a select list, without those of subqueries, which belong to other tables."""
     if isinstance(tree, list):
         for item in tree:
             yield from _stars(item)

@@ -13,7 +13,7 @@ def inputs_of(bound: BoundQuery, used: Sequence[set[int]]) -> tuple[list[Input],
     """The input of each table, and the positions of its columns in that table. `used` has those that the plan reads."""
     numbers = {name: number for number, name in enumerate(bound.tables)}
     references = bound.query.references.values()
-    # By the number of an input of late rows, that of its timed table. Both have the columns that either needs.
+    # Maps the number of each input of late rows to that of its timed table. Both get the columns that either needs.
     timed = {numbers[table.name]: numbers[table.late_of] for table in references if table.late_of}
     used = list(used)
     for late_rows, origin in timed.items():

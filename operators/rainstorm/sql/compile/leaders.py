@@ -1,4 +1,8 @@
-"""The rules for top-N of changing rows, which `tiers.py` keeps in order."""
+"""The rules for top-N of rows that can be deleted.
+
+`tiers.py` keeps the first rows of each key in a small store, the *head*. These rules make an operator read only that,
+instead of all rows of the key. ../README.md defines the notation of the formulas.
+"""
 
 from __future__ import annotations
 
@@ -49,11 +53,13 @@ def with_tied_leaders(
 
         all(C)[SELECT hash(v) AS h FROM net(all(H)) QUALIFY rank() OVER (ORDER BY v) <= 3]
     """
-    key, expressions = [f'c{n}' for n in operator.key], [expression for expression, _ in orders]
+    key = [f'c{n}' for n in operator.key]
+    expressions = [expression for expression, _ in orders]
     variants = variants_of(expressions, builder.expression_types(rows, expressions))
     # 0.0 and -0.0 are two rows of V with one rank. An interval may have any number of such forms.
     has_few_forms = all(variant.startswith('signbit(') for variant in variants)
-    if not (has_few_forms and _applies(builder, rows, operator.key, count << len(variants))):
+    value_count = count * 2 ** len(variants)
+    if not (has_few_forms and _applies(builder, rows, operator.key, value_count)):
         return operator
     values = rows.then(Step((*key, *expressions)))
     own_key = columns(len(key))
@@ -63,7 +69,7 @@ def with_tied_leaders(
         store = builder.store(rows, [*key, *expressions], shared_key=key)
         builder.notes.stores[store.name].title = 'rows'
         stored = replace(values, terms=tuple(term.then(Step((*key, *expressions))) for term in store.changes()))
-        head = tiered(builder, stored, Ranking(range(len(key)), order, count << len(variants)), 'values')
+        head = tiered(builder, stored, Ranking(range(len(key)), order, value_count), 'values')
         changed = f'SELECT {hashed(key)} AS h FROM ({store.new})'
         candidates = expanded(head.merge(with_keys_of(head.all, changed)))
         partition = f'PARTITION BY {commas(own_key)} ' if key else ''

@@ -15,7 +15,7 @@ _NUMBER_TYPES = r'DOUBLE|FLOAT\d?|REAL|DEC(IMAL)?|NUMERIC|LONG|SHORT|SIGNED|U?(T
 
 
 def cast_texts(query: Tree, table: Table) -> list[str]:
-    """Names are matched in any scope."""
+    """The text columns of a table that the query casts to a number. Names are matched in any scope."""
     texts = [name for name, kind in table.columns.items() if kind == 'string']
     if not texts:
         return []

@@ -53,7 +53,7 @@ def timed_like(sql: str, tables: Mapping[str, Table], like: Plan) -> Mapping[str
 
 
 def result_floors(result: Relation, names: Sequence[str]) -> dict[str, list[tuple[int, str]]]:
-    """The `Plan.floors`. A change may retract a row of any time."""
+    """The value of `Plan.floors`. Results that change have none, because a row of any time may be retracted."""
     if not result.append_only:
         return {}
     return {name: list(result.floors[n].bounds) for n, name in enumerate(names) if n in result.floors}

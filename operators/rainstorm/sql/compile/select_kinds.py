@@ -3,11 +3,7 @@
 from __future__ import annotations
 
 from ..duckdb.functions import AGGREGATES, ORDER_SENSITIVE
-from ..duckdb.syntax import (
-    Tree,
-    function_name,
-    walk,
-)
+from ..duckdb.syntax import Tree, function_name, walk
 from .clock_calls import has_marker
 from .sliding import is_unnest
 

@@ -12,7 +12,7 @@ from ..plan import Table
 
 
 def readable_columns(query: Tree, table: Table) -> set[int]:
-    """The positions of those that the query names, and of those without a meaning. There is at least one."""
+    """The positions of the columns that the query names, or that have no PostgreSQL meaning. There is at least one."""
     names: set[str] = set()
     bare_names = set()
     table_names = set()

@@ -34,9 +34,11 @@ class Versions:
 
         Among equal times, that is the row which the join picks.
         """
-        right, has_passed = self.right, self.floor.exceeds(self.time, BEFORE)
+        right = self.right
+        has_passed = self.floor.exceeds(self.time, BEFORE)
         order = commas(f'{self.time} DESC', right.columns, builder.variants(right))
-        window = f'{"PARTITION BY " * bool(key)}{commas(key)} ORDER BY {order}'
+        partition = f'PARTITION BY {commas(key)}' if key else ''
+        window = f'{partition} ORDER BY {order}'
 
         def latest(rows: str) -> str:
             return f'SELECT * FROM ({rows}) QUALIFY row_number() OVER ({window}) = 1'
@@ -44,10 +46,9 @@ class Versions:
         recent = builder.store(right, key, dead=has_passed)
         live = f'{recent.all} WHERE NOT {has_passed}'
         passing = Term(latest(f'{live} AND {self.floor.exceeds(self.time, NOW)}'), frozenset({TIME}))
-        settled = builder.store(Relation((passing,), right.labels, True), key, merge=latest, dead=dead)
-        titles = {recent.name: 'recent versions', settled.name: 'latest older versions'}
-        for name, title in titles.items():
-            builder.notes.stores[name].title = title
+        settled = builder.store(Relation((passing,), right.labels, append_only=True), key, merge=latest, dead=dead)
+        builder.notes.stores[recent.name].title = 'recent versions'
+        builder.notes.stores[settled.name].title = 'latest older versions'
         return union_all([settled.old, live])
 
 

@@ -65,7 +65,10 @@ def _open_all() -> None:
 
 
 def _open() -> c_void_p:
-    library, instance, config, error = load_library(), c_void_p(), c_void_p(), c_char_p()
+    library = load_library()
+    instance = c_void_p()
+    config = c_void_p()
+    error = c_char_p()
     library.duckdb_create_config(byref(config))
     try:
         for name, value in _SETTINGS.items():

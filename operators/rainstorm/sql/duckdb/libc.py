@@ -6,7 +6,10 @@ import ctypes
 import functools
 import sys
 
-_TRIM_THRESHOLD, _TOP_PAD, _MMAP_THRESHOLD = -1, -2, -3
+# The parameters of mallopt().
+_TRIM_THRESHOLD = -1
+_TOP_PAD = -2
+_MMAP_THRESHOLD = -3
 # The largest block that malloc can keep in its heap.
 _HEAP_BLOCK_BYTES_MAX = 32 << 20
 
@@ -16,7 +19,8 @@ def _library() -> ctypes.CDLL | None:
     library = ctypes.CDLL(None) if sys.platform == 'linux' else None
     if library is None or not hasattr(library, 'gnu_get_libc_version'):
         return None
-    library.memmem.restype, library.memmem.argtypes = ctypes.c_void_p, [ctypes.c_char_p, ctypes.c_size_t] * 2
+    library.memmem.restype = ctypes.c_void_p
+    library.memmem.argtypes = [ctypes.c_char_p, ctypes.c_size_t] * 2
     return library
 
 

@@ -30,8 +30,10 @@ def fetch_rows(result: Result) -> list[tuple[Any, ...]]:
 
 def _cells(chunk: c_void_p, index: int, kind: int) -> list[Any]:
     library = load_library()
-    vector, count = library.duckdb_data_chunk_get_vector(chunk, index), library.duckdb_data_chunk_get_size(chunk)
-    validity, data = library.duckdb_vector_get_validity(vector), library.duckdb_vector_get_data(vector)
+    vector = library.duckdb_data_chunk_get_vector(chunk, index)
+    count = library.duckdb_data_chunk_get_size(chunk)
+    validity = library.duckdb_vector_get_validity(vector)
+    data = library.duckdb_vector_get_data(vector)
     rows = list(range(count))  # those that are not null; the memory of the others is undefined
     if validity:
         mask = ctypes.string_at(validity, (count + 7) // 8)

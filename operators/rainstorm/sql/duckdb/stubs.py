@@ -19,7 +19,8 @@ def register_condition(database: Database, name: str) -> None:
     call = _CALL(lambda info, *_: library.duckdb_scalar_function_set_error(c_void_p(info), problem))
     handle = c_void_p(library.duckdb_create_scalar_function())
     library.duckdb_scalar_function_set_name(handle, name.encode())
-    parameter, result = library.duckdb_scalar_function_add_parameter, library.duckdb_scalar_function_set_return_type
+    parameter = library.duckdb_scalar_function_add_parameter
+    result = library.duckdb_scalar_function_set_return_type
     for declare, code in ((parameter, ANY), (parameter, VARCHAR), (result, BOOLEAN)):
         kind = c_void_p(library.duckdb_create_logical_type(code))
         declare(handle, kind)

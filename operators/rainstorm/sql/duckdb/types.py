@@ -54,6 +54,7 @@ _FROM_DUCK = {duck: kind for kind, duck in _TO_DUCK.items()} | {
 INTEGERS = frozenset(duck for duck, kind in _FROM_DUCK.items() if re.fullmatch(r'u?int\d+|integer', kind)) - {'BIGNUM'}
 # Parquet would round these: it stores a HUGEINT as a double, and an interval in milliseconds.
 _INEXACT_IN_PARQUET = ('HUGEINT', 'UHUGEINT', 'BIGNUM', 'INTERVAL', 'BIT', 'TIME WITH TIME ZONE', 'TIMESTAMPTZ_NS')
+# A quoted name, a string, the brackets of a list, a word or a punctuation mark.
 _TOKEN = re.compile(r""""(?:[^"]|"")*"|'(?:[^']|'')*'|\[\d*\]|\w+|\S""")
 
 
@@ -124,20 +125,27 @@ def parse_duck(text: str) -> DuckType:
 
 
 def _read(tokens: list[str]) -> DuckType:
+    """Takes one type off `tokens`, a stack with the next token last. A `)` at its bottom ends the outermost type."""
     kind = tokens.pop()
     duck: DuckType
     if kind in ('STRUCT', 'UNION', 'MAP', 'TUPLE') and tokens[-1] == '(':
-        names, members = [], []
+        names = []
+        members = []
         while tokens.pop() != ')':
             if kind in ('STRUCT', 'UNION'):
                 name = tokens.pop()
                 names.append(name[1:-1].replace('""', '"') if name[0] == '"' else name)
             members.append(_read(tokens))
-        duck = (kind, *members) if kind == 'MAP' else (kind, dict(zip(names, members)) if names else members)
+        if kind == 'MAP':
+            duck = (kind, *members)
+        elif names:
+            duck = (kind, dict(zip(names, members)))
+        else:
+            duck = (kind, members)
     else:
-        while tokens[-1][0].isalpha():
+        while tokens[-1][0].isalpha():  # TIME WITH TIME ZONE
             kind += f' {tokens.pop()}'
-        if tokens[-1] == '(':
+        if tokens[-1] == '(':  # DECIMAL(9,2)
             while not kind.endswith(')'):
                 kind += tokens.pop()
         duck = (kind,)
