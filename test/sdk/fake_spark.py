@@ -16,8 +16,8 @@ from rainstorm.graph.nodes import Sink
 from rainstorm.hosts.tables import with_partitions
 from rainstorm.spark.dataflow import Dataflow
 from rainstorm.spark.driver import list_inputs
+from rainstorm.spark.job import Job
 from rainstorm.spark.reading import File, head_of
-from rainstorm.spark.tasks import Job
 from rainstorm.variables.watch import Watch
 
 

@@ -1,4 +1,12 @@
-"""Connects the parts of a graph as RDDs. They run one after another, and keep their rows on the executors' disks."""
+"""Runs the parts of a graph as Spark RDDs, on the driver.
+
+A *part* is a group of steps without a shuffle between them. For example, a filter and an aggregate become:
+
+    lines of the files -> part 1 (parse, filter) -> shuffle by key -> part 2 (aggregate) -> results
+
+The parts run one after another. Each keeps its tagged rows (`tasks.py`) on the executors' disks, from which the next
+parts, the sinks and the summary pick theirs.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +16,9 @@ from operator import itemgetter
 from ..graph.nodes import Sink
 from ..runtime.chunk import NEVER
 from . import SparkError
+from .job import Job, Summary
 from .planning import BY_KEY, MERGED, ONE_TASK, plan_for_spark, sources_of
-from .tasks import DEAD, SUMMARY, Summary, Task, run_task
+from .tasks import DEAD, SUMMARY, Task, run_task
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,12 +30,14 @@ if TYPE_CHECKING:
     from .query_plans import QueryPlans
     from .reading import File
     from .storage import Storage
-    from .tasks import Job, Row
+    from .tasks import Row
 
     Rdd = Any
 
 
 class _StoppedError(Exception):
+    """A task has reported that the run cannot continue."""
+
     def __init__(self, summary: Summary) -> None:
         self.summary = summary
 
@@ -35,7 +46,11 @@ class Dataflow:
     """`level` is the storage level of the parts' rows. Raises RefusedError if a query is invalid."""
 
     def __init__(self, graph: Graph, job: Job, context: Any, storage: Storage, level: Any) -> None:
-        self._graph, self._job, self._context, self._lines, self._level = graph, job, context, storage.lines, level
+        self._graph = graph
+        self._job = job
+        self._context = context
+        self._lines = storage.lines
+        self._level = level
         self._kept: list[Rdd] = []
         self._queries: QueryPlans | None = None
         if any(node.kind == 'sql' for node in graph.nodes):
@@ -44,6 +59,7 @@ class Dataflow:
             self._queries = query_plans.QueryPlans(graph, job, storage)
 
     def run(self) -> None:
+        """Computes all results. It starts over whenever a query needs wider types."""
         while True:
             try:
                 self._run_parts()
@@ -57,15 +73,17 @@ class Dataflow:
             self._queries.widen(summary)
 
     def _run_parts(self) -> None:
-        self._shared = self._context.broadcast(self._job)
+        self._broadcast_job = self._context.broadcast(self._job)
         self._parts = plan_for_spark(self._graph, self._job.is_short, self._job.sharing)
         self.rows: dict[Part, Rdd] = {}
         self.summary = Summary()
         self.summary.result_types.update(self._job.result_types)
         for place, part in enumerate(self._parts):
-            self.rows[part] = self._computed(self._shuffle(place, part) if part.inputs else self._read(place, part))
+            rows = self._shuffle(place, part) if part.inputs else self._read(place, part)
+            self.rows[part] = self._computed(rows)
 
     def _computed(self, rows: Rdd) -> Rdd:
+        """Runs the tasks of `rows` now, and keeps their output."""
         self._kept.append(rows.persist(self._level))
         self.summary.add(_summary_of(rows))
         return rows
@@ -75,7 +93,7 @@ class Dataflow:
             self._kept.pop().unpersist()
 
     def results(self, sink: Sink) -> Rdd:
-        """Blocks of lines."""
+        """The results for a sink, as blocks of JSON Lines."""
         return self._output(next(part for part in self._parts if sink in part.outputs), sink)
 
     def dead_letters(self) -> Rdd:
@@ -89,12 +107,12 @@ class Dataflow:
         names = [self._graph.names[source] for source in sources_of(self._graph, part)]
 
         def read(newest: dict[Any, int], wanted: Callable[[File], bool]) -> list[Rdd]:
-            task = partial(run_task, self._shared, Task.read, place, newest)
-            return [
-                self._lines(files).mapPartitionsWithIndex(partial(task, name))
-                for name in names
-                if (files := list(filter(wanted, self._job.files[name])))
-            ]
+            task = partial(run_task, self._broadcast_job, Task.read, place, newest)
+            rdds = []
+            for name in names:
+                if files := list(filter(wanted, self._job.files[name])):
+                    rdds.append(self._lines(files).mapPartitionsWithIndex(partial(task, name)))
+            return rdds
 
         has_clock = any(node.kind == 'timed' for node in part.nodes)
         first_pass = read({}, lambda file: has_clock and file.is_split)
@@ -102,24 +120,28 @@ class Dataflow:
         return self._context.union(read(newest, lambda file: True))
 
     def _shuffle(self, place: int, part: Part) -> Rdd:
+        """The rows of a part that reads other parts. The key of each block starts with its partition."""
         blocks = self._context.union([self._output(producer, part) for producer in part.inputs])
 
-        def shuffled(rows: Rdd, is_keyed: bool, work: Callable[..., Iterator[Row]], *arguments: Any) -> Rdd:
-            ordered = rows.repartitionAndSortWithinPartitions(self._job.partitions if is_keyed else 1, itemgetter(0))
-            return ordered.mapPartitionsWithIndex(partial(run_task, self._shared, work, place, *arguments))
+        def shuffled(rows: Rdd, work: Callable[..., Iterator[Row]], *arguments: Any, is_keyed: bool) -> Rdd:
+            partitions = self._job.partitions if is_keyed else 1
+            ordered = rows.repartitionAndSortWithinPartitions(partitions, itemgetter(0))
+            return ordered.mapPartitionsWithIndex(partial(run_task, self._broadcast_job, work, place, *arguments))
 
         sharing = self._job.sharing.get(self._graph.names[part.nodes[0]], ONE_TASK)
         if sharing == MERGED:
-            blocks = self._computed(shuffled(blocks, True, Task.flush_for_merge)).mapPartitions(partial(_tagged, 0))
+            results_by_key = self._computed(shuffled(blocks, Task.flush_for_merge, is_keyed=True))
+            blocks = results_by_key.mapPartitions(partial(_tagged, 0))
         if sharing != ONE_TASK:
-            return shuffled(blocks, sharing == BY_KEY, Task.flush)
+            return shuffled(blocks, Task.flush, is_keyed=sharing == BY_KEY)
+        # The part starts with a Python step, or with a query that needs the records themselves.
         sides = range(len(part.nodes[0].inputs))
         watermarks = [self.summary.highest.get(('watermark', part.name, side), NEVER) for side in sides]
-        return shuffled(blocks, part.mode == 'keyed', Task.shuffled, watermarks)
+        return shuffled(blocks, Task.shuffled, watermarks, is_keyed=part.mode == 'keyed')
 
 
 def _tagged(tag: int, rows: Iterable[Row]) -> Iterator[Any]:
-    return (value for own, value in rows if own == tag)
+    return (value for row_tag, value in rows if row_tag == tag)
 
 
 def _summary_of(rows: Rdd) -> Summary:
@@ -136,6 +158,7 @@ def _before_each(highest: dict[tuple[Any, ...], int]) -> dict[tuple[Any, ...], i
     before: dict[tuple[Any, ...], int] = {}
     so_far: dict[tuple[Any, ...], int] = {}
     for key in sorted(key for key in highest if key[0] == 'newest'):
-        before[key] = so_far.get(key[:-1], NEVER)
-        so_far[key[:-1]] = max(before[key], highest[key])
+        file = key[:-1]  # without the start of the segment
+        before[key] = so_far.get(file, NEVER)
+        so_far[file] = max(before[key], highest[key])
     return before

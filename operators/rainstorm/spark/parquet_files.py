@@ -1,4 +1,9 @@
-"""The records of a source's Parquet files: their columns, pandas indexes and partition values."""
+"""Turns the rows that Spark reads from a source's Parquet files into the JSON records that the engine would give.
+
+A record has the columns of all files of its source, the range indexes that pandas stores only as metadata, and the
+values of partition folders. So a row of `year=2026/a.parquet` may become `{"id":1,"note":null,"year":2026}`, where
+only another file has `note`.
+"""
 
 from __future__ import annotations
 
@@ -29,13 +34,15 @@ PIECE_ROWS = 1024
 
 class ParquetFile:
     def __init__(self, path: str, columns: dict[str, Stored], indexes: dict[str, range]) -> None:
-        self.path, self.columns, self.indexes = path, columns, indexes
+        self.path = path
+        self.columns = columns
+        self.indexes = indexes
         self.common: dict[str, DataType] = {}  # the columns of its source; one that this file lacks is null
-        self.projection: Collection[str] | None = None  # those that its only reader, a query, needs; in lower case
+        self.projection: Collection[str] | None = None  # the columns that a query needs, in lower case; None for all
         self.is_queried = False
 
     def _common_name(self, column: str) -> str:
-        """An earlier file may spell it in another case."""
+        """The source's name for a column of this file. An earlier file may spell it in another case."""
         if column in self.common:
             return column
         missing = {name.lower(): name for name in self.common if name not in self.columns}
@@ -54,7 +61,7 @@ class ParquetFile:
         return {column: stored for column, stored in self.columns.items() if self._common_name(column) in wanted}
 
     def _writers(self) -> dict[str, Write]:
-        """One for each selected column. Raises RefusedError."""
+        """For each selected column, the function that writes a value as JSON. Raises RefusedError."""
         writers = {}
         for column, stored in self.selected().items():
             name = self._common_name(column)
@@ -67,7 +74,9 @@ class ParquetFile:
 
     def pieces(self, source: Source, rows: Iterator[Sequence[Any]]) -> Iterator[Piece]:
         """Each row has the values of the selected columns, and then its number in the file."""
-        form, writers, constants = source.form, self._writers(), self._partition_values()
+        form = source.form
+        writers = self._writers()
+        constants = self._partition_values()
         read = reader_of({'format': 'jsonl'}, source)
         if form.typed or form.columns:
             read = LayoutReader(self._layout() if form.typed else {}, source).typed_piece
@@ -76,14 +85,16 @@ class ParquetFile:
         template = '{' + ','.join(f'{label}:%s' for label in labels) + '}\n'
         while batch := list(islice(rows, PIECE_ROWS)):
             *columns, numbers = zip(*batch)
+            # A stored column takes precedence over an index, and that over a partition value.
             texts: dict[str, Iterable[object]] = {name: repeat(constants.get(name, 'null')) for name in names}
             texts.update({name: map(index.__getitem__, numbers) for name, index in self.indexes.items()})
             texts.update({name: map(writers[name], values) for name, values in zip(writers, columns)})
+            # `numbers` ends the zip if every column is a constant.
             lines = [template % row[1:] for row in zip(numbers, *(texts[name] for name in names))]
             yield read(''.join(lines).encode('utf-8', 'backslashreplace').decode())
 
     def _partition_values(self) -> dict[str, str]:
-        """As JSON."""
+        """The JSON text of each value in the file's path."""
         if not isinstance(self.path, PartitionFile):
             return {}
         integers = self.path.integers
@@ -91,6 +102,7 @@ class ParquetFile:
         return {name: json.dumps(value, ensure_ascii=False) for name, value in values.items()}
 
     def _layout(self) -> dict[str, Any]:
+        """The types and time zones of the columns, which a source with `typed=True` needs."""
         zones = {}
         for column, stored in self.columns.items():
             found = {leaf.arrow.get('timezone') for leaf in leaves_of(stored)} - {None}
@@ -100,7 +112,7 @@ class ParquetFile:
 
 
 def range_indexes(pandas: str, rows: int) -> dict[str, range]:
-    """Those with a name in a file's `pandas` metadata, unless the file no longer has the rows that they describe."""
+    """The named range indexes in a file's `pandas` metadata, unless the file now has another number of rows."""
     ranges = {}
     for index in json.loads(pandas).get('index_columns', ()):
         if isinstance(index, dict) and isinstance(index.get('name'), str):
@@ -109,14 +121,16 @@ def range_indexes(pandas: str, rows: int) -> dict[str, range]:
 
 
 def unite_columns(pattern: str, files: Sequence[ParquetFile], form: Format) -> None:
+    """Sets `common` of each file to the columns of all files, or to those that the user has chosen."""
     common: dict[str, DataType] = {}
     for file in files:
         file.common = common
         common.update(extended(('struct', common), ('struct', file.types()))[1])
     if form.columns is None:
         return
-    for name in set(form.columns).difference(common, getattr(files[0].path, 'values', ())):
-        raise RefusedError(f'cannot read {pattern} with the column {name!r}, which it does not have')
+    partitions = getattr(files[0].path, 'values', ())
+    if unknown := set(form.columns).difference(common, partitions):
+        raise RefusedError(f'cannot read {pattern} with the column {unknown.pop()!r}, which it does not have')
     chosen = {name: common[name] for name in form.columns if name in common}
     for file in files:
         file.common = chosen

@@ -1,5 +1,6 @@
 """Writes the stored values of a Parquet file as the JSON that the engine makes of them.
 
+A *writer* is a function from a value to its JSON text. For a DATE column, it turns 1 into `"1970-01-02"`.
 `src/connectors/parquet/json-values.ts` is the counterpart, and `test/sdk/against_spark.py` compares the two.
 """
 
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
 
 _NANOS = {'MILLIS': 10**6, 'MICROS': 1000, 'NANOS': 1}
 _NANOS_PER_DAY = 86_400 * 10**9
-_JULIAN_EPOCH = 2_440_588
+_JULIAN_EPOCH = 2_440_588  # the Julian day of 1970-01-01
 _DAYS_PER_ERA = 146_097  # the calendar repeats every 400 years
 _AMBIGUOUS = {'binary', 'duration'}  # as JSON, they look like any text or number
 
@@ -37,7 +38,7 @@ _AMBIGUOUS = {'binary', 'duration'}  # as JSON, they look like any text or numbe
 def column_writer(stored: Stored, common: DataType, marks_nulls: bool) -> Write:
     """`common` is the column's type in its source. Raises TypeError if a value could be misread as that.
 
-    With `marks_nulls`, a query can tell JSON's null from NULL (`sql/read/marked_values.py`).
+    With `marks_nulls`, tabs mark JSON's null, so that a query can tell it from NULL (`sql/read/marked_values.py`).
     """
     write = _writer(stored, common, marks_nulls)
 
@@ -52,6 +53,7 @@ def _writer(stored: Stored, common: DataType, marks_nulls: bool) -> Write:
     own = type_of(stored)
     if own != common and own != ('null',) and _AMBIGUOUS & {own[0], common[0]}:
         raise TypeError(f'it has another unit or type than in an earlier file ({format_type(common)})')
+    # The nested types come from the source, so that a struct also gets the members of other files.
     parts = common[1:] if common[0] == own[0] else own[1:]
     if isinstance(stored, Leaf):
         write = _leaf_writer(stored, marks_nulls)
@@ -86,13 +88,14 @@ def _leaf_writer(leaf: Leaf, marks_nulls: bool) -> Write:
     name, *details = leaf.logical
     if name == 'VARIANT':
         raise TypeError('its type is VARIANT')
-    zone = '+00:00' if 'true' in details else ''
-    modulus = 1 << (64 if leaf.physical == 'INT64' else 32)
+    is_utc = is_signed = 'true' in details  # the flag of a timestamp, or of an integer
+    zone = '+00:00' if is_utc else ''
+    modulus = 1 << (64 if leaf.physical == 'INT64' else 32)  # Spark reads every integer as signed
     writers: dict[str, Write] = {
         'STRING': _string,
         'ENUM': _string,
         'JSON': partial(_json, marks_nulls),
-        'INTEGER': str if 'true' in details else lambda number: str(number % modulus),
+        'INTEGER': str if is_signed else lambda number: str(number % modulus),
         'DECIMAL': lambda unscaled: _decimal(unscaled, details[1]),
         'DATE': lambda days: f'"{_date(days)}"',
         'TIME': lambda count: f'"{_time(count * _NANOS[details[0]])}"',
@@ -127,10 +130,10 @@ def _json(marks_nulls: bool, data: bytes) -> str:
 
 
 def _float(number: float) -> str:
-    """As JavaScript spells it, which shows if a query reads the column as text."""
-    if not number or 1e-4 <= abs(number) < 1e16:
+    """Spells a number as JavaScript does, because the spelling shows if a query reads the column as text."""
+    if not number or 1e-4 <= abs(number) < 1e16:  # neither language uses an exponent
         return repr(number)
-    if 1e-6 <= abs(number) < 1e21:
+    if 1e-6 <= abs(number) < 1e21:  # only Python would use one
         return f'{Decimal(repr(number)):f}' + ('.0' if number.is_integer() else '')
     return json.dumps(number).replace('e-0', 'e-')
 
@@ -142,6 +145,7 @@ def _decimal(unscaled: int | bytes, scale: str) -> str:
 
 @lru_cache(4096)
 def _date(days: int) -> str:
+    """Python's dates end at the years 1 and 9999, so whole cycles of the calendar are counted separately."""
     eras, rest = divmod(days, _DAYS_PER_ERA)
     day = date(1970, 1, 1) + timedelta(rest)
     year = day.year + 400 * eras

@@ -2,6 +2,9 @@
 
 Spark's own types would lose nanoseconds, UUIDs, JSON and the order of a map, and its times depend on the local zone.
 So it is asked only for the stored numbers and bytes, which `parquet_rows.py` interprets.
+
+A `Stored` describes a column as the file has it. For example, `('list', Leaf('INT32', ['DATE'], {}))` has our type
+`list<date>`, and Spark reads it as `array<int>`.
 """
 
 from __future__ import annotations
@@ -22,6 +25,7 @@ if TYPE_CHECKING:
     Stored = tuple[Any, ...]
 
 _UNITS = {'SECOND': 's', 'MILLISECOND': 'ms', 'MICROSECOND': 'us', 'NANOSECOND': 'ns'}
+# Our types, by Parquet's logical or physical type.
 _SAME_NAMES = 'STRING', 'JSON', 'DATE', 'UUID', 'INTERVAL', 'BOOLEAN', 'INT32', 'INT64', 'FLOAT', 'DOUBLE'
 _KINDS = {'ENUM': 'string', 'UNKNOWN': 'null', 'FLOAT16': 'float', 'INT96': 'timestamp_ns'}
 _KINDS.update({name: name.lower() for name in _SAME_NAMES})
@@ -29,11 +33,11 @@ _SPARK_TYPES = {'BOOLEAN': 'boolean', 'INT32': 'int', 'INT64': 'long', 'FLOAT': 
 
 
 class Leaf(NamedTuple):
-    """`logical` has the words of its annotation, such as TIME, MILLIS and true. `arrow` is its type in Arrow's JSON."""
+    """A scalar column or member."""
 
-    physical: str
-    logical: Sequence[str]
-    arrow: Mapping[str, Any]
+    physical: str  # such as INT64
+    logical: Sequence[str]  # the words of its annotation, such as TIME, MILLIS, true; 'true' means UTC, or signed
+    arrow: Mapping[str, Any]  # its type in Arrow's JSON, if the file has an Arrow schema
 
 
 def stored_columns(schema: Any, arrow_fields: Sequence[Any]) -> dict[str, Stored]:
@@ -44,8 +48,12 @@ def stored_columns(schema: Any, arrow_fields: Sequence[Any]) -> dict[str, Stored
 
 
 def _arrow_types(fields: Sequence[Any]) -> Iterator[Any]:
+    """The types of all scalars, in the order in which Parquet stores them."""
     for field in fields:
-        yield from _arrow_types(field['children']) if field.get('children') else [field['type']]
+        if field.get('children'):
+            yield from _arrow_types(field['children'])
+        else:
+            yield field['type']
 
 
 def _is_repeated(field: Any) -> bool:
@@ -58,6 +66,7 @@ def _field(field: Any, arrow: Iterator[Any]) -> Stored:
 
 
 def _content(field: Any, arrow: Iterator[Any]) -> Stored:
+    """Describes one value of a field, whether or not it is repeated. Each scalar takes the next type of `arrow`."""
     logical = re.findall(r'\w+', str(field.getLogicalTypeAnnotation()))
     if field.isPrimitive():
         return Leaf(field.getPrimitiveTypeName().name(), logical, next(arrow, {}))
@@ -77,7 +86,8 @@ def leaves_of(stored: Stored) -> Iterator[Leaf]:
     if isinstance(stored, Leaf):
         yield stored
         return
-    for part in stored[1].values() if stored[0] == 'struct' else stored[1:]:
+    parts = stored[1].values() if stored[0] == 'struct' else stored[1:]
+    for part in parts:
         yield from leaves_of(part)
 
 
@@ -95,14 +105,16 @@ def type_of(stored: Stored) -> DataType:
         zone = 'tz' if name == 'TIMESTAMP' and 'true' in details else ''
         return (name.lower() + zone + ('_ns' if 'NANOS' in details else ''),)
     if name == 'INTEGER':
-        bits = int(details[0]) * (1 if 'true' in details else 2)
+        bits = int(details[0])
+        if 'true' not in details:  # an unsigned integer needs the next larger signed type
+            bits *= 2
         return ('uint64' if bits > 64 else f'int{bits}',)
     kind = _KINDS.get(name) or _KINDS.get(stored.physical)
     return (kind,) if kind else ('binary', 'base64')
 
 
 def extended(first: DataType, later: DataType) -> DataType:
-    """With the members that only a later file has."""
+    """The type `first`, with the members that only the type in a later file has."""
     if first[0] == later[0] == 'struct':
         members = {name: extended(first[1].get(name, kind), kind) for name, kind in later[1].items()}
         return 'struct', {**first[1], **members}
@@ -112,17 +124,20 @@ def extended(first: DataType, later: DataType) -> DataType:
 
 
 def quoted(column: str) -> str:
-    if re.search(r'\$\{\S+\.\S+\}', column):
+    if re.search(r'\$\{\S+\.\S+\}', column):  # such as ${user.name}
         raise RefusedError(f'Hadoop would replace the name of the column {column} with a property; rename it')
     return '`' + column.replace('`', '``') + '`'
 
 
 def physical_type(stored: Stored) -> str:
-    """In Spark's notation."""
+    """The type with which Spark reads the stored values unchanged, in its notation."""
     if stored[0] == 'struct':
-        return f'struct<{",".join(f"{quoted(name)}:{physical_type(member)}" for name, member in stored[1].items())}>'
-    if stored[0] in ('list', 'map'):
-        return f'{stored[0].replace("list", "array")}<{",".join(map(physical_type, stored[1:]))}>'
+        fields = [f'{quoted(name)}:{physical_type(member)}' for name, member in stored[1].items()]
+        return f'struct<{",".join(fields)}>'
+    if stored[0] == 'list':
+        return f'array<{physical_type(stored[1])}>'
+    if stored[0] == 'map':
+        return f'map<{physical_type(stored[1])},{physical_type(stored[2])}>'
     return _SPARK_TYPES.get(stored[0], 'binary')
 
 

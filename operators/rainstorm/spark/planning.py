@@ -1,4 +1,9 @@
-"""Decides whether a graph can run on Spark, and cuts it into parts."""
+"""Decides whether a graph can run on Spark, and cuts it into parts, between which Spark shuffles.
+
+A *clock* is a `timed` step. A query first *absorbs* its input, which filters and pre-aggregates each batch, and then
+*flushes*, which computes the results. For `SELECT k, sum(v) ... GROUP BY k`, the tasks that read the files absorb,
+and other tasks flush, each for some values of `k`.
+"""
 
 from __future__ import annotations
 
@@ -27,12 +32,12 @@ EXTENSIONS = {'.csv': 'csv', '.parq': 'parquet', '.parquet': 'parquet', '.pq': '
 URL_PARAMETER = re.compile(r'\?\w+=')
 STATE_ADVICE = 'keep the state in aggregate() or process(), or wrap a cache in rainstorm.unwatched()'
 
-# How tasks share a query. Except in the last case, those that read the files also absorb their rows.
-BY_ROW = 'by row'  # and that gives the results
+# How tasks share a query. Except with ONE_TASK, the tasks that read the files also absorb their rows.
+BY_ROW = 'by row'  # the reading tasks give the results themselves
 BY_KEY = 'by key'  # several tasks flush, each with the rows of some keys
-MERGED = 'merged'  # likewise, and one task puts their results in order
+MERGED = 'merged'  # like BY_KEY, and then one task puts the results in order
 GATHERED = 'gathered'  # one task flushes
-ONE_TASK = 'one task'  # it gets the records
+ONE_TASK = 'one task'  # one task gets all records, absorbs them and flushes
 
 
 def plan_for_spark(graph: Graph, is_short: bool, sharing: Mapping[str, str] | None = None) -> list[Part]:
@@ -43,8 +48,10 @@ def plan_for_spark(graph: Graph, is_short: bool, sharing: Mapping[str, str] | No
     """
     placed: dict[Node, Part] = {source: Part(f'read-{graph.names[source]}', 'ordered') for source in graph.sources}
     for clock in (node for node in graph.nodes if isinstance(node, Timed)):
-        sources, upstream = graph.split_sources(clock), graph.upstream(clock)
-        if not sources or (is_short and any(graph.splits_mode(source) != 'always' for source in sources)):
+        sources = graph.split_sources(clock)
+        upstream = graph.upstream(clock)
+        has_watermark_per_file = not is_short or all(graph.splits_mode(source) == 'always' for source in sources)
+        if not sources or not has_watermark_per_file:
             continue
         if is_direct(clock, graph.routes(clock), graph.consumers) and not any(node.is_limited for node in upstream):
             placed.update(dict.fromkeys(upstream, placed[sources[0]]))
@@ -58,9 +65,11 @@ def plan_for_spark(graph: Graph, is_short: bool, sharing: Mapping[str, str] | No
 
 
 def sources_of(graph: Graph, part: Part) -> list[Source]:
-    """In the order that breaks ties between equal event times."""
-    clocks = [node for node in part.nodes if isinstance(node, Timed) and not part.inputs]
-    return graph.split_sources(clocks[0]) if clocks else [one for one in graph.sources if one in part.nodes]
+    """The sources of a part, in the order that breaks ties between equal event times."""
+    clocks = [node for node in part.nodes if isinstance(node, Timed)]
+    if clocks and not part.inputs:
+        return graph.split_sources(clocks[0])
+    return [source for source in graph.sources if source in part.nodes]
 
 
 def check_steps(graph: Graph) -> None:
@@ -76,16 +85,23 @@ def check_steps(graph: Graph) -> None:
 
 
 def check_source(name: str, path: str, is_followed: bool) -> None:
-    if is_followed or path == '-' or _is_connector(path):
-        what = 'is followed' if is_followed else 'reads stdin' if path == '-' else 'does not read files'
+    what = ''
+    if is_followed:
+        what = 'is followed'
+    elif path == '-':
+        what = 'reads stdin'
+    elif _is_connector(path):
+        what = 'does not read files'
+    if what:
         raise RefusedError(f'the source {name} {what}, and Spark needs bounded files; pass --source {name}=PATH')
     if '**' in path:
         raise RefusedError(f"Spark's patterns have no **; write a * for each level of {path}")
 
 
 def check_sink(sink: Sink) -> None:
-    """Also decides the format, which is then in the sink's options."""
-    path, options = sink.path or '', sink.options
+    """Refuses a sink that Spark cannot write. It also decides the format, and stores it in the sink's options."""
+    path = sink.path or ''
+    options = sink.options
     extension = os.path.splitext(path)[1].lower()
     if _is_connector(path):
         raise RefusedError(f'the sink {sink.label} is not a folder, and Spark writes only folders; give it a path')

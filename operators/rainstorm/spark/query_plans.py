@@ -2,6 +2,10 @@
 
 All tasks must use the same types. So one that needs wider types only reports them, and the job starts over, as the
 engine rebuilds a query. Only the earliest request in the input counts, because a later one may depend on it.
+For example, if one segment of an integer column has 2.5 and a later one has 'x', the second run uses DOUBLE and the
+third VARCHAR, whichever task ends first.
+
+`planning.py` lists the ways to share a query, and defines *absorb* and *flush*.
 """
 
 from __future__ import annotations
@@ -26,15 +30,16 @@ if TYPE_CHECKING:
     from ..graph.graph import Graph
     from ..graph.nodes import Node
     from ..sql.api import Plan
+    from .job import Job, Summary
     from .storage import Storage
-    from .tasks import Job, Summary
 
 
 class QueryPlans:
-    """Keeps the members of `job` that describe its queries."""
+    """Sets the `bindings`, `sharing`, `filled` and `result_types` of `job`."""
 
     def __init__(self, graph: Graph, job: Job, storage: Storage) -> None:
-        self._graph, self._job = graph, job
+        self._graph = graph
+        self._job = job
         self._queries = [node for node in graph.nodes if isinstance(node, Query)]
         self._samples = Samples(storage)
         self._requests: list[Any] = []
@@ -49,18 +54,23 @@ class QueryPlans:
         """Prepares the next run after a task has stopped this one. Raises SparkError if none could get further."""
         stop = summary.stop
         assert stop is not None
-        earlier = {column for task, column in summary.filled if task < stop.task}
-        if not earlier <= self._job.filled:  # the task may have taken its values for the first ones of a column
-            self._job.filled |= earlier
+        # A column that is empty in the sample gets its type from its first values. The stopped task may have taken
+        # its own values for those, so it runs again if earlier tasks have seen some.
+        filled_earlier = {column for task, column in summary.filled if task < stop.task}
+        if not filled_earlier <= self._job.filled:
+            self._job.filled |= filled_earlier
             return
-        if not stop.request or not stop.request['columns'] or stop.request in self._requests:
+        asks_for_new_types = stop.request and stop.request['columns'] and stop.request not in self._requests
+        if not asks_for_new_types:
             raise SparkError(stop.message)
         say(f'{stop.request["problem"]}; starting over with wider types, which {OPTIONS["types"]} would avoid')
         self._requests.append(stop.request)
         self._decide()
 
     def _decide(self) -> None:
-        graph, job = self._graph, self._job
+        """Compiles each query, and chooses how to share it."""
+        graph = self._graph
+        job = self._job
         job.sharing = {}
         job.configure(graph)
         for query, plan in self._compile().items():
@@ -69,6 +79,7 @@ class QueryPlans:
             if notice and notice + name not in self._notices:
                 self._notices.add(notice + name)
                 say(f'note: {name} {notice}')
+        # A query that runs in one task may now get a clock for its files, which changes its plan.
         job.configure(graph)
         if any(query.tables[side].has_own_clock for query, side in graph.timed_tables()):
             self._compile()
@@ -91,6 +102,7 @@ class QueryPlans:
         return plans
 
     def _prepare_files(self, query: Query, plan: Plan | None) -> None:
+        """Notes on the files of a query whether they may be split, and which Parquet columns are needed."""
         for table in query.tables:
             source = table.origin
             if not isinstance(source, Source):
@@ -118,12 +130,19 @@ class QueryPlans:
         elif has_ordered_step:
             reason = 'a later step needs its results in order'
         if plan.partitioning is not None:
-            return (MERGED, f'merges its results in one task, because {reason}') if reason else (BY_KEY, '')
-        if plan.statements or any(store.name != RESULT for store in plan.stores):
+            if reason:
+                return MERGED, f'merges its results in one task, because {reason}'
+            return BY_KEY, ''
+
+        combines_rows = plan.statements or any(store.name != RESULT for store in plan.stores)
+        steps_before = graph.upstream(query)[:-1]
+        if combines_rows:
             reason = plan.obstacle
-        elif len(query.tables) > 1 and not all(map(graph.sole_consumer, graph.upstream(query)[:-1])):
+        elif len(query.tables) > 1 and not all(map(graph.sole_consumer, steps_before)):
             reason = 'other steps read its tables too'
-        return (GATHERED, f'reads in parallel, but ends in one task, because {reason}') if reason else (BY_ROW, '')
+        if reason:
+            return GATHERED, f'reads in parallel, but ends in one task, because {reason}'
+        return BY_ROW, ''
 
     def _obstacle(self, query: Query, plan: Plan, has_ordered_step: bool) -> str:
         """Why the tasks that read the files cannot each absorb their own rows, if they cannot."""

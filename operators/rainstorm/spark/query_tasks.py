@@ -1,8 +1,10 @@
-"""Runs the shares of a query on the executors (`planning.py` lists the ways to share one).
+"""Runs one task's share of a query on an executor (`planning.py` lists the ways to share one).
 
-A bounded query absorbs all its input, and then flushes once. Absorbing treats each batch by itself: it checks, filters
-and pre-aggregates the rows, and appends them to stores. So each segment is absorbed by a view of its own, and the
-views that flush get the rows of those stores, in the order of the input.
+A *view* is a running instance of a query, and its *stores* are its tables in DuckDB. A view *absorbs* each batch by
+itself: it checks, filters and pre-aggregates the rows, and appends them to stores. At the end it *flushes*, which
+computes the results from the stores. So different tasks can do the two:
+
+    segment of a file -> Absorber -> rows of its stores, shuffled in input order -> QueryShare -> results
 """
 
 from __future__ import annotations
@@ -27,16 +29,19 @@ if TYPE_CHECKING:
     from ..sql.api import Plan
     from .reading import File
 
-    # Its partition and its place in the input; then the name of a store, and rows for it.
+    # ((partition, place in the input), (name of a store, rows for it))
     StoreBlock = tuple[tuple[int, tuple[int, ...]], tuple[str, bytes]]
-    Column = tuple[str, int, str]  # the name of a query, the number of its table, and a path
+    Column = tuple[str, int, str]  # the name of a query, the number of its table, and the path of a column or member
 
 # So much text is absorbed at once.
 BATCH_BYTES = 2 << 20
 
 
 class QueryShare(QueryOperator):
-    """One of several views of a query. `filled` are empty in the sample, but keep their types for earlier values."""
+    """One of several views of a query.
+
+    The columns in `filled` are empty in the sample, but must keep their types, because another view has seen values.
+    """
 
     def __init__(self, context: Context, node: Query, filled: Collection[Column]) -> None:
         super().__init__(context, node)
@@ -47,15 +52,20 @@ class QueryShare(QueryOperator):
                 self.state.note_absorbed(side, [path], has_values=True)
 
     def filled(self) -> Iterator[Column]:
+        """The columns that were empty in the sample, and now have values."""
+        query = self.context.graph.names[self.node]
         for side, schema in enumerate(self.state.binding.schemas):
             still_empty = self.state.empty_paths(side, schema.columns or ())
-            yield from ((self.context.graph.names[self.node], side, path) for path in {*schema.empty} - {*still_empty})
+            for path in set(schema.empty).difference(still_empty):
+                yield query, side, path
 
     def take_piece(self, source: Source, file: File, piece: Piece) -> bool:
         """Gives DuckDB the text of a piece. False if its records must be read one by one."""
-        if not piece.size or not isinstance(piece.origins[0], str):
+        is_unparsed_text = piece.size and isinstance(piece.origins[0], str)
+        if not is_unparsed_text:
             return False
-        if piece.line_of(piece.size - 1) - piece.line_of(0) != piece.size - 1:
+        has_record_per_line = piece.line_of(piece.size - 1) - piece.line_of(0) == piece.size - 1
+        if not has_record_per_line:
             return False
         form: dict[str, Any] = {'format': 'lines'}
         if source.form.dialect is not None and not file.parquet:
@@ -71,6 +81,7 @@ class QueryShare(QueryOperator):
         return True
 
     def end_piece(self) -> None:
+        """Queued text waits until it fills a batch. Records that were read one by one are settled at once."""
         if not self._queued_bytes or self._queued_bytes >= BATCH_BYTES:
             self._queued_bytes = 0
             self.settle()
@@ -84,7 +95,7 @@ class QueryShare(QueryOperator):
                 self.state.view.take_absorbed(store, data)
 
     def result_blocks(self, task: int) -> Iterator[StoreBlock]:
-        """Flushes, and hands the results to a view that merges them. Having no key of its own, that one adds none."""
+        """Flushes, and yields the results for partition 0, whose view gets no other rows and only merges them."""
         with refusing():
             for table in self.node.tables:
                 self.state.view.end(table.name)
@@ -107,6 +118,7 @@ class Absorber(QueryShare):
         self.absorb_queues()
 
     def blocks(self, partitions: int, task: int) -> Iterator[StoreBlock]:
+        """Yields the rows of its stores, each for the partition that owns its key."""
         if not self.state.has_view:
             return
         owners = [slot % partitions for slot in range(SLOTS)]

@@ -1,4 +1,8 @@
-"""Finds out what the compiler of a query needs to know about a source, as `resolve/query-facts.ts` does for a job."""
+"""Collects *facts* about a query's sources, from which the compiler infers their columns.
+
+The facts about Parquet files are their types. Those about CSV and JSON point to a sample of the text, as in
+`{'file': 'a.jsonl', 'sample': (0, 4096), 'isAll': True}`. The engine does the same in `resolve/query-facts.ts`.
+"""
 
 from __future__ import annotations
 
@@ -27,23 +31,24 @@ SAMPLED_FILES_MAX = 100
 
 
 def detected_format(source: Source, files: Sequence[File], storage: Storage) -> Format:
-    """For a source that a query names without a format. So far, only its name has been looked at."""
+    """Detects the format from the first file, for a source that a query names without one."""
     first = next((file for file in files if file.size), files[0])
     if first.parquet:
-        return Format('jsonl')
+        return Format('jsonl')  # its rows are converted to JSON Lines
     with storage.opened(first) as stream:
         text, is_all = beginning_in(io.BufferedReader(stream), first.name)
     kind = kind_of_text(first.name, text, is_all, source.queried_columns) if source.form.is_detected else 'jsonl'
     if kind.endswith('csv'):
         return source.form
     form = Format(kind)
-    form.takes_values, form.is_log = True, kind == 'lines'
+    form.takes_values = True
+    form.is_log = kind == 'lines'
     form.has_values = kind == 'jsonl' and holds_values(text, is_all)
     return form
 
 
 class Samples:
-    """The `sources` of a `compile` frame, and its `data` (`hosts/compiling.py`)."""
+    """`sources` has the facts about each source, and `data` the text of all samples (`hosts/compiling.py`)."""
 
     def __init__(self, storage: Storage) -> None:
         self._storage = storage
@@ -59,7 +64,7 @@ class Samples:
         self.sources[source] = facts
 
     def _beginnings(self, form: Format, files: Sequence[File]) -> Facts:
-        """Those of the first files, until there is as much text as one large file would give."""
+        """Samples the first files, until there is as much text as one large file would give."""
         samples = []
         limit = len(self.data) + SAMPLE_BYTES
         for file in [file for file in files if file.size][:SAMPLED_FILES_MAX]:
@@ -76,6 +81,7 @@ class Samples:
 
 
 def _partitions(files: Sequence[File]) -> Facts:
+    """The names and distinct values of the `name=value` folders that the files are in."""
     is_integer: dict[str, bool] = {}
     pairs: dict[tuple[str, str | None], None] = {}
     for path in (file.name for file in files if isinstance(file.name, PartitionFile)):
@@ -106,7 +112,9 @@ def _beginning(stream: io.RawIOBase, file: File, form: Format) -> tuple[bytes, F
 
 
 class _RecordingReader(CsvReader):
-    text = ''  # that it has read after the header
+    """Keeps the text that it has read after the header."""
+
+    text = ''
 
     def take(self, text: str, final: bool) -> Any:
         self.text += text

@@ -22,15 +22,18 @@ if TYPE_CHECKING:
 
     from ..graph.graph import Graph
 
+# This variable has the URL of Spark's master on the driver, and LOADING on an executor.
 MASTER = 'RAINSTORM_SPARK'
-LOADING = 'executor'  # in place of a master
-# The arguments of `rainstorm_sql.py` as JSON, because its command line is the driver's; and the variables for its URLs.
-QUERY, QUERY_VARIABLES = 'RAINSTORM_SPARK_QUERY', 'RAINSTORM_SQL_VARIABLES'
+LOADING = 'executor'
+# Has the arguments of `rainstorm_sql.py` as JSON, because its command line is the driver's.
+QUERY = 'RAINSTORM_SPARK_QUERY'
+# Lists the variables that a query may use in its paths.
+QUERY_VARIABLES = 'RAINSTORM_SQL_VARIABLES'
 PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 opened: set[str] = set()
 _loaded: dict[str, tuple[Graph, Watch]] = {}
-_replaced: list[ModuleType] = []  # Spark's own main module is still running
+_replaced: list[ModuleType] = []  # keeps Spark's own main module alive, because it is still running
 
 
 class Loaded(BaseException):
@@ -41,7 +44,7 @@ class Loaded(BaseException):
 
 
 def note_opened(event: str, arguments: tuple[Any, ...]) -> None:
-    """An audit hook."""
+    """An audit hook, which notes the files that the user's file reads while it loads."""
     is_read = event == 'sqlite3.connect' or (event == 'open' and arguments[2] & os.O_ACCMODE == os.O_RDONLY)
     if is_read and isinstance(arguments[0], (str, os.PathLike)):
         opened.add(os.path.abspath(arguments[0]))
@@ -65,24 +68,32 @@ def job_name() -> str:
 
 
 class Shipment:
-    """Paths are relative to the folder that holds both the script and the working directory."""
+    """The files of a job. The driver calls `send`, and each task calls `load`.
+
+    Paths are relative to the folder that holds all the files and the working directory.
+    """
 
     def __init__(self, script: str, extra: Sequence[str]) -> None:
-        script, cwd = os.path.abspath(script), os.getcwd()
-        own = _job_file(script) or script
-        home = os.path.dirname(own)
-        modules = [vars(one).get('__file__') or '' for one in list(sys.modules.values()) if is_user_module(one)]
-        files = set(map(os.path.abspath, filter(os.path.isfile, modules)))
-        folders = [one for one in map(os.path.abspath, sys.path) if any(_is_in(path, one) for path in files)]
+        script = os.path.abspath(script)
+        cwd = os.getcwd()
+        job_file = _job_file(script) or script
+        home = os.path.dirname(job_file)
+        files = _imported_files()
+        folders = []  # the entries of sys.path that the executors need
+        for folder in map(os.path.abspath, sys.path):
+            if any(_is_in(path, folder) for path in files):
+                folders.append(folder)
         files.update(_modules_in(home), filter(_is_own, list(opened)))
         files = {path for path in files if any(_is_in(path, folder) for folder in (cwd, home, *folders))}
         for path in map(os.path.abspath, extra):
             if not os.path.exists(path):
                 raise RefusedError(f'cannot ship {path}: there is no such file; check --files')
             files.update(_files_in(path) if os.path.isdir(path) else [path])
+
         root = os.path.commonpath([cwd, home, script, *folders, *files])
-        self.files = {os.path.relpath(path, root): path for path in {*files, script, own}}
-        self.script, self.cwd = os.path.relpath(script, root), os.path.relpath(cwd, root)
+        self.files = {os.path.relpath(path, root): path for path in {*files, script, job_file}}
+        self.script = os.path.relpath(script, root)
+        self.cwd = os.path.relpath(cwd, root)
         self.folders = [os.path.relpath(folder, root) for folder in (home, *folders)]
         self.arguments = sys.argv[1:]
         self.name = f'rainstorm-job-{os.urandom(8).hex()}.zip'
@@ -110,16 +121,19 @@ class Shipment:
             context.addPyFile(_zip(os.path.join(folder, f'package-{self.name}'), modules))
 
     def load(self) -> tuple[Graph, Watch]:
-        """On an executor. The working directory becomes the copy of the driver's."""
+        """Returns the graph on an executor. The working directory becomes the copy of the driver's."""
         from pyspark import SparkFiles
 
-        if self.library and self.platform == (sys.platform, platform.machine()):  # any other needs its own
+        can_use_library = self.platform == (sys.platform, platform.machine())  # otherwise DuckDB must be installed
+        if self.library and can_use_library:
             from ..sql.duckdb.locate import LIBRARY_VARIABLE
 
             os.environ.setdefault(LIBRARY_VARIABLE, SparkFiles.get(os.path.basename(self.library)))
         os.environ.update(self.variables)
         root = SparkFiles.get(self.name)
-        script, cwd, *folders = (os.path.normpath(f'{root}/{one}') for one in (self.script, self.cwd, *self.folders))
+        script = os.path.normpath(f'{root}/{self.script}')
+        cwd = os.path.normpath(f'{root}/{self.cwd}')
+        folders = [os.path.normpath(f'{root}/{folder}') for folder in self.folders]
         sys.path[:] = dict.fromkeys([*folders, *map(os.path.abspath, sys.path)])
         os.makedirs(cwd, exist_ok=True)
         os.chdir(cwd)
@@ -131,7 +145,9 @@ class Shipment:
     def _run_script(self, script: str) -> Graph:
         _replaced.append(sys.modules['__main__'])
         module = sys.modules['__main__'] = ModuleType('__main__')
-        module.__file__, sys.argv, os.environ[MASTER] = script, [script, *self.arguments], LOADING
+        module.__file__ = script
+        sys.argv = [script, *self.arguments]
+        os.environ[MASTER] = LOADING
         try:
             with open(script, 'rb') as file:
                 exec(compile(file.read(), script, 'exec', dont_inherit=True), vars(module))
@@ -147,17 +163,27 @@ class Shipment:
         )
 
 
+def _imported_files() -> set[str]:
+    """The files of the user's modules that have been imported."""
+    files = set()
+    for module in filter(is_user_module, list(sys.modules.values())):
+        path = vars(module).get('__file__') or ''
+        if os.path.isfile(path):
+            files.add(os.path.abspath(path))
+    return files
+
+
 def _is_in(path: str, folder: str) -> bool:
     return path.startswith(os.path.join(folder, ''))
 
 
 def _is_own(path: str) -> bool:
-    """Not bytecode, and not part of Python or of an installed library."""
+    """Whether a file is the user's: not bytecode, and not part of Python or of an installed library."""
     return is_user_file(f'{path}.py') and not path.endswith('.pyc') and os.path.isfile(path)
 
 
 def _modules_in(folder: str) -> Iterator[str]:
-    """A step may import them later."""
+    """All modules and packages in a folder, because a step may import them later."""
     for entry in os.scandir(folder):
         if entry.name.endswith('.py') and entry.is_file():
             yield entry.path

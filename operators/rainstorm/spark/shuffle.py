@@ -4,7 +4,8 @@ Each record becomes an entry that starts with its place in that order, as in `ru
 rank that derives from its input position. Spark moves sorted blocks of entries and sorts them by their first entry. The
 receiver merges the blocks that overlap, so neither a partition nor the records of one key have to fit in memory.
 
-On a route to a clock, an entry has its *lane* in place of an event time: its file, and the inputs taken at unions.
+A *side* is one input of a step. A *clock* is a `timed` step, which keeps a watermark for each file. So on the way to a
+clock, an entry has its *lane* in place of an event time: its file, and the sides by which it has entered unions.
 """
 
 from __future__ import annotations
@@ -32,13 +33,16 @@ if TYPE_CHECKING:
     from ..graph.planner import Part
     from ..graph.query import Query
     from ..runtime.context import Context
+    from .job import Job
     from .query_tasks import Absorber, QueryShare
-    from .tasks import Job
 
-    # Phase, time, side and rank, which are unique and give the order; then key, event time and record.
+    # A plain tuple, for speed. The indexes of its fields are below.
     Entry = tuple[Any, ...]
     Lane = tuple[Any, ...]
     Block = tuple[tuple[int, Entry], bytes]  # its partition, the order of its first entry, and the pickled entries
+
+# The fields before KEY are unique and give the order. All entries of one phase come before those of the next.
+PHASE, TIME, SIDE, RANK, KEY, EVENT, RECORD = range(7)
 
 BLOCK_RECORDS = 1024
 # A rank is the number of its task followed by this many bits of a counter.
@@ -52,7 +56,8 @@ class Sender(Operator):
         super().__init__(context, node)
         self.lane: Callable[[], Lane] | None = None
         self.name = f'to {self.name}'
-        self.consumer, self.side = consumer, side
+        self.consumer = consumer
+        self.side = side
         self.phase = 0 if consumer.uses_time else side  # lookup joins and untimed unions read one input after another
         self.is_ranked = self.has_times = False
         self.watermark = NEVER  # the last finite one
@@ -64,8 +69,8 @@ class Sender(Operator):
         self._next = numbers.stop
         ranks: Iterable[Any] = zip(chunk.ranks or repeat(0), numbers) if self.is_ranked else numbers
         times = chunk.times if self.has_times and chunk.times else repeat(0)
-        events: Iterable[Any]
-        keys, events = (repeat(None) if one is None else one for one in (chunk.keys, chunk.events))
+        keys: Iterable[Any] = repeat(None) if chunk.keys is None else chunk.keys
+        events: Iterable[Any] = repeat(None) if chunk.events is None else chunk.events
         if self.lane is not None:
             events = repeat(self.lane())
         self.entries += zip(repeat(self.phase), times, repeat(self.side), ranks, keys, events, chunk.values)
@@ -75,13 +80,14 @@ class Sender(Operator):
             self.watermark = watermark
 
     def blocks(self, partitions: int) -> Iterator[Block]:
-        """Take the collected entries."""
-        entries, self.entries = self.entries, []
+        """Takes the collected entries, as sorted blocks for the partitions that own their keys."""
+        entries = self.entries
+        self.entries = []
         entries.sort()
         buckets = [entries]
         if self.consumer.is_keyed:
             buckets = [[] for _ in range(partitions)]
-            routed = self.consumer.keys[self.side].routed(list(map(itemgetter(4), entries)))
+            routed = self.consumer.keys[self.side].routed(list(map(itemgetter(KEY), entries)))
             for slot, entry in zip(map(slot_of, routed), entries):
                 buckets[slot % partitions].append(entry)
         for partition, bucket in enumerate(buckets):
@@ -89,16 +95,16 @@ class Sender(Operator):
                 block = bucket[start : start + BLOCK_RECORDS]
                 try:
                     data = dumps(block)
-                except Exception:
+                except Exception:  # the records that cannot be pickled become dead letters
                     data = dumps(list(filter(self._can_send, block)))
-                yield (partition, block[0][:4]), data
+                yield (partition, block[0][:KEY]), data
 
     def _can_send(self, entry: Entry) -> bool:
         try:
             dumps(entry)
         except Exception as error:
             reason = f'the record cannot be sent to another task: {error}; use plain data'
-            self.context.failed(Failure(TypeError(reason), entry[-1], {0: self.node.label}))
+            self.context.failed(Failure(TypeError(reason), entry[RECORD], {0: self.node.label}))
             return False
         return True
 
@@ -109,7 +115,8 @@ class Receiver(Operator):
     def __init__(self, context: Context, node: Node, consumer: Node, is_ranked: bool) -> None:
         super().__init__(context, node)
         self.name = f'from {self.name}'
-        self.consumer, self.is_ranked = consumer, is_ranked
+        self.consumer = consumer
+        self.is_ranked = is_ranked
         self.keeps_times = is_ranked or node.is_timed
         self.enter: Callable[[Lane], None] | None = None  # is called with the lane of the next records
         self._watermark = NEVER
@@ -138,21 +145,25 @@ class Receiver(Operator):
 
 
 class SparkBuilder(Builder):
-    """`task` orders the tasks of one part. Only the first node of a part has inputs from other parts."""
+    """Builds the operators of a part, with a Receiver for each input and a Sender or Absorber for each output.
+
+    `task` orders the tasks of one part. Only the first node of a part has inputs from other parts.
+    """
 
     def __init__(
         self, context: Context, parts: list[Part], part: Part, sink: Callable[[Sink], Operator], task: int, job: Job
     ) -> None:
         super().__init__(context, parts, part, sink)
-        self._task, self._job = task, job
+        self._task = task
+        self._job = job
         self.lane: Lane = ()  # of the records that are being processed
-        self._route_edges = {
-            edge
-            for each in parts
-            if isinstance(clock := each.nodes[0], Timed) and each.mode == 'ordered'
-            for route in self.graph.routes(clock)
-            for edge in zip((route.source, *route.nodes), (*route.nodes, clock))
-        }
+        self._route_edges: set[tuple[Node, Node]] = set()  # on these, the entries carry their lanes
+        for other in parts:
+            clock = other.nodes[0]
+            if isinstance(clock, Timed) and other.mode == 'ordered':
+                for route in self.graph.routes(clock):
+                    path = (route.source, *route.nodes, clock)
+                    self._route_edges.update(zip(path, path[1:]))
         self.senders: list[tuple[Part, Sender]] = []
         self.receivers: list[Receiver] = []  # by side
         self.shares: list[QueryShare] = []
@@ -188,7 +199,8 @@ class SparkBuilder(Builder):
         if self._is_shared(node):
             return self._absorber(node, side)
         sender = Sender(self.context, upstream, node, side, self._task << COUNTER_BITS)
-        sender.is_ranked, sender.has_times = self.part.mode == 'keyed', self._needs_times(upstream)
+        sender.is_ranked = self.part.mode == 'keyed'
+        sender.has_times = self._needs_times(upstream)
         if (upstream, node) in self._route_edges:
             sender.lane = lambda: self.lane
         self.senders.append((self._part_of[node], sender))
@@ -206,7 +218,7 @@ class SparkBuilder(Builder):
 
 
 def lane_of(entry: Entry) -> Lane:
-    lane: Lane = entry[5] if isinstance(entry[5], tuple) else ()
+    lane: Lane = entry[EVENT] if isinstance(entry[EVENT], tuple) else ()
     return lane
 
 
@@ -219,27 +231,28 @@ def by_lane(blocks: Iterable[Block]) -> Iterator[Iterator[list[Entry]]]:
 def receive(receivers: Sequence[Receiver], blocks: Iterable[Block], watermarks: Sequence[int]) -> Iterator[int]:
     """Feed sorted blocks to the sides, then end each at its last watermark. Yields the size of each chunk."""
 
-    def end(sides: int) -> None:
-        for receiver, watermark in zip(receivers[:sides], watermarks):
+    def end_sides_before(side: int) -> None:
+        for receiver, watermark in zip(receivers[:side], watermarks):
             receiver.forward(watermark)
             receiver.forward(FOREVER)
 
     is_merged = receivers[0].consumer.uses_time
     for chunk in _merged(blocks):
-        for phase, group in groupby(chunk, itemgetter(0)):
-            end(phase)
+        for phase, group in groupby(chunk, itemgetter(PHASE)):
+            end_sides_before(phase)
             entries = list(group)
-            for side in range(len(receivers)) if is_merged else (phase,):
-                if own := [entry for entry in entries if entry[2] == side]:
+            sides = range(len(receivers)) if is_merged else (phase,)
+            for side in sides:
+                if own := [entry for entry in entries if entry[SIDE] == side]:
                     receivers[side].take(own)
                 if receivers[side].node.is_timed:
-                    receivers[side].forward(entries[-1][1])
+                    receivers[side].forward(entries[-1][TIME])
         yield len(chunk)
-    end(len(receivers))
+    end_sides_before(len(receivers))
 
 
 def _merged(blocks: Iterable[Block]) -> Iterator[list[Entry]]:
-    """All entries in order. No later block has an entry before the first of this one."""
+    """All entries in order. Blocks are sorted by their first entries, so whatever precedes one of those is ready."""
     pending: list[Entry] = []
     limit = CHUNK_RECORDS
     for (_, first), data in blocks:

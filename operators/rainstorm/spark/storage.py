@@ -1,4 +1,9 @@
-"""Lists, reads and writes files through Spark, so that every Hadoop file system works."""
+"""Lists, reads and writes files through Spark, so that every Hadoop file system works.
+
+For example, `files('hdfs:///orders', form)` lists a folder by the engine's rules, `cut` decides which of its files
+several tasks read in segments, and `lines` returns their content as an RDD. The variables `system`, `path` and `status`
+hold Hadoop's FileSystem, Path and FileStatus, which are Java objects.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +47,11 @@ SETTING = 'spark.sql.files.'
 SEGMENT_DEFAULT = '32m'
 COMPRESSED = ('.bz2', '.deflate', '.gz', '.gzip', '.lz4', '.snappy', '.zst', '.zstd')
 HIDDEN = ('.', '_')
+# So many Parquet footers are read at the same time.
 OPEN_FOOTERS = 16
+WILDCARD = re.compile(r'[*?[{]')
+# The message in a line of a stack trace, such as `Caused by: java.io.IOException: MESSAGE` or `KeyError: MESSAGE`.
+ERROR_MESSAGE = re.compile(r'^(?:(?:Caused by)?: [\w.$]+|\w+Error): (.+)', re.MULTILINE)
 # The results must not depend on the cluster's defaults.
 SETTINGS = {
     'spark.sql.parquet.enableVectorizedReader': 'false',  # it does not give the stored bytes of every type
@@ -69,26 +78,9 @@ class Storage:
 
     def files(self, pattern: str, form: Format) -> list[File]:
         """The files of a source, in the engine's order. The first one decides whether they are Parquet."""
-        system, path = self._locate(pattern)
-        is_literal = not set('*?[{') & set(pattern) or system.exists(path)
-        is_folder = is_literal and system.isDirectory(path)
-        if is_literal and not system.exists(path):
-            raise RefusedError(f'cannot read {pattern}: there is no such file; check the path')
-        whole = _name_of(system.makeQualified(path))
-        found = list(_walk(system, path, ()) if is_literal else _matches(system, path, whole))
-        names = with_partitions((_name_of(one.getPath()), folders) for one, folders in found)
-        root = whole if is_folder else dirname(re.split(r'[*?[{]', whole)[0])
-        skipped = uncommitted_files(pattern, root, names, not is_folder, self) if is_folder or not is_literal else ()
-        files = [
-            File(name, normal_uri(one.getPath().toUri().toString()), one.getLen())
-            for name, (one, _) in zip(names, found)
-            if name not in skipped and _is_readable(name)
-        ]
-        if not files:
-            what = 'the folder has no file' if is_folder else 'no file matches it'
-            raise RefusedError(f'cannot read {pattern}: {what}; Spark skips names that start with _ or a dot')
-        files.sort(key=lambda file: natural_order(file.name))
-        if self._start_of(next((file for file in files if file.size), files[0]), 4) == b'PAR1':
+        files = self._listed(pattern)
+        first = next((file for file in files if file.size), files[0])
+        if self._start_of(first, 4) == b'PAR1':
             files = [file for file in files if file.size]
             with ThreadPoolExecutor(OPEN_FOOTERS) as pool:
                 for file, footer in zip(files, pool.map(self._footer, files)):
@@ -97,6 +89,30 @@ class Storage:
         elif form.typed or form.columns is not None:
             raise RefusedError(f'cannot read {pattern} with typed= or columns=: it is not Parquet; remove the option')
         return files
+
+    def _listed(self, pattern: str) -> list[File]:
+        system, path = self._locate(pattern)
+        is_literal = not WILDCARD.search(pattern) or system.exists(path)
+        is_folder = is_literal and system.isDirectory(path)
+        if is_literal and not system.exists(path):
+            raise RefusedError(f'cannot read {pattern}: there is no such file; check the path')
+        absolute = _name_of(system.makeQualified(path))
+        found = list(_walk(system, path, ()) if is_literal else _matches(system, path, absolute))
+        names = with_partitions((_name_of(status.getPath()), folders) for status, folders in found)
+
+        skipped: set[str] = set()
+        if is_folder or not is_literal:  # it may be a table with a commit log
+            root = absolute if is_folder else dirname(WILDCARD.split(absolute)[0])
+            skipped = uncommitted_files(pattern, root, names, is_pattern=not is_folder, folders=self)
+        files = []
+        for name, (status, _) in zip(names, found):
+            if name not in skipped and _is_readable(name):
+                uri = normal_uri(status.getPath().toUri().toString())
+                files.append(File(name, uri, status.getLen()))
+        if not files:
+            what = 'the folder has no file' if is_folder else 'no file matches it'
+            raise RefusedError(f'cannot read {pattern}: {what}; Spark skips names that start with _ or a dot')
+        return sorted(files, key=lambda file: natural_order(file.name))
 
     def cut(self, files: Sequence[File], form: Format) -> None:
         """Decides which files are read in segments."""
@@ -107,8 +123,10 @@ class Storage:
 
     def _described(self, file: File, footer: Any) -> ParquetFile:
         about = footer.getFileMetaData()
-        schema, metadata = about.getSchema(), about.getKeyValueMetaData()
-        arrow, pandas = metadata.get('ARROW:schema'), metadata.get('pandas')
+        schema = about.getSchema()
+        metadata = about.getKeyValueMetaData()
+        arrow = metadata.get('ARROW:schema')
+        pandas = metadata.get('pandas')
         key = schema.toString(), arrow
         if key not in self._schemas:  # walking one takes many calls into Java
             self._schemas[key] = stored_columns(schema, self._arrow_fields(arrow))
@@ -116,9 +134,11 @@ class Storage:
         return ParquetFile(file.name, self._schemas[key], indexes)
 
     def _arrow_fields(self, stored: str | None) -> list[Any]:
+        """Decodes the Arrow schema in a footer, which alone has time zones and the units of durations."""
         if stored is None:
             return []
-        java, ipc = self._spark.sparkContext._jvm.java, self._apache.arrow.vector.ipc
+        java = self._spark.sparkContext._jvm.java
+        ipc = self._apache.arrow.vector.ipc
         stream = java.io.ByteArrayInputStream(b64decode(stored))
         channel = ipc.ReadChannel(java.nio.channels.Channels.newChannel(stream))
         return list(json.loads(ipc.message.MessageSerializer.deserializeSchema(channel).toJson())['fields'])
@@ -129,7 +149,7 @@ class Storage:
 
     def names_in(self, folder: str) -> list[str] | None:
         system, path = self._locate(_path(folder))
-        return [one.getPath().getName() for one in system.listStatus(path)] if system.isDirectory(path) else None
+        return [status.getPath().getName() for status in system.listStatus(path)] if system.isDirectory(path) else None
 
     def read(self, path: str) -> bytes:
         system, located = self._locate(_path(path))
@@ -137,10 +157,14 @@ class Storage:
             return stream.readall()
 
     def opened(self, file: File) -> io.RawIOBase:
-        return _Input(self._open(file, True))
+        return _Input(self._open(file, decompresses=True))
 
     def lines(self, files: Sequence[File]) -> Rdd:
-        """Spark splits exactly the files that are larger than its setting."""
+        """Rows of a file's URI, the start of a segment, and a line or Parquet row.
+
+        Spark splits exactly the files that are larger than its setting, and reads with one schema at a time. So the
+        files are read in groups, and the setting is raised for large files that must stay whole.
+        """
         groups: dict[tuple[bool, str], list[File]] = {}
         for file in files:
             is_whole = file.size > self._segment_bytes and not file.is_split
@@ -155,17 +179,22 @@ class Storage:
         return lines if lines.getNumPartitions() else self._spark.sparkContext.parallelize([], 1)  # for a CSV header
 
     def _read(self, files: Sequence[File], schema: str) -> Rdd:
-        reader, paths, parquet = self._spark.read, list(map(_literal_path, files)), files[0].parquet
-        table = reader.schema(DataType.fromDDL(schema)).parquet(*paths) if parquet else reader.text(paths, lineSep='\n')
+        paths = list(map(_literal_path, files))
+        parquet = files[0].parquet
+        if parquet:
+            table = self._spark.read.schema(DataType.fromDDL(schema)).parquet(*paths)
+        else:
+            table = self._spark.read.text(paths, lineSep='\n')
         place = table.metadataColumn('_metadata')  # a file may have a column of that name
-        record = functions.col('value').cast('binary')
         if parquet:
             values = [with_map_entries(quoted(name), stored) for name, stored in parquet.selected().items()]
             record = functions.struct(*map(functions.expr, values), place['row_index'])
+        else:
+            record = functions.col('value').cast('binary')
         return table.select(place['file_path'], place['file_block_start'], record).rdd
 
     def check_output(self, folder: str, inputs: Sequence[File], may_replace: bool) -> bool:
-        """True if it has earlier results, which may be removed. Raises RefusedError."""
+        """Whether the folder has earlier results to remove. Raises RefusedError if it must not be replaced."""
         system, path = self._locate(folder)
         if not system.exists(path):
             return False
@@ -251,6 +280,7 @@ class _Input(io.RawIOBase):
 
 @contextmanager
 def configured(spark: Any, settings: Mapping[str, object]) -> Iterator[None]:
+    """Applies settings for a while, because the session may be the user's own."""
     conf = spark.conf
     before = {name: conf.get(name, None) for name in settings}
     try:
@@ -260,7 +290,10 @@ def configured(spark: Any, settings: Mapping[str, object]) -> Iterator[None]:
         yield
     finally:
         for name, old in before.items():
-            conf.unset(name) if old is None else conf.set(name, old)
+            if old is None:
+                conf.unset(name)
+            else:
+                conf.set(name, old)
             spark.sparkContext.setLocalProperty(name, None)
 
 
@@ -270,7 +303,7 @@ def reporting(prefix: str = '') -> Iterator[None]:
     try:
         yield
     except (Py4JJavaError, PySparkException) as error:
-        causes = re.findall(r'^(?:(?:Caused by)?: [\w.$]+|\w+Error): (.+)', str(error), re.MULTILINE) or [str(error)]
+        causes = ERROR_MESSAGE.findall(str(error)) or [str(error)]
         files = re.findall(r'while reading file (\S+)\.\s', str(error))
         place = f'cannot read {files[0]}: ' if files else ''
         raise SparkError(prefix + place + causes[-1].strip().partition('\n')[0][:500]) from None
@@ -278,23 +311,27 @@ def reporting(prefix: str = '') -> Iterator[None]:
 
 def _walk(system: Any, path: Any, folders: tuple[str, ...]) -> Iterator[tuple[Any, tuple[str, ...]]]:
     """The status of each file in a folder and below its partitions, with the folders on the way."""
-    for one in system.listStatus(path):
-        name = one.getPath().getName()
-        if one.isFile():
+    for status in system.listStatus(path):
+        name = status.getPath().getName()
+        if status.isFile():
             if not _is_skipped(name):
-                yield one, folders
+                yield status, folders
         elif is_partition((*folders, name)[0]) and not _is_skipped(name):
-            yield from _walk(system, one.getPath(), (*folders, name))
+            yield from _walk(system, status.getPath(), (*folders, name))
 
 
 def _matches(system: Any, path: Any, pattern: str) -> Iterator[tuple[Any, tuple[str, ...]]]:
-    """Hadoop's wildcards also match hidden folders and bookkeeping."""
-    parts = pattern.split('/')[-2::-1]
-    for one in system.globStatus(path) or ():
-        name, *folders = reversed(one.getPath().toString().split('/'))
-        guessed = (folder for folder, part in zip(folders, parts) if folder != part and not part.startswith(HIDDEN))
-        if one.isFile() and not _is_skipped(name) and not any(_is_skipped(each) for each in guessed):
-            yield one, ()
+    """Like `_walk`, for a pattern. Hadoop's wildcards also match hidden folders and bookkeeping, which are dropped."""
+    _, *folder_patterns = reversed(pattern.split('/'))
+    for status in system.globStatus(path) or ():
+        name, *folders = reversed(status.getPath().toString().split('/'))
+        checked = [name]
+        for folder, written in zip(folders, folder_patterns):
+            is_asked_for = folder == written or written.startswith(HIDDEN)
+            if not is_asked_for:
+                checked.append(folder)
+        if status.isFile() and not any(map(_is_skipped, checked)):
+            yield status, ()
 
 
 def _is_skipped(name: str) -> bool:

@@ -1,7 +1,13 @@
 """What runs on the executors: one part of the graph over one partition.
 
-A task yields rows of a tag and a value. The tag is the index of one of the part's outputs, DEAD or SUMMARY. Counts are
-rows too, because Spark's accumulators count a repeated task twice.
+A *part* is a group of steps without a shuffle between them. Its input is either lines of files (`Task.read`), or the
+blocks that earlier parts have produced (`Task.shuffled`, `Task.flush`). A *segment* is a range of one file's lines.
+
+A task yields rows of a tag and a value. The tag is the index of one of the part's outputs, DEAD or SUMMARY:
+
+    (0, results as JSON Lines), (DEAD, a dead letter), (SUMMARY, the task's counts)
+
+Counts are rows too, because Spark's accumulators count a repeated task twice.
 """
 
 from __future__ import annotations
@@ -9,13 +15,10 @@ from __future__ import annotations
 import gc
 import json
 import os
-from collections import Counter
 from copy import deepcopy
 from functools import partial
 from itertools import groupby
 from operator import itemgetter
-from time import time_ns
-from typing import NamedTuple
 
 from .._encoding import Unreadable
 from .._inlined import Inliner
@@ -28,7 +31,8 @@ from ..runtime.context import Context, Input, RetryUnsafeError, UnsupportedError
 from ..runtime.runner import MANY_RECORDS, Runner
 from ..runtime.sinks import LineSink
 from . import SparkError
-from .planning import ONE_TASK, STATE_ADVICE, plan_for_spark, sources_of
+from .job import Job, Summary
+from .planning import STATE_ADVICE, plan_for_spark, sources_of
 from .reading import segment_pieces
 from .shuffle import SparkBuilder, by_lane, receive
 
@@ -37,20 +41,18 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
     from typing import Any
 
-    from .._files import Format
-    from ..graph.graph import Graph
     from ..graph.nodes import Sink, Source
     from ..runtime.context import Failure
     from ..runtime.operator import Operator
-    from ..variables.watch import Watch
-    from .query_tasks import Column, StoreBlock
+    from .query_tasks import StoreBlock
     from .reading import File
     from .shuffle import Block
 
     Row = tuple[int, Any]
     Line = tuple[str, int, Any]  # the URI of a file, the start of a segment, and a line or a Parquet row of it
 
-DEAD, SUMMARY = -1, -2
+DEAD = -1
+SUMMARY = -2
 # Records wait for the shuffle until there are this many, or for this many pieces of input (8 MiB).
 WAITING_RECORDS = 32_768
 WAITING_PIECES = 128
@@ -60,74 +62,12 @@ START_BITS = 48
 LASTING_ERRORS = (SparkError, Unreadable, UnsupportedError, RetryUnsafeError)
 
 
-class Job:
-    """What the driver has decided. The tasks plan the same parts from their own copy of the graph."""
-
-    def __init__(self, load: Callable[[], tuple[Graph, Watch]], partitions: int) -> None:
-        self.load = load
-        self.partitions = partitions
-        self.inputs: list[tuple[Format, list[File]]] = []  # by the number of a source
-        self.files: dict[str, list[File]] = {}  # by its name
-        self.is_short = False
-        self.started_at = time_ns() // 1000
-        self.memory: int | None = None  # the bytes beyond which a query spills
-        # By query (`query_plans.py`).
-        self.bindings: dict[str, str] = {}
-        self.sharing: dict[str, str] = {}
-        self.filled: set[Column] = set()  # as in `QueryShare`
-        self.result_types: dict[str, dict[str, str]] = {}  # by sink, as far as they are known before the run
-
-    def configure(self, graph: Graph) -> None:
-        """Gives the sources their formats. A timed table needs its clock only if one view gets several files."""
-        files = {}
-        for source, (form, own) in zip(graph.sources, self.inputs):
-            source.form, files[source] = deepcopy(form), own
-        for query, side in graph.timed_tables():
-            has_several = any(source is query.tables[side].origin and len(files[source]) > 1 for source in files)
-            query.use_clock(side, has_several and self.sharing.get(graph.names[query]) == ONE_TASK)
-        graph.reconnect()
-        self.files = {graph.names[source]: own for source, own in files.items()}
-
-
-class Stop(NamedTuple):
-    """Why the run cannot continue. `request` has the wider types that a query needs, if that is the cause."""
-
-    task: int
-    message: str
-    request: Any
-
-
-class Summary:
-    """`counts` are added up over the tasks, and of `highest` the maximum is taken. Keys are tuples."""
-
-    def __init__(self) -> None:
-        self.counts: Counter[tuple[Any, ...]] = Counter()
-        self.highest: dict[tuple[Any, ...], int] = {}
-        self.stop: Stop | None = None  # the earliest in the input
-        self.filled: set[tuple[int, Column]] = set()  # each with the number of a task
-        self.result_types: dict[str, dict[str, str]] = {}
-
-    def raise_to(self, key: tuple[Any, ...], value: int) -> None:
-        self.highest[key] = max(value, self.highest.get(key, value))
-
-    def fail(self, task: int, error: BaseException) -> None:
-        self.stop = Stop(task, str(error), getattr(error, 'request', None))
-
-    def add(self, other: Summary) -> None:
-        self.counts.update(other.counts)
-        for key, value in other.highest.items():
-            self.raise_to(key, value)
-        if other.stop and (self.stop is None or other.stop.task < self.stop.task):
-            self.stop = other.stop
-        self.filled |= other.filled
-        self.result_types.update(other.result_types)
-
-
 def run_task(job: Any, work: Callable[..., Iterator[Row]], place: int, *arguments: Any) -> Iterator[Row]:
-    """`job` is a broadcast Job."""
+    """Calls `work`, a method of Task, for the part at index `place` of the plan. `job` is a broadcast Job."""
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
     counters.clear()
-    summary, cwd = Summary(), os.getcwd()
+    summary = Summary()
+    cwd = os.getcwd()
     try:
         task = Task(job.value, place, summary)
         yield from work(task, *arguments)
@@ -145,7 +85,8 @@ def run_task(job: Any, work: Callable[..., Iterator[Row]], place: int, *argument
 
 class Task:
     def __init__(self, job: Job, place: int, summary: Summary) -> None:
-        self.job, self.summary = job, summary
+        self.job = job
+        self.summary = summary
         self.graph, self.watch = job.load()
         job.configure(self.graph)
         self.parts = plan_for_spark(self.graph, job.is_short, job.sharing)
@@ -156,22 +97,27 @@ class Task:
             if isinstance(node, Query)
         }
         self._rows: list[Row] = []
-        self._number = self._steps = 0
+        self._number = 0  # orders the tasks and segments of a part, as the input is ordered
+        self._pieces = 0  # of input, so far
         self._file: str | None = None
         self._has_lines = False  # line numbers are known
 
     def read(self, newest: dict[Any, int], name: str, _: int, lines: Iterable[Line]) -> Iterator[Row]:
         """Run a part on segments of the source `name`. `newest` has the event times before each segment."""
-        sources = sources_of(self.graph, self.part)
-        source = next(one for one in sources if self.graph.names[one] == name)
-        first = sum(len(self.job.files[self.graph.names[one]]) for one in sources[: sources.index(source)])
+        sources = {self.graph.names[source]: source for source in sources_of(self.graph, self.part)}
+        source = sources[name]
+        first = 0  # the files of all sources of the part are numbered consecutively
+        for earlier in sources:
+            if earlier == name:
+                break
+            first += len(self.job.files[earlier])
         files = {file.uri: (number, file) for number, file in enumerate(self.job.files[name], first)}
         form = source.form
         for (uri, start), segment in groupby(lines, itemgetter(0, 1)):
             number, file = files[normal_uri(uri)]
             task = (number << START_BITS) + start
-            if self.summary.stop and self.summary.stop.task < task:  # the segments come in any order
-                continue
+            if self.summary.stop and self.summary.stop.task < task:
+                continue  # the segments come in any order, and only an earlier one could change the outcome
             source.form = deepcopy(form)  # reading notes the names and the layout of a file there
             try:
                 runner = self._open([Input(file.name, source)], task)
@@ -189,24 +135,27 @@ class Task:
         newest: dict[Any, int],
     ) -> Iterator[Row]:
         number, start = place
-        self._file, self._has_lines = file.name, not start and not file.parquet
+        self._file = file.name
+        self._has_lines = not start and not file.parquet
         self.built.lane = self.graph.names[source], number
         if source.form.dialect is not None:
             source.form.dialect.layout = {}
         clocks = {('newest', self.graph.names[clock.node], number, start): clock for clock in runner.built.clocks}
         for key in clocks.keys() & newest.keys():
             clocks[key].resume(0, newest[key])
+        # A query that is the source's only reader can take the text without Python parsing it.
         query = next((share for share in self.built.shares if share.node is self.graph.sole_consumer(source)), None)
         for piece in segment_pieces(source, file, start, map(itemgetter(2), lines)):
-            runner.context.detach = lambda at, line_of=piece.line_of: None if at < 0 else (line_of(at),)  # type: ignore[misc]
+            runner.context.detach = partial(_origin, piece.line_of)
             if query is None or not query.take_piece(source, file, piece):
                 runner.take(0, piece)
             for share in self.built.shares:
                 share.end_piece()
             self.summary.counts['read',] += piece.size - len(piece.blanks)
             yield from self._output()
-        for key, clock in clocks.items() if file.is_split else ():
-            self.summary.raise_to(key, max(clock.changed.values(), default=NEVER))
+        if file.is_split:
+            for key, clock in clocks.items():
+                self.summary.raise_to(key, max(clock.changed.values(), default=NEVER))
         runner.finish()
         yield from self._close()
 
@@ -219,7 +168,7 @@ class Task:
         yield from self._close()
 
     def flush_for_merge(self, index: int, blocks: Iterable[StoreBlock]) -> Iterator[Row]:
-        """The same for the query alone, whose results are the only output."""
+        """Like `flush`, but runs only the query. Its results go to the task that merges them."""
         self._open([], index).refresh()
         self.built.shares[0].take_blocks(blocks)
         for block in self.built.shares[0].result_blocks(index):
@@ -230,7 +179,8 @@ class Task:
         if self.part.mode == 'ordered':
             yield from self._time_lanes(blocks)
             return
-        runner, records = self._open([], index), 0
+        runner = self._open([], index)
+        records = 0
         runner.refresh()
         for size in receive(self.built.receivers, blocks, watermarks):
             records += size
@@ -240,7 +190,7 @@ class Task:
         yield from self._close()
 
     def _time_lanes(self, blocks: Iterable[Block]) -> Iterator[Row]:
-        """Run a part that starts with a clock on each lane by itself, as `read` does on each file."""
+        """Run a part that starts with a clock once for the records of each file, which has its own watermark."""
         for number, chunks in enumerate(by_lane(blocks)):
             self._open([], number).refresh()
             for chunk in chunks:
@@ -250,13 +200,18 @@ class Task:
             yield from self._close()
 
     def _open(self, inputs: Sequence[Input], number: int) -> Runner:
+        """Builds new operators for the part."""
         context = Context(self.graph, inputs, self._failed, is_short=self.job.is_short)
         context.watch = self.watch
-        context.followed, context.started_at, context.can_rebuild = (), self.job.started_at, True
+        context.followed = ()
+        context.started_at = self.job.started_at
+        context.can_rebuild = True
         context.commits_parts = bool(self.part.inputs)  # so that the results of a flush need not fit in memory
-        context.store.memory, context.queries = self.job.memory, self._queries
+        context.store.memory = self.job.memory
+        context.queries = self._queries
         self.built = SparkBuilder(context, self.parts, self.part, partial(self._sink, context), number, self.job)
-        self._runner, self._number = Runner(self.built), number
+        self._runner = Runner(self.built)
+        self._number = number
         return self._runner
 
     def _sink(self, context: Context, sink: Sink) -> Operator:
@@ -264,20 +219,24 @@ class Task:
             self.summary.counts['results', self.graph.names[sink]] += number
             self._rows.append((self.part.outputs.index(sink), lines))
 
-        made = LineSink(context, sink, write)
-        made.key = 'Spark has no sink that deletes; use `rainstorm run`, or filter the deletions out'
-        return made
+        operator = LineSink(context, sink, write)
+        # A string in place of a key is the reason why a deletion is refused.
+        operator.key = 'Spark has no sink that deletes; use `rainstorm run`, or filter the deletions out'
+        return operator
 
     def _output(self, is_last: bool = False) -> list[Row]:
-        self._steps += 1
+        """Takes the rows that are ready. Records for the shuffle are collected first, so that blocks are large."""
+        self._pieces += 1
         for part, sender in self.built.senders:
-            if is_last or len(sender.entries) >= WAITING_RECORDS or self._steps % WAITING_PIECES == 0:
+            if is_last or len(sender.entries) >= WAITING_RECORDS or self._pieces % WAITING_PIECES == 0:
                 tag = self.part.outputs.index(part)
                 self._rows += [(tag, block) for block in sender.blocks(self.job.partitions)]
-        rows, self._rows = self._rows, []
+        rows = self._rows
+        self._rows = []
         return rows
 
     def _close_queries(self) -> Iterator[Row]:
+        """Yields the remaining results of each query, or the rows that it has absorbed for other tasks."""
         from .query_tasks import result_types
 
         while self._runner.has_parts:
@@ -300,8 +259,9 @@ class Task:
             yield from self._close_queries()
         for part, sender in self.built.senders:
             self.summary.raise_to(('watermark', part.name, sender.side), sender.watermark)
-        self.summary.counts.update({('late', self.graph.names[n]): k for n, k in self.built.context.late.items()})
-        yield from self._output(True)
+        for node, late in self.built.context.late.items():
+            self.summary.counts['late', self.graph.names[node]] += late
+        yield from self._output(is_last=True)
 
     def _failed(self, failure: Failure) -> None:
         place = Place(failure)
@@ -314,6 +274,11 @@ class Task:
         text = json.dumps({**letter, 'line': line if self._has_lines else None, 'trace': place.trace()})
         self.summary.counts['failed', type(failure.error).__name__, str(place)] += 1
         self._rows.append((DEAD, f'{text}\n'.encode()))
+
+
+def _origin(line_of: Callable[[int], int], index: int) -> tuple[int] | None:
+    """The line of a piece's record, which `Task._failed` reports if the record fails later."""
+    return None if index < 0 else (line_of(index),)
 
 
 def normal_uri(uri: str) -> str:

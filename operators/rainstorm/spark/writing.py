@@ -1,4 +1,8 @@
-"""Prepares blocks of JSON Lines for CSV and Parquet output."""
+"""Prepares results, which are blocks of JSON Lines, for CSV and Parquet output.
+
+CSV rows are written here. For Parquet, Spark parses the JSON itself, and needs a schema in its own notation: our type
+`list<int64>` is its `array<long>`.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +36,7 @@ _SPARK_TYPES = {
     'timestamptz': 'timestamp',
     'timestamp': 'timestamp_ntz',
 }
+# An integer with fewer digits fits in 64 bits.
 _LONG_NUMBER = re.compile(rb'\d{19}')
 
 
@@ -51,6 +56,7 @@ def column_names(blocks: Iterable[bytes]) -> Iterator[list[str] | bytes]:
 def csv_blocks(
     columns: Sequence[str], is_selection: bool, has_header: bool, partition: int, blocks: Iterable[bytes]
 ) -> Iterator[bytes]:
+    """Converts one partition. `is_selection` says that the user has listed the columns, which may then be paths."""
     header = csv_line(columns) if has_header else b''
     for block in blocks:
         rows = (row_values(fields_of(line) or {}, columns, is_selection) for line in block.split(b'\n')[:-1])
@@ -65,7 +71,7 @@ def spark_schema(columns: Mapping[str, str], path: str, wide: Collection[Member]
 
     def spelled(kind: DataType, *member: str) -> str:
         if kind[0] == 'struct':
-            fields = [f'{quoted(name)}:{spelled(own, *member, name)}' for name, own in kind[1].items()]
+            fields = [f'{quoted(name)}:{spelled(field, *member, name)}' for name, field in kind[1].items()]
             return f'struct<{",".join(fields)}>'
         if kind[0] == 'list':
             return f'array<{spelled(kind[1], *member)}>'
@@ -84,15 +90,16 @@ def spark_schema(columns: Mapping[str, str], path: str, wide: Collection[Member]
 
 
 def wide_members(columns: Mapping[str, str], blocks: Iterable[bytes]) -> set[Member]:
-    """Those in which these JSON Lines have an integer of more than 64 bits."""
+    """The columns and members in which these JSON Lines have an integer of more than 64 bits."""
     wide: set[Member] = set()
 
     def search(value: Any, kind: DataType, *member: str) -> None:
         if value and kind[0] == 'struct':
-            for name, own in kind[1].items():
-                search(value[name], own, *member, name)
+            for name, field in kind[1].items():
+                search(value[name], field, *member, name)
         elif value and kind[0] in ('list', 'map'):
-            for item in value if kind[0] == 'list' else value.values():
+            items = value if kind[0] == 'list' else value.values()
+            for item in items:
                 search(item, kind[-1], *member)
         elif isinstance(value, int) and not -(1 << 63) <= value < 1 << 63:
             wide.add(member)
