@@ -1,4 +1,7 @@
-"""Imports the files that a script loads, and finds the functions of theirs that it calls."""
+"""Imports the files that a script loads, and finds the functions of theirs that it calls.
+
+For `LOAD 'names.py'; SELECT initials(name) FROM ...`, the result is the function `initials` of that file.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +56,7 @@ def _with_setup(function: PythonFunction, setup: str) -> PythonFunction:
 
 
 def _own_functions(module: ModuleType) -> list[tuple[str, Any]]:
-    """Those that it defines with `def`. An imported one, such as `statistics.median`, must not hide one of SQL."""
+    """The functions that it defines with `def`. An imported one, such as `median`, must not hide one of SQL."""
     functions = []
     for name, value in vars(module).items():
         is_wrapper = inspect.isroutine(value) and hasattr(value, '__wrapped__')

@@ -1,22 +1,23 @@
-"""`rainstorm.sql`."""
+"""`rainstorm.sql`, which adds a query to the graph. The query is only parsed here, and compiled later.
+
+Its *outline* lists the tables that it refers to, and each becomes an input of the query's node. In
+`sql("FROM orders JOIN 'shops.csv' USING (shop)", orders=stream)`, those are a stream and a new source. An option of a
+table can be written in the query, as in `source('shops.csv', key := 'shop')`, or passed to `sql()`, which overrides it.
+"""
 
 from __future__ import annotations
 
-import os
 import sys
 
-from .._bytecode import IS_STARTED, kept_bytecode
-from .._files import Format
-from .._table import Dialect
-from .._warnings import warn
+from .._bytecode import kept_bytecode
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput
 from ..graph.query_files import QueryFile
 from ..graph.refusals import declaring, locating_in
 from ..graph.time import microseconds
-from ..sql.declaring import Spelling, SqlError, at_place, default_alias, outline_of, time_zone_named
+from ..sql.declaring import SqlError, at_place, default_alias, outline_of, time_zone_named
 from .functions import source
-from .running import declare, is_on_spark
+from .query_sources import declare_source, is_file, may_grow, scheme_of, spelling_of
 from .stream import Stream, node_of
 
 TYPE_CHECKING = False
@@ -25,11 +26,6 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ..sql.api import Outline, Reference
-
-POSTGRES = ('postgres', 'postgresql')
-HTTP = ('http', 'https')
-JSON_EXTENSIONS = ('json', 'jsonl', 'ndjson')
-COMPRESSED = ('gz', 'gzip', 'zst', 'zstd', 'bz2', 'xz', 'zip')
 
 
 def sql(
@@ -74,14 +70,19 @@ def sql(
         >>> rainstorm.sql('SELECT item, sum(n) AS n FROM orders GROUP BY 1', orders=orders).test('item,n', 'tea,2')
         [{'item': 'tea', 'n': 2}]
     """
-    if isinstance(functions, Stream):  # a table of that name
-        tables, functions = {**tables, 'functions': functions}, ()
+    # A table may have the name of one of these options.
+    if isinstance(functions, Stream):
+        tables = {**tables, 'functions': functions}
+        functions = ()
     if isinstance(unpinned, Stream):
-        tables, unpinned = {**tables, 'unpinned': unpinned}, ()
+        tables = {**tables, 'unpinned': unpinned}
+        unpinned = ()
     if isinstance(time_zone, Stream):
-        tables, time_zone = {**tables, 'time_zone': time_zone}, 'UTC'
+        tables = {**tables, 'time_zone': time_zone}
+        time_zone = 'UTC'
     if isinstance(emit, Stream):
-        tables, emit = {**tables, 'emit': emit}, None
+        tables = {**tables, 'emit': emit}
+        emit = None
     caller = sys._getframe(1)
     file = QueryFile(caller.f_code.co_filename, caller.f_lineno)
     try:
@@ -91,15 +92,18 @@ def sql(
     except SqlError as error:
         raise GraphError(str(error)) from None
     paths = {table.name: table.name for table in outline.references if table.is_quoted}
-    options = follow, types, keys, changes, name, tables, time_zone, emit
-    made = query_node(query, outline.references, paths, *options, file=file)
-    made.view_text, made.is_script = outline.view_text, outline.is_script
-    made.can_reject_rows, made.computes_columns = outline.can_reject_rows, outline.computes_columns
+    node = query_node(
+        query, outline.references, paths, follow, types, keys, changes, name, tables, time_zone, emit, file
+    )
+    node.view_text = outline.view_text
+    node.is_script = outline.is_script
+    node.can_reject_rows = outline.can_reject_rows
+    node.computes_columns = outline.computes_columns
     if functions:
         from .sql_functions import declared_functions
 
-        made.python_functions = declared_functions(functions, _names(unpinned))
-    return Stream(made)
+        node.python_functions = declared_functions(functions, _names(unpinned))
+    return Stream(node)
 
 
 def _refuse_script_statements(query: str, outline: Outline) -> None:
@@ -129,71 +133,107 @@ def query_node(
     """`paths` has the path or URL of each quoted table. The other arguments are those of `sql`."""
     if emit not in (None, ROWS, CHANGES):
         raise GraphError(f"{OPTIONS['emit']} must be 'rows' or 'changes', not {emit!r}")
-    tables, written = tables or {}, {one.name: one.source or {} for one in references}
+    tables = tables or {}
     try:
         own_types = {table: _parsed(given) for table, given in (types or {}).items() if not isinstance(given, str)}
         shared_types = _parsed({column: given for column, given in (types or {}).items() if isinstance(given, str)})
         zone = time_zone_named(time_zone)
     except SqlError as error:
         raise GraphError(str(error)) from None
-    quoted = [table for table in paths if written[table].get('follow', True)]
-    # If no source can be followed, the engine says why.
-    followed = [one for one in quoted if _may_grow(paths[one])] or quoted if follow is True else _names(follow or ())
-    followed, changes = ([_table_name(one, references) for one in names] for names in (followed, _names(changes)))
+    followed = _followed_tables(follow, references, paths)
+    changes = [_table_name(table, references) for table in _names(changes)]
     keys = {_table_name(table, references): key for table, key in (keys or {}).items()}
     own_types = {_table_name(table, references): given for table, given in own_types.items()}
+    known = [reference.name for reference in references]
     _check_names(OPTIONS['follow'], followed, list(paths))
     for option, given in (('types', own_types), ('keys', keys), ('changes', changes)):
-        _check_names(OPTIONS[option], list(given), [one.name for one in references])
-    _check_names('an argument of sql()', [table.lower() for table in tables], [one.name.lower() for one in references])
+        _check_names(OPTIONS[option], list(given), known)
+    _check_names('an argument of sql()', [table.lower() for table in tables], [table.lower() for table in known])
     outline = outline_of(query)
 
     def table_input(reference: Reference) -> TableInput:
-        table, options = reference.name, written[reference.name]
+        table = reference.name
+        options = reference.source or {}
         key = _names(keys.get(table, options.get('key', ())))
         is_changes = table in changes or options.get('changes', False)
         if reference.is_quoted:
             is_followed = table in followed or options.get('follow', False)
-            is_table = table in outline.looked_up and table not in outline.read_directly
-            is_saved = is_table and is_followed and _is_file(paths[table]) and not (key or is_changes or reference.time)
-            has_tombstones = bool(key) and not is_changes
-            named = _source(reference, paths[table], is_followed and not is_saved, has_tombstones, outline.column_names)
-            named.is_looked_up, named.is_watched = is_table and not named.follow, is_saved
-            named.is_follow_optional = follow is True and not scheme_of(paths[table]) and 'follow' not in options
-            node: Node = named
+            quoted = _quoted_source(reference, paths[table], outline, is_followed, key, is_changes)
+            quoted.is_follow_optional = follow is True and not scheme_of(paths[table]) and 'follow' not in options
+            node: Node = quoted
         else:
             node = _stream_node(table, tables)
         written_types = _parsed(options.get('types', {}))
         declared = {**_not_overridden(table, written_types, shared_types), **own_types.get(table, {})}
-        made = TableInput(table, node, declared, key, CHANGES if is_changes else ROWS)
-        made.spelling = _spelling(reference.csv or {})
-        made.declares_quote = 'quote' in (reference.csv or {})
-        made.is_looked_up, made.takes_inserts = table in outline.looked_up, options.get('inserts', False)
-        made.migration = options.get('migration')
-        if 'migration' in options and table not in outline.looked_up:
-            raise GraphError('migration of source() applies only to a table in lookup(); move it there')
-        _settle_form(made)
-        made.has_late_reader = table in outline.late_tables
-        _add_clock(made, reference)
-        return made
+        return TableInput(table, node, declared, key, CHANGES if is_changes else ROWS)
 
     inputs = []
     for reference in references:
         with declaring(query, outline.places[reference.name], file):
             inputs.append(table_input(reference))
-    nodes = [one.node for one in inputs] or [node_of(source(_no_table, bounded=True), 'sql()')]
-    made = Query(query, inputs, nodes, shared_types, name)
-    made.query_file = file
+            _apply_written_options(inputs[-1], reference, outline)
+    nodes = [table.node for table in inputs] or [node_of(source(_no_table, bounded=True), 'sql()')]
+    step = Query(query, inputs, nodes, shared_types, name)
+    step.query_file = file
     timed_tables = {reference.name for reference in references if reference.time is not None}
-    made.handles_late = bool(timed_tables) and timed_tables <= set(outline.late_tables)
-    made.time_zone, made.reads_clock, made.emit = zone, outline.reads_clock, emit
-    return made
+    step.handles_late = bool(timed_tables) and timed_tables <= set(outline.late_tables)
+    step.time_zone = zone
+    step.reads_clock = outline.reads_clock
+    step.emit = emit
+    return step
+
+
+def _followed_tables(
+    follow: bool | Sequence[str], references: Sequence[Reference], paths: Mapping[str, str]
+) -> list[str]:
+    """The tables that the option `follow` asks for."""
+    if follow is not True:
+        return [_table_name(table, references) for table in _names(follow or ())]
+    written = {reference.name: reference.source or {} for reference in references}
+    allowed = [table for table in paths if written[table].get('follow', True)]
+    growing = [table for table in allowed if may_grow(paths[table])]
+    return growing or allowed  # if no source can be followed, the engine says why
+
+
+def _quoted_source(
+    reference: Reference, path: str, outline: Outline, is_followed: bool, key: Sequence[str], is_changes: bool
+) -> Source:
+    """A plain file that is only looked up is not followed as a log. It is watched, and read again when it is saved."""
+    is_only_looked_up = reference.name in outline.looked_up and reference.name not in outline.read_directly
+    is_log = key or is_changes or reference.time
+    is_watched = is_only_looked_up and is_followed and is_file(path) and not is_log
+    has_tombstones = bool(key) and not is_changes
+    node = declare_source(reference, path, is_followed and not is_watched, has_tombstones, outline.column_names)
+    node.is_looked_up = is_only_looked_up and not node.follow
+    node.is_watched = is_watched
+    return node
+
+
+def _apply_written_options(table: TableInput, reference: Reference, outline: Outline) -> None:
+    """Applies what csv(), source(), lookup(), late() and timed() say about a table."""
+    csv_options = reference.csv or {}
+    source_options = reference.source or {}
+    table.spelling = spelling_of(csv_options)
+    table.declares_quote = 'quote' in csv_options
+    table.is_looked_up = table.name in outline.looked_up
+    table.takes_inserts = source_options.get('inserts', False)
+    table.migration = source_options.get('migration')
+    if 'migration' in source_options and not table.is_looked_up:
+        raise GraphError('migration of source() applies only to a table in lookup(); move it there')
+    _settle_form(table)
+    table.has_late_reader = table.name in outline.late_tables
+    _add_clock(table, reference)
 
 
 def _not_overridden(table: str, written: Mapping[str, str], shared: Mapping[str, str]) -> dict[str, str]:
     """The types of `source()` for the columns that the option `types` does not name."""
-    prefixes, named = ('', f'{table}.', f'{default_alias(table)}.'), {one.lower() for one in shared}
-    return {name: kind for name, kind in written.items() if named.isdisjoint((one + name).lower() for one in prefixes)}
+    overridden = {name.lower() for name in shared}
+    kept = {}
+    for column, kind in written.items():
+        spellings = column, f'{table}.{column}', f'{default_alias(table)}.{column}'
+        if overridden.isdisjoint(map(str.lower, spellings)):
+            kept[column] = kind
+    return kept
 
 
 def _no_table(position: int = 0) -> Iterator[Any]:
@@ -207,7 +247,7 @@ def _names(names: str | Sequence[str]) -> list[str]:
 
 def _table_name(given: str, references: Sequence[Reference]) -> str:
     """An option may call the table 'data/orders.csv' `orders`, as the query does."""
-    names = [one.name for one in references]
+    names = [reference.name for reference in references]
     matches = [name for name in names if default_alias(name).lower() == given.lower()]
     return matches[0] if given not in names and len(matches) == 1 else given
 
@@ -230,7 +270,7 @@ def _check_names(option: str, given: Sequence[str], known: Sequence[str]) -> Non
 
 def _stream_node(table: str, streams: Mapping[str, Stream]) -> Node:
     """A JSON source that no step has changed gives the query its text."""
-    stream = next((one for name, one in streams.items() if name.lower() == table.lower()), None)
+    stream = next((given for name, given in streams.items() if name.lower() == table.lower()), None)
     if stream is None:
         remedy = f"name a source in quotes, as in FROM '{table}.csv'"
         if not OPTIONS['keys'].startswith('--'):
@@ -244,116 +284,8 @@ def _stream_node(table: str, streams: Mapping[str, Stream]) -> Node:
     return node.inputs[0] if node.is_hidden and node.kind == 'transform' else node
 
 
-def scheme_of(path: str | None) -> str:
-    scheme, colon, _ = (path or '').partition(':')
-    return scheme.lower().partition('+')[0] if colon else ''
-
-
-def _is_file(path: str) -> bool:
-    return path != '-' and not scheme_of(path)
-
-
-def _is_listener(path: str) -> bool:
-    return scheme_of(path) in HTTP and 'listen=true' in path.partition('?')[2].split('&')
-
-
-def _may_grow(path: str) -> bool:
-    """False for a download and a SQLite table. Only the engine knows whether a path names a Parquet file."""
-    scheme = scheme_of(path)
-    return _is_listener(path) if scheme in HTTP else scheme != 'sqlite'
-
-
-def _source(reference: Reference, path: str, follow: bool, has_tombstones: bool, columns: Sequence[str]) -> Source:
-    scheme = scheme_of(path)
-    is_messages = scheme == 'kafka' and has_tombstones
-    envelope = is_messages or (scheme in POSTGRES and follow)
-    if reference.lines is not None:
-        form = Format('lines', **reference.lines)
-    else:
-        form = _format_of(path, columns) if reference.csv is None else _csv_format(**reference.csv)
-    form.is_log = form.kind == 'lines'
-    node = Source(form, None if path == '-' else path, follow, None, envelope)
-    node.is_named, node.queried_columns = True, columns if form.is_detected else ()
-    node.may_be_view = scheme in POSTGRES and follow
-    declare(node)
-    return node
-
-
-def _spelling(options: Mapping[str, Any]) -> Spelling:
-    spelling = Spelling()
-    if 'thousands' in options:
-        spelling['thousands'] = options['thousands']
-    if options.get('dateformat'):
-        spelling['date_formats'] = options['dateformat']
-    return spelling
-
-
-def _csv_format(encoding: str | None = None, skip: int = 0, **options: Any) -> Format:
-    if encoding == 'bytes' and options.keys() & {'quote', 'comment'}:
-        raise GraphError("csv(): quote and comment need decoded text; remove encoding := 'bytes'")
-    dialect = {name: value for name, value in options.items() if name not in ('thousands', 'dateformat')}
-    try:
-        return Format('csv', encoding, skip, Dialect(**{'decimal': 'auto', **dialect}))
-    except ValueError as error:
-        raise GraphError(f'csv(): {error}') from None
-
-
-def _format_of(path: str, columns: Sequence[str]) -> Format:
-    """By name. Otherwise the engine looks at the beginning of the data, and plain Python at that of the first file."""
-    scheme = scheme_of(path)
-    extensions = [one for one in path.partition('?')[0].lower().split('.')[1:] if one not in COMPRESSED]
-    is_json = bool(extensions) and extensions[-1] in JSON_EXTENSIONS
-    if scheme in (*POSTGRES, 'sqlite', 'kafka') or _is_listener(path):
-        return Format('jsonl')
-    kind, has_values = 'jsonl' if is_json else 'csv', False
-    if not (IS_STARTED or is_on_spark()):  # Spark's driver looks at the file later
-        kind, has_values = _detected_kind(path, kind, columns)
-    form = Format(kind, dialect=Dialect(decimal='auto') if kind == 'csv' else None)
-    if kind == 'csv' and not (IS_STARTED or is_on_spark()) and _ignores_encoding(path, columns):
-        form.encoding = 'windows-1252'
-    form.is_detected, form.takes_values, form.has_values = kind == 'csv', True, has_values
-    return form
-
-
-def _ignores_encoding(path: str, columns: Sequence[str]) -> bool:
-    """Warns if so. Each file of a folder may have its own encoding."""
-    from .._encoding import Unreadable
-    from .._text_kind import ignores_encoding
-
-    try:
-        if not (os.path.isfile(path) and ignores_encoding(path, columns)):
-            return False
-    except (Unreadable, OSError):  # reading the file reports this
-        return False
-    problem = f'the encoding of {path} is unknown, and the query reads no accents in its first rows'
-    warn(f'encoding of {path}', f'{problem}; it is read as windows-1252, unless you set csv(..., encoding := ...)')
-    return True
-
-
-def _detected_kind(path: str, usual: str, columns: Sequence[str]) -> tuple[str, bool]:
-    """The format, and whether it is JSON whose rows are no objects."""
-    from .._encoding import Unreadable
-    from .._text_kind import beginning_of, holds_values, kind_of_text
-    from ..hosts.inputs import files_of, needs_engine
-
-    if path == '-' or needs_engine(path):
-        return usual, False
-    try:
-        first = files_of(path)[0]
-        if not os.path.isfile(first):
-            return usual, False
-        text, is_all = beginning_of(first)
-    except (Unreadable, OSError):  # the file may be there later; otherwise reading it reports this
-        return usual, False
-    kind = kind_of_text(first, text, is_all, columns) if usual == 'csv' else usual
-    if kind == 'doubtful csv':
-        advice = 'csv(..., header := true) confirms that, and lines(...) reads every line as a row'
-        warn(f'header of {path}', f'the first line of {first} is read as a header, but may be a message; {advice}')
-        return 'csv', False
-    return kind, kind == 'jsonl' and holds_values(text, is_all)
-
-
 def _settle_form(table: TableInput) -> None:
+    """Decides whether the records are rows, changes or messages, and tells the source how they are read."""
     origin = table.origin
     if table.form == ROWS and isinstance(origin, Source) and origin.envelope:
         if scheme_of(origin.path) != 'kafka':

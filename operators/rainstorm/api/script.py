@@ -1,14 +1,19 @@
-"""Declares the job of a `.sql` file or of `rainstorm sql`: one query, and a sink for each COPY."""
+"""Declares the job of a `.sql` file or of `rainstorm sql`: one query, and a sink for each COPY.
+
+Variables are replaced only in paths and URLs: with `--env DAY=05`, `FROM 'logs/${DAY}.csv'` reads `logs/05.csv`.
+A `place` is a byte offset in the text, at which an error points.
+"""
 
 from __future__ import annotations
 
 import re
 
-from ..graph.query import QueryOutput
+from ..graph.query import Query, QueryOutput
 from ..graph.query_files import QueryFile
 from ..graph.refusals import declaring, locating_in
 from ..sql.declaring import Place, at_place, outline_of
-from .query import query_node, scheme_of
+from .query import query_node
+from .query_sources import scheme_of
 from .stream import Stream
 
 TYPE_CHECKING = False
@@ -16,8 +21,12 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
+    from ..sql.declaring import Outline
+
 _VARIABLE = re.compile(r'\$\{([A-Za-z_]\w*)\}', re.ASCII)
 _DATABASES = ('postgres', 'postgresql', 'sqlite')
+# Removing these from a table's URL leaves its name, without its schema or any unusual characters.
+_AROUND_TABLE_NAME = r'.*[/.]|[^\w-]'
 
 
 def declare_script(
@@ -37,60 +46,80 @@ def declare_script(
         file: That file, for the position of an error.
     """
     with locating_in(text, file):
-        return _declare(text, variables, options, folder, file)
+        outline = outline_of(text)
+        paths = _source_paths(text, outline, variables)
+        query = query_node(text, outline.references, paths, **options, file=file)
+        for table in query.tables:
+            table.origin.file_position = _position(text, outline.places[table.name], file)
+        if outline.loads:
+            from .loaded_functions import loaded_functions
+
+            query.python_functions = loaded_functions(text, outline, folder)
+        uses_variables = list(paths) != list(paths.values())
+        query.is_script = outline.is_script or uses_variables
+        if query.is_script:
+            _refuse_variables_in_strings(text, outline, variables)
+        return _declare_outputs(query, outline, variables, file)
 
 
-def _declare(
-    text: str, variables: Mapping[str, str], options: Mapping[str, Any], folder: str | None, file: QueryFile | None
+def _source_paths(text: str, outline: Outline, variables: Mapping[str, str]) -> dict[str, str]:
+    paths = {}
+    for table in outline.references:
+        if table.is_quoted:
+            # A lone SELECT has always been able to read a file that has ${NAME} in its name.
+            is_strict = not outline.is_plain or table.source is not None
+            paths[table.name] = _with_values(table.name, variables, text, outline.places[table.name], is_strict)
+    return paths
+
+
+def _with_values(url: str, variables: Mapping[str, str], text: str, place: int, is_strict: bool) -> str:
+    """Replaces the variables in a URL. Unless `is_strict`, one without a value stays as it is written."""
+    missing = [name for name in _VARIABLE.findall(url) if name not in variables]
+    if missing and is_strict:
+        problem = f'the variable {missing[0]} has no value. Pass --env {missing[0]}=VALUE.'
+        raise at_place(f'{problem} URLs are stored with the job, so a secret needs password.env=NAME.', text, place)
+    path = _VARIABLE.sub(lambda found: variables.get(found[1], found[0]), url)
+    if not path:
+        raise at_place('this name is empty', text, place)
+    return path
+
+
+def _refuse_variables_in_strings(text: str, outline: Outline, variables: Mapping[str, str]) -> None:
+    for string, place in outline.strings:
+        for name in _VARIABLE.findall(string):
+            if name in variables:
+                remedy = f"Write its value here, or '$' || '{{{name}}}' to keep the text."
+                raise at_place(f'the variable {name} is replaced only in paths and URLs. {remedy}', text, place)
+
+
+def _declare_outputs(
+    query: Query, outline: Outline, variables: Mapping[str, str], file: QueryFile | None
 ) -> Stream | None:
-    outline = outline_of(text)
-
-    def located(url: str, place: int, is_strict: bool = True) -> str:
-        missing = [name for name in _VARIABLE.findall(url) if name not in variables]
-        if missing and is_strict:
-            problem = f'the variable {missing[0]} has no value. Pass --env {missing[0]}=VALUE.'
-            raise at_place(f'{problem} URLs are stored with the job, so a secret needs password.env=NAME.', text, place)
-        if not (path := _VARIABLE.sub(lambda found: variables.get(found[1], found[0]), url)):
-            raise at_place('this name is empty', text, place)
-        return path
-
-    def position_of(offset: int) -> str | None:
-        place = Place.of_byte(text, offset)
-        return file.position_of(place) if file and place else None
-
-    # A lone SELECT has always been able to read a file that has ${NAME} in its name.
-    paths = {
-        one.name: located(one.name, outline.places[one.name], not outline.is_plain or one.source is not None)
-        for one in outline.references
-        if one.is_quoted
-    }
-    query = query_node(text, outline.references, paths, **options, file=file)
-    for table in query.tables:
-        table.origin.file_position = position_of(outline.places[table.name])
-    if outline.loads:
-        from .loaded_functions import loaded_functions
-
-        query.python_functions = loaded_functions(text, outline, folder)
-    query.is_script = outline.is_script or list(paths) != list(paths.values())
-    for string, place in outline.strings if query.is_script else ():
-        for name in filter(variables.__contains__, _VARIABLE.findall(string)):
-            remedy = f"Write its value here, or '$' || '{{{name}}}' to keep the text."
-            raise at_place(f'the variable {name} is replaced only in paths and URLs. {remedy}', text, place)
-    if len(outline.destinations) > 1:
-        query.attach()
-    final, written = None, set()
+    """Adds a sink for each COPY, and returns the stream of the final SELECT."""
+    text = query.text
+    has_several = len(outline.destinations) > 1
+    if has_several:
+        query.attach()  # otherwise its stream does that
+    final = None
+    written = set()
     for number, destination in enumerate(outline.destinations):
-        stream = Stream(QueryOutput(query, number) if len(outline.destinations) > 1 else query)
+        stream = Stream(QueryOutput(query, number) if has_several else query)
         if destination.url is None:
             final = stream
             continue
-        url = located(destination.url, destination.place)
+        url = _with_values(destination.url, variables, text, destination.place, is_strict=True)
         if url in written:
             raise at_place('two outputs have this destination. Combine them with UNION ALL.', text, destination.place)
         written.add(url)
         with declaring(text, destination.place, file):
             sink = stream.to(url, **destination.options)._node.readers[-1]
-        sink.file_position = position_of(destination.place)
-        if scheme_of(url) in _DATABASES:  # the table, and not its schema
-            sink.label = re.sub(r'.*[/.]|[^\w-]', '', url.partition('?')[0], flags=re.ASCII) or sink.label
+        sink.file_position = _position(text, destination.place, file)
+        if scheme_of(url) in _DATABASES:
+            sink.label = re.sub(_AROUND_TABLE_NAME, '', url.partition('?')[0], flags=re.ASCII) or sink.label
     return final
+
+
+def _position(text: str, place: int, file: QueryFile | None) -> str | None:
+    """The file and line of a place, as messages show them."""
+    found = Place.of_byte(text, place)
+    return file.position_of(found) if file and found else None

@@ -1,4 +1,8 @@
-"""The graph and its parts as the engine receives them (native-proto/batch.md)."""
+"""Describes a graph as JSON for the engine, which creates a job from it (native-proto/batch.md has the members).
+
+A step looks like `{"kind": "filter", "name": "is_paid", "inputs": ["orders"], "line": 7}`. Hidden nodes, which the user
+has not written, are not listed as steps. A *part* is a group of steps that runs as one stage (`planner.py`).
+"""
 
 from __future__ import annotations
 
@@ -55,16 +59,19 @@ def describe_outputs(graph: Graph, part: Part) -> list[dict[str, str]]:
 
 def _source(graph: Graph, source: Source) -> dict[str, Any]:
     lookup = describe_lookup(graph, source)
+    optional = {
+        'isFollowOptional': source.is_follow_optional,
+        'mayBeView': source.may_be_view,
+        'queriedAs': source.queried_as,
+        'queriedColumns': source.queried_columns,
+        'takesValues': source.form.takes_values,
+    }
     return {
         'name': graph.names[source],
         'path': source.path,
         'follow': source.follow,
         **_position(source),
-        **({'isFollowOptional': True} if source.is_follow_optional else {}),
-        **({'mayBeView': True} if source.may_be_view else {}),
-        **({'queriedAs': source.queried_as} if source.queried_as else {}),
-        **({'queriedColumns': source.queried_columns} if source.queried_columns else {}),
-        **({'takesValues': True} if source.form.takes_values else {}),
+        **{name: value for name, value in optional.items() if value},
         'options': {**source.form.described(), **({'envelope': True} if source.envelope else {})},
         'columns': list(graph.columns_needed(source)) if source.form.dialect else [],
         **_reading(graph, source),
@@ -75,8 +82,9 @@ def _source(graph: Graph, source: Source) -> dict[str, Any]:
 def _reading(graph: Graph, source: Source) -> dict[str, Any]:
     """How the source is read for event time. `direct` has the same for jobs without `perFile`, if that differs."""
 
-    def under(is_per_file: bool) -> dict[str, Any]:
-        before, graph.is_per_file = graph.is_per_file, is_per_file
+    def reading_if(is_per_file: bool) -> dict[str, Any]:
+        before = graph.is_per_file
+        graph.is_per_file = is_per_file
         found = {
             'splits': graph.splits_mode(source),
             'ticks': any(clock.needs_ticks for clock in graph.clocks_of(source)),
@@ -85,7 +93,8 @@ def _reading(graph: Graph, source: Source) -> dict[str, Any]:
         graph.is_per_file = before
         return found
 
-    present, direct = under(True), under(False)
+    present = reading_if(is_per_file=True)
+    direct = reading_if(is_per_file=False)
     return present if present == direct else {**present, 'direct': direct}
 
 
@@ -104,6 +113,7 @@ def _step(graph: Graph, node: Node) -> dict[str, Any]:
 
 
 def _sink(graph: Graph, sink: Sink) -> dict[str, Any]:
+    """`steps` lead to the sink from its source, or from the nearest step that has several inputs."""
     steps: list[int] = []
     node = visible(sink.inputs[0])
     while not isinstance(node, Source):

@@ -87,7 +87,8 @@ def use_views(graph: Graph, definitions: Sequence[Definition]) -> None:
 
 def _views_of(query: Query, by_path: Mapping[str, Definition]) -> dict[str, Definition]:
     views = {}
-    for table in query.expansion.tables if query.expansion else query.tables:
+    written_tables = query.expansion.tables if query.expansion else query.tables
+    for table in written_tables:
         source = table.origin
         if isinstance(source, Source) and source.may_be_view and source.path and source.path in by_path:
             views[table.name] = by_path[source.path]
@@ -95,8 +96,11 @@ def _views_of(query: Query, by_path: Mapping[str, Definition]) -> dict[str, Defi
 
 
 def _restore(query: Query) -> None:
+    """Returns a query to the text and tables that the user wrote."""
     if (written := query.expansion) is not None:
-        query.text, query.tables, query.inputs = written.text, list(written.tables), list(written.inputs)
+        query.text = written.text
+        query.tables = list(written.tables)
+        query.inputs = list(written.inputs)
         query.expansion = None
 
 
@@ -127,7 +131,9 @@ def _expand(query: Query, views: Mapping[str, Definition]) -> None:
                 tables[base['name']] = table
     query.tables = [tables[reference.name] for reference in outline.references]
     query.inputs = [table.node for table in query.tables]
-    query.text, query.reads_clock, query.expansion = text, outline.reads_clock, expansion
+    query.text = text
+    query.reads_clock = outline.reads_clock
+    query.expansion = expansion
 
 
 def _refuse_options(table: TableInput, view: Definition) -> None:
@@ -145,5 +151,6 @@ def _base_table(base: Mapping[str, str], view: TableInput, outline: Outline) -> 
     source = Source(form, base['path'], follow=True, name=base['table'], envelope=True)
     table = TableInput(base['name'], source, {}, (), CHANGES)
     table.is_looked_up = table.name in outline.looked_up
-    table.is_of_view, table.migration = True, view.migration
+    table.is_of_view = True
+    table.migration = view.migration
     return table

@@ -1,5 +1,8 @@
 """Replaces queries that read each other directly with one query, in which each of them is a view.
 
+For example, `b = sql('SELECT sum(n) FROM a', a=sql('FROM t WHERE n > 0', t=t))` becomes a script with two views, and a
+COPY of the second. The original queries are the *members* of the fused one.
+
 Rows then stay in DuckDB, and one flush brings all results up to date. Queries stay apart if the job has stored them
 that way, or if one plan could behave differently:
 
@@ -41,22 +44,36 @@ class FusedQuery(Query):
         self._starts: list[int] = []  # of each member's own text
         text = ''
         for member in members:
-            read = (one for one in member.tables if isinstance(one.node, Query))
-            ctes = ', '.join(f'{_quoted(one.name)} AS (FROM {self._view(one.node)})' for one in read)
-            text += f'CREATE VIEW {self._view(member)} AS {"WITH " * bool(ctes)}{ctes} FROM (\n'
+            text += f'CREATE VIEW {self._view(member)} AS {self._with_clause(member)} FROM (\n'
             self._starts.append(len(text))
             text += f'{member.view_text}\n);\n'
-        text += ''.join(f"COPY {self._view(one)} TO '{n}';\n" for n, one in enumerate(exposed))
+        for position, member in enumerate(exposed):
+            text += f"COPY {self._view(member)} TO '{position}';\n"
+
         tables = list({table.name: table for table in _outer_tables(members)}.values())
-        types = {name: kind for member in members for name, kind in member.types.items()}
-        super().__init__(text, tables, [one.node for one in tables], types, ' + '.join(one.label for one in members))
-        self.file, self.line, self.rejects_as = members[0].file, members[0].line, members[0].rejects_as
-        self.python_functions = list({one.name: one for member in members for one in member.python_functions}.values())
+        types = {}
+        functions = {}
+        for member in members:
+            types.update(member.types)
+            functions.update({function.name: function for function in member.python_functions})
+        label = ' + '.join(member.label for member in members)
+        super().__init__(text, tables, [table.node for table in tables], types, label)
+        self.file = members[0].file
+        self.line = members[0].line
+        self.rejects_as = members[0].rejects_as
         self.time_zone = members[0].time_zone
-        # What takes the place of each exposed member.
-        self.outputs: dict[Node, Node] = {
-            one: QueryOutput(self, n) if len(exposed) > 1 else self for n, one in enumerate(exposed)
-        }
+        self.python_functions = list(functions.values())
+        self.outputs: dict[Node, Node] = {}  # what takes the place of each exposed member
+        for position, member in enumerate(exposed):
+            self.outputs[member] = QueryOutput(self, position) if len(exposed) > 1 else self
+
+    def _with_clause(self, member: Query) -> str:
+        """Gives the views of other members the names by which this one reads them."""
+        ctes = []
+        for table in member.tables:
+            if isinstance(table.node, Query):
+                ctes.append(f'{_quoted(table.name)} AS (FROM {self._view(table.node)})')
+        return f'WITH {", ".join(ctes)}' if ctes else ''
 
     def _view(self, member: Node) -> str:
         return f'__query{self.members.index(member)}'
@@ -80,7 +97,7 @@ class Fusions:
         self._named = {query for query in queries if query.label != 'sql'}
         self._candidates: list[FusedQuery] = []
         self.names: list[str] = []  # of the fused queries that are in the graph
-        if groups and all(graph.names[one] == graph.state_names[one] for one in queries):
+        if groups and all(graph.names[query] == graph.state_names[query] for query in queries):
             for query in queries:  # it keeps its name when earlier ones leave the graph
                 query.label = graph.names[query]
             self._candidates = [FusedQuery(group, _exposed(graph, group)) for group in groups]
@@ -89,7 +106,7 @@ class Fusions:
         return bool(self._candidates)
 
     def fuse_new(self, stored: Collection[str]) -> None:
-        """`stored` names the queries that the job has stored."""
+        """Fuses the groups that the job has stored as fused, and new ones. `stored` names its stored queries."""
         fused = []
         for query in self._candidates:
             stays_apart = any(member.label in stored or member in self._named for member in query.members)
@@ -104,20 +121,26 @@ class Fusions:
         self._candidates = kept
 
     def use(self, names: Collection[str]) -> None:
-        chosen = [one for one in self._candidates if one.label in names]
-        if [one.label for one in chosen] == self.names:
+        """Puts exactly the fused queries with these names into the graph."""
+        chosen = [fused for fused in self._candidates if fused.label in names]
+        chosen_names = [fused.label for fused in chosen]
+        if chosen_names == self.names:
             return
-        self.names = [one.label for one in chosen]
-        outputs = {member: output for one in chosen for member, output in one.outputs.items()}
+        self.names = chosen_names
+        outputs: dict[Node, Node] = {}
+        for fused in chosen:
+            outputs.update(fused.outputs)
         for node, (number, inputs) in self._original.items():
             node.number = number
             if not isinstance(node, Query):  # no query reads a fused one
-                node.inputs[:] = [outputs.get(one, one) for one in inputs]
-        # Inputs must come before their consumers, and the sinks must keep their order.
-        later = [node for node in self._original if chosen and not isinstance(node, Sink)]
-        later = [node for node in later if any(one in outputs.values() for one in self._graph.upstream(node))]
-        for node in dict.fromkeys([*chosen, *outputs.values(), *later, *(self._graph.sinks if chosen else ())]):
-            node.renumber()
+                node.inputs[:] = [outputs.get(upstream, upstream) for upstream in inputs]
+        if chosen:
+            # Inputs must come before their consumers, and the sinks must keep their order.
+            replacements = set(outputs.values())
+            steps = [node for node in self._original if not isinstance(node, Sink)]
+            later = [node for node in steps if not replacements.isdisjoint(self._graph.upstream(node))]
+            for node in dict.fromkeys([*chosen, *outputs.values(), *later, *self._graph.sinks]):
+                node.renumber()
         self._graph.reconnect()
 
 
@@ -126,51 +149,82 @@ def _quoted(name: str) -> str:
 
 
 def _outer_tables(group: Sequence[Query]) -> list[TableInput]:
+    """The tables that come from outside the group."""
     return [table for query in group for table in query.tables if not isinstance(table.node, Query)]
 
 
+def _readers(graph: Graph, node: Node) -> list[Node]:
+    return [consumer for consumer, _ in graph.consumers[node]]
+
+
 def _exposed(graph: Graph, group: Sequence[Query]) -> list[Query]:
-    return [query for query in group if any(one not in group for one, _ in graph.consumers[query])]
+    """The queries whose results are read outside their group."""
+    return [query for query in group if set(_readers(graph, query)).difference(group)]
 
 
 def _groups(graph: Graph, queries: Sequence[Query]) -> list[list[Query]]:
-    def neighbours(node: Node) -> list[Node]:
-        return [one for one in (*node.inputs, *(each for each, _ in graph.consumers[node])) if isinstance(one, Query)]
+    """The sets of two or more queries that are connected without any step in between."""
 
-    components = dict.fromkeys(tuple(reachable([query], neighbours)) for query in queries)
-    return [[query for query in queries if query in nodes] for nodes in components if len(nodes) > 1]
+    def neighbours(node: Node) -> list[Node]:
+        return [other for other in (*node.inputs, *_readers(graph, node)) if isinstance(other, Query)]
+
+    groups = []
+    for component in dict.fromkeys(tuple(reachable([query], neighbours)) for query in queries):
+        if len(component) > 1:
+            groups.append([query for query in queries if query in component])
+    return groups
 
 
 def _can_fuse(graph: Graph, group: Sequence[Query]) -> bool:
-    tables = [table for query in group for table in query.tables]
-    if any(query.view_text is None or not query.tables for query in group) or any(one.node.is_timed for one in tables):
-        return False  # (1)
-    if any(query.can_reject_rows and any(one in group for one in query.inputs) for query in group):  # (6)
+    exposed = _exposed(graph, group)
+    for query in group:
+        uses_event_time = any(table.node.is_timed for table in query.tables)
+        if query.view_text is None or not query.tables or uses_event_time:  # (1)
+            return False
+        reads_member = any(upstream in group for upstream in query.inputs)
+        if query.can_reject_rows and reads_member:  # (6)
+            return False
+        may_check_unread_column = (query.computes_columns or query.types) and query not in exposed
+        if may_check_unread_column:  # (7)
+            return False
+    return _has_clear_options(group) and _suits_other_steps(graph, group)
+
+
+def _suits_other_steps(graph: Graph, group: Sequence[Query]) -> bool:
+    before = reachable([table.node for table in _outer_tables(group)], lambda node: node.inputs)
+    after = reachable(group, lambda node: _readers(graph, node))
+    has_other_query = any(isinstance(node, Query) and node not in group for node in (*before, *after))
+    has_step_between_members = any(node in group for node in before)
+    gives_event_time = any(isinstance(node, Timed) for node in after)
+    if has_other_query or has_step_between_members or gives_event_time:  # (3)
         return False
-    if any((one.computes_columns or one.types) and one not in _exposed(graph, group) for one in group):  # (7)
-        return False
-    if any(query.emit for query in group) or not _has_clear_options(group):  # (2)
-        return False
-    before = reachable([one.node for one in _outer_tables(group)], lambda node: node.inputs)
-    after = reachable(group, lambda node: [one for one, _ in graph.consumers[node]])
-    if any(isinstance(node, Query) and node not in group for node in (*before, *after)):  # (3)
-        return False
-    if any(node in group for node in before) or any(isinstance(node, Timed) for node in after):  # (3)
-        return False
-    written = [sink.inputs[0] for sink in graph.sinks if ':' in (sink.path or '')]
-    if any(one in written and one.inputs[0] not in group and is_row_by_row(one.text) for one in group):  # (5)
-        return False
-    with_steps = [one for one in group if any(not isinstance(each, (Sink, Query)) for each, _ in graph.consumers[one])]
-    return all(set(before) <= set(graph.upstream(query)) for query in with_steps)  # (4)
+    written_to_url = [sink.inputs[0] for sink in graph.sinks if ':' in (sink.path or '')]
+    for query in group:
+        if query in written_to_url and query.inputs[0] not in group and is_row_by_row(query.text):  # (5)
+            return False
+        feeds_step = any(not isinstance(reader, (Sink, Query)) for reader in _readers(graph, query))
+        reads_all_tables = set(before) <= set(graph.upstream(query))
+        if feeds_step and not reads_all_tables:  # (4)
+            return False
+    return True
 
 
 def _has_clear_options(group: Sequence[Query]) -> bool:
+    """Whether each option, table name and function name would keep its meaning in one query (2)."""
     outer = _outer_tables(group)
-    inner = [table for query in group for table in query.tables if table not in outer]
-    if any(table.types or table.key or table.form != ROWS for table in inner):
-        return False
-    if any(query.types and query.tables != outer for query in group) or len({one.time_zone for one in group}) > 1:
-        return False
-    meanings = {(one.name, one.node, ascii((one.types, one.key, one.form))) for one in outer}
-    functions = {(one.name.lower(), one.digest()) for query in group for one in query.python_functions}
-    return len(meanings) == len({one.name.lower() for one in outer}) and len(functions) == len(dict(functions))
+    for query in group:
+        types_would_spread = query.types and query.tables != outer
+        if query.emit or types_would_spread or query.time_zone != group[0].time_zone:
+            return False
+        for table in query.tables:
+            has_options = table.types or table.key or table.form != ROWS
+            if has_options and table not in outer:
+                return False
+
+    tables = {(table.name, table.node, ascii((table.types, table.key, table.form))) for table in outer}
+    table_names = {table.name.lower() for table in outer}
+    functions: set[tuple[str, str]] = set()
+    for query in group:
+        functions.update((function.name.lower(), function.digest()) for function in query.python_functions)
+    function_names = {name for name, _ in functions}
+    return len(tables) == len(table_names) and len(functions) == len(function_names)

@@ -1,5 +1,8 @@
 """Cuts a graph into parts, each of which runs as one stage. `plan` is a pure function.
 
+For example, a source, a filter and a keyed aggregate become two parts: one reads and filters, and one aggregates.
+A *split* is a file or partition of a source.
+
 Without parallelism the whole graph is one part. A query is cut into three (`runtime/query/parts.py`). Otherwise:
 
 1. Each source starts a part, in which several processes can run the stateless steps that follow it.
@@ -82,9 +85,14 @@ def prefers_replicas(graph: Graph) -> bool:
 
 
 def last_before_gates(graph: Graph) -> dict[Source, Node]:
-    """For a source, the last of the filters and transforms that follow it, unless a batch step or a sink is next."""
+    """For each source, the last of the filters and transforms that follow it, unless a batch step or a sink is next.
+
+    The *gate* comes after that step. It is where a replica waits for its turn.
+    """
     found: dict[Source, Node] = {}
-    for source in () if any(node.kind == 'sql' for node in graph.nodes) else graph.sources:
+    if any(node.kind == 'sql' for node in graph.nodes):
+        return found
+    for source in graph.sources:
         last: Node = source
         while (following := graph.sole_consumer(last)) is not None and _is_plain(following):
             last = following
@@ -102,10 +110,14 @@ def _cut_query(graph: Graph, query: Node) -> list[Part]:
     read = Part('read', 'serial')
     keyed = Part('keyed', 'keyed', f'the tasks of {query.label} share its rows by key')
     merge = Part('merge', 'serial', f'one task combines the results of {query.label}')
-    read.nodes, keyed.nodes = graph.upstream(query), [query]
+    read.nodes = graph.upstream(query)
+    keyed.nodes = [query]
     merge.nodes = [query, *(node for node in graph.nodes if node not in read.nodes)]
-    read.outputs, keyed.outputs, merge.outputs = [keyed], [merge], [*graph.sinks]
-    keyed.inputs, merge.inputs = [read], [keyed]
+    read.outputs = [keyed]
+    keyed.outputs = [merge]
+    merge.outputs = [*graph.sinks]
+    keyed.inputs = [read]
+    merge.inputs = [keyed]
     return [read, keyed, merge]
 
 
@@ -156,14 +168,16 @@ def place_steps(graph: Graph, placed: dict[Node, Part]) -> dict[Node, Part]:
 
 def _place_sources(graph: Graph, split_sources: Collection[str]) -> dict[Node, Part]:
     """A step that tracks the splits of some sources runs in their process, and so does everything before it."""
-    groups = {source: [source] for source in graph.sources}
+    groups = {source: [source] for source in graph.sources}  # the sources that must share a part
     clocks = [node for node in graph.nodes if isinstance(node, Timed)]
     tracking: dict[Node, Source] = {}  # each with a source in whose part it runs
     for clock in clocks:
-        if len(graph.routes(clock)) > 1 or any(graph.names[one] in split_sources for one in graph.split_sources(clock)):
+        has_splits = any(graph.names[source] in split_sources for source in graph.split_sources(clock))
+        if has_splits or len(graph.routes(clock)) > 1:
             sources = [node for node in graph.upstream(clock) if isinstance(node, Source)]
             tracking.update(dict.fromkeys(graph.upstream(clock), sources[0]))
-            group = [source for source in graph.sources if any(source in groups[one] for one in sources)]
+            merged = {member for source in sources for member in groups[source]}
+            group = [source for source in graph.sources if source in merged]
             groups.update(dict.fromkeys(group, group))
     placed: dict[Node, Part] = {}
     for source in graph.sources:
@@ -179,13 +193,15 @@ def _has_nothing_to_share(graph: Graph, node: Node) -> bool:
     consumers = [consumer for consumer, _ in graph.consumers[node]]
     if any(isinstance(consumer, Map) and consumer.is_hidden for consumer in consumers):
         return _has_nothing_to_share(graph, consumers[0])
-    return any(
-        (each.is_stateful or each.is_limited) and not each.is_keyed and len(each.inputs) == 1 for each in consumers
-    )
+    for consumer in consumers:
+        needs_one_task = (consumer.is_stateful or consumer.is_limited) and not consumer.is_keyed
+        if needs_one_task and len(consumer.inputs) == 1:
+            return True
+    return False
 
 
 def _leads_to_state(graph: Graph, node: Node) -> bool:
-    return any(each.is_stateful or _leads_to_state(graph, each) for each, _ in graph.consumers[node])
+    return any(consumer.is_stateful or _leads_to_state(graph, consumer) for consumer, _ in graph.consumers[node])
 
 
 def can_pause(graph: Graph, node: Node, side: int) -> bool:
@@ -195,7 +211,7 @@ def can_pause(graph: Graph, node: Node, side: int) -> bool:
     """
     upstream = graph.upstream(node.inputs[side])
 
-    def others(each: Node) -> list[Node]:
-        return [consumer for consumer, at in graph.consumers[each] if (consumer, at) != (node, side)]
+    def others(step: Node) -> list[Node]:
+        return [consumer for consumer, at in graph.consumers[step] if (consumer, at) != (node, side)]
 
-    return all(len(each.inputs) < 2 or each in upstream for each in reachable(upstream, others))
+    return all(len(step.inputs) < 2 or step in upstream for step in reachable(upstream, others))

@@ -1,4 +1,12 @@
-"""The node of an SQL query, which has an input for each table. It does not load DuckDB."""
+"""The node of an SQL query, which has an input for each table. It does not load DuckDB.
+
+A table's *side* is the number of its input. `FROM timed('logs', 'ts') JOIN shops` gives:
+
+    Source 'logs' -> TableClock -> side 0 of the Query
+    the stream `shops`          -> side 1
+
+The job stores a *digest* of the query, by which it notices an edit. So what goes into a digest must never change.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +42,8 @@ class TableClock(Timed):
     def __init__(self, stream: Node, table: Reference) -> None:
         assert table.time is not None
         super().__init__(stream, table.time, table.late, table.idle, None, skip_idle=table.skip_idle, ahead=table.ahead)
-        self.view, self.keeps_key_order = table.view, False
+        self.view = table.view
+        self.keeps_key_order = False
 
     def columns(self, side: int) -> tuple[str, ...]:
         return ()  # the query finds the column, in any letter case
@@ -55,8 +64,8 @@ class TableInput:
         self.spelling: Spelling = {}
         self.declares_quote = False
         self.is_looked_up = False  # the query reads it within lookup()
-        self.takes_inserts = False  # it stands for the inserts among its changes
-        self.migration: str | None = None  # the values that lookup() gives to rows from around one: 'old' or 'new'
+        self.takes_inserts = False  # its updates and deletes are ignored
+        self.migration: str | None = None  # 'old' or 'new': the version that lookup() gives around a migration
         self.is_of_view = False  # the query reads it only through followed views
         self.is_log = False  # the engine has found that its source, whose format is not declared, is a log
         self.not_null: tuple[str, ...] = ()  # the columns that its database declares NOT NULL
@@ -95,7 +104,7 @@ class TableInput:
     @property
     def is_direct(self) -> bool:
         """Whether no step of the user is between its source and the query."""
-        return isinstance(self.node.inputs[0] if self.has_own_clock else self.node, Source)
+        return isinstance(self.stream, Source)
 
     @property
     def has_lines(self) -> bool:
@@ -163,7 +172,7 @@ class Query(Node):
     emit: str | None = None  # ROWS or CHANGES, if the user has chosen the form of its results
     expansion: Expansion | None = None  # set by the host if it follows views
     result_readers: ResultReaders | None = None  # set by the host that compiles it
-    stored_edition: int | None = None  # likewise: that of the rules of its stored plan
+    stored_edition: int | None = None  # the edition of the compiler's rules that made its stored plan
 
     def __init__(
         self, text: str, tables: Sequence[TableInput], inputs: Sequence[Node], types: Mapping[str, str], name: str
@@ -186,10 +195,15 @@ class Query(Node):
 
     @property
     def _code(self) -> object:
-        digests = sorted((one.name, one.digest()) for one in self.python_functions)
-        code: object = (self.text, digests) if digests else self.text
-        code = (code, self.emit) if self.emit else code
-        return code if self.time_zone == 'UTC' else (code, self.time_zone)
+        """An option is included only if it is set, so that the digests of earlier releases stay valid."""
+        code: object = self.text
+        if self.python_functions:
+            code = code, sorted((function.name, function.digest()) for function in self.python_functions)
+        if self.emit:
+            code = code, self.emit
+        if self.time_zone != 'UTC':
+            code = code, self.time_zone
+        return code
 
     @property
     def digest(self) -> str:
@@ -199,19 +213,21 @@ class Query(Node):
     @property
     def untyped_digest(self) -> str:
         """Equal for two declarations that differ only in their types."""
-        from hashlib import sha256
-
-        tables = [(one.name, one.key, one.form, None if one.clock else one.time) for one in self.tables]
-        return sha256(ascii((self._code, tables)).encode()).hexdigest()[:32]
+        tables = [(table.name, table.key, table.form, None if table.clock else table.time) for table in self.tables]
+        return _digest_of(self._code, tables)
 
     def digest_with(self, clocks: Mapping[int, bool], types: dict[str, str] | None = None) -> str:
-        """The digest if each of these inputs had, or did not have, its clock, and if the query had these types."""
-        from hashlib import sha256
+        """The digest that the query would have with these types. `clocks` says by side whether a clock is in use."""
+        tables = []
+        for side, table in enumerate(self.tables):
+            time = table.time
+            if table.clock is not None and side in clocks:
+                time = table.clock.time if clocks[side] else None
+            tables.append((table.name, table.types, table.key, table.form, time))
+        return _digest_of(self._code, self.types if types is None else types, tables)
 
-        def time_of(side: int, table: TableInput) -> str | None:
-            if table.clock is None or side not in clocks:
-                return table.time
-            return table.clock.time if clocks[side] else None
 
-        tables = [(one.name, one.types, one.key, one.form, time_of(n, one)) for n, one in enumerate(self.tables)]
-        return sha256(ascii((self._code, self.types if types is None else types, tables)).encode()).hexdigest()[:32]
+def _digest_of(*values: object) -> str:
+    from hashlib import sha256
+
+    return sha256(ascii(values).encode()).hexdigest()[:32]

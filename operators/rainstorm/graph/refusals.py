@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 @contextmanager
 def locating_in(text: str, file: QueryFile | None) -> Iterator[None]:
+    """Locates any SqlError in `text`, which is a query as the user wrote it."""
     try:
         yield
     except LibraryError:
@@ -33,7 +34,7 @@ def locating_in(text: str, file: QueryFile | None) -> Iterator[None]:
 
 @contextmanager
 def locating(node: Query) -> Iterator[None]:
-    """The text of a node may have other queries and followed views before the user's."""
+    """Locates any SqlError of a node, whose text may have other queries and followed views before the user's."""
     try:
         yield
     except LibraryError:
@@ -49,7 +50,7 @@ def locating(node: Query) -> Iterator[None]:
 
 @contextmanager
 def declaring(text: str, offset: int, file: QueryFile | None) -> Iterator[None]:
-    """For the source or sink that the query names at this byte, which checks its options without knowing that."""
+    """Locates an error in the options of a source or sink at `offset`, the byte at which the query names it."""
     try:
         yield
     except (ValueError, SqlError) as error:
@@ -60,6 +61,7 @@ def declaring(text: str, offset: int, file: QueryFile | None) -> Iterator[None]:
 
 @contextmanager
 def about_table(name: str) -> Iterator[None]:
+    """Attributes any SqlError to this table, unless it names another."""
     try:
         yield
     except SqlError as error:
@@ -76,7 +78,7 @@ def place_of(error: SqlError, text: str) -> Place:
 
 
 def located_warning(node: Query, warning: str) -> str:
-    """The compiler names places in the text of the node, as `str(Place)` does."""
+    """Rewrites each `at line 3, column 5`, which refers to the node's text, as a position in the user's file."""
 
     def as_written(found: re.Match[str]) -> str:
         earlier_lines = node.text.split('\n')[: int(found[1]) - 1]

@@ -111,7 +111,11 @@ class Timed(Node):
         return (self.time,) if isinstance(self.time, str) else ()
 
     def write(self, loop: Loop, is_row: bool) -> None:
-        """Add the lines that assign the event time to `t`. The loop must begin with `PROLOGUE`."""
+        """Add the lines that assign the event time to `t`, in microseconds. The loop must begin with `PROLOGUE`.
+
+        The generated code runs for every record, so it avoids parsing. A plain integer is multiplied by its unit.
+        A string is cut into a *head*, which nearby times share, and an *ending*, and their cached values are added.
+        """
         from ..formats.time_parts import ENDING, HEAD
 
         role = f'the time of {self.step}'
@@ -122,8 +126,11 @@ class Timed(Node):
             write_fields(loop, 't', (self.time,), is_row, role)
         else:
             loop.add(f't = {loop.call(self.time)}', role)
-        reader, kind = self.reader, loop.bind(type)
-        cached, heads, endings = loop.bind(reader.cached), loop.bind(reader.parts.heads), reader.parts.endings
+        reader = self.reader
+        kind = loop.bind(type)
+        cached = loop.bind(reader.cached)
+        heads = loop.bind(reader.parts.heads)
+        endings = reader.parts.endings
         loop.add(f'if {kind}(t) is not {loop.bind(str)}:')
         loop.add(f'    if {kind}(t) is not {loop.bind(int)}: t = {loop.bind(reader.read)}(t)', role)
         for low, high, unit in reader.plain_numbers():

@@ -1,4 +1,9 @@
-"""Writes a part's answers: its results, dead letters, changelog and figures since the last one."""
+"""Writes the answers of a worker to the engine (`worker.py`; native-proto/batch.md has the members).
+
+An *answer* is a `results` frame. It says that so many more input records are done, and has everything that they caused:
+results, dead letters, counts, and the changes of state (the *changelog*). A slow batch of 1,000 records may get answers
+for 400 and 600, and several quick batches may share one.
+"""
 
 from __future__ import annotations
 
@@ -42,8 +47,8 @@ class Answering(StateFrames):
         self.on_logged: Callable[[bytes], None] | None = None  # gets each entry of the changelog
         self._is_ending = False
         self._answered = 0  # records of the batch that earlier answers covered; negative: those of earlier batches
-        self._marks = 0
-        self._is_opaque = False
+        self._marks = 0  # inputs since the last answer that were markers or control messages
+        self._is_opaque = False  # the batch has serialized records, and not the text of a source
         self._blanks: Collection[int] = ()  # the indexes of the batch's blank rows
         self._blanks_at_end = 0  # of the previous batch
         self._overhead = 0.0  # the seconds that have been reported
@@ -69,10 +74,12 @@ class Answering(StateFrames):
         return self._unsent.take(self.built)
 
     def _send_results(self) -> None:
+        """Sends the results so far, without marking any input as done."""
         data, members = self._output()
         self.connection.write('results', b''.join(data), records=0, **members)
 
     def _answer(self, records: int) -> None:
+        """Marks the next `records` inputs as done."""
         context = self.context
         self.runner.refresh()
         for outlet in self.built.outlets:
@@ -84,7 +91,7 @@ class Answering(StateFrames):
             members['postponed'] = True
         if any(query.has_unflushed for query in self.built.queries):
             members['unflushed'] = True
-        if own_state := self._guard.state():
+        if own_state := self._guard.state():  # a step keeps state in the user's own variables
             if self.has_replicas:
                 raise Rollback(context.undo, True)
             members['ownState'] = own_state
@@ -93,7 +100,8 @@ class Answering(StateFrames):
             self._add_changelog(data, members, bool(own_state))
         members.update(self._reports(records))
         if self.watch.size > CHEAP_CHECK_REFERENCES or self.built.queries:
-            reported, self._overhead = self._overhead, self.watch.seconds + self._query_seconds()
+            reported = self._overhead
+            self._overhead = self.watch.seconds + self._query_seconds()
             members['overheadMs'] = round(1000 * (self._overhead - reported))
         self.connection.write('results', b''.join(data), **members)
         self._combination.answered(sum(map(len, data)))
@@ -122,9 +130,11 @@ class Answering(StateFrames):
 
     def _reports(self, records: int) -> Head:
         """The members that an answer for so many records has only if they are not empty."""
-        context, names = self.context, self.graph.names
+        context = self.context
+        names = self.graph.names
+        blank_rows = sum(self._answered <= index < self._answered + records for index in self._blanks)
         optional = {
-            'marks': self._marks + sum(self._answered <= index < self._answered + records for index in self._blanks),
+            'marks': self._marks + blank_rows,
             'failed': self._letters.take(),
             'late': {names[node]: number for node, number in context.late.items()},
             'counters': dict(counters),

@@ -1,4 +1,8 @@
-"""Describes compiled queries to the engine (`src/job/queries.ts`)."""
+"""Describes compiled queries to the engine, which cannot read their plans. `src/job/queries.ts` defines the members.
+
+For example, `projections` is `{'orders': ['shop', 'price']}` if a query needs only those columns, so that the source
+can skip the others. A *binding* has the schemas of a query's tables, and its plan once all columns are known.
+"""
 
 from __future__ import annotations
 
@@ -101,7 +105,8 @@ def _partitioning(graph: Graph, node: Query, binding: Binding) -> Head:
         return {'obstacle': 'it has been edited with --from-now'}
     if sum(isinstance(step, Query) for step in graph.nodes) > 1:
         return {'obstacle': 'its file has another query'}
-    if any(not step.inputs or not {node, *others}.issuperset(step.inputs) for step in others):
+    after_query = {node, *others}
+    if not all(step.inputs and after_query.issuperset(step.inputs) for step in others):
         return {'obstacle': 'its file has a stream that does not pass through it'}
     found = binding.plan.partitioning
     return {'obstacle': binding.plan.obstacle} if found is None else {'key': found.key}
@@ -111,15 +116,15 @@ def _may_change(node: Query, binding: Binding) -> bool:
     """Whether a query that has no plan yet may retract results."""
     if not any(schema.followed for schema in binding.schemas):
         return False
-    is_changing = (
-        schema.form != ROWS or table.key or (isinstance(table.origin, Query) and schema.columns is None)
-        for table, schema in zip(node.tables, binding.schemas)
-    )
-    return any(is_changing) or not is_row_by_row(node.text)
+    for table, schema in zip(node.tables, binding.schemas):
+        is_uncompiled_query = isinstance(table.origin, Query) and schema.columns is None
+        if schema.form != ROWS or table.key or is_uncompiled_query:
+            return True
+    return not is_row_by_row(node.text)
 
 
 def _reads(graph: Graph, node: Query, binding: Binding) -> dict[str, dict[str, str]]:
-    """Without a plan, any column may be read."""
+    """For each source, the declared columns that the query reads, with their types. Without a plan, all of them."""
     sources = [step for step in graph.upstream(node) if isinstance(step, Source)]
     reads: dict[str, dict[str, str]] = {graph.names[source]: {} for source in sources}
     for table, schema in zip(node.tables, binding.schemas):
@@ -150,6 +155,7 @@ def _identities(graph: Graph, node: Query, binding: Binding) -> dict[str, list[s
 
 
 def _steps_with_changes(graph: Graph, node: Query, binding: Binding) -> list[str]:
+    """The user's steps whose results the query reads only as changes."""
     tables = [(table.node, schema.form) for table, schema in zip(node.tables, binding.schemas)]
     with_rows = {step for step, form in tables if form != CHANGES}
     steps = {step for step, _ in tables if isinstance(step, Map) and not step.is_hidden}
@@ -157,7 +163,7 @@ def _steps_with_changes(graph: Graph, node: Query, binding: Binding) -> list[str
 
 
 def _has_changes_from_steps(graph: Graph, node: Query, binding: Binding, head: Head) -> bool:
-    """An earlier stage of a job file counts as a step."""
+    """Whether a user's step, or an earlier stage of a job file, comes before a table of changes."""
     tables = zip(node.tables, binding.schemas)
     waiting = [table.node for table, schema in tables if schema.form != ROWS and not table.takes_inserts]
     while waiting:
@@ -173,11 +179,13 @@ def _has_changes_from_steps(graph: Graph, node: Query, binding: Binding, head: H
 
 
 def _table_clocks(graph: Graph, node: Query, binding: Binding) -> list[str]:
+    """The clocks of the tables of changes that have `idle`."""
     tables = (table for table, schema in zip(node.tables, binding.schemas) if schema.form == CHANGES)
     return [graph.names[table.node] for table in tables if table.has_own_clock and table.has_idle]
 
 
 def _upserts(graph: Graph, node: Query) -> list[str]:
+    """The topics that are read by key, and by this query alone."""
     topics = [table for table in node.tables if table.form == MESSAGES and isinstance(table.stream, Source)]
     unshared = [topic for topic in topics if graph.sole_consumer(topic.stream) in (node, topic.clock or node)]
     return [graph.names[topic.stream] for topic in unshared]
@@ -185,9 +193,11 @@ def _upserts(graph: Graph, node: Query) -> list[str]:
 
 def _projections(graph: Graph, node: Query, binding: Binding) -> dict[str, list[str]]:
     """For each source whose rows only this query reads, the columns that it needs. A record has at least one."""
-    return {
-        graph.names[table.node]: binding.plan.used[table.name] or list(schema.columns)[:1]
-        for table, schema in zip(node.tables, binding.schemas)
-        if binding.plan and schema.columns and schema.form == ROWS
-        if isinstance(table.node, Source) and graph.sole_consumer(table.node) is node
-    }
+    if binding.plan is None:
+        return {}
+    projections = {}
+    for table, schema in zip(node.tables, binding.schemas):
+        is_only_reader = isinstance(table.node, Source) and graph.sole_consumer(table.node) is node
+        if is_only_reader and schema.columns and schema.form == ROWS:
+            projections[graph.names[table.node]] = binding.plan.used[table.name] or list(schema.columns)[:1]
+    return projections

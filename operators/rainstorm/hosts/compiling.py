@@ -1,4 +1,13 @@
-"""Answers the `compile` frame, in which the engine says what it knows about the sources of a new job."""
+"""Compiles the queries of a job, in answer to the engine's `compile` frame.
+
+The frame's `head` has facts about the `sources` and `sinks`, and `samples` has the first bytes of the sources. Each
+query gets a *binding*: a schema for each table, and a plan if all columns are known. The engine stores it with the
+query's *digest*, which changes with any edit. When the job runs again, `head` also has:
+
+    stored, digests   the binding and the digest of each query
+    wider             the types that a query has asked for, because values did not fit
+    edit              present if an edited query is to continue from its state
+"""
 
 from __future__ import annotations
 
@@ -76,10 +85,7 @@ def _bind(
 
     schemas, new_tables = _schemas(graph, node, stored, head, samples)
     for table, schema in zip(node.tables, schemas):
-        for request in head.get('wider', ()):
-            if request.get('step') == name and request['table'] == table.name:
-                for column, kind in request['columns']:
-                    schema.widen({column: kind})
+        _widen(schema, name, table.name, head)
         if isinstance(table.origin, Query) and (plan := earlier[table.origin].plan):
             schema.follow(plan)
     check_watermarks(node, schemas)
@@ -105,6 +111,14 @@ def _bind(
     if stored and ('edit' in head or is_same_edit(stored, binding)):
         binding = as_next_revision(stored, binding, stored_digest, dropped)
     return binding, node.digest
+
+
+def _widen(schema: Schema, step: str, table: str, head: Head) -> None:
+    """Applies the wider types that earlier runs have asked for, in their order."""
+    for request in head.get('wider', ()):
+        if request.get('step') == step and request['table'] == table:
+            for column, kind in request['columns']:
+                schema.widen({column: kind})
 
 
 def _schemas(
@@ -161,8 +175,10 @@ def _compile_with_filename(node: Query, schemas: list[Schema], tables: list[NewT
     try:
         return compile_known(node, schemas)
     except SqlError as error:
-        is_named = unknown_name(error).lower() == FILENAME
-        if not (is_named and sum(add_filename(new.table, new.schema, new.facts) for new in tables)):
+        if unknown_name(error).lower() != FILENAME:
+            raise
+        added = [add_filename(new.table, new.schema, new.facts) for new in tables]
+        if not any(added):
             raise
     return compile_known(node, schemas)
 

@@ -1,4 +1,10 @@
-"""Distributes the state of a savepoint among the parts and tasks of a new job. `runtime/portable.py` has the rules."""
+"""Distributes the state of a savepoint among the parts and tasks of a new job. `runtime/portable.py` has the rules.
+
+For example, a job that was saved with two tasks may continue with eight. `convert` is called for each saved task, and
+sends the state of each key to the new task that owns it. Values that belong to a whole task, such as a watermark, are
+merged, and `finish` gives them to every new task. A *target* is a part of the new job, and a *split* is a file or
+partition of a source.
+"""
 
 from __future__ import annotations
 
@@ -30,22 +36,27 @@ if TYPE_CHECKING:
     from ..state.store import Store
     from .protocols import Answers, Head, OpenTask
 
+# The fields of a stored record that waits for a step. Before a clock, EVENT may hold the record's input and split.
+TIME, SIDE, RANK, KEY, RECORD, STEP, EVENT = range(7)
+
 
 class Conversion:
     def __init__(self, graph: Graph, head: Head, open_worker: Callable[[Head], OpenTask]) -> None:
-        self._graph, self._generation = graph, head['generation']
+        self._graph = graph
+        self._generation = head['generation']
         self._renamed = dict(head['renamed'])
-        self._origins: list[int] = head['origins']
-        self._exhausted, self._dropped = head['exhausted'], head['dropped']
+        self._origins: list[int] = head['origins']  # for each input, its number in the saved job
+        self._exhausted = head['exhausted']
+        self._dropped = head['dropped']
         targets = [Target(part, open_worker(part['opening'])) for part in head['parts']]
         self._targets = targets
         self._target_of = {node: target for target in targets for node in target.built.part.nodes}
-        self._operators = {
-            one.state.name: one
-            for target in targets
-            for one in target.built.operators
-            if isinstance(one, StatefulOperator) and one.state.name == graph.state_names.get(one.node)
-        }
+        self._operators: dict[str, StatefulOperator] = {}  # by the name of their state
+        for target in targets:
+            for operator in target.built.operators:
+                name = graph.state_names.get(operator.node)
+                if isinstance(operator, StatefulOperator) and operator.state.name == name:
+                    self._operators[operator.state.name] = operator
         self._shared: dict[str, dict[str, Any]] = {}  # by step, the values that every task gets
         self._numbers = count()
 
@@ -60,7 +71,7 @@ class Conversion:
                 yield from self._convert_table(self._operators[step], table, values)
             elif step == PENDING:
                 for entry in values.values():
-                    yield from self._pending(self._named(entry[5]), entry[1], [entry])
+                    yield from self._pending(self._named(entry[STEP]), entry[SIDE], [entry])
             elif step in edges and table == 'waiting':
                 yield from self._pending(self._first_node(origin), edges[step], values.values())
 
@@ -89,11 +100,13 @@ class Conversion:
         return Portable(self._graph, node, self._generation)
 
     def _convert_table(self, operator: StatefulOperator, table: Any, values: dict[Any, Any]) -> Answers:
-        step, portable = operator.state.name, self._portable(operator.node)
+        step = operator.state.name
+        portable = self._portable(operator.node)
         shared = self._shared.setdefault(step, {})
         if table == TASK:
-            for name in {'started', 'ended'}.intersection(values) if isinstance(operator, Clock) else ():
-                values[name] = frozenset(map(self._input, values[name]))
+            if isinstance(operator, Clock):
+                for name in {'started', 'ended'}.intersection(values):
+                    values[name] = frozenset(map(self._input, values[name]))
             portable.merge(shared, values)
             return
         if isinstance(operator, Clock) and table == 'splits':
@@ -106,19 +119,28 @@ class Conversion:
         yield from self._target_of[operator.node].route(step, table, entries)
 
     def _splits(self, clock: Clock, splits: dict[Any, Any]) -> dict[Any, Any]:
-        """A sole split has another id if only one plan reads its source in the clock's part. The watermark suffices."""
-        return {
-            (self._input(index), self._renamed.get(name, name), *route): split
-            for (index, name, *route), split in splits.items()
-            if (self._input(index) in (*clock.tracked, NO_FILE) if clock.tracked else (index, name) == WHOLE_STREAM)
-        }
+        """The saved splits that the clock still tracks, under their new ids.
+
+        A sole split has another id if only one of the two plans reads its source in the clock's part. It is dropped,
+        because the clock's watermark suffices.
+        """
+        kept = {}
+        for (index, name, *route), split in splits.items():
+            new_index = self._input(index)
+            if clock.tracked:
+                is_kept = new_index in (*clock.tracked, NO_FILE)
+            else:
+                is_kept = (index, name) == WHOLE_STREAM
+            if is_kept:
+                kept[(new_index, self._renamed.get(name, name), *route)] = split
+        return kept
 
     def _moved(self, entry: tuple[Any, ...]) -> tuple[Any, ...]:
-        """A record that waits at a waypoint names its input and split."""
-        if not isinstance(entry[6], tuple):
+        """A waiting record with the new names of its input and split, if it has any."""
+        if not isinstance(entry[EVENT], tuple):
             return entry
-        index, name, *rest = entry[6]
-        return *entry[:6], (self._input(index), self._renamed.get(name, name), *rest)
+        index, name, *rest = entry[EVENT]
+        return *entry[:EVENT], (self._input(index), self._renamed.get(name, name), *rest)
 
     def _input(self, saved: int) -> int:
         """The new number of an input. Only sources are renumbered."""
@@ -134,12 +156,15 @@ class Conversion:
             yield from self._target_of[operator.node].route(step, (OPENED, table), entries)
 
     def _pending(self, node: Node | None, side: int, entries: Iterable[tuple[Any, ...]]) -> Answers:
+        """Routes records that were waiting for `node`, which gets them before any new input."""
         if node is None:
             return
-        name, stamp = self._graph.state_names.get(node, self._graph.names[node]), self._portable(node).stamp
+        name = self._graph.state_names.get(node, self._graph.names[node])
+        stamp = self._portable(node).stamp
         if node.is_keyed and (name in self._dropped or node.was in self._dropped):  # its key may have changed
             entries = list(entries)
-            keys, records = (one[3] for one in entries), (one[4] for one in entries)
+            keys = (entry[KEY] for entry in entries)
+            records = (entry[RECORD] for entry in entries)
             entries = compress(entries, have_keys(node.keys[side], keys, records))
         pending = {}
         for time, _, rank, key, record, _, event in entries:
@@ -158,7 +183,7 @@ class Conversion:
         return clock if isinstance(clock, Timed) and clock.is_hidden and origin['part'].endswith('-time') else node
 
     def _named(self, name: str) -> Node | None:
-        """None if the state of the step is dropped."""
+        """The step that has or had this name. None if its state is dropped."""
         graph = self._graph
         for node in graph.nodes:
             if node.inputs and name in (graph.state_names.get(node, graph.names[node]), node.was):
@@ -168,9 +193,12 @@ class Conversion:
         raise IncompatibleStateError(name, 'records are waiting for this step, which has been removed or renamed')
 
     def _check_new(self, step: str, node: Node) -> None:
+        """Refuses a new step, such as a join, that would get records from only some of its inputs."""
         graph = self._graph
-        sources = [{graph.names[one] for one in graph.sources if one in graph.upstream(side)} for side in node.inputs]
-        has_ended = [names.issubset(self._exhausted) for names in sources]
+        has_ended = []
+        for side in node.inputs:
+            sources = {graph.names[source] for source in graph.sources if source in graph.upstream(side)}
+            has_ended.append(sources.issubset(self._exhausted))
         if any(has_ended) and not all(has_ended):
             raise IncompatibleStateError(step, 'it would start empty, and one of its inputs has been read to its end')
 

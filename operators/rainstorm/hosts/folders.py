@@ -1,4 +1,8 @@
-"""Makes the columns of a folder the union of those of its files, with its Hive partitions and `filename`."""
+"""Gives a query's table the columns of all files of its folder, its Hive partitions, and `filename`.
+
+If `day=2026-01-01/a.parquet` has `id` as an int32, and another file has it as an int64, the table has an int64 `id` and
+the column `day`. `facts` are what the engine reports about the source. A column in `Schema.guessed` may widen later.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from ..sql.api import CSV_OBJECTS, FILENAME, common_type, infer_columns, text_us
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
     from typing import Any
 
     from ..formats.data_types import DataType
@@ -30,13 +34,14 @@ def unite_schemas(schema: Schema, facts: Facts) -> None:
     assert schema.columns is not None
     names = {name.lower(): name for name in schema.columns}
     differing: dict[str, None] = {}
-    for spelled, kind in (column for file in facts.get('fileTypes', ()) for column in file):
-        name = spelled if spelled in schema.columns else names[spelled.lower()]
-        if kind != schema.columns[name]:
-            schema.columns[name] = format_type(common_type(parse_type(schema.columns[name]), parse_type(kind)))
-            differing[name] = None
-    is_complete = facts.get('fileTypes') and not facts['follow']
-    schema.guessed = list(dict.fromkeys([*schema.guessed, *differing]) if is_complete else schema.columns)
+    for file_columns in facts.get('fileTypes', ()):
+        for spelled, kind in file_columns:
+            name = spelled if spelled in schema.columns else names[spelled.lower()]
+            if kind != schema.columns[name]:
+                schema.columns[name] = format_type(common_type(parse_type(schema.columns[name]), parse_type(kind)))
+                differing[name] = None
+    knows_all_files = facts.get('fileTypes') and not facts['follow']
+    schema.guessed = list(dict.fromkeys([*schema.guessed, *differing]) if knows_all_files else schema.columns)
 
 
 def add_logged_columns(schema: Schema, facts: Facts) -> None:
@@ -44,7 +49,9 @@ def add_logged_columns(schema: Schema, facts: Facts) -> None:
     if schema.columns is None or schema.form != ROWS:
         return
     names = {name.lower(): name for name in schema.columns}
-    for column in (one for one in facts.get('logged', ()) if not one['isPartition']):
+    for column in facts.get('logged', ()):
+        if column['isPartition']:
+            continue
         name = names.get(column['name'].lower(), column['name'])
         own = parse_type(schema.columns.get(name, 'null'))
         schema.columns[name] = format_type(_with_fields(own, parse_type(column['type'])))
@@ -60,24 +67,29 @@ def _with_fields(own: DataType, logged: DataType) -> DataType:
 
 
 def add_partitions(node: Query, schema: Schema, facts: Facts) -> None:
+    """Adds a column for each partition, with the type in the table's log, or else one inferred from its values."""
     if schema.columns is None or not facts.get('partitions'):
         return
     lines = ''.join(f'{json.dumps({name: value})}\n' for name, value in facts.get('partitionSample', ()))
     found, doubts = infer_columns(lines.encode(), CSV_OBJECTS) if lines else ({}, {})
     for name, value in facts.get('partitionSample', ()):
         if found.get(name) == 'double' and value and not _is_plain_number(value):  # such as the version 1.10
-            found[name], doubts[name] = 'string', value
-    guessed = {name: kind for name, kind in found.items() if kind.startswith(('date', 'timestamp', 'double'))}
-    types = {**guessed, **{one['name']: one['type'] for one in facts.get('logged', ()) if one['type'] != 'binary'}}
-    for one in facts['partitions']:
-        name = one['name']
-        kind = types.get(name, 'int64' if one['isInteger'] else 'string')
+            found[name] = 'string'
+            doubts[name] = value
+    types = {name: kind for name, kind in found.items() if kind.startswith(('date', 'timestamp', 'double'))}
+    for column in facts.get('logged', ()):
+        if column['type'] != 'binary':
+            types[column['name']] = column['type']
+
+    for partition in facts['partitions']:
+        name = partition['name']
+        kind = types.get(name, 'int64' if partition['isInteger'] else 'string')
         schema.columns[name] = 'int64' if kind.startswith('int') else kind
         schema.guessed = [*schema.guessed, name]
         schema.plain = [column for column in schema.plain if column != name]
         if name not in types and kind == 'string' and doubts.get(name):
             schema.doubts = {**schema.doubts, name: doubts[name]}
-        if kind != 'string' and not one['isInteger']:
+        if kind != 'string' and not partition['isInteger']:
             _add_choice_of_text(node, schema, facts, name)
 
 
@@ -91,11 +103,17 @@ def _add_choice_of_text(node: Query, schema: Schema, facts: Facts, name: str) ->
     spellings = {re.sub(r'\d', '0', text) for text in (*values, *uses.strings)}
     sorts_alike = kind in ('date', 'timestamp') and len(spellings) == 1
     is_declared = any(column['name'] == name for column in facts.get('logged', ()))
-    is_hidden = kind == 'date' and not (node.result_readers and node.result_readers.see_types())
-    is_text = bool(uses.misfits) or (not is_declared and (sorts_alike or (uses.is_only_copied and not uses.strings)))
-    shows = 'never' if uses.misfits or is_declared or is_hidden else 'in types'
-    schema.columns[name], other = ('string', kind) if is_text else (kind, 'string')
-    schema.choices = {**(schema.choices or {}), name: Choice(other, {}, shows)}
+    text_gives_same_values = sorts_alike or (uses.is_only_copied and not uses.strings)
+    if uses.misfits or (text_gives_same_values and not is_declared):
+        schema.columns[name] = 'string'
+        other_kind = kind
+    else:
+        other_kind = 'string'
+
+    # In JSON and CSV results, a date looks just like its text.
+    looks_like_text = kind == 'date' and not (node.result_readers and node.result_readers.see_types())
+    shows = 'never' if uses.misfits or is_declared or looks_like_text else 'in types'
+    schema.choices = {**(schema.choices or {}), name: Choice(kind=other_kind, doubts={}, shows=shows)}
 
 
 def _is_plain_number(text: str) -> bool:
@@ -104,19 +122,29 @@ def _is_plain_number(text: str) -> bool:
 
 
 def add_filename(table: TableInput, schema: Schema, facts: Facts) -> bool:
-    """False if the table has a column of that name, or its rows cannot get one."""
-    is_named = isinstance(table.origin, Source) and table.origin.is_named and facts.get('path') and facts['isSole']
-    if not is_named or schema.filename is not None or FILENAME in map(str.lower, schema.columns or [FILENAME]):
+    """Gives a table the column `filename`. False if it has a column of that name, or its rows cannot get one.
+
+    `Schema.filename` becomes the path of a single file, or '' if the engine must add the name to each row.
+    """
+    is_named_source = isinstance(table.origin, Source) and table.origin.is_named
+    if not (is_named_source and facts.get('path') and facts['isSole']):
+        return False
+    may_have_column = not schema.columns or FILENAME in map(str.lower, schema.columns)
+    if schema.filename is not None or may_have_column:
         return False
     if not facts['isFolder']:  # a later row may have such a field, so the engine searches for it first
         schema.filename = facts['path'] if FILENAME in facts['searched'] else None
     elif not (table.has_lines or schema.has_values) and schema.form == ROWS:
-        schema.filename, schema.columns = '', {**(schema.columns or {}), FILENAME: 'string'}
+        schema.filename = ''
+        schema.columns = {**(schema.columns or {}), FILENAME: 'string'}
     return schema.filename is not None
 
 
-def warnings_of_missing(fields: Mapping[str, Collection[str]], read: Sequence[str]) -> Iterator[str]:
-    """`fields` has the names in each sampled file."""
-    missing = {file: [one for one in read if one.lower() not in names] for file, names in fields.items() if names}
-    for file, columns in [one for one in missing.items() if one[1]][:NAMED_FILES_MAX]:
-        yield f'{file} has no column {", ".join(columns)}, so its rows have null there'
+def warnings_of_missing(fields: Mapping[str, Collection[str]], read: Sequence[str]) -> list[str]:
+    """Warnings about files that lack a column in `read`. `fields` has the lowercase names in each sampled file."""
+    warnings = []
+    for file, names in fields.items():
+        missing = [column for column in read if column.lower() not in names]
+        if names and missing:
+            warnings.append(f'{file} has no column {", ".join(missing)}, so its rows have null there')
+    return warnings[:NAMED_FILES_MAX]

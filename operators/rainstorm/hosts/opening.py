@@ -1,4 +1,8 @@
-"""Sets up the part of a graph that an `open` frame asks for."""
+"""Sets up the part of a graph that the engine's `open` frame asks for. A *part* is the steps of one stage.
+
+The frame's `head` describes the part as the job has stored it, but the user's file may have been edited since. So the
+graph is planned again with the stored options, and the job is refused if, say, it now has another sink.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from .._warnings import warn
 from ..graph.description import describe_outputs
 from ..graph.keyed import Join
 from ..graph.lookups import reload_obstacle
-from ..graph.planner import plan
+from ..graph.planner import Part, plan
 from ..runtime.builder import Builder
 from ..runtime.context import Context, Input
 from ..state.store import IncompatibleJobError
@@ -38,25 +42,45 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     wanted = head['part']
     graph.is_per_file = wanted['plan'].get('perFile', False)
     sources = _sources_by_name(graph, head)
-    split_sources = [graph.names[sources[name]] for name in wanted['plan']['splitSources'] if name in sources]
-    ordered_sinks, is_replicated = wanted['plan'].get('orderedSinks', ()), wanted['plan'].get('replicated', False)
-    parts = plan(graph, wanted['plan']['parallel'], split_sources, ordered_sinks, is_replicated)
-    names = wanted.get('names', ())  # a renamed step must not rename its part, which logged records refer to
-    for each, name in zip(parts, names) if len(names) == len(parts) else ():
-        each.name = name
-    part = next((each for each in parts if each.name == wanted['name']), None)
+    parts = _planned_again(graph, wanted, sources)
+    part = next((part for part in parts if part.name == wanted['name']), None)
     outputs = [{'kind': output['kind'], 'name': output['name']} for output in wanted['outputs']]
     if part is None or describe_outputs(graph, part) != outputs:
         raise IncompatibleJobError(wanted['name'], 'the stages or sinks of the file have changed')
     inputs = [_input(described or {}, sources) for described in head['inputs']]
     for source in graph.sources:
-        if source in part.nodes and all(one.source is not source for one in inputs):
+        if source in part.nodes and all(given.source is not source for given in inputs):
             raise IncompatibleJobError(graph.names[source], 'the source has been added')
     graph.check_lookups([sources[name] for name in head.get('followed', ()) if name in sources])
     for node in graph.nodes:
         if isinstance(node, Join):
             node.grouping.resume(head.get('pythonApi'), wanted['plan']['parallel'])
     _keep_copied_digits(graph, head.get('sinks', {}))
+    context = _context(graph, head, inputs, sources, failed)
+    make_builder = _builder_for_several_parts(head) if len(parts) > 1 else Builder
+    return make_builder(context, parts, part, lambda node: sink(context, node))
+
+
+def _planned_again(graph: Graph, wanted: dict[str, Any], sources: dict[str, Source]) -> list[Part]:
+    options = wanted['plan']
+    split_sources = [graph.names[sources[name]] for name in options['splitSources'] if name in sources]
+    ordered_sinks = options.get('orderedSinks', ())
+    parts = plan(graph, options['parallel'], split_sources, ordered_sinks, options.get('replicated', False))
+    # A renamed step must not rename its part, which logged records refer to.
+    stored_names = wanted.get('names', ())
+    if len(stored_names) == len(parts):
+        for part, name in zip(parts, stored_names):
+            part.name = name
+    return parts
+
+
+def _context(
+    graph: Graph,
+    head: dict[str, Any],
+    inputs: list[Input],
+    sources: dict[str, Source],
+    failed: Callable[[Failure], None],
+) -> Context:
     context = Context(
         graph,
         inputs,
@@ -73,20 +97,23 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     context.can_rebuild = head.get('canRebuild', False)
     context.dropped = head.get('dropped', {})
     context.reloaded = [_reloaded(graph, name, sources) for name in head.get('reloaded', ())]
-    make_builder = Builder
-    if 'dataFormat' not in head and len(parts) > 1:
+    return context
+
+
+def _builder_for_several_parts(head: dict[str, Any]) -> type[Builder]:
+    """The builder decides in which form the parts exchange their records."""
+    if 'dataFormat' not in head:
         from ..old_formats.escaped_lines import EscapedLinesBuilder
 
-        make_builder = EscapedLinesBuilder
-    elif len(parts) > 1 and context.queries:
+        return EscapedLinesBuilder
+    if head.get('queries'):
         from ..runtime.query.parts import QueryPartBuilder
 
-        make_builder = QueryPartBuilder
-    elif len(parts) > 1:
-        from ..old_formats.forwarded_blocks import accept_blocks
+        return QueryPartBuilder
+    from ..old_formats.forwarded_blocks import accept_blocks
 
-        accept_blocks()
-    return make_builder(context, parts, part, lambda node: sink(context, node))
+    accept_blocks()
+    return Builder
 
 
 def _reloaded(graph: Graph, name: str, sources: dict[str, Source]) -> Source:
@@ -99,7 +126,9 @@ def _reloaded(graph: Graph, name: str, sources: dict[str, Source]) -> Source:
 def _keep_copied_digits(graph: Graph, feeds: dict[str, dict[str, Any]]) -> None:
     """A source whose JSON columns are only copied is parsed without rounding."""
     copying = [sink for sink in graph.sinks if feeds.get(graph.names[sink], {}).get('copiesJson')]
-    for source in graph.sources if copying else ():
+    if not copying:
+        return
+    for source in graph.sources:
         if all(sink in copying for sink in graph.sinks if source in graph.upstream(sink)):
             from ..graph.mirrors import keep_digits
 
@@ -112,7 +141,8 @@ def _sources_by_name(graph: Graph, head: dict[str, Any]) -> dict[str, Source]:
     stored = {described['source'] for described in head['inputs'] if described and 'source' in described}
     if len(sources) == 1:
         stored.update(head['part']['plan']['splitSources'], head.get('unbounded', ()))
-    unknown, unused = stored - sources.keys(), sources.keys() - stored
+    unknown = stored - sources.keys()
+    unused = sources.keys() - stored
     if len(unknown) == len(unused) == 1:
         sources[unknown.pop()] = sources[unused.pop()]
     return sources
@@ -124,5 +154,6 @@ def _input(described: dict[str, Any], sources: dict[str, Source]) -> Input:
     if described['source'] not in sources:
         raise IncompatibleJobError(described['source'], 'the source has been removed')
     found = Input(described['name'], sources[described['source']], has_snapshot=described.get('snapshot', False))
-    found.is_relayed, found.is_awaited = described.get('relayed', False), described.get('awaited', False)
+    found.is_relayed = described.get('relayed', False)
+    found.is_awaited = described.get('awaited', False)
     return found

@@ -36,11 +36,11 @@ class OutputFile:
         extension = os.path.splitext(path)[1].lower()
         self.columns: Sequence[str] = sink.options.get('columns', ())
         self.format = sink.options.get('format') or ('csv' if extension == '.csv' or self.columns else 'json')
-        is_other = 'format' not in sink.options and extension in OTHER_EXTENSIONS
+        names_other_format = 'format' not in sink.options and extension in OTHER_EXTENSIONS
         has_known_options = sink.options.keys() <= {'format', 'columns', 'keep', 'keyBy', 'apply', 'ofQuery'}
         is_simple = has_known_options and self.format in ('csv', 'json', 'jsonl')
         is_folder = path.partition('?')[0].endswith('/')
-        if needs_engine(path) or is_folder or is_other or not is_simple:
+        if needs_engine(path) or is_folder or names_other_format or not is_simple:
             raise Unreadable(f'cannot write {path} this way under plain Python; use `rainstorm run {sys.argv[0]}`')
         if self.columns and self.format != 'csv':
             raise Unreadable(f"cannot write {path}: JSON Lines has no columns; remove columns=, or pass format='csv'")
@@ -79,8 +79,10 @@ class OutputFile:
         yield csv_line(self.columns)
         unseen = None  # the places of the columns that no result has
         for fields in self._results():
-            values = row_values(fields, self.columns, True)
-            unseen = [place for place in (range(len(values)) if unseen is None else unseen) if values[place] is ABSENT]
+            values = row_values(fields, self.columns, is_selection=True)
+            if unseen is None:
+                unseen = list(range(len(values)))
+            unseen = [place for place in unseen if values[place] is ABSENT]
             yield csv_line(values)
         for name in (self.columns[place] for place in unseen or ()):
             warn(f'column {name}', f'the column {name!r} of {self.path} is empty, because no result has that field')
@@ -90,7 +92,7 @@ class OutputFile:
         headers = () if known else _input_headers(self._sink, inputs)
         columns = list(dict.fromkeys([*known, *all_columns(self._results(), headers)]))
         yield csv_line(columns)
-        yield from (csv_line(row_values(fields, columns, False)) for fields in self._results())
+        yield from (csv_line(row_values(fields, columns, is_selection=False)) for fields in self._results())
 
     def _results(self) -> Iterator[dict[str, Any]]:
         self.file.seek(0)
@@ -117,9 +119,9 @@ def _input_headers(sink: Sink, inputs: Sequence[tuple[Source, str]]) -> list[Seq
     node: Node = sink
     while len(node.inputs) == 1 and node.kind not in ('aggregate', 'sql'):
         node = node.inputs[0]
-    headers = (
-        tuple(dict.fromkeys((*names, *getattr(path, 'values', ()))))  # a `PartitionFile` adds fields
-        for source, path in inputs
-        if source is node and (names := source.form.headers.get(path))
-    )
+    headers = []
+    for source, path in inputs:
+        if source is node and (names := source.form.headers.get(path)):
+            partitions = getattr(path, 'values', ())  # a `PartitionFile` adds fields
+            headers.append(tuple(dict.fromkeys((*names, *partitions))))
     return list(dict.fromkeys(headers))

@@ -1,4 +1,12 @@
-"""Answers the questions that the engine asks about a graph before it opens any part."""
+"""Answers the questions that the engine asks about a graph before it runs any of it (native-proto/batch.md).
+
+    views     What is the graph, given that these PostgreSQL sources are views?
+    sources   What is the graph, given that these sources have several files or partitions?
+    inspect   Which steps keep state in their own variables?
+    measure   Do files of these sizes count as a short input?
+    plan      Into which parts, or stages, is the graph cut?
+    compile   What are the plans of its queries?
+"""
 
 from __future__ import annotations
 
@@ -47,7 +55,7 @@ class Planning:
         self.connection.write('described', **describe(self.graph))
 
     def _use_listed_steps(self, head: Head) -> None:
-        """`head` repeats what a description has decided."""
+        """Gives the graph the views, fused queries and clocks of an earlier answer, which `head` repeats."""
         self._use_views(head)
         if self.graph.fusions:
             self.graph.fusions.use(head.get('fused', ()))

@@ -1,4 +1,8 @@
-"""Lists the views of a query and prints their stored rows, from the loaded state of one task."""
+"""Lists the views of a query and prints their stored rows, from the loaded state of one task.
+
+A *view* is a CREATE VIEW or an output of the user's script. It has *operators*, such as a join, and each of those keeps
+its rows in *stores*, such as one for each side of the join. A printed row names its view, operator and store.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,9 @@ class QueryInspection:
 
     def __init__(self, query: QueryOperator, has_tables: bool) -> None:
         self._has_tables = has_tables
-        node, binding, names = query.node, query.state.binding, output_names(query)
+        node = query.node
+        binding = query.state.binding
+        names = output_names(query)
         if binding.plan is None:
             self._views = uncompiled_views(node.text, names, has_tables)
         else:
@@ -51,6 +57,7 @@ class QueryInspection:
             inspector = query.state.view.inspector()
             rows, size = inspector.size(store)
             lines = b''.join(inspector.lines(store, '', limit=first)).decode().split('\n')[:-1] if first else []
+            # Each line is an object that has the row, and then one more member.
             texts = [line[len('{"row":') : line.rindex(',')] for line in lines]
             return {'title': store.title, 'rows': rows, 'bytes': size, 'first': texts}
 
@@ -70,17 +77,21 @@ class QueryInspection:
 
     def rows(self, query: QueryOperator, name: str | None, key: str | None) -> Iterator[bytes]:
         """JSON lines for the views and outputs with this name, or for all."""
-        for view in (one for one in self._views if name in (None, one.name)):
+        for view in self._views:
+            if name is not None and view.name != name:
+                continue
             for title, operator in _titled(view):
-                for store in (one for one in operator.stores if _has_rows(query, one)):
-                    members = {'view': view.name, 'operator': title, 'store': store.title}
-                    head = json.dumps(members, separators=(',', ':'))
-                    yield from query.state.view.inspector().lines(store, f'{head[1:-1]},', key)
+                for store in operator.stores:
+                    if _has_rows(query, store):
+                        members = {'view': view.name, 'operator': title, 'store': store.title}
+                        without_braces = json.dumps(members, separators=(',', ':'))[1:-1]
+                        yield from query.state.view.inspector().lines(store, f'{without_braces},', key)
 
 
 def _outline(query: QueryOperator, view: ShownView) -> dict[str, Any]:
     """The further members of `ViewOutline` in src/api/view-costs.ts."""
-    graph, binding = query.context.graph, query.state.binding
+    graph = query.context.graph
+    binding = query.state.binding
     members: dict[str, Any] = {
         'id': view.id,
         'from': view.read_ids,
@@ -100,6 +111,7 @@ def _outline(query: QueryOperator, view: ShownView) -> dict[str, Any]:
 
 
 def _consumer_names(graph: Graph, node: Node) -> list[str]:
+    """The steps and sinks that read a node, looking past any hidden steps."""
     names = []
     for consumer, _ in graph.consumers[node]:
         is_passed = consumer.is_hidden and graph.consumers[consumer]
@@ -108,19 +120,24 @@ def _consumer_names(graph: Graph, node: Node) -> list[str]:
 
 
 def _name_after_members(views: Sequence[ShownView], node: FusedQuery) -> None:
-    """The script of Python queries is generated, and has a view for each of them."""
+    """Shows the names and texts of the user's queries in place of the script that was generated from them."""
     labels = {view.name: member.label for view, member in zip(views, node.members)}
     pattern = re.compile('|'.join(rf'\b{name}\b' for name in labels))
     for view, member in zip_longest(views, node.members):
-        view.reads = [labels.get(one, one) for one in view.reads]
-        view.note = pattern.sub(lambda one: labels[one[0]], view.note)
+        view.reads = [labels.get(name, name) for name in view.reads]
+        view.note = pattern.sub(lambda match: labels[match[0]], view.note)
         if member is not None:
-            view.name, view.text = member.label, member.text
+            view.name = member.label
+            view.text = member.text
         else:
-            view.name, view.text = view.reads[0] if view.name == node.label else view.name, f'FROM {view.reads[0]}'
+            # The outputs come after the views of the members.
+            if view.name == node.label:
+                view.name = view.reads[0]
+            view.text = f'FROM {view.reads[0]}'
 
 
 def _titled(view: ShownView) -> Iterator[tuple[str, ShownOperator]]:
+    """Each operator with a title that is unique in its view, such as `join by id #2`."""
     titles: list[str] = []
     for operator in view.operators:
         title = f'{operator.name} by {", ".join(operator.key)}' if operator.key else operator.name

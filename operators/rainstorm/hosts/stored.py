@@ -1,6 +1,11 @@
 """Loads the stored state of a job, one task at a time, to show it or to convert it for another job.
 
 Each task is loaded by a worker of its own that runs the whole graph as one part, and so has every step.
+The engine sends these actions, and each frame gets the next piece of the current answer:
+
+    begin
+    for each task: task, load (repeatedly), and then show, views, outline, rows or convert
+    finish, after a conversion
 """
 
 from __future__ import annotations
@@ -27,7 +32,9 @@ class StoredState:
     _is_restored: bool
 
     def __init__(self, graph: Graph, connection: Connection, open_worker: Callable[[Head], OpenTask]) -> None:
-        self._graph, self._connection, self._open_worker = graph, connection, open_worker
+        self._graph = graph
+        self._connection = connection
+        self._open_worker = open_worker
         self._answers: Answers = iter(())
         self._inspections: dict[str, QueryInspection] = {}
         self._skips_rows = False
@@ -64,7 +71,7 @@ class StoredState:
         if not self._is_restored and not self._skips_rows:
             self._task.finish_restore()
             self._is_restored = True
-        (query,) = (one for one in self._task.built.queries if one.name == head['step'])
+        (query,) = (query for query in self._task.built.queries if query.name == head['step'])
         if query.name not in self._inspections:
             self._inspections[query.name] = QueryInspection(query, has_tables=head['action'] == 'outline')
         inspection = self._inspections[query.name]
@@ -73,7 +80,8 @@ class StoredState:
         return inspection.listing(query, head.get('first'))
 
     def _begin(self, head: Head) -> None:
-        graph, self._skips_rows = self._graph, head.get('skipsRows', False)
+        graph = self._graph
+        self._skips_rows = head.get('skipsRows', False)
         whole = plan(graph)[0]
         request = {'parallel': False, 'splitSources': []}
         part = {'name': whole.name, 'plan': request, 'outputs': describe_outputs(graph, whole)}
@@ -87,7 +95,8 @@ class StoredState:
             self._conversion: Conversion = Conversion(graph, target, self._open_worker)
 
     def _begin_task(self, head: Head) -> None:
-        self._origin, self._is_restored = head, False
+        self._origin = head
+        self._is_restored = False
         self._task = self._open_worker(self._opening)
         for query in self._task.built.queries:  # the parts of a partitioned query are named after their roles
             query.state.role = None if head['part'] == self._opening['part']['name'] else head['part']
@@ -101,4 +110,4 @@ def _as_saved(inputs: list[Any], origins: list[int]) -> list[Any]:
     if origins == list(range(len(origins))):
         return inputs
     kept = [inputs[origins.index(number)] if number in origins else None for number in range(max(origins) + 1)]
-    return kept + [one for one, origin in zip(inputs, origins) if origin < 0]
+    return kept + [new_input for new_input, origin in zip(inputs, origins) if origin < 0]

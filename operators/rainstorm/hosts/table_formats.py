@@ -1,4 +1,11 @@
-"""Tables in which only a log says which files are current, as in `commit-logs/table-formats.ts`."""
+"""Recognizes folders in which only a commit log says which files are current, under plain Python and on Spark.
+
+Reading all their files would give deleted or duplicate rows. The engine's rules are in `commit-logs/table-formats.ts`.
+
+    Spark Structured Streaming   Files that the log does not list are skipped.
+    Delta Lake                   Refused, except for a pattern whose files were all added and never changed.
+    Hudi, Iceberg                Refused.
+"""
 
 from __future__ import annotations
 
@@ -33,12 +40,14 @@ LOGS = {
     'Iceberg': ('metadata', r'v?\d.*\.metadata\.json(?:\.gz)?|snap-\d+-.*\.avro|[\da-f-]{36}-m\d+\.avro'),
     SPARK: ('_spark_metadata', None),
 }
+# The end of the name of a data file: an id, a write token and the time of the commit.
 HUDI_FILE = r'[\da-f]{12}(?:-\d+)?_\d+-\d+-\d+_\d{14,17}\.\w+$'
 # The reader features that `_changes_meaning` can judge, as in `commit-logs/delta-features.ts`.
 DELTA_FEATURES = (
     r'(?:columnMapping|deletionVectors|timestampNtz|typeWidening|v2Checkpoint|vacuumProtocolCheck|variantShredding'
     r'|variantType)(?:-preview)?'
 )
+HAS_OLD_ROWS = 'whose files include deleted and outdated rows'
 
 
 class LocalFolders:
@@ -60,53 +69,70 @@ def uncommitted_files(source: str, root: str, files: Sequence[str], is_pattern: 
     data = [file for file in files if basename(dirname(file)) not in logs]
     parents = set(map(dirname, data)) if files else {root}
     skipped: set[str] = set()
-    top = '' if any(re.search(HUDI_FILE, file) for file in data) else root  # its partitions may have any names
-    for table in sorted({table for one in parents for table in _possible_tables(one, top)}):
+    # Hudi's partitions may have any names, so its log may be in any folder above.
+    top = '' if any(re.search(HUDI_FILE, file) for file in data) else root
+    for table in sorted({table for parent in parents for table in _possible_tables(parent, top)}):
         kind, names = _log_in(table, folders)
         if kind is None:
             continue
-        log, prefix = join(table, LOGS[kind][0]), join(table, '')
+        log = join(table, LOGS[kind][0])
+        prefix = join(table, '')
         inside = [file for file in data if file.startswith(prefix)]
-        reason = 'whose files include deleted and outdated rows'
+        refusal: str | None = None
         try:
             if kind == SPARK:
                 committed, gap = _committed_spark_files(log, names, folders)
                 unknown = {file for file in inside if basename(file) not in committed}
                 skipped.update(unknown)
-                if gap and unknown:
-                    say(
-                        f'warning: {source}: {gap} is missing, so the results lack the rows of files that it may have '
-                        f'committed ({len(unknown)}); to read all files, copy them to a plain folder'
-                    )
-                if missing := [] if is_pattern else _missing_spark_files(prefix, root, inside, committed, folders):
-                    say(
-                        f'warning: {source}: the results lack the rows of committed files that no longer exist '
-                        f'({len(missing)}), such as {missing[0]}'
-                    )
-                continue
-            selected = {file[len(prefix) :] for file in inside}
-            intact = _intact_delta_files(log, names, folders) if kind == DELTA and is_pattern else set()
-            if intact is None:
-                reason = 'whose log is incomplete or changes what its files mean'
-            elif kind == DELTA and is_pattern and selected <= intact:
-                if start := min(_delta_commits(names), default=0):
-                    say(
-                        f'warning: {source}: its log begins at version {start}, so only the files that were added '
-                        'since then are read, as they are'
-                    )
-                continue
+                missing = [] if is_pattern else _missing_spark_files(prefix, root, inside, committed, folders)
+                _warn_of_lost_rows(source, gap, unknown, missing)
+            elif kind == DELTA and is_pattern:
+                selected = {file.removeprefix(prefix) for file in inside}
+                refusal = _delta_refusal(source, selected, log, names, folders)
+            else:
+                refusal = HAS_OLD_ROWS
         except (OSError, ValueError, LookupError) as error:
             raise Unreadable(f'cannot read {log}: {error}') from None
-        raise Unreadable(
-            f'cannot read {source}: {table}/ is a table in the {kind} format, {reason}; '
-            'export the table as plain Parquet, and read that'
-        )
+        if refusal:
+            raise Unreadable(
+                f'cannot read {source}: {table}/ is a table in the {kind} format, {refusal}; '
+                'export the table as plain Parquet, and read that'
+            )
     if skipped:
         say(f'{source}: skipping files that Spark has not committed in _spark_metadata ({len(skipped)})')
     return skipped
 
 
+def _warn_of_lost_rows(source: str, gap: str | None, unknown: set[str], missing: Sequence[str]) -> None:
+    if gap and unknown:
+        say(
+            f'warning: {source}: {gap} is missing, so the results lack the rows of files that it may have '
+            f'committed ({len(unknown)}); to read all files, copy them to a plain folder'
+        )
+    if missing:
+        say(
+            f'warning: {source}: the results lack the rows of committed files that no longer exist '
+            f'({len(missing)}), such as {missing[0]}'
+        )
+
+
+def _delta_refusal(source: str, selected: set[str], log: str, names: Sequence[str], folders: Folders) -> str | None:
+    """Why the selected files of a Delta table cannot be read as they are, if they cannot."""
+    intact = _intact_delta_files(log, names, folders)
+    if intact is None:
+        return 'whose log is incomplete or changes what its files mean'
+    if not selected <= intact:
+        return HAS_OLD_ROWS
+    if start := min(_delta_commits(names), default=0):
+        say(
+            f'warning: {source}: its log begins at version {start}, so only the files that were added '
+            'since then are read, as they are'
+        )
+    return None
+
+
 def _log_in(table: str, folders: Folders) -> tuple[str | None, list[str]]:
+    """The format of the log in this folder, if it has one, and the names of the files in the log."""
     for kind, (log, proof) in LOGS.items():
         names = folders.names_in(join(table, log))
         if names is not None and (proof is None or any(re.fullmatch(proof, name) for name in names)):
@@ -115,7 +141,7 @@ def _log_in(table: str, folders: Folders) -> tuple[str | None, list[str]]:
 
 
 def _delta_commits(names: Sequence[str]) -> dict[int, str]:
-    return {int(name[:-5]): name for name in names if re.fullmatch(r'\d+\.json', name)}
+    return {int(name.removesuffix('.json')): name for name in names if re.fullmatch(r'\d+\.json', name)}
 
 
 def _intact_delta_files(log: str, names: Sequence[str], folders: Folders) -> set[str] | None:
@@ -137,27 +163,35 @@ def _intact_delta_files(log: str, names: Sequence[str], folders: Folders) -> set
 
 
 def _changes_meaning(action: Mapping[str, Any]) -> bool:
-    protocol, table = action.get('protocol') or {}, action.get('metaData') or {}
-    return bool(
-        protocol.get('minReaderVersion', 1) > 3
-        or not all(re.fullmatch(DELTA_FEATURES, name) for name in protocol.get('readerFeatures') or ())
-        or (table.get('configuration') or {}).get('delta.columnMapping.mode', 'none').lower() != 'none'
-        or re.search(r'"delta\.typeChanges"|[tT]ype":\s*"variant"', table.get('schemaString') or '')
-        or re.match(r'(?:[A-Za-z][\w+.-]*:)?/', (action.get('remove') or {}).get('path', ''))
-    )
+    """Whether an action of a Delta log makes it unsafe to read the table's files as plain Parquet."""
+    protocol = action.get('protocol') or {}
+    table = action.get('metaData') or {}
+    settings = table.get('configuration') or {}
+    removed = action.get('remove') or {}
+    knows_features = all(re.fullmatch(DELTA_FEATURES, name) for name in protocol.get('readerFeatures') or ())
+    needs_newer_reader = protocol.get('minReaderVersion', 1) > 3 or not knows_features
+    maps_columns = settings.get('delta.columnMapping.mode', 'none').lower() != 'none'
+    converts_types = re.search(r'"delta\.typeChanges"|[tT]ype":\s*"variant"', table.get('schemaString') or '')
+    removes_by_absolute_path = re.match(r'(?:[A-Za-z][\w+.-]*:)?/', removed.get('path', ''))
+    return bool(needs_newer_reader or maps_columns or converts_types or removes_by_absolute_path)
 
 
 def _committed_spark_files(log: str, names: Sequence[str], folders: Folders) -> tuple[dict[str, str], str | None]:
     """The path of each committed file by its name, and the first batch that the log lacks."""
     batches = {name: int(name.partition('.')[0]) for name in names if re.fullmatch(r'\d+(?:\.compact)?', name)}
-    compacted = max((number for name, number in batches.items() if '.' in name), default=0)
-    texts = (folders.read(join(log, name)) for name, number in batches.items() if number >= compacted)
-    entries = [entry for text in texts for entry in _spark_entries(text)]
+    # A compacted batch repeats the entries of all earlier ones.
+    compacted = max((number for name, number in batches.items() if name.endswith('.compact')), default=0)
+    current = {name: number for name, number in batches.items() if number >= compacted}
+    entries: list[Any] = []
+    for name in current:
+        entries += _spark_entries(folders.read(join(log, name)))
     deleted = {entry['path'] for entry in entries if entry.get('action') == 'delete'}
-    paths = (unquote(entry['path']) for entry in entries if entry['path'] not in deleted)
-    numbers = sorted({number for number in batches.values() if number >= compacted})
-    gaps = (f'{basename(log)}/{wanted}' for wanted, number in enumerate(numbers, compacted) if number != wanted)
-    return {basename(path): path for path in paths}, next(gaps, None)
+    paths = [unquote(entry['path']) for entry in entries if entry['path'] not in deleted]
+    committed = {basename(path): path for path in paths}
+    for expected, number in enumerate(sorted(set(current.values())), compacted):
+        if number != expected:
+            return committed, f'{basename(log)}/{expected}'
+    return committed, None
 
 
 def _spark_entries(batch: bytes) -> Iterator[Any]:
@@ -170,12 +204,15 @@ def _spark_entries(batch: bytes) -> Iterator[Any]:
 def _missing_spark_files(
     prefix: str, root: str, listed: Sequence[str], committed: Mapping[str, str], folders: Folders
 ) -> list[str]:
-    """All files of a table are equally deep in its partitions, so any listed one shows where the others belong."""
+    """The committed files below `root` that no longer exist, relative to the table's folder `prefix`.
+
+    The table may have been moved. But all its files are equally deep, so any listed one shows where the others belong.
+    """
     depth = next((file[len(prefix) :].count('/') for file in listed if basename(file) in committed), None)
     names_in = cache(lambda folder: set(folders.names_in(folder) or ()))
     missing = []
     for name in sorted(committed.keys() - map(basename, listed)):
-        parents = committed[name].split('/')[-2::-1]
+        parents = committed[name].split('/')[-2::-1]  # the nearest first
         partitions = list(takewhile(is_partition, parents)) if depth is None else parents[:depth]
         path = join(*reversed(partitions), name)
         # The file may have been committed since the listing.

@@ -3,6 +3,9 @@
 read   Absorbs the input and keeps the changing tables. Its results are the rows for the stores of the next part.
 keyed  Runs the operators on the rows of some slots.
 merge  Collects the results of all tasks, and releases those of the rounds that every task has finished.
+
+For `SELECT shop, sum(price) ... GROUP BY shop`, each shop hashes to a *slot*, and each keyed task sums the shops of its
+slots. A *store* is a table of the query's state, and a *round* is one flush of the reading part.
 """
 
 from __future__ import annotations

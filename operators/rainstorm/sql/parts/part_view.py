@@ -1,6 +1,12 @@
-"""A view that exchanges rows with the other parts of its query, and moves the rows of slots to other tasks.
+"""A running query that exchanges rows with its other parts, and moves its state to other tasks.
 
-Rows travel as Parquet. A move is a list of pieces, which `adopt` applies outside the view's own changelog.
+A parallel query has three parts (`part_plans.py`), between which rows travel as *blocks* of Parquet:
+
+    read (one task) -> keyed (several tasks) -> merge (one task)
+
+Each key hashes to a *slot*, and each slot belongs to one keyed task. A *round* is one flush of the reading part, and
+all that follows from it. A *store* is a table of the query's state, with the columns h, c0, c1, ..., w (the weight)
+and step. When the tasks change, `leaving` exports the rows of some slots, and `adopt` adds them to another view.
 """
 
 from __future__ import annotations
@@ -167,7 +173,10 @@ class PartView(SwitchingView):
     def _exported(
         self, layout: StoreLayout, condition: str, shares: dict[int, str], start: int = 0, selection: str = '{}'
     ) -> Iterator[list[Block]]:
-        """For each range of a store's rows from `start` on, the blocks of those that meet the condition of a share."""
+        """Exports the rows of a store that meet `condition`, from the row `start` on, in ranges of about BLOCK_BYTES.
+
+        Each range gives a block for each target, whose rows `shares` selects. `selection` is a query around the rows.
+        """
         exact = []
         for position, kind in enumerate(layout.types):
             name = f'c{position}'

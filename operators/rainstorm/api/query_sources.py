@@ -1,0 +1,149 @@
+"""Creates the source for a table that a query names in quotes, and chooses its format.
+
+`csv(...)` and `lines(...)` declare a format. Otherwise the name decides where it can: 'events.jsonl.gz' and
+'kafka://host/topic' are JSON. Any other source counts as CSV until the beginning of its data has been examined.
+"""
+
+from __future__ import annotations
+
+import os
+
+from .._bytecode import IS_STARTED
+from .._files import Format
+from .._table import Dialect
+from .._warnings import warn
+from ..graph.nodes import GraphError, Source
+from ..sql.declaring import Spelling
+from .running import declare, is_on_spark
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+    from typing import Any
+
+    from ..sql.api import Reference
+
+POSTGRES = ('postgres', 'postgresql')
+HTTP = ('http', 'https')
+JSON_EXTENSIONS = ('json', 'jsonl', 'ndjson')
+COMPRESSED = ('gz', 'gzip', 'zst', 'zstd', 'bz2', 'xz', 'zip')
+
+
+def scheme_of(path: str | None) -> str:
+    scheme, colon, _ = (path or '').partition(':')
+    return scheme.lower().partition('+')[0] if colon else ''
+
+
+def is_file(path: str) -> bool:
+    return path != '-' and not scheme_of(path)
+
+
+def _is_listener(path: str) -> bool:
+    return scheme_of(path) in HTTP and 'listen=true' in path.partition('?')[2].split('&')
+
+
+def may_grow(path: str) -> bool:
+    """False for a download and a SQLite table. Only the engine knows whether a path names a Parquet file."""
+    scheme = scheme_of(path)
+    return _is_listener(path) if scheme in HTTP else scheme != 'sqlite'
+
+
+def declare_source(
+    reference: Reference, path: str, follow: bool, has_tombstones: bool, columns: Sequence[str]
+) -> Source:
+    """`columns` are the names that the query uses, which help to recognize a header."""
+    scheme = scheme_of(path)
+    is_messages = scheme == 'kafka' and has_tombstones
+    envelope = is_messages or (scheme in POSTGRES and follow)
+    if reference.lines is not None:
+        form = Format('lines', **reference.lines)
+    elif reference.csv is not None:
+        form = _csv_format(**reference.csv)
+    else:
+        form = _format_of(path, columns)
+    form.is_log = form.kind == 'lines'
+    node = Source(form, None if path == '-' else path, follow, None, envelope)
+    node.is_named = True
+    node.queried_columns = columns if form.is_detected else ()
+    node.may_be_view = scheme in POSTGRES and follow
+    declare(node)
+    return node
+
+
+def spelling_of(options: Mapping[str, Any]) -> Spelling:
+    """The options of csv() that say how values are written. The query applies these, not the reader."""
+    spelling = Spelling()
+    if 'thousands' in options:
+        spelling['thousands'] = options['thousands']
+    if options.get('dateformat'):
+        spelling['date_formats'] = options['dateformat']
+    return spelling
+
+
+def _csv_format(encoding: str | None = None, skip: int = 0, **options: Any) -> Format:
+    if encoding == 'bytes' and options.keys() & {'quote', 'comment'}:
+        raise GraphError("csv(): quote and comment need decoded text; remove encoding := 'bytes'")
+    dialect = {name: value for name, value in options.items() if name not in ('thousands', 'dateformat')}
+    try:
+        return Format('csv', encoding, skip, Dialect(**{'decimal': 'auto', **dialect}))
+    except ValueError as error:
+        raise GraphError(f'csv(): {error}') from None
+
+
+def _format_of(path: str, columns: Sequence[str]) -> Format:
+    """The format of a source that declares none."""
+    scheme = scheme_of(path)
+    extensions = [part for part in path.partition('?')[0].lower().split('.')[1:] if part not in COMPRESSED]
+    is_json = bool(extensions) and extensions[-1] in JSON_EXTENSIONS
+    if scheme in (*POSTGRES, 'sqlite', 'kafka') or _is_listener(path):
+        return Format('jsonl')
+    kind = 'jsonl' if is_json else 'csv'
+    has_values = False
+    is_plain_python = not (IS_STARTED or is_on_spark())  # the engine and Spark's driver look at the data later
+    if is_plain_python:
+        kind, has_values = _detected_kind(path, kind, columns)
+    form = Format(kind, dialect=Dialect(decimal='auto') if kind == 'csv' else None)
+    if kind == 'csv' and is_plain_python and _ignores_encoding(path, columns):
+        form.encoding = 'windows-1252'
+    form.is_detected = kind == 'csv'
+    form.takes_values = True
+    form.has_values = has_values
+    return form
+
+
+def _ignores_encoding(path: str, columns: Sequence[str]) -> bool:
+    """Whether a single file has an unknown encoding that does not matter to the query. Warns if so."""
+    from .._encoding import Unreadable
+    from .._text_kind import ignores_encoding
+
+    try:
+        if not (os.path.isfile(path) and ignores_encoding(path, columns)):
+            return False
+    except (Unreadable, OSError):  # reading the file reports this
+        return False
+    problem = f'the encoding of {path} is unknown, and the query reads no accents in its first rows'
+    warn(f'encoding of {path}', f'{problem}; it is read as windows-1252, unless you set csv(..., encoding := ...)')
+    return True
+
+
+def _detected_kind(path: str, usual: str, columns: Sequence[str]) -> tuple[str, bool]:
+    """The format, and whether it is JSON whose rows are no objects."""
+    from .._encoding import Unreadable
+    from .._text_kind import beginning_of, holds_values, kind_of_text
+    from ..hosts.inputs import files_of, needs_engine
+
+    if path == '-' or needs_engine(path):
+        return usual, False
+    try:
+        first = files_of(path)[0]
+        if not os.path.isfile(first):
+            return usual, False
+        text, is_all = beginning_of(first)
+    except (Unreadable, OSError):  # the file may be there later; otherwise reading it reports this
+        return usual, False
+    kind = kind_of_text(first, text, is_all, columns) if usual == 'csv' else usual
+    if kind == 'doubtful csv':
+        advice = 'csv(..., header := true) confirms that, and lines(...) reads every line as a row'
+        warn(f'header of {path}', f'the first line of {first} is read as a header, but may be a message; {advice}')
+        return 'csv', False
+    return kind, kind == 'jsonl' and holds_values(text, is_all)
