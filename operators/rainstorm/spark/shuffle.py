@@ -157,7 +157,7 @@ class SparkBuilder(Builder):
         self._task = task
         self._job = job
         self.lane: Lane = ()  # of the records that are being processed
-        self._route_edges: set[tuple[Node, Node]] = set()  # on these, the entries carry their lanes
+        self._route_edges: set[tuple[Node | None, Node | None]] = set()  # on these, entries carry their lanes
         for other in parts:
             clock = other.nodes[0]
             if isinstance(clock, Timed) and other.mode == 'ordered':
