@@ -16,7 +16,7 @@ from .compile.column_uses import reads_only_members, text_uses
 from .compile.compiler import compile_query
 from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text
 from .compile.copied_columns import copied_columns, loaded_columns
-from .compile.doubts import late_order_warnings
+from .compile.doubts import LATER_VALUE, late_order_warnings
 from .compile.filenames import FILENAME
 from .compile.limits import deep_recursion
 from .compile.mixed_uses import MixedUses
@@ -42,14 +42,14 @@ from .plan import FIRST_EDITION, LATEST_EDITION, RESULT, SKIP, Input, Operator, 
 from .read.column_blocks import ColumnBlocks
 from .read.decimal_commas import COMMA_KINDS, COMMAS, COMMAS_IN_TEXT, COMMAS_OR_LISTS, with_points
 from .read.empty_columns import null_paths, with_nulls
-from .read.empty_objects import named_objects
+from .read.empty_objects import named_objects, sampled_values
 from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, merged_given, rounds_given
 from .read.inference import NESTING_MAX, infer_columns, parse_sql_type, sql_type
 from .read.input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, RELAYED_CHANGES, CopyText, Csv, Format
 from .read.json_lines import parse_line
 from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
-from .read.members import PATH_SEPARATOR, column_of_path, paths_to, with_members
+from .read.members import PATH_SEPARATOR, collections_around, column_of_path, paths_to, type_at_path, with_members
 from .read.mixed_values import Narrowing, narrowings, type_at, with_type_at
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
 from .read.results import Lines, ResultForm
@@ -70,7 +70,10 @@ __all__ = [
     'MixedPaths',
     'MixedUses',
     'Narrowing',
+    'collections_around',
+    'sampled_values',
     'paths_to',
+    'type_at_path',
     'preferring_text',
     'narrowings',
     'type_at',
@@ -96,6 +99,7 @@ __all__ = [
     'KEEP_STATE',
     'KEYED',
     'LABELS_REQUEST',
+    'LATER_VALUE',
     'LATEST_EDITION',
     'LIBRARY_VARIABLE',
     'LIBRARY_VERSION',

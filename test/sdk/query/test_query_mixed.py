@@ -10,7 +10,9 @@ from test_query_sample import Rebuilding, rebuilt
 from test_query_widening import Task
 
 from halves import long, scaled
+from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.formats.data_types import parse_type
+from rainstorm.runtime.query.binding import Binding
 from rainstorm.sql.api import MixedUses
 from rainstorm.sql.run import batch, mixed_columns
 from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
@@ -33,9 +35,9 @@ def table_of(*values, wrapper='v'):
     return [{'g': number, 'v': WRAPPERS[wrapper](value)} for number, value in enumerate(values)]
 
 
-def column(task):
+def column(task, failed=0):
     """The values of `r` in the order of `g`."""
-    assert task.failed == 0
+    assert task.failed == failed
     return [ast.literal_eval(row)['r'] for row, _ in task.results]
 
 
@@ -72,7 +74,8 @@ class MixedValues(unittest.TestCase):
             compared = rebuilt("SELECT g, v.x = 'ann' AS r FROM t", table, job=job)
             self.assertEqual(column(compared), [True, False], name)
             copied = rebuilt('SELECT g, v.x AS r FROM t', table[:1], table[1:], job=job)
-            self.assertEqual(column(copied), ['ann', OBJECT], name)
+            # A later query relies on the type of the sampled text, as a table does.
+            self.assertEqual(column(copied), ['ann', '{"k":1}' if name == 'chain' else OBJECT], name)
 
     @long
     def test_text_that_was_sent_stays_text_with_a_warning(self):
@@ -93,12 +96,43 @@ class MixedValues(unittest.TestCase):
         with mock.patch.object(batch.Batch, '_stage_leniently', side_effect=AssertionError):
             task.send([second])
         self.assertEqual(column(task.send([third])), ['2', '3', '1'])
+        self.assertEqual(column(rebuilt(task.query, [third, first, second])), ['2', '3', '1'])
 
     @long
-    def test_a_query_that_needs_json_is_warned_of_its_quotes(self):
-        task = rebuilt("SELECT g, coalesce(v->>'k', upper(v)) AS r FROM t", table_of('ann', OBJECT))
-        self.assertEqual(column(task), ['"ANN"', '1'])
-        self.assertIn('keep their quotes', self.warn.call_args.args[1])
+    def test_a_fallback_that_changes_the_meaning_of_the_query_is_refused_or_rejects_the_odd_row(self):
+        for expression, usual, expected in (
+            ("v.name LIKE 'a%'", {'name': 'ann'}, True),
+            ('v[1]', ['prod', 'web'], 'prod'),
+            ('len(v)', ['prod', 'web'], 2),
+        ):
+            query = f'SELECT g, {expression} AS r FROM t'
+            table = table_of(usual, 'odd')
+            for batches in ([table], [table[:1], table[1:]]):
+                with self.subTest(expression, batches=batches):
+                    with self.assertRaisesRegex((UnsupportedError, NarrowTypesError), 'their quotes|as a list'):
+                        rebuilt(query, *batches, job=Bounded)
+                    self.assertEqual(column(rebuilt(query, *batches), failed=1), [expected])
+
+    @long
+    def test_a_query_that_needs_json_must_allow_for_its_quotes(self):
+        table = table_of('ann', OBJECT)
+        with self.assertRaisesRegex(UnsupportedError, 'keep their quotes'):
+            rebuilt("SELECT g, coalesce(v->>'k', upper(v)) AS r FROM t", table)
+        task = rebuilt("""SELECT g, coalesce(v->>'k', trim(v::VARCHAR, '"')) AS r FROM t""", table)
+        self.assertEqual(column(task), ['ann', '1'])
+
+    @long
+    def test_strings_are_sorted_without_quotes(self):
+        table = table_of('Ann', 'Ann Lee', OBJECT)
+        for batches in ([table], [table[:1], table[1:]]):
+            self.assertEqual(column(rebuilt('SELECT v AS r FROM t ORDER BY 1 LIMIT 1', *batches)), ['Ann'])
+
+    @long
+    def test_numbers_that_widen_to_text_get_the_warning_about_their_order(self):
+        first, second = table_of(9, 'N/A', wrapper='v.x')
+        task = rebuilt('SELECT max(v.x) AS r FROM t', [first], [second])
+        (warning,) = Binding.decode(task.stored['sql']['binding']).plan.warnings
+        self.assertRegex(warning, 'v.x of t is text, because a value after the sample .* alphabetically')
 
     @long
     def test_an_empty_object_after_the_sample_gets_the_fields_of_later_batches(self):
@@ -112,25 +146,26 @@ class MixedValues(unittest.TestCase):
 class Uses(unittest.TestCase):
     def check(self, expected, *queries, kind='json'):
         for query in queries:
-            self.assertEqual(MixedUses([query]).of(parse_type(kind), ('v',)), expected, query)
+            uses = MixedUses([query]).of(parse_type(kind), ('v',))
+            self.assertEqual({name for name, is_found in uses._asdict().items() if is_found}, expected, query)
 
-    def test_copying_grouping_and_sorting_accept_either_type(self):
+    def test_copying_and_grouping_accept_either_type(self):
         self.check(
-            (False, False),
-            "SELECT *, upper(w) FROM t WHERE v IS NOT NULL AND w = 'x' ORDER BY ALL",
-            'SELECT v, count(DISTINCT v), max(v), to_json(v), sum(n) OVER (PARTITION BY v) FROM t GROUP BY v',
+            set(),
+            "SELECT *, upper(w) FROM t WHERE v IS NOT NULL AND w = 'x' ORDER BY w",
+            'SELECT v, count(DISTINCT v), to_json(v), sum(n) OVER (PARTITION BY v) FROM t GROUP BY v',
             'SELECT try_cast(v AS INT), v = 5, v > -1.5, CASE WHEN n > 1 THEN v END FROM t',
             "SELECT v, window_end::VARCHAR FROM hop(timed(t, ts), ts, '1m', '2m')",
             "SELECT v, window_end::VARCHAR FROM session(timed(t, ts), ts, '1m', key := v)",
             "COPY (SELECT v FROM t) TO 'a.jsonl'; COPY (SELECT upper(w) FROM t) TO 'b.jsonl'",
         )
-        self.check((False, False), 'SELECT len(v), v[1], unnest(v) FROM t', kind='list<json>')
+        self.check(set(), 'SELECT len(v), v[1], unnest(v) FROM t', kind='list<json>')
 
     def test_any_other_function_needs_text_under_any_name(self):
         self.check(
-            (True, False),
+            {'as_text'},
             "FROM t WHERE v IN ('a', 'b')",
-            'SELECT len(v) FROM t',
+            'SELECT rank() OVER (ORDER BY v) FROM t',
             'SELECT v.upper() FROM t',
             'SELECT v::TEXT FROM t',
             "SELECT coalesce(v, 'none') FROM t",
@@ -139,14 +174,15 @@ class Uses(unittest.TestCase):
             'SELECT v FROM t UNION ALL SELECT name FROM u',
             'CREATE VIEW w AS SELECT * RENAME (v AS x) FROM t; SELECT md5(max(x)) FROM w',
         )
-        self.check((True, False), "FROM t, unnest(v) u(tag) WHERE tag LIKE 'a%'", kind='list<json>')
-        self.check((True, False), "FROM t WHERE v['key'] = 'a'", kind='map<string,json>')
+        self.check({'as_text'}, "FROM t, unnest(v) u(tag) WHERE tag LIKE 'a%'", kind='list<json>')
+        self.check({'as_text'}, "FROM t WHERE v['key'] = 'a'", kind='map<string,json>')
 
     def test_a_union_with_another_column_of_the_name_needs_the_present_type(self):
-        self.check((True, True), 'FROM t UNION ALL FROM u', 'SELECT v, n FROM t UNION BY NAME SELECT n, v FROM u')
+        self.check({'is_united'}, 'FROM t UNION ALL FROM u', 'SELECT v, n FROM t UNION ALL BY NAME SELECT v FROM u')
 
     def test_parsing_and_expected_quotes_need_json(self):
-        self.check((False, True), "SELECT upper(v->>'k'), v->'k', json_type(v) FROM t", """FROM t WHERE v = '"a"'""")
+        self.check({'as_json'}, "SELECT upper(v->>'k'), v->'k', json_type(v), v.k, v.n::INT FROM t")
+        self.check({'as_json', 'expects_json'}, """FROM t WHERE v = '"a"'""", 'SELECT v[0] FROM t')
 
 
 if __name__ == '__main__':

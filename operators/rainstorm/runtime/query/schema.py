@@ -19,6 +19,7 @@ from ...sql.api import (
     CSV_OBJECTS,
     FIELDS_MAX,
     JSON_LINES,
+    LATER_VALUE,
     NOT_GIVEN,
     PATH_SEPARATOR,
     REQUEST,
@@ -32,9 +33,12 @@ from ...sql.api import (
     deep_recursion,
     has_known_keys,
     infer_columns,
+    is_number,
     named_objects,
     null_paths,
+    paths_to,
     reads_only_members,
+    type_at_path,
     with_members,
     with_points,
     with_text_for_null,
@@ -102,6 +106,7 @@ class Schema:
     loaded: list[str] = field(default_factory=list)  # the CSV columns that are only copied into tables
     # As in `Guesses`. A job of an earlier release has none, and keeps reading its values as it did.
     plain: list[str] = field(default_factory=list)
+    kept_texts: list[str] = field(default_factory=list)  # as in `Guesses`
     # Until the query has been compiled: the sample, or what `usable_types.py` has found in it.
     sampled_lines: str = ''
     narrowings: list[Narrowing] = field(default_factory=list)
@@ -178,6 +183,7 @@ class Schema:
         self.guessed = list(self.columns)
         if not self.is_csv:
             undeclared = {name: kind for name, kind in inferred.items() if name not in declared}
+            self.kept_texts = _text_paths(undeclared, self.empty)
             self._add_named_members(data, undeclared, sql)
         self.widen(self.wider)
 
@@ -208,10 +214,12 @@ class Schema:
             self.commas = {**(self.commas or {}), **commas}
         new_types = {}
         still_empty: list[str] = []  # the members that have no value even in the new types
+        unordered: list[str] = []  # the numbers and times that are text in the new types
         for name, kind in columns.items():
             parsed = parse_type(type_with(kind))
             new_types[name] = format_type(with_text_for_null(parsed))
             still_empty += null_paths(parsed, name)
+            unordered += self._paths_losing_order(name, parsed)
         if self.plain:
             self.plain = [*self.plain, *(name for name in new_types if name not in self.columns)]
         self.columns = {**self.columns, **new_types}
@@ -219,6 +227,18 @@ class Schema:
         self.doubts = _doubts_outside(columns, self.doubts)
         self.empty = [path for path in self.empty if path in self.doubts] + still_empty
         self.doubts.update(dict.fromkeys(still_empty, ''))
+        self.doubts.update(dict.fromkeys(unordered, LATER_VALUE))
+
+    def _paths_losing_order(self, name: str, wider: DataType) -> list[str]:
+        """The paths of a column at which numbers or times become text, in which 10 comes before 9."""
+        present = parse_type((self.columns or {}).get(name, 'string'))
+        found = []
+        for path in paths_to(wider, 'string', (name,)):
+            key = PATH_SEPARATOR.join(path)
+            before = type_at_path(present, path[1:]) or ('string',)
+            if is_number(before) or before[0].startswith(('date', 'time')) or self.doubts.get(key) == LATER_VALUE:
+                found.append(key)
+        return found
 
     def extended_by(self, edited: Schema) -> Schema:
         """A copy with what the job has decided for an edited query: the types of its sink, and further columns."""
@@ -246,6 +266,14 @@ class Schema:
             self.has_old_rows = self.has_old_rows or not (self.key and key)
             self.form = CHANGES
             self.key = key
+
+
+def _text_paths(columns: Mapping[str, str], empty: Collection[str]) -> list[str]:
+    """The columns and members that are text, and not just for lack of values."""
+    paths: list[str] = []
+    for name, kind in columns.items():
+        paths += map(PATH_SEPARATOR.join, paths_to(parse_type(kind), 'string', (name,)))
+    return [path for path in paths if path not in empty]
 
 
 def _doubts_of(column: str, doubts: Mapping[str, str]) -> dict[str, str]:

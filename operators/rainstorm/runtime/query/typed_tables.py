@@ -202,6 +202,7 @@ class TypedTables(StatefulOperator):
             rejects_unusable=is_followed and schema.is_inferred,
             plain=guessed.intersection(schema.plain).difference(python_values) if schema.is_inferred else (),
             can_rebuild=self.context.can_rebuild,
+            kept_texts=schema.kept_texts,
             uses=self._accepted.uses.of,
             mixed=self._accepted.mixed_paths[side],
         )

@@ -33,6 +33,7 @@ from ...sql.api import (
 )
 from .declarations import guessed_columns
 from .later_queries import LaterQueries
+from .mixed_types import check_sampled_type, check_wider_types, prefers_text
 from .planning import compile_final
 
 TYPE_CHECKING = False
@@ -73,6 +74,7 @@ class AcceptedTypes:
         schemas = [replace(schema) for schema in self.binding.schemas]
         schemas[side].widen({column: kind})
         try:
+            check_wider_types(self.uses, self.binding.schemas[side], {column: kind})
             plan = compile_final(self._node, schemas, self.binding.plan)
         except SqlError:
             return False
@@ -91,26 +93,41 @@ class SampleNarrowing:
         self._compile_alone = compile_plan
         self._later: LaterQueries | None = None
         self._later_text = ''
+        self._uses = MixedUses([node.text])
+        self._samples = [schema.sampled_lines for schema in schemas]
         self._is_followed = any(schema.followed for schema in schemas)
 
     def compile(self, later: LaterQueries) -> Plan | None:
         """Raises SqlError."""
         self._later_text = ' '.join(reader.text for reader in later.readers)
+        self._uses = later.mixed_uses()
         if later.readers and self._candidates():  # (5)
             self._later = later
             with suppress(SqlError):  # the query that is at fault reports it, with its own position
-                return self._compile_narrowed(later.mixed_uses())
+                return self._compile_narrowed()
             self._later = None
             self._apply([])
-        return self._compile_narrowed(later.mixed_uses())
+        return self._compile_narrowed()
 
     def _compile_plan(self) -> Plan | None:
         plan = self._compile_alone()
-        if plan is not None and self._later is not None:
+        if plan is None:
+            return None
+        self._check_mixed_types(plan)
+        if self._later is not None:
             self._later.check(plan)
         return plan
 
-    def _compile_narrowed(self, uses: MixedUses) -> Plan | None:
+    def _check_mixed_types(self, plan: Plan) -> None:
+        """Raises SqlError if the plan has fallen back to a type that changes the meaning of the query."""
+        planned = {spec.name: spec.columns for spec in plan.inputs}
+        for table, schema, sample in zip(self._node.tables, self._sampled, self._samples):
+            guessed = guessed_columns(self._node, table, schema).intersection(schema.plain)
+            for name, kind in planned.get(table.name, {}).items():
+                if name in guessed:
+                    check_sampled_type(self._uses, name, (schema.columns or {})[name], kind, sample)
+
+    def _compile_narrowed(self) -> Plan | None:
         chosen: list[Candidate] = []
         try:
             plan = self._compile_plan()
@@ -119,7 +136,7 @@ class SampleNarrowing:
         if plan is not None and (numbers := self._numbers_in_json(plan, chosen)) is not None:
             chosen += numbers
             plan = self._compile_with(chosen)
-        if plan is not None and (texts := self._texts_in_json(plan, uses)):
+        if plan is not None and (texts := self._texts_in_json(plan)):
             for candidate in texts:
                 if self._is_valid([*chosen, candidate]):
                     chosen.append(candidate)
@@ -128,6 +145,9 @@ class SampleNarrowing:
             # Without a plan, the choice waits for the columns of another table.
             schema.narrowings = self._narrowings(side) if plan is None else []
             schema.sampled_lines = ''
+            readers = self._node.result_readers
+            if self._samples[side] and not (readers and readers.see_types()):
+                schema.kept_texts = []
         if plan is not None:
             plan.warnings += [self._warning(side, narrowing) for side, narrowing in chosen if narrowing.misfit]
         return plan
@@ -192,16 +212,18 @@ class SampleNarrowing:
                 found.append((side, narrowing))
         return found if suspects else None
 
-    def _texts_in_json(self, plan: Plan, uses: MixedUses) -> list[Candidate]:
+    def _texts_in_json(self, plan: Plan) -> list[Candidate]:
         """The candidates that make text of what the plan reads as JSON, although the query uses it as text (6)."""
         planned = {spec.name: spec.columns for spec in plan.inputs}
         found = []
         for side, table in enumerate(self._node.tables):
             used_as_text = set()
             for name, kind in planned.get(table.name, {}).items():
+                if name not in self._schemas[side].plain:
+                    continue
                 column_type = parse_type(kind)
                 for path in paths_to(column_type, 'json', (name,)):
-                    if name in self._schemas[side].plain and uses.of(column_type, path).only_as_text:
+                    if prefers_text(self._uses, column_type, path, self._samples[side]):
                         used_as_text.add(path)
             for narrowing in self._narrowings(side) if used_as_text else ():
                 if narrowing.kind == 'string' and narrowing.path in used_as_text:

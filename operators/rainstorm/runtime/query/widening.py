@@ -31,6 +31,8 @@ from ...sql.api import (
     sql_type,
 )
 from .binding import Binding
+from .later_queries import LaterQueries
+from .mixed_types import check_wider_types
 from .planning import compile_final
 from .schema import type_with
 
@@ -168,6 +170,7 @@ class Widening:
 
     def _binding(self, side: int, columns: Mapping[str, str]) -> Binding:
         binding = self._state.binding
+        check_wider_types(LaterQueries.running(self._context, self._node).mixed_uses(), binding.schemas[side], columns)
         schemas = [replace(schema) for schema in binding.schemas]
         schemas[side].widen(columns)
         try:

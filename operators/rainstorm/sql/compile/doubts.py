@@ -32,11 +32,15 @@ _DECIMAL_COMMA = r'-?\d+,\d\d?'  # 12,50
 _THOUSANDS_COMMA = r'\d,\d{3}\b'  # 1,200
 # The types to try for a column without values, if the query cannot use it as text.
 TYPES_TO_TRY = ('double', 'timestamptz', 'int64', 'boolean', 'list<string>', 'list<double>')
+# Stands for the example of a column that has widened to text. The job that saw the value has ended.
+LATER_VALUE = '(a value after the sample)'
 
 
 def explain_doubt(table: str, column: str, example: str) -> str:
     shown = json.dumps(example, ensure_ascii=False)
     cause = f'of values such as {shown}' if example else 'the sample has no value for it'
+    if example == LATER_VALUE:
+        cause = 'a value after the sample is not a number or time'
     return f'{column.replace(PATH_SEPARATOR, ".")} of {table} is text, because {cause}'
 
 

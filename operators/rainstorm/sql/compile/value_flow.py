@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator
 from itertools import zip_longest
 from typing import Any
 
-from ..duckdb.syntax import Tree, arguments, case_results, member_name, order_keys, walk
+from ..duckdb.syntax import Tree, arguments, case_results, constant_of, member_name, order_keys, walk
 from ..script.windows import HAS_SAME_NAMES
 
 # The result of these functions contains their arguments.
@@ -25,7 +25,7 @@ _PASS_FIRST = frozenset(
     map_values""".split()
 )
 # These return their first argument too, but only after comparing its values.
-SORTING_FUNCTIONS = frozenset('min max mode list_sort list_distinct'.split())
+_SORTING_FUNCTIONS = frozenset('min max mode list_sort list_distinct'.split())
 # These hand the items of a list to a lambda, and return its results.
 _TRANSFORMS = frozenset('list_transform list_apply array_transform'.split())
 _PASSING_OPERATORS = ('OPERATOR_COALESCE', 'OPERATOR_UNPACK', 'ARRAY_CONSTRUCTOR')
@@ -63,7 +63,7 @@ class ValueFlow:
             whole, key, *_ = expression['children']
             is_member = key.get('literal', {}).get('kind') == 'STRING' and not self._has_maps
             return not is_member and self.carries(whole)
-        if called_name(expression) in SORTING_FUNCTIONS:
+        if called_name(expression) in _SORTING_FUNCTIONS:
             return any(map(self.carries, arguments(expression)))
         return any(map(self.carries, passed_operands(expression)))
 
@@ -158,7 +158,10 @@ def united_columns(node: Tree) -> list[tuple[Tree, ...]]:
     if 'setop_type' not in node or node.get(HAS_SAME_NAMES):
         return []
     if node['setop_type'] == 'UNION_BY_NAME':
-        return [(_ANY_COLUMN, column) for column in _selected(node)]
+        by_name: dict[str, list[Tree]] = {}
+        for column in _selected(node):  # all stars have the name ''
+            by_name.setdefault(column.get('alias', '').lower() or member_name(column), []).append(column)
+        return [tuple(columns) for columns in by_name.values()]
     # A side can be shorter than another only if it has a star.
     return list(zip_longest(*_select_lists(node), fillvalue=_ANY_COLUMN))
 
@@ -193,19 +196,46 @@ def _read_by_expression(node: Tree) -> list[Tree]:
 
 
 def _read_by_clause(node: Tree) -> list[Tree]:
-    """The expressions that a query groups, sorts or compares. Only UNION ALL compares none of its rows."""
+    """The expressions that a query groups, sorts or compares."""
     if node.get('type') not in ('SELECT_NODE', 'SET_OPERATION_NODE'):
         return []
-    keys = [*node.get('group_expressions', ()), *order_keys(node)]
+    keys = list(node.get('group_expressions', ()))
     for modifier in node['modifiers']:
         if modifier['type'] == 'DISTINCT_MODIFIER':
             keys += modifier['distinct_on_targets'] or _selected(node)
+    groups_by_all = node.get('aggregate_handling') == 'FORCE_AGGREGATES'
+    if groups_by_all or compares_rows(node):
+        keys += _selected(node)
+    return _resolved(keys, node) + sort_keys(node)
 
-    # A position or ALL may stand for any selected expression.
-    named_keys = [key for key in keys if key['class'] not in ('CONSTANT', 'STAR')]
-    has_unnamed_key = len(named_keys) < len(keys) or node.get('aggregate_handling') == 'FORCE_AGGREGATES'
-    compares_rows = 'setop_type' in node and not (node['setop_type'].startswith('UNION') and node['setop_all'])
-    return named_keys + _selected(node) if has_unnamed_key or compares_rows else named_keys
+
+def compares_rows(node: Tree) -> bool:
+    """Whether it is a set operation other than UNION ALL."""
+    return 'setop_type' in node and not (node['setop_type'].startswith('UNION') and node['setop_all'])
+
+
+def sort_keys(node: Tree) -> list[Tree]:
+    """The expressions by which a query, an aggregate or a window function sorts its rows."""
+    if 'class' not in node:
+        keys = order_keys(node)
+        is_by_all = any(key['class'] == 'STAR' for key in keys)
+        return _selected(node) if is_by_all else _resolved(keys, node)
+    orders = [*node.get('orders', ()), *node.get('arg_orders', ()), *node.get('order_bys', {}).get('orders', ())]
+    return [order['expression'] for order in orders]
+
+
+def _resolved(keys: list[Tree], query: Tree) -> list[Tree]:
+    """The keys, with the selected expression in place of each position. A star may stand for any later position."""
+    resolved = []
+    for key in keys:
+        position = constant_of(key)
+        if not isinstance(position, int):
+            resolved.append(key)
+            continue
+        for columns in _select_lists(query):
+            stars = [column for column in columns[:position] if column['class'] == 'STAR']
+            resolved += stars or columns[position - 1 : position]
+    return resolved
 
 
 def _reads_all_columns(node: Tree) -> bool:

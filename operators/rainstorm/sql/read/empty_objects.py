@@ -58,6 +58,12 @@ def with_open_objects(column_type: DataType, paths: Sequence[Path], texts: Seque
     return column_type
 
 
+def sampled_values(sample: str, column_type: DataType, path: Path) -> list[Any]:
+    """The values at a path in the JSON Lines of `sample`, without nulls and the values of maps."""
+    values, _ = _values_at(_rows(sample.encode()), ('struct', {path[0]: column_type}), path)
+    return values or []
+
+
 def respelled_members(known: DataType, found: DataType) -> DataType:
     """`known`, in which a member without a type has the spelling under which `found` has values."""
     if known[0] == found[0] == 'list':

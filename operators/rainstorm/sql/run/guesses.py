@@ -38,6 +38,7 @@ class Guesses:
         rejects_unusable: Whether a value that needs a type which the query does not accept is rejected.
         plain: Those of `columns` whose types were inferred from the spelling of their values (`read/plain_values.py`).
         can_rebuild: Whether the job can read its input again with other types, and replace its results.
+        kept_texts: The paths that are text in the sample, if a table, a typed file or a step relies on that type.
         uses: How the query uses the values at a path, given the type of their column (`compile/mixed_uses.py`).
     """
 
@@ -55,7 +56,8 @@ class Guesses:
     rejects_unusable: bool = False
     plain: Collection[str] = ()
     can_rebuild: bool = False
-    uses: Callable[[DataType, Path], Uses] = field(default=lambda column_type, path: Uses(False, False))
+    kept_texts: Collection[str] = ()
+    uses: Callable[[DataType, Path], Uses] = field(default=lambda column_type, path: Uses())
     mixed: MixedPaths = field(default_factory=MixedPaths)
 
 

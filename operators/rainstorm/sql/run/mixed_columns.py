@@ -1,8 +1,8 @@
 """Notices when a column or member gets both scalars and objects, and gives it the type that a sample would have.
 
-That type is text if the query computes with the values as text, and otherwise JSON (`compile/mixed_uses.py`). The job
-keeps the present type, with a warning, if the query also parses the values as JSON, or if it cannot replace the text
-that it has already sent.
+That type is text if the query computes with the values as text, and otherwise JSON (`compile/mixed_uses.py`). Text
+stays text, with a warning, if the query parses it, if a reader relies on its type, or if it cannot be taken back. A
+query that needs JSON, but would trip over the quotes of a string, is refused.
 
 A string such as "[1]" looks like an array once it has been read as text. The conditions here therefore only find
 suspects, for which the batch is read again.
@@ -12,17 +12,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from functools import partial
 from itertools import compress
 
 from ..._warnings import warn
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import Database
+from ..duckdb.errors import SqlError
 from ..duckdb.text import commas
 from ..plan import Input
 from ..read.conversion import Path, converted, is_nested, naming
 from ..read.empty_columns import with_nulls
 from ..read.input_formats import Blocks, Format, has_bare_values
-from ..read.members import any_member, collections_around, paths_to, type_at_path, with_members
+from ..read.members import PATH_SEPARATOR, Uses, any_member, collections_around, paths_to, type_at_path, with_members
 from .guesses import Guesses, NarrowTypes
 
 # No writer escapes a character in such a key, so it can be found in the bytes of a batch.
@@ -49,8 +51,9 @@ class MixedColumns:
                 if path not in guesses.mixed.documents:
                     conditions[path] = any_member(f'c{position}', column_type, path[1:], _spells_nested_value)
             for path in paths_to(column_type, 'json', (name,)):
-                if guesses.uses(column_type, path).as_text:
-                    conditions[path] = any_member(f'c{position}', column_type, path[1:], _is_scalar)
+                uses = guesses.uses(column_type, path)
+                if uses.as_text or uses.as_json:
+                    conditions[path] = any_member(f'c{position}', column_type, path[1:], partial(_is_misread, uses))
         return {path: condition for path, condition in conditions.items() if path not in guesses.mixed.settled}
 
     def check_staged(self, database: Database, blocks: Blocks) -> None:
@@ -83,14 +86,14 @@ class MixedColumns:
             uses = guesses.uses(known, path)
             should_change = uses.only_as_text
             if is_text:
-                is_new = other not in guesses.tried.get(name, ())
-                should_change = guesses.can_rebuild and is_new and not (uses.as_text or uses.as_json)
+                is_relied_on = uses.as_text or uses.as_json or uses.is_united
+                is_relied_on = is_relied_on or PATH_SEPARATOR.join(path) in guesses.kept_texts
+                should_change = guesses.can_rebuild and not is_relied_on and other not in guesses.tried.get(name, ())
             if should_change and guesses.accepts(name, other):
                 changed[name] = other
                 problem = problem or f'the column {".".join(path)} has objects or arrays beside other values'
             else:
-                guesses.mixed.settled.add(path)
-                self._warn(path, is_text)
+                self._keep_type(path, is_text, uses)
         if changed:
             raise NarrowTypes(changed, problem)
 
@@ -111,18 +114,25 @@ class MixedColumns:
         values = f'SELECT {raw.values[0]} AS value FROM {raw.table}'
         return bool(database.rows(f'SELECT 1::BIGINT FROM ({values}) WHERE {is_found} LIMIT 1'))
 
-    def _warn(self, path: Path, is_text: bool) -> None:
+    def _keep_type(self, path: Path, is_text: bool, uses: Uses) -> None:
+        """Warns. Raises SqlError if the results would be wrong."""
         name = '.'.join(path)
-        message = (
-            f'an object or array in the column {name} is read as text, like the other values; '
-            'declare the column as VARCHAR to confirm that, or as JSON'
-        )
-        if not is_text:
-            message = (
-                f'the column {name} is JSON, so its strings keep their quotes where the query uses them as text; '
-                f"remove the quotes with {name}->>'$', or declare the column as JSON to confirm that"
-            )
-        warn(f'{self._spec.name} {name} nested', f'{self._spec.name}: {message}')
+        if is_text:
+            problem = f'an object or array in the column {name} is read as text, like the other values'
+            if uses.as_text:
+                problem += ', so even numbers are compared alphabetically'
+            remedy = 'declare the column as VARCHAR to confirm that, or as JSON'
+        elif uses.as_text:
+            problem = f'the column {name} is JSON, so its strings keep their quotes where the query uses them as text'
+            remedy = f"remove the quotes with {name}->>'$', or declare the column as JSON to keep them"
+        else:
+            problem = f'the column {name} is JSON, so the query finds no members in its strings that hold JSON'
+            remedy = 'declare the column as VARCHAR to parse them, or as JSON to confirm that'
+        message = f'{self._spec.name}: {problem}; {remedy}'
+        if not is_text and uses.trips_over_quotes:
+            raise SqlError(message)
+        self._guesses.mixed.settled.add(path)
+        warn(f'{self._spec.name} {name} nested', message)
 
 
 def preferring_text(wider: Mapping[str, str], present: Mapping[str, str], guesses: Guesses) -> dict[str, str]:
@@ -149,8 +159,13 @@ def _is_nested(value: str) -> str:
     return f"(prefix({value}, '{{') OR prefix({value}, '['))"
 
 
-def _is_scalar(value: str) -> str:
-    return f'NOT {_is_nested(value)}'
+def _is_misread(uses: Uses, value: str) -> str:
+    """A condition for a JSON value that the query would read differently as text."""
+    if uses.only_as_text:
+        return f'NOT {_is_nested(value)}'
+    if uses.as_text:
+        return f"""prefix({value}, '"')"""
+    return f"""CASE WHEN prefix({value}, '"{{') OR prefix({value}, '"[') THEN json_valid({value}->>'$') END"""
 
 
 def _spells_nested_value(text: str) -> str:

@@ -1,0 +1,91 @@
+"""Refuses to fall back to JSON or text where that would silently change what a query means.
+
+One odd row can cost a column its struct or list type. Many queries stay valid then, but give other results for all
+ordinary rows: a member of JSON keeps its quotes, JSON counts items from 0, and `len()` counts characters. Such a type
+counts as one that the query does not accept. A followed query therefore rejects the odd row, and a bounded one fails.
+"""
+
+from __future__ import annotations
+
+from ...formats.data_types import parse_type
+from ...graph.query import OPTIONS
+from ...sql.api import SqlError, collections_around, paths_to, sampled_values, type_at_path
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from ...formats.data_types import DataType
+    from ...sql.api import MixedUses
+    from .schema import Schema
+
+
+def check_wider_types(uses: MixedUses, schema: Schema, wider: Mapping[str, str]) -> None:
+    """Raises SqlError if the query would misread columns of the schema with these types."""
+    for name, kind in wider.items():
+        if name not in schema.plain or not ('json' in kind or 'string' in kind):
+            continue
+        before = parse_type((schema.columns or {})[name])
+        after = parse_type(kind)
+        _check_members(uses, name, after)
+        for path in (*paths_to(after, 'json', (name,)), *paths_to(after, 'string', (name,))):
+            if _list_depth(before, path) > _list_depth(after, path) and uses.of(after, path).as_list:
+                raise _lost_list(path)
+        for path in paths_to(after, 'json', (name,)):
+            was_json = type_at_path(before, path[1:]) in (('json',), None)
+            if schema.followed and not was_json and uses.of(after, path).trips_over_quotes:
+                raise SqlError(f'the query uses {".".join(path)} both as text and as JSON')
+
+
+def check_sampled_type(uses: MixedUses, name: str, sampled: str, chosen: str, sample: str) -> None:
+    """Raises SqlError if the query would misread a column. It had the type `sampled` in the JSON Lines of `sample`."""
+    if 'json' not in sampled:
+        return
+    before = parse_type(sampled)
+    after = parse_type(chosen)
+    _check_members(uses, name, after)
+    for path in paths_to(before, 'json', (name,)):
+        has_become_list = _list_depth(after, path) > _list_depth(before, path)
+        if has_become_list or not uses.of(before, path).as_list:
+            continue
+        are_arrays = [isinstance(value, list) for value in sampled_values(sample, before, path)]
+        if _are_half_true(are_arrays):
+            raise _lost_list(path)
+
+
+def prefers_text(uses: MixedUses, column_type: DataType, path: tuple[str, ...], sample: str) -> bool:
+    """Whether sampled JSON should be text. JSON's functions parse text, but find no members in a JSON string."""
+    found = uses.of(column_type, path)
+    if not found.as_json:
+        return found.as_text
+    values = sampled_values(sample, column_type, path)
+    hold_objects = [isinstance(value, str) and value.startswith('{"') for value in values]
+    return _are_half_true(hold_objects) and not found.expects_json
+
+
+def _are_half_true(outcomes: list[bool]) -> bool:
+    return any(outcomes) and 2 * sum(outcomes) >= len(outcomes)
+
+
+def _check_members(uses: MixedUses, name: str, column_type: DataType) -> None:
+    for path in paths_to(column_type, 'json', (name,)):
+        found = uses.of(column_type, path)
+        if found.members_as_text and not found.expects_json:
+            shown = '.'.join(path)
+            raise SqlError(
+                f'{shown} is JSON, because no struct holds all its values, so the query would compare or print its '
+                f"members with their quotes; read them with {shown}->>'name', or declare {name} with {OPTIONS['types']}"
+            )
+
+
+def _list_depth(column_type: DataType, path: tuple[str, ...]) -> int:
+    if type_at_path(column_type, path[1:]) is None:
+        return 0
+    return collections_around(column_type, path[1:]).count('list')
+
+
+def _lost_list(path: tuple[str, ...]) -> SqlError:
+    return SqlError(
+        f'the query uses {".".join(path)} as a list, but some of its values are not arrays; declare {path[0]} with '
+        f'{OPTIONS["types"]}, where a list such as VARCHAR[] sends those rows to the dead-letter queue'
+    )
