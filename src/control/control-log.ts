@@ -39,12 +39,12 @@ export interface ControlLog {
    * @throws Fault CONTROL_UNAVAILABLE when no leader can be asked in time, or the log has failed
    */
   read(): Promise<ControlState>;
-  /** Calls `listener` with each entry from now on, in order. Returns the way to end it. */
+  /** Calls `listener` with each entry from now on, in order. Returns a function to unsubscribe. */
   subscribe(listener: (applied: Applied) => void): () => void;
-  /** Calls `listener` when the state has jumped over entries. Returns the way to end it. */
+  /** Like `subscribe`, for a snapshot that replaces the state without passing on its entries. */
   onRestore(listener: (state: ControlState) => void): () => void;
-  /** Calls `listener` at each change of `role`. Returns the way to end it. */
+  /** Like `subscribe`, for each change of `role`. */
   onRole(listener: (role: Role) => void): () => void;
-  /** Waits for what has been proposed, then lets go of the disk. */
+  /** Waits for the pending proposals, then closes the files. */
   close(): Promise<void>;
 }

@@ -1,4 +1,7 @@
-/** The role of a voter as its process sees it, and those who listen for changes. Failed and closed are final. */
+/**
+ * The role of a voter as its process sees it, and those who listen for changes. Failed and closed
+ * are final.
+ */
 import { fault } from '../core/index.ts';
 import type { Role } from './control-log.ts';
 
@@ -23,7 +26,7 @@ export class VoterRole {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Whether `role` is another one, and can still be taken on. */
+  /** Whether `role` differs from the current one. Always false once the voter has ended. */
   isChange(role: Role): boolean {
     return !this.hasEnded && !equal(this.#role, role);
   }

@@ -1,4 +1,7 @@
-/** What a voter knows of the other nodes, from which a leader chooses the members and its successor. */
+/**
+ * Tracks which nodes are alive, according to the failure detector. From that, the Raft leader
+ * decides which nodes should vote; the rules are in `voter-keeper.ts`.
+ */
 import { type Change, memberOf, type Runner, votersOf } from './raft/index.ts';
 import { type KeeperView, nextChange, type VoterNode } from './voter-keeper.ts';
 import { FORGET_AFTER_MS, MOVED_MS, REPLACE_AFTER_MS, type VoterOptions } from './voter-options.ts';
@@ -10,7 +13,7 @@ export interface NodeNews {
   readonly id: string;
   readonly address: string;
   readonly alive: boolean;
-  /** Another voter has its address, so it is not waited for, unless it shows up elsewhere within `MOVED_MS`. */
+  /** Another voter has taken its address. Unless it reappears within `MOVED_MS`, it is replaced. */
   readonly superseded?: boolean;
 }
 
@@ -26,6 +29,7 @@ export class VoterRoster {
     const now = this.#options.clock.now();
     const since = this.#nodes.get(id)?.deadSince ?? now;
     const isReplaced = superseded && now - since >= MOVED_MS;
+    // Counting it as dead for ever skips the usual wait for its return.
     const dead = isReplaced ? Number.NEGATIVE_INFINITY : since;
     this.#nodes.set(id, { id, address, deadSince: alive ? null : dead });
   }

@@ -1,18 +1,24 @@
-/** Finds the segment of a file's log that holds a byte. Each segment's header has the file's length at its start. */
+/**
+ * Finds the segment of a file's log that holds a byte. Each segment's header has the file's length
+ * at its start.
+ */
 import type { SegmentedLog } from '../storage/index.ts';
 import { type Cursor, decodeSnapshot } from './file-entry.ts';
 
-/** A recovery reads only the end of a segment, which may have tens of thousands of small entries. */
+/** A segment may have tens of thousands of entries, so every 256th is remembered as a shortcut. */
 const LANDMARK_ENTRIES = 256;
 
 export class SegmentOffsets {
   readonly #log: SegmentedLog;
   /** The file's length at the start of a segment, by the segment's first index. */
   readonly #offsets: Map<number, number>;
-  /** Places within the segment that was replayed at opening, in their order. */
+  /** Those shortcuts, in order, for the segment that was replayed when the file was opened. */
   readonly #landmarks: Cursor[] = [];
 
-  /** @param offsets The file adds each segment that it begins, because that header may not be on the disk yet. */
+  /**
+   * @param offsets The file adds each segment that it begins, because that header may not be on the
+   * disk yet.
+   */
   constructor(log: SegmentedLog, offsets: Map<number, number>) {
     this.#log = log;
     this.#offsets = offsets;
@@ -50,7 +56,7 @@ export class SegmentOffsets {
     return length;
   }
 
-  /** The index in `starts` of the last segment whose offset is `within`; 0 when none is. */
+  /** Binary search for the last of `starts` whose offset satisfies `within`; 0 if none does. */
   async #lastStart(
     starts: readonly number[],
     within: (offset: number) => boolean,

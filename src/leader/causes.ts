@@ -1,4 +1,8 @@
-/** Why a job has ended. The reason is for people; every decision goes by the cause beside it. */
+/**
+ * Why a job has ended: a `reason` for the user, and a `cause` for the code. No decision may depend
+ * on the wording of a reason. A "version" is the job that `rainstorm update` builds to replace
+ * another.
+ */
 import type { JobCause } from '../control/index.ts';
 import { causeInReason } from '../old-formats/index.ts';
 
@@ -7,7 +11,7 @@ export interface Ending {
   readonly cause: JobCause;
 }
 
-/** A record or view of a job. That of an earlier release has no cause. */
+/** A record or view of a job. Earlier releases stored no cause, so it is derived from the reason. */
 export interface EndedJob {
   readonly reason: string | null;
   readonly cause?: JobCause | null;

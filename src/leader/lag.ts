@@ -4,8 +4,9 @@ import type { JobRun } from './state.ts';
 
 export interface LagView {
   /**
-   * The age of the oldest change whose results have not reached their sink; 0 if there is none. Absent if that is not
-   * known: the job follows no source, or one of them is starting or unreachable.
+   * The age of the oldest change whose results have not reached their sink; 0 if there is none.
+   * Absent if that is not known: the job follows no source, or one of them is starting or
+   * unreachable.
    */
   readonly lagMs?: number;
   /** The lag that its queries may have; absent without a query on followed input. */
@@ -17,7 +18,7 @@ export function viewLag({ plan, attempts }: JobRun): LagView {
   const sources = plan.spec.sources.flatMap(({ follow, readBy }, index) =>
     follow ? [attempts.get(taskKey(0, readBy ?? index))?.gauge] : [],
   );
-  // A later task knows only how long records have waited in it. They were about this old when they left their source.
+  // A stage knows only how long records have waited in it, so add their age on leaving the source.
   const passedMs = Math.max(0, ...sources.map((gauge) => gauge?.lag?.passedMs ?? 0));
   let lagMs = 0;
   for (const gauge of gauges) {
@@ -25,8 +26,8 @@ export function viewLag({ plan, attempts }: JobRun): LagView {
     if (waitingMs === 0) continue;
     lagMs = Math.max(lagMs, sources.includes(gauge) ? waitingMs : passedMs + waitingMs);
   }
-  const hearsAll = sources.every((gauge) => gauge?.lag && gauge.outage === null);
-  const isKnown = sources.length > 0 && (hearsAll || lagMs > 0);
+  const allSourcesReport = sources.every((gauge) => gauge?.lag && gauge.outage === null);
+  const isKnown = sources.length > 0 && (allSourcesReport || lagMs > 0);
   const freshnessMs = gauges.find(({ lag }) => lag?.freshnessMs !== undefined)?.lag?.freshnessMs;
   return { ...(isKnown && { lagMs }), ...(freshnessMs !== undefined && { freshnessMs }) };
 }

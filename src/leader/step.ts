@@ -1,15 +1,16 @@
 /**
  * The leader as a function: `(state, input) -> (state, effects)`.
  *
- * 1. An input records facts and decides nothing; then each job concerned looks at what is and does
- *    what is missing (`job-states/`). What was missed once is done at the next input.
- *    A report that says nothing new but counts ends there: it costs the same for any number of tasks.
- * 2. A report counts only for the attempt that is believed to live: same epoch, same node.
+ * 1. `record` first applies the input to the state. Each job concerned then does whatever its state
+ *    calls for (`job-states/`), so anything that could not be done is tried again at the next
+ *    input. A report with nothing new but counts skips that, so its cost does not grow with the
+ *    job.
+ * 2. A report counts only for the task's current attempt: same epoch, same node.
  * 3. A job whose task has failed stops everything, then is recorded as failed; it starts nothing
  *    in between. An attempt that was fenced or stopped is no fault of the job: it is replaced.
- * 4. A job that is held is brought to rest before anything else: suspended, as if asked.
- * 5. A job that is done or at rest has failed when nothing got through it (`only-failed.ts`).
- * 6. After the end of a job nothing is started for it and nobody is told routes.
+ * 4. A job that is `held` is suspended before anything else.
+ * 5. A job that ends or is suspended fails instead if every record failed (`only-failed.ts`).
+ * 6. Once a job has ended, no task is started for it and no routes are sent.
  */
 import { isLive, mayMove } from '../control/index.ts';
 import { misplacedTasks } from './capable-nodes.ts';
@@ -26,7 +27,7 @@ export interface LeaderStep {
   readonly effects: readonly Effect[];
 }
 
-/** Takes one input. Pure, but for the gauges of attempts. */
+/** Handles one input. It is pure, except that the gauges of attempts are updated in place. */
 export function step(state: LeaderState, input: Input): LeaderStep {
   const turn = new Turn(state, input.at);
   record(turn, input);

@@ -1,11 +1,13 @@
 /**
- * Those who look at jobs while they run.
+ * Lets clients follow a job as it changes, or wait until it is "resting": ended or suspended.
  *
- * 1. A watcher sees the newest state at most every `WATCH_MS`; what lies between is skipped.
- * 2. A job coming to rest is shown at once and is the last thing shown.
- * 3. A view is made only to be shown: a change by itself costs the same for any number of tasks.
- * 4. Nothing is kept for a watcher but the number of changes it has seen.
- * 5. A job that rests only while something is done to it is shown at work.
+ * 1. A watcher gets the newest state at most every `WATCH_MS`, and misses the states in between.
+ * 2. A resting state is shown at once, and ends the watch.
+ * 3. A change only increments a counter. A view is computed when a watcher needs it, so the cost of
+ *    a change does not grow with the number of tasks.
+ * 4. Nothing is queued for a watcher; it only remembers the counter that it last saw.
+ * 5. A job that is suspended only for an internal operation is "hidden": it is shown as
+ *    `suspending`, so that its watchers do not leave.
  */
 import type { JobState } from '../control/index.ts';
 import { type Clock, fault, sleep } from '../core/index.ts';
@@ -21,30 +23,30 @@ interface Waiter {
   readonly reject: (reason: unknown) => void;
 }
 
-/** How jobs are looked at; null for a job that is not known. */
-export interface Sight {
+/** Reads the leader's state. Both methods return null for an unknown job. */
+export interface JobReader {
   view(job: string): JobView | null;
   state(job: string): JobState | null;
 }
 
 export class Watchers {
   readonly #clock: Clock;
-  readonly #sight: Sight;
+  readonly #jobs: JobReader;
   readonly #changes = new Map<string, number>();
   readonly #waiters = new Set<Waiter>();
-  /** Jobs whose rest is not shown (5), until when. */
+  /** The hidden jobs (5), each with a promise that resolves when its operation is over. */
   readonly #hidden = new Map<string, Promise<void>>();
   #ended: { readonly reason: unknown } | null = null;
 
-  constructor(clock: Clock, sight: Sight) {
+  constructor(clock: Clock, jobs: JobReader) {
     this.#clock = clock;
-    this.#sight = sight;
+    this.#jobs = jobs;
   }
 
   /** The view of `job` may have changed. */
   changed(job: string): void {
-    if (this.#sight.state(job) === null) this.#changes.delete(job);
-    else this.#changes.set(job, this.#seen(job) + 1);
+    if (this.#jobs.state(job) === null) this.#changes.delete(job);
+    else this.#changes.set(job, this.#changeCount(job) + 1);
     for (const waiter of [...this.#waiters]) {
       if (waiter.job !== job) continue;
       this.#waiters.delete(waiter);
@@ -52,7 +54,7 @@ export class Watchers {
     }
   }
 
-  /** Whoever waits now or later is rejected with `reason`. */
+  /** Rejects all present and future waits with `reason`. */
   end(reason: unknown): void {
     this.#ended = { reason };
     for (const waiter of this.#waiters) waiter.reject(reason);
@@ -63,12 +65,12 @@ export class Watchers {
   /** @throws Fault JOB_UNKNOWN */
   async whenResting(job: string): Promise<JobView> {
     for (;;) {
-      if (this.#isAtRest(job)) return this.#known(job);
-      await this.#change(job);
+      if (this.#isAtRest(job)) return this.#viewOf(job);
+      await this.#nextChange(job);
     }
   }
 
-  /** Runs `work`, which has `job` rest and go on (5). */
+  /** Runs `work`, which may suspend and resume `job`, while the job is hidden (5). */
   async hiding<T>(job: string, work: () => Promise<T>): Promise<T> {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#hidden.set(job, promise);
@@ -81,7 +83,7 @@ export class Watchers {
     }
   }
 
-  /** Resolves when `job` is in the state that `watch` shows; requests for another state wait for that. */
+  /** Resolves when `job` is not hidden. Requests that change its state wait for this. */
   async whenShown(job: string): Promise<void> {
     for (let hidden = this.#hidden.get(job); hidden !== undefined; hidden = this.#hidden.get(job)) {
       await hidden;
@@ -90,52 +92,53 @@ export class Watchers {
 
   async *watch(job: string, signal: AbortSignal | undefined): AsyncGenerator<JobView> {
     while (!signal?.aborted) {
-      const seen = this.#seen(job);
-      const known = this.#known(job);
+      const seen = this.#changeCount(job);
+      const known = this.#viewOf(job);
       const isHidden = this.#hidden.has(job) && isResting(known.state);
       const view: JobView = isHidden ? { ...known, state: 'suspending' } : known;
       yield view;
       if (isResting(view.state)) return;
       await this.#pause(job, signal);
-      if (this.#seen(job) === seen && !signal?.aborted) await this.#change(job, signal);
+      if (this.#changeCount(job) === seen && !signal?.aborted) await this.#nextChange(job, signal);
     }
   }
 
   /** Waits for `WATCH_MS`, or until the job rests. */
   async #pause(job: string, signal: AbortSignal | undefined): Promise<void> {
-    const rest = new AbortController();
-    const either = signal === undefined ? rest.signal : AbortSignal.any([signal, rest.signal]);
+    const pauseOver = new AbortController();
+    const either =
+      signal === undefined ? pauseOver.signal : AbortSignal.any([signal, pauseOver.signal]);
     const slept = sleep(this.#clock, WATCH_MS, either);
     try {
       while (!either.aborted) {
-        const changed = this.#change(job, either);
-        await Promise.race([slept.then(() => rest.abort()), changed]);
+        const changed = this.#nextChange(job, either);
+        await Promise.race([slept.then(() => pauseOver.abort()), changed]);
         if (this.#isAtRest(job)) return;
       }
     } finally {
-      rest.abort();
+      pauseOver.abort();
     }
   }
 
-  #seen(job: string): number {
+  #changeCount(job: string): number {
     return this.#changes.get(job) ?? 0;
   }
 
   /** @throws Fault JOB_UNKNOWN */
   #isAtRest(job: string): boolean {
-    const state = this.#sight.state(job);
+    const state = this.#jobs.state(job);
     if (state === null) throw fault('JOB_UNKNOWN', { job });
     return isResting(state);
   }
 
-  #known(job: string): JobView {
-    const view = this.#sight.view(job);
+  #viewOf(job: string): JobView {
+    const view = this.#jobs.view(job);
     if (view === null) throw fault('JOB_UNKNOWN', { job });
     return view;
   }
 
   /** Resolves at the next change of `job`, or when `signal` aborts. */
-  #change(job: string, signal?: AbortSignal): Promise<void> {
+  #nextChange(job: string, signal?: AbortSignal): Promise<void> {
     if (this.#ended !== null) return Promise.reject(this.#ended.reason);
     return new Promise((resolve, reject) => {
       const stop = (): void => {

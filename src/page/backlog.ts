@@ -2,17 +2,19 @@
 import { backlogsOf, tuplesOfOne } from '../leader/index.ts';
 import type { JobFacts } from './facts.ts';
 
-/** A job that exceeds its freshness by less keeps up. */
+/** A job counts as behind once its lag exceeds its freshness by this much. */
 const BEHIND_MS = 10_000;
+/** The backlog counts as growing if input arrives this many times as fast as it is processed. */
+const GROWTH_FACTOR = 1.05;
 
 export interface Backlog {
   /** Source records that have not passed all stages, including unread ones. */
   readonly tuples: number;
-  /** The source is followed, and its oldest change without a result is so old. */
+  /** For a followed source, the age of its oldest change that has no result yet. */
   readonly behindMs: number;
   readonly isBehind: boolean;
   readonly isGrowing: boolean;
-  /** Until all is done; null where that has no end, or cannot be estimated. */
+  /** The estimated time to the end; null for a followed source, or if a stage stands still. */
   readonly leftMs: number | null;
 }
 
@@ -36,7 +38,7 @@ export function backlogOf({ view, spec }: JobFacts): Backlog {
     tuples,
     behindMs,
     isBehind: behindMs > (view.freshnessMs ?? 0) + BEHIND_MS,
-    isGrowing: wanted > speed * 1.05,
+    isGrowing: wanted > speed * GROWTH_FACTOR,
     leftMs: isFollowed || !left.every(Number.isFinite) ? null : Math.max(0, ...left),
   };
 }

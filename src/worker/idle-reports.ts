@@ -1,4 +1,7 @@
-/** Thins out the periodic reports of an attempt that only waits. Encoding and handling them is most of an idle job's cost. */
+/**
+ * Thins out the periodic reports of an attempt that only waits. Encoding and handling them is most
+ * of an idle job's cost.
+ */
 import type { TaskReport } from '../wire/index.ts';
 
 /** The leader measures shares of time over a second, so it needs every fourth report even then. */
@@ -10,6 +13,7 @@ export class IdleReports {
 
   /** Whether to send `report`. @param isPeriodic false for the report of an event, which is always sent */
   admits(report: TaskReport, isPeriodic: boolean): boolean {
+    // The time spent waiting always grows, so it is left out of the comparison.
     const content = JSON.stringify({ ...report, counts: { ...report.counts, waiting: 0 } });
     if (isPeriodic && content === this.#lastSent && this.#skipped < SKIPPED_MAX) {
       this.#skipped += 1;

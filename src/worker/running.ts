@@ -12,8 +12,12 @@ export interface Running {
   readonly plan: JobPlan;
   readonly task: Task;
   readonly diagnostics: TaskDiagnostics;
+  /** The last state that was written to the diagnostic log. */
   noted: TaskState | null;
-  /** The external system that it waits for. A report carries it as the fault of a task that has not failed. */
+  /**
+   * The external system that it waits for. A report carries it as the fault of a task that has not
+   * failed.
+   */
   outage: Fault | null;
   reportDue: boolean;
   readonly idleReports: IdleReports;
@@ -30,14 +34,6 @@ export function hasEnded({ state }: Task): boolean {
   return state === 'finished' || state === 'failed' || state === 'fenced';
 }
 
-export function keyOf({
-  job,
-  stage,
-  index,
-}: {
-  job: string;
-  stage: number;
-  index: number;
-}): string {
+export function keyOf({ job, stage, index }: Omit<Attempt, 'epoch'>): string {
   return `${job}/${stage}-${index}`;
 }

@@ -1,4 +1,7 @@
-/** Jobs as any node of a cluster answers for them. */
+/**
+ * The job service of a cluster node. It forwards most requests to the leader, and those about logs,
+ * samples and processes to the nodes that run the tasks.
+ */
 
 import { forwarding, type JobService, jobRequests, type KeptProcessView } from '../../api/index.ts';
 import { type Random, randomId } from '../../core/index.ts';
@@ -14,7 +17,7 @@ export interface ClusterJobsOptions extends LeaderJobsOptions, TaskHostsOptions 
 export interface ClusterJobs extends JobService {
   /** As `TaskHost.keptProcesses`, of all nodes that answer. */
   keptProcesses(job: string): Promise<readonly KeptProcessView[]>;
-  /** Ends what is being asked. */
+  /** Cancels the pending requests. */
   close(): void;
 }
 

@@ -7,8 +7,8 @@ import type { BaseParts } from './node-base.ts';
 
 /** How often the load figures of this node are renewed. */
 const LOAD_MS = 1000;
-/** Every so many times the free disk is looked at, too. */
-const FREE_LOOKS = 10;
+/** The free disk space is checked once in this many measurements. */
+const MEASUREMENTS_PER_DISK_CHECK = 10;
 const MIB = 1024 * 1024;
 
 export function measureLoad(
@@ -18,15 +18,15 @@ export function measureLoad(
 ): Closer {
   const meter = new LoadMeter();
   let timer: Timer;
-  let looks = 0;
+  let measurements = 0;
   let diskFreeMiB = 0;
-  const look = async (): Promise<void> => {
+  const checkDisk = async (): Promise<void> => {
     diskFreeMiB = (await freeBytes(dir.root).catch(() => 0)) / MIB; // 0: not known
   };
   const measure = (): void => {
     membership.setLoad({ ...meter.read(), ...jobs.load, diskFreeMiB });
-    if (looks % FREE_LOOKS === 0) void look();
-    looks += 1;
+    if (measurements % MEASUREMENTS_PER_DISK_CHECK === 0) void checkDisk();
+    measurements += 1;
     timer = clock.timer(LOAD_MS, measure);
   };
   timer = clock.timer(LOAD_MS, measure);

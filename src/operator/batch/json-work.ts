@@ -10,14 +10,16 @@ const BACKSLASH = 92;
 const CLOSING_BRACE = 125;
 
 /**
- * `data` with each of `arrays` replaced by lines. An array is a range of bytes that holds one or more flat objects
- * without whitespace. Each object becomes a line with the spaces that Python's `json` module writes.
+ * `data` with each of `arrays` replaced by lines. An array is a range of bytes that holds one or
+ * more flat objects without whitespace. Each object becomes a line with the spaces that Python's
+ * `json` module writes.
  */
 export function expandArrays(data: Buffer, arrays: readonly (readonly [number, number])[]): Buffer {
   // The shortest member, `"":0,`, grows by two bytes.
   const { buffer, byteOffset, length } = spareBytes.take(Math.ceil(data.length * 1.4));
   const lines = Buffer.from(buffer, byteOffset, length);
-  let [read, written] = [0, 0];
+  let read = 0;
+  let written = 0;
   for (const [start, end] of arrays) {
     if (start < read || end < start + 2 || end > data.length) {
       throw new RangeError('an array is not within the results');
@@ -47,7 +49,7 @@ function writeObjects(objects: Uint8Array, lines: Uint8Array, offset: number): n
       lines[to++] = SPACE;
     } else if (byte === CLOSING_BRACE) {
       lines[to++] = LF;
-      at += 1;
+      at += 1; // skip the comma between two objects
     }
   }
   return to;

@@ -43,7 +43,8 @@ export class StateCheck {
       bytes += entry.length;
       if (bytes < FRAME_BYTES && entries.length < FRAME_ENTRIES) continue;
       await this.#ask({}, entries);
-      [entries, bytes] = [[], 0];
+      entries = [];
+      bytes = 0;
     }
     return this.#ask({ last: true, ...(reportsEdits && { reportsEdits }) }, entries);
   }

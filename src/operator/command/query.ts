@@ -1,4 +1,7 @@
-/** Stages that are a SQL query. They run `rainstorm_sql.py`, a job with one step that gets the query as data. */
+/**
+ * Stages that are a SQL query. They run `rainstorm_sql.py`, a job with one step that gets the query
+ * as data.
+ */
 import { type Fault, fault } from '../../core/index.ts';
 import { hidePasswords, INLINE_QUERY, isQuery } from '../../job/index.ts';
 import type { OperatorCommand } from '../types.ts';
@@ -11,9 +14,10 @@ const INVALID = 65;
 const UNAVAILABLE = 69;
 
 /**
- * A statement over a few rows allocates hundreds of vectors and thousands of small objects. By default a thread keeps
- * only a few freed ones of each size, and larger caches save a fifth of a small flush. They hold about 10 MB.
- * The allocators of DuckDB and of the C library read these variables only when they start.
+ * A statement over a few rows allocates hundreds of vectors and thousands of small objects. By
+ * default a thread keeps only a few freed ones of each size, and larger caches save a fifth of a
+ * small flush. They hold about 10 MB. The allocators of DuckDB and of the C library read these
+ * variables only when they start.
  */
 export const QUERY_ALLOCATORS = {
   DUCKDB_JE_MALLOC_CONF: [
@@ -27,7 +31,9 @@ export const QUERY_ALLOCATORS = {
 
 /** The exit code of a command that has run the script in the foreground. */
 export function queryExitCode(code: number): number {
-  return { [INVALID]: 2, [UNAVAILABLE]: 1 }[code] ?? code;
+  if (code === INVALID) return 2;
+  if (code === UNAVAILABLE) return 1;
+  return code;
 }
 
 /** A file NAME.sql that names its interpreter is a program like any other. */

@@ -1,9 +1,12 @@
-/** Paces a task's looks at the backlog of its sink, so that a sink with nothing to deliver costs almost nothing. */
+/**
+ * Paces a task's polls ("looks") of how much its sink has yet to deliver. They are frequent while
+ * results are under way, and rare otherwise, so that an idle sink costs almost nothing.
+ */
 import { type Clock, sleep, type Timer } from '../../core/index.ts';
 
-/** Between two looks while results are on their way. */
+/** The interval while results are under way. */
 const LOOK_MS = 200;
-/** Other tasks may append to the output log too, so even an idle task looks after this much longer. */
+/** The extra wait while idle. It is finite, because other tasks may append to the output log. */
 const IDLE_MS = 2000;
 
 export class BacklogLooks {

@@ -1,6 +1,7 @@
 /**
- * Measures how old the records of a followed source are that its consumers have not acknowledged. A record's age counts
- * from its commit, if the source knows that, and otherwise from when the task first saw it.
+ * Measures how old the records of a followed source are that its consumers have not acknowledged. A
+ * record's age counts from its commit, if the source knows that, and otherwise from when the task
+ * first saw it.
  */
 import type { Source, SourceStep } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
@@ -16,6 +17,7 @@ export class SourceLag {
   readonly #unread = new Backlog();
   /** When the attempt began; null once it has read what the source had then. */
   #startedAt: number | null;
+  /** How old the latest acknowledged records were when they were acknowledged. */
   #passedMs = 0;
 
   constructor(clock: Clock, source: Source, ports: readonly OutputPort[]) {
@@ -32,20 +34,25 @@ export class SourceLag {
 
   /** The wall time of the oldest record that has not been read; the present if there is none. */
   get unreadSince(): number {
-    const [{ intake, bytesRead }, wall] = [this.#source, this.#clock.wall()];
+    const { intake, bytesRead } = this.#source;
+    const wall = this.#clock.wall();
     const seenAt = intake === undefined ? this.#unread.oldestAfter(bytesRead) : null;
     return intake?.oldestCommitAt ?? this.#startedAt ?? seenAt ?? wall;
   }
 
-  /** The source has so many bytes beyond those that have been read. */
+  /** Notes that the source has `bytes` unread bytes. */
   sawUnread(bytes: number): void {
     if (bytes > 0) this.#unread.reached(this.#source.bytesRead + bytes, this.#clock.wall());
   }
 
-  /** Call it once `step` has been placed. @param since `unreadSince` before it was taken */
+  /**
+   * Call it once the records of a read have their sequence numbers.
+   * @param since the value of `unreadSince` before that read
+   */
   took(step: SourceStep, since: number): void {
     if (step.kind === 'records' && step.count > 0) this.#unacked.add(since);
     if (step.kind === 'records' || this.#source.isReachable === false) return;
+    // The source has been read to its present end.
     this.#startedAt = null;
     this.#unread.clear();
   }

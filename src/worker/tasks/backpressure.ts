@@ -25,6 +25,7 @@ export class Backpressure {
     this.#rounds?.committed(outputs.ports);
   }
 
+  /** Whether the task must take no input now. */
   holds(outputs: TaskOutputs, external: TaskSink | null): boolean {
     let kept = 0;
     for (const port of outputs.ports) kept += port.keptBytes;

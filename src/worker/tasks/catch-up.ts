@@ -1,11 +1,13 @@
 /**
- * Tells a query when the stages before it have passed on what the sources had when the job began. Transactions
- * cannot do that, because they do not pass through a stage.
+ * Tells a query when the stages before it have passed on what the sources had when the job began.
+ * Transactions cannot do that, because they do not pass through a stage.
  *
- * 1. A source reports a sequence number on each channel once it has caught up (`ChannelPort.catchUp`).
- * 2. A stage does the same once it has committed that much of each producer. It does not wait for a producer that
- *    its operator has paused, which is ahead of the others.
- * 3. A stage with a query first takes no input until the query has answered a marker, and so has flushed.
+ * 1. A source reports a sequence number on each channel once it has caught up
+ *    (`ChannelPort.catchUp`).
+ * 2. A stage does the same once it has committed that much of each producer. It does not wait for a
+ *    producer that its operator has paused, which is ahead of the others.
+ * 3. A stage with a query first takes no input until the query has answered a marker, and so has
+ *    flushed.
  * 4. Nothing is stored. Each attempt finds it out again, at a later sequence number.
  */
 import { isHeldBehindStage } from '../../job/index.ts';
@@ -42,11 +44,15 @@ export class CatchUp {
   /** Call it after every event, before markers or input are sent. */
   progressed({ inbox, paused, ports, markers, isIdle }: CatchUpState): void {
     if (this.#phase === 'behind') {
-      if (!this.#producers.every((one) => inbox.hasCaughtUp(one) || paused.includes(one))) return;
+      const isReady = (producer: number) =>
+        inbox.hasCaughtUp(producer) || paused.includes(producer);
+      if (!this.#producers.every(isReady)) return;
       this.#phase = 'flushing';
       markers?.catchUp();
     }
-    if (this.#phase === 'done' || (markers !== null && !(markers.isSettled && isIdle))) return;
+    if (this.#phase === 'done') return;
+    const hasFlushed = markers === null || (markers.isSettled && isIdle);
+    if (!hasFlushed) return;
     this.#phase = 'done';
     for (const port of ports) if (port instanceof ChannelPort) port.catchUp();
   }

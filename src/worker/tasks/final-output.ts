@@ -15,7 +15,9 @@ export async function commitFinalOutput(
   const { plan, attempt } = context;
   const isOrdered = stageSpecOf(plan, attempt.stage).part?.mode === 'ordered';
   const knowsAll = outputs.rebuildsFrom !== null || (outputs.recovered.isFresh && last.sawAll);
-  if (last.outputs.length + last.failed.length > 0 && !knowsAll && !isOrdered) {
+  const hasOutput = last.outputs.length + last.failed.length > 0;
+  // The final output of an ordered part does not depend on its input.
+  if (hasOutput && !knowsAll && !isOrdered) {
     throw fault('OPERATOR_END_PARTIAL', { task: taskName(plan, attempt) });
   }
   failpoint('task.last-answered');

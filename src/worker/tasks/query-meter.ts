@@ -1,4 +1,10 @@
-/** The time and state that a task's queries have reported last. They stay in memory, and reset with each process. */
+/**
+ * Keeps the latest figures of a task's queries, and an exponentially decaying sum of their times:
+ *
+ *   recent = recent * 0.5 ^ (elapsed / half-life) + time spent since the previous report
+ *
+ * The figures are only in memory, and start again with each operator process.
+ */
 import type { Clock } from '../../core/index.ts';
 import type { ReportedQuery } from '../../operator/index.ts';
 
@@ -23,7 +29,7 @@ export class QueryMeter {
     this.#clock = clock;
   }
 
-  /** As of now, so that the figures of an idle task and of a busy one can be added. */
+  /** Decayed to the present, so that the figures of an idle task and of a busy one can be added. */
   get figures(): QueryFigures[] {
     const weight = this.#weight();
     return [...this.#byStep.values()].map((known) => ({
@@ -32,11 +38,12 @@ export class QueryMeter {
     }));
   }
 
-  /** An answer has all queries of its process. */
+  /** Takes the cumulative figures of all queries of the process, by step. */
   add(queries: Readonly<Record<string, ReportedQuery>>): void {
     const weight = this.#weight();
     for (const [step, reported] of Object.entries(queries)) {
       const known = this.#byStep.get(step);
+      // A lower total means that the process has restarted.
       const isContinued = known?.plan === reported.plan && known.total <= reported.total;
       const { total, tables, statements } = reported;
       const recent = isContinued
@@ -52,7 +59,7 @@ export class QueryMeter {
   }
 }
 
-/** The recent times of `known` with `weight`, and the work that has been done since. */
+/** Decays the recent times of `known` by `weight`, and adds the work that has been done since. */
 function advanced(known: QueryFigures, now: QueryTimes, weight: number): QueryTimes {
   const advance = (recent: number, before: number, after: number): number =>
     recent * weight + Math.max(0, after - before);

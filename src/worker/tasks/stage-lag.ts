@@ -1,4 +1,7 @@
-/** Measures how long a stage task has had input that it has acknowledged, and whose results it has not passed on. */
+/**
+ * Measures a stage task's share of the job's lag: how long its oldest result has been waiting, be
+ * it in a query, in a channel or for an external sink.
+ */
 import type { Clock } from '../../core/index.ts';
 import type { TaskLag } from '../../wire/index.ts';
 import type { OutputPort } from '../channels/output-port.ts';
