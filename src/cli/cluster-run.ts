@@ -32,7 +32,7 @@ import { type CopyNames, copyNames, earlierCopy, LocalCopy, withCopiedSink } fro
 import type { Flags } from './options.ts';
 import { Printer } from './printed-results.ts';
 import { commandAt } from './reach-words.ts';
-import { nextVersion, obstacleOf, rebuild } from './rebuilding.ts';
+import { nextVersion, notesOf, obstacleOf, rebuild } from './rebuilding.ts';
 import { type Retry, reportRetry, retriedText } from './retried.ts';
 
 const RETRY_MS = 500;
@@ -68,9 +68,8 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
     close();
   }
   const { job } = submitted;
-  if ('notes' in submitted) {
-    for (const note of submitted.notes ?? []) await write(io.stderr, `${visibleLines(note)}\n`);
-  }
+  const notes = notesOf(submitted);
+  for (const note of notes) await write(io.stderr, `${visibleLines(note)}\n`);
   const says =
     submitted.kind === 'retried' || submitted.kind === 'unchanged'
       ? retriedText(submitted, spec.name, run.retry?.request.letters)
@@ -90,7 +89,7 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
     return 0;
   }
   const resubmit = run.retry === undefined ? () => submitAgain(run, spec) : undefined;
-  const code = await followInCluster({ target, io, flags, copy, resubmit }, job);
+  const code = await followInCluster({ target, io, flags, copy, resubmit, notes }, job);
   const isRetry = submitted.kind === 'retried' || submitted.kind === 'new';
   if (code !== 0 || run.retry === undefined || !isRetry) return code;
   return outcomeInCluster(run, run.retry, job);
@@ -131,6 +130,8 @@ type Followed = Omit<ClusterRun, 'spec'> & {
   readonly resubmit?: (() => Promise<Submitted>) | undefined;
   /** Why that has not rebuilt it. */
   readonly obstacle?: string | undefined;
+  /** The notes of the submission, which the command has printed. */
+  readonly notes?: readonly string[];
 };
 
 /** Follows `job` until it rests or the user detaches. */
@@ -144,6 +145,7 @@ export async function followInCluster(followed: Followed, first: string): Promis
     target = { ...target, addresses: [...new Set([...target.addresses, ...members])] };
   };
   const printer = new Printer(io, flags.format);
+  const shownNotes = new Set(followed.notes);
   for (;;) {
     const since = io.clock.now();
     try {
@@ -158,7 +160,7 @@ export async function followInCluster(followed: Followed, first: string): Promis
         continue;
       }
       const submit = present(resubmit, 'only a submitter rebuilds');
-      const { submitted, isRebuilt } = await rebuild(submit, outcome, printer, io);
+      const { submitted, isRebuilt } = await rebuild(submit, outcome, printer, io, shownNotes);
       if (!isRebuilt) resubmit = undefined;
       [job, obstacle] = [submitted.job, obstacleOf(submitted)];
     } catch (error) {

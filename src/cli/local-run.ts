@@ -46,7 +46,7 @@ import { reportPackages } from './packages-note.ts';
 import { permissionsOf } from './permissions.ts';
 import { Printer } from './printed-results.ts';
 import { commandHere } from './reach-words.ts';
-import { nextVersion, obstacleOf, rebuild } from './rebuilding.ts';
+import { nextVersion, notesOf, obstacleOf, rebuild } from './rebuilding.ts';
 import { type Retry, reportRetry, retriedText } from './retried.ts';
 import { withSavepoint } from './savepoint-upload.ts';
 
@@ -117,6 +117,7 @@ export class LocalRun {
     await this.#announce(submitted);
     if (submitted.kind === 'unchanged') return 0;
     if (submitted.kind === 'retried' && submitted.atWork) return 0;
+    const shownNotes = new Set(notesOf(submitted));
     for (;;) {
       const outcome = await this.#followJob(service, submitted, earlier.get(submitted.job) ?? 0);
       if (outcome.kind === 'exit') return outcome.code;
@@ -126,7 +127,7 @@ export class LocalRun {
         continue;
       }
       const submit = () => service.submit({ ...this.#request(), restart: false });
-      const next = await rebuild(submit, outcome.types, this.#printer, this.#io);
+      const next = await rebuild(submit, outcome.types, this.#printer, this.#io, shownNotes);
       submitted = next.submitted;
       this.#mayRebuild = next.isRebuilt;
     }
@@ -238,9 +239,7 @@ export class LocalRun {
   async #announce(submitted: Submitted): Promise<void> {
     const { name } = this.#spec;
     const id = submitted.job.slice(0, 8);
-    if ('notes' in submitted) {
-      for (const note of submitted.notes ?? []) await this.#say(visibleLines(note));
-    }
+    for (const note of notesOf(submitted)) await this.#say(visibleLines(note));
     if (submitted.kind === 'new') return this.#say(`job ${name} (${id}) starts`);
     if (submitted.kind === 'ended') {
       return this.#say(`job ${name} (${id}) has already finished; writing the rest of its output`);

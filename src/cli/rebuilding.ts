@@ -1,12 +1,13 @@
 import type { Service, Submitted } from '../api/index.ts';
 import type { WiderTypes } from '../job/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
-import { visible } from './format/index.ts';
+import { visible, visibleLines } from './format/index.ts';
 import { type Io, write } from './io.ts';
 import type { Printer } from './printed-results.ts';
 
 /**
  * Submits a job again that has asked for wider types.
+ * @param shownNotes the notes that the command has printed; the new job's warnings are added
  * @returns `isRebuilt` is false if it was only resumed, and will fail again
  */
 export async function rebuild(
@@ -14,6 +15,7 @@ export async function rebuild(
   { job, step, table, problem }: WiderTypes,
   printer: Printer,
   io: Io,
+  shownNotes: Set<string>,
 ): Promise<{ submitted: Submitted; isRebuilt: boolean }> {
   const cause = visible(step === undefined ? `${table}: ${problem}` : problem);
   const submitted = await submit().catch(async (error: unknown) => {
@@ -26,7 +28,17 @@ export async function rebuild(
   const action =
     step === undefined ? 'rebuilding the query' : 'reading the input again with wider types';
   await write(io.stderr, `${cause}; ${action}\n`);
+  // The wider types may have warnings of their own, such as that numbers are now sorted as text.
+  for (const note of notesOf(submitted)) {
+    if (shownNotes.has(note) || !note.startsWith('warning: ')) continue;
+    shownNotes.add(note);
+    await write(io.stderr, `${visibleLines(note)}\n`);
+  }
   return { submitted, isRebuilt };
+}
+
+export function notesOf(submitted: Submitted): readonly string[] {
+  return 'notes' in submitted ? (submitted.notes ?? []) : [];
 }
 
 /** Why a job that needs wider types was resumed, and not rebuilt. */

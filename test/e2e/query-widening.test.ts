@@ -15,6 +15,7 @@ test.serial('a bounded query reads stdin again with wider types', async (t) => {
   const query = "SELECT count(*) AS n, sum(amount) AS total, min(code) AS code FROM '-'";
   const { stdout, stderr } = await new Place(t).run(['sql', query], `${WHOLE}0.5,a,\n${rest}`);
   t.is(stdout, '{"n":8301,"total":83000.5,"code":"10"}\n', stderr);
+  t.regex(stderr, /warning: code of \S+ is text, .* compares it alphabetically/);
 });
 
 test.serial('a query may name a field that comes late on stdin @long', async (t) => {
