@@ -107,3 +107,13 @@ test.serial('now() is refused after another stage, which reports no progress @lo
   t.is(code, 2);
   t.regex(stderr, /now\(\) cannot be used on the followed results of another stage/);
 });
+
+test.serial('a table refuses two groups whose keys are one local time @long', async (t) => {
+  const place = new Place(t);
+  place.write('in.jsonl', '{"ts":"2026-10-25T00:30:00Z"}\n{"ts":"2026-10-25T01:30:00Z"}\n');
+  const query = "SELECT ts::TIMESTAMP AS local, count(*) AS n FROM 'in.jsonl' GROUP BY ts";
+  const options = ['--follow', '--time-zone', 'Europe/Berlin', '--to', 'sqlite:out.db/hours'];
+  const { code, stderr } = await place.run(['sql', query, ...options]);
+  t.is(code, 1, stderr);
+  t.regex(stderr.replace(/\s+/g, ' '), /two results have the key \{"local": "2026-10-25T02:30:00/);
+});

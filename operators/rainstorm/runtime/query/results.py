@@ -174,11 +174,13 @@ class _Output:
             )
 
         # A row may take over the key of one in a later part, so these get the deletions of all parts first.
-        self.rekeyed = [sink for sink in self._upserting if plan.key is None or set(sink.key) != set(plan.key)]
+        self.rekeyed: list[LineSink] = []
         self._keys: dict[LineSink, SinkKeys] = {}
-        for sink in self.rekeyed:
+        for sink in self._upserting:
             if not is_proven(sink.key, plan):
                 self._keys[sink] = SinkKeys(state, operator.context.graph.names[sink.node], sink.key)
+            if sink in self._keys or set(sink.key) != set(plan.key or ()):
+                self.rekeyed.append(sink)
         keys = [set(sink.key) for sink in (*sinks, *_sinks_after(operator)) if not isinstance(sink.key, str)]
         self.needs_unique_nulls = plan.may_repeat_nulls and set(plan.key or ()) in keys
 

@@ -20,7 +20,14 @@ TABLE_PREFIX = 'keys of '
 
 
 def is_proven(key: Sequence[str | int], plan: Plan) -> bool:
-    return plan.key is not None and set(plan.key) <= set(key)
+    return plan.key is not None and set(plan.key) <= set(key) and not _may_merge_local_times(plan)
+
+
+def _may_merge_local_times(plan: Plan) -> bool:
+    """Whether the plan's key may rest on a cast to or from local time. An hour repeats when the clocks go back."""
+    if plan.time_zone is None or plan.append_only or not plan.is_key_optional:
+        return False
+    return any(plan.columns[name].startswith(('timestamp', 'string')) for name in plan.key or ())
 
 
 class SinkKeys:

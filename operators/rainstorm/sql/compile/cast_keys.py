@@ -10,7 +10,8 @@ from typing import NamedTuple
 from ..duckdb.types import INTEGERS
 from .relation import Relation, smallest_keys
 
-# The decimal places of a second. A date fits any timestamp. The time zone of a query is UTC.
+# The decimal places of a second. A date fits any timestamp.
+# Outside UTC, two instants can have one local time, so the job checks such a key (`runtime/query/sink_keys.py`).
 _TIME_PLACES = {
     'DATE': -1,
     'TIMESTAMP_S': 0,
