@@ -40,6 +40,13 @@ testUnless(
   },
 );
 
+test('a unit follows only the tables that its command names', async (t) => {
+  const cwd = tmpDir(t);
+  writeFileSync(join(cwd, 'job.sql'), '');
+  const { stdout } = await command(cwd, ['service', 'run', 'job.sql', '--follow=a.csv,b']);
+  t.regex(stdout, /^ExecStart=.* run job\.sql --follow=a\.csv,b$/m);
+});
+
 test('a unit that could not work, or would discard results at each start, is refused', async (t) => {
   const cwd = tmpDir(t);
   writeFileSync(join(cwd, 'job.py'), '');

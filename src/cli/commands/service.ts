@@ -91,12 +91,14 @@ function escapePercent(text: string): string {
 /** The command line without `service` and its own option. */
 function argumentsOf({ words, flags, given }: CommandLine): string[] {
   const names = [...new Set(given)].filter((name) => name !== 'user');
-  const options = names.flatMap((name) =>
-    [flags[name]].flat().flatMap((value) => {
-      if (typeof value === 'boolean') return value ? [`--${kebabCase(name)}`] : [];
-      return [`--${kebabCase(name)}=${value}`];
-    }),
-  );
+  const values = { ...flags, follow: flags.followed?.join(',') ?? flags.follow };
+  const options: string[] = [];
+  for (const name of names) {
+    const option = `--${kebabCase(name)}`;
+    for (const value of [values[name]].flat()) {
+      if (value !== false) options.push(value === true ? option : `${option}=${value}`);
+    }
+  }
   const [, command, ...rest] = words;
   const needsSeparator = rest.some((word) => /^-./.test(word));
   return needsSeparator ? [command, ...options, '--', ...rest] : [command, ...rest, ...options];
