@@ -9,7 +9,7 @@ import { problemsOf, stepsOf } from './examples.ts';
 import { examples, LAKE_RECIPE, POSTGRES_STEP, pages, readme, TIME_RECIPES } from './pages.ts';
 import { missingServer, withServers } from './servers.ts';
 
-/** The ports of the cluster example, which something else on this machine may be using. */
+/** The ports on which examples listen, which something else on this machine may be using. */
 const EXAMPLE_PORTS = /\b707[1-3]\b/g;
 const FIRST_PAGES = /^README\.md$|\/tutorial\.md$/;
 /** All pages at once would starve each other's commands. */

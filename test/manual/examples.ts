@@ -8,7 +8,7 @@
  * 3. An `sh` block is not run, because it needs other machines or does not end. Its `rainstorm` commands
  *    are checked against the command table instead.
  * 4. `text` blocks are diagrams and fragments. Any other block is an error: examples are complete.
- * 5. A page that exports the URL of a database or a broker gets a server of its own (`servers.ts`).
+ * 5. A page that exports the URL of a database, broker, schema registry or object store gets its own (`servers.ts`).
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';

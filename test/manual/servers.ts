@@ -1,4 +1,4 @@
-/** Real servers for the pages whose sessions export the URL of a database or a broker. */
+/** Servers for the pages whose sessions export the URL of one. All but the schema registry are real. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,9 +7,21 @@ import { present } from '../../src/core/index.ts';
 import { readPage } from '../../src/manual/index.ts';
 import { Broker, Client, freePorts, whyNoKafka } from '../connectors/kafka/servers.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
+import { S3Server, s3Missing } from '../connectors/s3/server.ts';
+import { startRegistry } from './schema-registry.ts';
 
 const DATABASE = '$ export DB=postgres://app@localhost/shop\n';
 const BROKER = '$ export KAFKA=kafka://localhost:9092\n';
+const REGISTRY = '$ export REGISTRY=http://localhost:8081\n';
+const OBJECT_STORE = '$ export AWS_ENDPOINT_URL_S3=http://localhost:9000\n';
+/** The developer's own settings must not send an example to AWS, or change its credentials. */
+const NO_AWS_SETTINGS = {
+  AWS_CONFIG_FILE: '/dev/null',
+  AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
+  AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'false',
+  AWS_PROFILE: '',
+  AWS_SESSION_TOKEN: '',
+};
 /** The page asks its reader to create the topics with Kafka's own tool. */
 const CREATED_TOPIC = /^kafka-topics\.sh .* --create --topic (\S+)/gm;
 /** The statements with which an administrator prepares the job's user, up to the end of their code block. */
@@ -19,7 +31,8 @@ const GRANTS = /^ALTER ROLE app [^`]+/m;
 export function missingServer(markdown: string): string | null {
   const noDatabase = markdown.includes(DATABASE) ? postgresMissing : null;
   const noBroker = markdown.includes(BROKER) ? whyNoKafka : null;
-  return noDatabase ?? noBroker;
+  const noObjectStore = markdown.includes(OBJECT_STORE) ? s3Missing : null;
+  return noDatabase ?? noBroker ?? noObjectStore;
 }
 
 /** The page with the addresses of new servers, which end with the test, and the variables that its commands need. */
@@ -37,7 +50,24 @@ export async function withServers(
     const topics = [...text.matchAll(CREATED_TOPIC)].map(([, topic]) => topic);
     text = text.replace(BROKER, `$ export KAFKA=${await startBroker(t, topics)}\n`);
   }
+  if (text.includes(REGISTRY)) {
+    text = text.replace(REGISTRY, `$ export REGISTRY=${await startRegistry(t)}\n`);
+  }
+  if (text.includes(OBJECT_STORE)) {
+    text = text.replace(
+      OBJECT_STORE,
+      `$ export AWS_ENDPOINT_URL_S3=${await startObjectStore(t)}\n`,
+    );
+    Object.assign(variables, NO_AWS_SETTINGS);
+  }
   return { text, variables };
+}
+
+async function startObjectStore(t: ExecutionContext): Promise<string> {
+  const server = new S3Server();
+  t.teardown(() => server.remove());
+  await server.start();
+  return server.endpoint;
 }
 
 async function startDatabase(t: ExecutionContext): Promise<string> {

@@ -61,6 +61,8 @@ function needsOf(markdown: string): string[] {
   const needs = [];
   if (commands.some((line) => line.includes(EXAMPLE_DATABASE))) needs.push('postgres');
   if (commands.some((line) => line.startsWith('$ export KAFKA='))) needs.push('kafka');
+  if (commands.some((line) => line.startsWith('$ export REGISTRY='))) needs.push('registry');
+  if (commands.some((line) => line.startsWith('$ export AWS_ENDPOINT_URL_S3='))) needs.push('s3');
   if (/^(?:from|import) deltalake\b/m.test(markdown)) needs.push('table-formats');
   return needs;
 }
