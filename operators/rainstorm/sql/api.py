@@ -44,9 +44,10 @@ from .read.decimal_commas import COMMA_KINDS, COMMAS, COMMAS_IN_TEXT, COMMAS_OR_
 from .read.empty_columns import null_paths, with_nulls
 from .read.empty_objects import named_objects, sampled_values
 from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, merged_given, rounds_given
-from .read.inference import NESTING_MAX, infer_columns, parse_sql_type, sql_type
+from .read.inference import infer_columns, parse_sql_type, sql_type
 from .read.input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, RELAYED_CHANGES, CopyText, Csv, Format
 from .read.json_lines import parse_line
+from .read.json_types import NESTING_MAX
 from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
 from .read.members import PATH_SEPARATOR, collections_around, column_of_path, paths_to, type_at_path, with_members
@@ -58,9 +59,9 @@ from .read.spellings import ambiguous_columns
 from .read.watched_values import watchable_columns
 from .read.whole_values import are_maps, as_column
 from .read.wider_types import common_type, is_number, with_text_for_null
-from .run.absorbing import Horizon, Split
 from .run.event_times import undeclared_times
 from .run.guesses import FirstValues, Guesses, MixedPaths, NarrowTypes
+from .run.late_rows import Horizon, Split
 from .run.mixed_columns import preferring_text
 from .run.view import View
 from .run.view_input import Absorbed

@@ -7,11 +7,11 @@ from unittest import mock
 from halves import long, scaled
 from rainstorm.runtime.query import table_clock
 from rainstorm.sql.compile import timed_tables
-from rainstorm.sql.run import absorbing, view, view_input
+from rainstorm.sql.run import late_rows, view, view_input
 from sql_model.topic_trial import TopicTrial
 
 FRAMES = 30
-TIMES, FIND_LATE = timed_tables._times, absorbing.find_late
+TIMES, FIND_LATE = timed_tables._times, late_rows.find_late
 
 
 def without_filters(steps, *others):
@@ -29,7 +29,7 @@ def without_split(clock, split_id, give):
 ALWAYS = property(lambda _: True, lambda *_: None)
 BUGS = {
     'a filtered row moves the watermark': (timed_tables, '_times', without_filters, {}),
-    'a filtered row keeps its partition active': (absorbing.Split, 'has_times', ALWAYS, {}),
+    'a filtered row keeps its partition active': (late_rows.Split, 'has_times', ALWAYS, {}),
     'an update is judged by the time of its row': (view_input, 'find_late', dropping_changes, {'is_changing': True}),
     'an ignored change is not counted': (view.View, 'take_late_changes', lambda _: 0, {'is_changing': True}),
     'the first rows belong to no split': (table_clock.QueryClock, 'absorb_held', without_split, {'is_declared': False}),

@@ -21,7 +21,7 @@ from ..duckdb.types import parquet_safe, parse_duck
 from ..plan import RESULT, TIME, Plan, StoreLayout
 from ..read.results import changed_keys_query
 from ..run.failures import reported
-from ..run.state import TableProgress
+from ..run.progress import TableProgress
 from ..run.switching import SwitchingView
 from ..run.view import PART_BYTES
 from .part_plans import ARRIVED, KEYED, MERGE, READ, ROUNDS, Outbox, part_plan, statement_positions

@@ -1,4 +1,9 @@
-"""Reads the rows of Parquet files as the engine sends them (`formats/row_columns.py`), without an object for each."""
+"""Gives DuckDB the rows of Parquet files that the engine has decoded, without a Python object for each row.
+
+The engine sends blocks in which the values of each column lie together (`formats/row_columns.py`). Numbers and null
+flags are arrays, which are loaded into a table as they are. Other columns have one value on each line, and go through
+the database's input file. A positional join puts the two side by side.
+"""
 
 from __future__ import annotations
 
@@ -6,13 +11,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ...formats.data_types import parse_type
-from ...formats.row_columns import StoredColumn, stored_columns
+from ...formats.row_columns import stored_columns
 from ..duckdb.database import Database
 from ..duckdb.text import commas, literal
 from ..duckdb.types import INTEGERS, DataType, to_duck
-from .conversion import float_json, float_text, is_nested
+from .conversion import is_nested
 from .input_formats import Blocks, Columns, Parquet, Raw
+from .number_texts import float_json, float_text
 
+# The DuckDB type of each kind of column that arrives as an array.
 _NUMBERS = {
     'boolean': 'BOOLEAN',
     'int32': 'INTEGER',
@@ -45,41 +52,61 @@ class ColumnBlocks(Parquet):
 
     @staticmethod
     def framed(block: bytes, count: int) -> bytes:
+        """Puts the number of rows before a block."""
         return count.to_bytes(_PREFIX_BYTES, 'little') + block
 
     def read(self, database: Database, framed: Blocks, wanted: Columns) -> Raw:
-        blocks = []
-        for count, stored in map(_opened, framed):
-            blocks.append((count, [stored[name] for name in wanted]))
-        total = sum(count for count, _ in blocks)
-        numbers: dict[str, tuple[str, bytes]] = {}
-        texts: list[memoryview] = []
-        selected: list[str] = []
+        counts = [int.from_bytes(block[:_PREFIX_BYTES], 'little') for block in framed]
+        blocks = [stored_columns(memoryview(block)[_PREFIX_BYTES:]) for block in framed]
+        table = _JoinedColumns(sum(counts))
         values = []
         typed = set()
-        for n, (kind, data_type) in enumerate(zip(self.kinds, wanted.values())):
+        for n, (kind, (name, data_type)) in enumerate(zip(self.kinds, wanted.items())):
             value = f'v{n}'
-            parts = [columns[n].data for _, columns in blocks]
+            parts = [block[name] for block in blocks]
             if kind in _NUMBERS:
-                numbers[value] = _NUMBERS[kind], b''.join(parts)
+                table.add_array(value, _NUMBERS[kind], b''.join(part.data for part in parts))
             else:
-                selected.append(f'unnest(lines[{len(selected) * total + 1}:{(len(selected) + 1) * total}]) AS {value}')
-                texts += parts
-            if any(columns[n].nulls for _, columns in blocks):
-                numbers[f'null{n}'] = 'BOOLEAN', b''.join(columns[n].nulls or bytes(count) for count, columns in blocks)
+                table.add_lines(value, [part.data for part in parts])
+            if any(part.nulls for part in parts):
+                flags = b''.join(part.nulls or bytes(count) for part, count in zip(parts, counts))
+                table.add_array(f'null{n}', 'BOOLEAN', flags)
                 value = f'CASE WHEN NOT null{n} THEN {value} END'
             if _NUMBERS.get(kind) == to_duck(data_type):
                 typed.add(n)
-            values.append(value if n in typed else _as_text(value, kind, data_type))
+            else:
+                value = _as_text(value, kind, data_type)
+            values.append(value)
+        return Raw(table.load(database), values, frozenset(typed))
+
+
+class _JoinedColumns:
+    """Collects columns of `count` values each, and makes one FROM clause of them."""
+
+    def __init__(self, count: int) -> None:
+        self._count = count
+        self._arrays: dict[str, tuple[str, bytes]] = {}
+        self._texts: list[memoryview] = []  # the lines of all text columns, one column after the other
+        self._slices: list[str] = []  # for each text column, SQL that selects its lines
+
+    def add_array(self, name: str, duck_type: str, data: bytes) -> None:
+        self._arrays[name] = duck_type, data
+
+    def add_lines(self, name: str, parts: list[memoryview]) -> None:
+        earlier_lines = len(self._slices) * self._count
+        self._slices.append(f'unnest(lines[{earlier_lines + 1}:{earlier_lines + self._count}]) AS {name}')
+        self._texts += parts
+
+    def load(self, database: Database) -> str:
         tables = []
-        if numbers:
-            database.load_columns('numbers', numbers, total)
+        if self._arrays:
+            database.load_columns('numbers', self._arrays, self._count)
             tables.append('numbers')
-        if texts:
-            database.input.write(*texts)
+        if self._texts:
+            database.input.write(*self._texts)
             lines = f'SELECT string_split(content, chr(10)) AS lines FROM read_text({literal(database.input.path)})'
-            tables.append(f'(SELECT {commas(selected)} FROM ({lines}))')
-        return Raw(' POSITIONAL JOIN '.join(tables) or f'range({total})', values, frozenset(typed))
+            tables.append(f'(SELECT {commas(self._slices)} FROM ({lines}))')
+        return ' POSITIONAL JOIN '.join(tables) or f'range({self._count})'
 
 
 def _is_simple(lines: bytes, duck: str) -> bool:
@@ -88,14 +115,15 @@ def _is_simple(lines: bytes, duck: str) -> bool:
 
 
 def _as_text(value: str, kind: str, data_type: DataType) -> str:
-    """As in JSON Lines, where a single-precision number has the digits of its double."""
+    """Spells a value as it would be in JSON Lines, where a single-precision number has the digits of its double."""
     if kind in ('float', 'double') and data_type[0] == 'string':
         return float_text(value)
     if kind in ('float', 'double') and data_type[0] == 'json':
         return float_json(value)
-    text = f"({value}::JSON->>'$')" if kind == 'json' else f'{value}{"::DOUBLE" * (kind == "float")}::VARCHAR'
+    if kind == 'json':
+        text = f"({value}::JSON->>'$')"
+    elif kind == 'float':
+        text = f'{value}::DOUBLE::VARCHAR'
+    else:
+        text = f'{value}::VARCHAR'
     return text if data_type[0] in ('string', 'binary') else f"nullif({text}, '')"
-
-
-def _opened(framed: bytes) -> tuple[int, Mapping[str, StoredColumn]]:
-    return int.from_bytes(framed[:_PREFIX_BYTES], 'little'), stored_columns(memoryview(framed)[_PREFIX_BYTES:])

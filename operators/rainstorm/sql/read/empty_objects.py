@@ -1,7 +1,8 @@
 """Gives an object the members that the query names, if the sample has only `{}` or null in its place.
 
-As `JSON`, their values would be compared as text. They are empty members instead, which take the type of their first
-values (`empty_columns.py`), and the spelling too, because SQL ignores case.
+Suppose that `user` is always `{}` in the first rows, and the query has `WHERE user.age > 9`. Read as JSON, ages would
+be compared as text. So `user` becomes a struct with the empty member `age`. That member later takes the type of its
+first values (`empty_columns.py`), and their spelling of its name too, because SQL ignores case.
 """
 
 from __future__ import annotations
@@ -19,12 +20,15 @@ from ..duckdb.types import DataType
 from ..script.script import read_script
 from .conversion import Path
 from .empty_columns import NULL
-from .inference import NESTING_MAX
+from .json_types import NESTING_MAX
 from .members import PATH_SEPARATOR, paths_to, with_members
 
 
 def named_objects(sample: bytes, columns: Mapping[str, str], empty: Sequence[str], sql: str) -> dict[Path, DataType]:
-    """The type at each such path. `columns` are inferred from the JSON Lines in `sample`, which are null at `empty`."""
+    """The struct type for each path that is empty in the sample, and whose members the query `sql` names.
+
+    `columns` were inferred from the JSON Lines in `sample`. `empty` has the paths at which all of those are null.
+    """
     paths = [tuple(joined.split(PATH_SEPARATOR)) for joined in empty]
     for name, kind in columns.items():
         paths.extend(paths_to(parse_type(kind), 'json', (name,)))
@@ -93,7 +97,7 @@ def _rows(sample: bytes) -> list[Any]:
 
 
 def _values_at(values: list[Any], kind: DataType, path: Path) -> tuple[list[Any] | None, bool]:
-    """Those that are not null, and whether they are the items of lists. None for the values of a map."""
+    """Returns the values at a path without nulls, and whether they are list items. Inside a map, they are None."""
     is_listed = False
     while kind[0] in ('struct', 'list'):
         is_listed = kind[0] == 'list'
@@ -128,12 +132,14 @@ class _Names:
         # An alias may stand for another alias.
         while implied := _implied_accesses(accesses, aliases):
             accesses += implied
+        # For each object, maps the lower-case name of a member to its first spelling in the query.
         self.members: dict[str, dict[str, str]] = {}
         for owner, member in accesses:
             self.members.setdefault(owner, {}).setdefault(member.lower(), member)
         self._lists = {member_name(node) for node in nodes if _takes_items(node)}
 
     def type_of(self, name: str, may_be_list: bool = True, owners: tuple[str, ...] = ()) -> DataType:
+        """A struct with the members that the query names, or a list of such structs if it indexes the object."""
         if name not in self.members or name in owners or len(owners) >= NESTING_MAX:
             return NULL
         members = self.members[name].items()
@@ -142,7 +148,7 @@ class _Names:
 
 
 def _implied_accesses(accesses: list[tuple[str, str]], aliases: set[tuple[str, str]]) -> list[tuple[str, str]]:
-    """Those that are not yet among `accesses`: with `o AS p`, the access `p.x` implies `o.x`."""
+    """The further accesses that aliases imply: with `o AS p`, the access `p.x` implies `o.x`."""
     implied = set()
     for alias, name in aliases:
         for owner, member in accesses:

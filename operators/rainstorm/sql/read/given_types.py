@@ -1,6 +1,7 @@
-"""Corrects the types that JSON suggests by those of the Python values that it was written from.
+"""Corrects the types that were inferred from JSON, using the Python values from which the JSON was written.
 
-A *given* type has only the members whose JSON hides their type (`runtime/query/python_values.py`):
+Rows from a Python step reach DuckDB as JSON, in which `Decimal('1.50')` looks like a double. So each batch comes with a
+*given* type: a struct of just the members whose JSON hides their type (`runtime/query/python_values.py`).
 
 | Python | Given | Column |
 |---|---|---|
@@ -39,11 +40,12 @@ def merged_given(left: DataType, right: DataType) -> DataType:
     if left[0] == right[0] == 'list':
         return 'list', merged_given(left[1], right[1])
     if left[0] == right[0] == 'decimal':
-        return max(left, right)
-    return right if right in (DOUBLE, BYTES) else left
+        return max(left, right)  # the one with more decimal places
+    return right if right in (DOUBLE, BYTES) else left  # these also hold decimals and text bytes
 
 
 def with_given(inferred: DataType, given: DataType) -> DataType:
+    """The inferred type, with each member corrected as in the table above."""
     return _combined(inferred, given, _corrected)
 
 
@@ -58,10 +60,13 @@ def rounds_given(column: DataType, given: DataType) -> bool:
 
 def given_replacement(narrow: DataType, given: DataType) -> DataType | None:
     """The type to try first for a scalar column that these values do not fit."""
-    wider = with_given(DOUBLE, given)
-    if not is_number(narrow) or narrow == DOUBLE or not (is_number(given) or given == SECONDS):
+    can_be_exact = is_number(narrow) and narrow != DOUBLE
+    are_values_numbers = is_number(given) or given == SECONDS
+    if not (can_be_exact and are_values_numbers):
         return None
-    return None if narrow[0] == wider[0] == 'decimal' and wider[2] <= narrow[2] else wider
+    wider = with_given(DOUBLE, given)
+    has_enough_places = narrow[0] == wider[0] == 'decimal' and wider[2] <= narrow[2]
+    return None if has_enough_places else wider
 
 
 def _corrected(inferred: DataType, given: DataType) -> DataType:
@@ -73,10 +78,14 @@ def _corrected(inferred: DataType, given: DataType) -> DataType:
 
 
 def _combined(own: DataType, given: DataType, combine: Callable[[DataType, DataType], DataType]) -> DataType:
-    if (own[0], given[0]) == ('struct', 'struct'):
+    """Walks both types together, and replaces each innermost member of `own` with what `combine` returns for it."""
+    shapes = own[0], given[0]
+    if shapes == ('struct', 'struct'):
         return 'struct', {name: _combined(kind, given_member(given, name), combine) for name, kind in own[1].items()}
-    if (own[0], given[0]) == ('map', 'struct'):
-        return *own[:2], _combined(own[2], reduce(merged_given, given[1].values(), NOT_GIVEN), combine)
-    if (own[0], given[0]) == ('list', 'list'):
+    if shapes == ('map', 'struct'):
+        _, key, item = own
+        given_item = reduce(merged_given, given[1].values(), NOT_GIVEN)
+        return 'map', key, _combined(item, given_item, combine)
+    if shapes == ('list', 'list'):
         return 'list', _combined(own[1], given[1], combine)
     return combine(own, given)

@@ -1,6 +1,9 @@
-"""The formats of a batch, and queries that read its raw values from the database's file.
+"""The formats in which a batch of rows can arrive: CSV, PostgreSQL's COPY text, JSON Lines, changes and Parquet.
 
-DuckDB reads a batch strictly. If it refuses one, `repair` finds the malformed rows in Python, and leaves them out.
+Each format's `read` writes the batch to the database's input file, and returns a `Raw`: SQL that gives the wanted
+columns as unconverted text or JSON. `typed_rows.py` builds the conversion to the column types around it.
+
+DuckDB refuses a whole batch if one row is malformed. A text format's `repair` then finds such rows in Python.
 """
 
 from __future__ import annotations
@@ -21,9 +24,11 @@ from ..duckdb.database import Database
 from ..duckdb.text import commas, distinct_names, identifier, json_pointer, literal, text_variable
 from ..duckdb.types import DataType, parse_duck, to_duck
 from ..plan import Input
-from .conversion import is_nested, scalars_of, with_decimal_point
+from .conversion import is_nested, scalars_of
+from .json_fields import columns_argument, stays_json, struct_type, written_text
 from .json_lines import check_object, parse_line
-from .long_numbers import mark_lines, shows_rounding, unmarked
+from .long_numbers import mark_lines, shows_rounding
+from .number_texts import with_decimal_point
 from .plain_values import is_bare
 from .results import json_text
 
@@ -83,10 +88,15 @@ class Csv:
         options += ", new_line = '\\n'"  # DuckDB would take the first line break, even one in quotes
         options += ', allow_quoted_nulls = false' if self.empty_strings else ''
         table = _read_csv(database, blocks, fields, options, may_split)
-        # Each file of a folder may need its own statement, and planning a conversion takes milliseconds.
-        values = [self._field(name) for name in wanted]
-        absent = frozenset(n for n, value in enumerate(values) if value is None)
-        return Raw(table, [value or f'NULL::{to_duck(kind)}' for value, kind in zip(values, wanted.values())], absent)
+        values = []
+        typed = set()
+        for position, (name, data_type) in enumerate(wanted.items()):
+            value = self._field(name)
+            if value is None:  # a typed null saves planning a conversion, perhaps for each file of a folder
+                value = f'NULL::{to_duck(data_type)}'
+                typed.add(position)
+            values.append(value)
+        return Raw(table, values, frozenset(typed))
 
     def _field(self, name: str) -> str | None:
         if name not in self.columns:
@@ -164,28 +174,26 @@ class CopyText:
 class JsonLines:
     """One object on each line. A value of any type may be given as a string."""
 
-    is_empty_null: bool = False
+    is_empty_null: bool = False  # true for rows that come from CSV
     empty_strings: frozenset[str] = frozenset()  # the columns to which `is_empty_null` does not apply
     # The columns in which a number or boolean differs from the same in quotes. A strict read keeps those quotes.
     plain: frozenset[str] = frozenset()
 
     def read(self, database: Database, blocks: Blocks, wanted: Columns, is_strict: bool = False) -> Raw:
         """With `is_strict`, the caller refuses rows of nulls, and values that may have been rounded."""
-        if not (is_strict and wanted) and any(b'\nnull' in block or block.startswith(b'null') for block in blocks):
+        caller_refuses_nulls = is_strict and wanted
+        if not caller_refuses_nulls and any(b'\nnull' in block or block.startswith(b'null') for block in blocks):
             blocks = [b'[]']  # DuckDB would read a row of nulls. This makes it fail, so that `repair` is asked.
         structs = self._structs(wanted) if is_strict else {}
-        exact = {}
-        for name, kind in wanted.items():
-            scalars = structs[name].values() if name in structs else [kind]
-            if not (is_strict and all(map(shows_rounding, scalars))):
-                exact[name] = kind
-        marked = [mark_lines(block, exact, keeps_spelling=not is_strict) for block in blocks]
+        # DuckDB would round long numbers, so they are marked as strings (`long_numbers.py`).
+        protected = _hiding_rounding(wanted, structs) if is_strict else wanted
+        marked = [mark_lines(block, protected, keeps_spelling=not is_strict) for block in blocks]
         # A power of two, so that batches of about the same size have the same statement.
         size = max(2 << database.write_lines(marked, 2 * PART_BYTES).bit_length(), _BUFFER_BYTES_MIN)
         arguments, fields = self._layout(wanted)
         if structs:
-            struct_types = {name: _struct_type(wanted[name], name in self.plain) for name in structs}
-            arguments = _columns_argument({**self._columns(wanted), **struct_types})
+            struct_types = {name: struct_type(wanted[name], name in self.plain) for name in structs}
+            arguments = columns_argument({**self._columns(wanted), **struct_types})
         table = (
             f"read_json({database.lines}, {arguments}, format = 'newline_delimited', "
             f'maximum_object_size = {size}) AS raw'
@@ -194,7 +202,7 @@ class JsonLines:
         values = []
         for field, (name, kind) in zip(fields, wanted.items()):
             if name in structs or name in self.empty_strings:
-                values.append(_texts(field, kind, is_marked, keeps_quotes=name in self.plain))
+                values.append(written_text(field, kind, is_marked, keeps_quotes=name in self.plain))
             else:
                 values.append(self._column(name, field, kind, is_marked, is_strict))
         positions = frozenset(n for n, name in enumerate(wanted) if name in structs)
@@ -205,13 +213,12 @@ class JsonLines:
 
         `from_json` converts values as `read_json` does, but it overlooks repeated fields and values of the wrong shape.
         """
-        if not wanted or distinct_names(wanted) != list(wanted) or self._structs(wanted) or self.empty_strings:
+        if not wanted or not _has_valid_names(wanted) or self._structs(wanted) or self.empty_strings:
             return None
         data = b''.join(blocks)
         if any(isinstance(row, ValueError) for row in self.repair(data, wanted)):
             return None
-        exact = {name: kind for name, kind in wanted.items() if not shows_rounding(kind)}
-        marked = mark_lines(data, exact, keeps_spelling=False)
+        marked = mark_lines(data, _hiding_rounding(wanted, {}), keeps_spelling=False)
         is_marked = marked is not data
         lines = [line for line in marked.split(b'\n') if line.strip()]
         rows = text_variable(f'[{b",".join(lines).decode()}]')
@@ -223,18 +230,20 @@ class JsonLines:
 
     def _columns(self, wanted: Columns) -> dict[str, str]:
         """The fields of a line, each with the type as which it is read."""
-        return {name: 'JSON' if _stays_json(kind, name in self.plain) else 'VARCHAR' for name, kind in wanted.items()}
+        return {name: 'JSON' if stays_json(kind, name in self.plain) else 'VARCHAR' for name, kind in wanted.items()}
 
     def _column(self, name: str, field: str, data_type: DataType, is_marked: bool, is_strict: bool) -> str:
+        """The raw value of a column. A strict read keeps the quotes of "1" in a `plain` column, so that it fails."""
         if not (name in self.plain and is_bare(data_type)):
             return self.value(field, data_type, is_marked)
         if is_strict:
-            return f"""nullif({_texts(field, data_type, is_marked, keeps_quotes=True)}, '""')"""
-        return self.value(field, ('double',), is_marked)  # which is read as JSON too
+            return f"""nullif({written_text(field, data_type, is_marked, keeps_quotes=True)}, '""')"""
+        return self.value(field, ('double',), is_marked)  # the field was read as JSON, as a double is
 
     def _structs(self, wanted: Columns) -> dict[str, dict[str, DataType]]:
         """The scalars of each column that can be read as a struct. As JSON, its text would be parsed twice more."""
-        if self != JsonLines(plain=self.plain) or distinct_names(wanted) != list(wanted):
+        is_ordinary_json = self == JsonLines(plain=self.plain)  # neither changes nor rows from CSV
+        if not (is_ordinary_json and _has_valid_names(wanted)):
             return {}
         structs = {}
         for name, kind in wanted.items():
@@ -244,26 +253,26 @@ class JsonLines:
 
     def _layout(self, wanted: Columns) -> tuple[str, list[str]]:
         """The arguments of `read_json`, and an expression for each field."""
-        if distinct_names(wanted) == list(wanted):
-            return _columns_argument(self._columns(wanted)), [f'raw.{identifier(name)}' for name in wanted]
-        # Slower, but DuckDB has no columns whose names are empty or differ only in case.
+        if _has_valid_names(wanted):
+            return columns_argument(self._columns(wanted)), [f'raw.{identifier(name)}' for name in wanted]
+        # Otherwise the whole line is read as one value and taken apart, which is slower.
         line = "CASE WHEN json_type(raw.line) = 'OBJECT' THEN raw.line ELSE error('not an object') END"
         fields = []
         for name, kind in wanted.items():
             member = f'json_extract({line}, {json_pointer(name)})'
-            fields.append(f"nullif({member}, 'null')" if _stays_json(kind, name in self.plain) else f"({member}->>'$')")
+            fields.append(f"nullif({member}, 'null')" if stays_json(kind, name in self.plain) else f"({member}->>'$')")
         return "columns = {'line': 'JSON'}, records = false", fields
 
     def value(self, field: str, data_type: DataType, is_marked: bool) -> str:
-        if is_nested(data_type):
-            is_text = f"json_type({field}) = 'VARCHAR'"
-            return (
-                f"CASE WHEN {is_text} THEN nullif({field}->>'$', '') ELSE {field}::VARCHAR END"
-                if self.is_empty_null
-                else field
-            )
-        field = _texts(field, data_type, is_marked)
-        return f"nullif({field}, '')" if self.is_empty_null or data_type[0] not in ('string', 'binary') else field
+        """The raw value in a field: text without quotes for a scalar, and otherwise JSON."""
+        if not is_nested(data_type):
+            text = written_text(field, data_type, is_marked)
+            may_be_empty = data_type[0] in ('string', 'binary') and not self.is_empty_null
+            return text if may_be_empty else f"nullif({text}, '')"
+        if not self.is_empty_null:
+            return field
+        # A row from CSV has its nested values as JSON inside a string.
+        return f"CASE WHEN json_type({field}) = 'VARCHAR' THEN nullif({field}->>'$', '') ELSE {field}::VARCHAR END"
 
     def repair(self, data: bytes, wanted: Collection[str]) -> Iterator[Repaired]:
         for line in data.split(b'\n'):
@@ -298,7 +307,7 @@ class Changes(JsonLines):
         return self._column(name, self.old_field(name), data_type, is_marked, is_strict=False)
 
     def _layout(self, wanted: Columns) -> tuple[str, list[str]]:
-        return _columns_argument(self._columns(wanted)), [f'raw."after".{identifier(name)}' for name in wanted]
+        return columns_argument(self._columns(wanted)), [f'raw."after".{identifier(name)}' for name in wanted]
 
     def _check_shape(self, value: Any, wanted: Collection[str]) -> None:
         check_object(value, ('op', 'before', 'after', 'unchanged'))
@@ -368,11 +377,6 @@ def _cores() -> int:
     return len(os.sched_getaffinity(0)) if hasattr(os, 'sched_getaffinity') else os.cpu_count() or 1
 
 
-def _columns_argument(fields: Mapping[str, str]) -> str:
-    listed = commas(f'{literal(name)}: {literal(kind)}' for name, kind in (fields or {'_': 'JSON'}).items())
-    return f'columns = {{{listed}}}, records = true'
-
-
 def _read_csv(database: Database, blocks: Blocks, columns: str, options: str, may_split: bool) -> str:
     """Puts the blocks into the database's input file, and returns the table that reads it."""
     database.input.write(*blocks)
@@ -385,7 +389,7 @@ def _read_csv(database: Database, blocks: Blocks, columns: str, options: str, ma
 
 
 def _without_escapes(cell: str) -> str:
-    """PostgreSQL's text has no NUL, so that can stand for a backslash meanwhile."""
+    """Decodes COPY's backslash escapes. Its text has no NUL, so that stands in for a real backslash meanwhile."""
     text = rf"replace({cell}, '\\', chr(0))"
     for letter, character in ESCAPES.items():
         text = f"replace({text}, '\\{letter}', chr({ord(character)}))"
@@ -393,7 +397,10 @@ def _without_escapes(cell: str) -> str:
 
 
 def _part_bytes(blocks: Blocks) -> int | None:
-    """A size of which each line takes less than half, or None if the batch would then have a single part."""
+    """The size of the parts in which threads read a CSV batch. None if there would be only one.
+
+    Each line must take less than half of a part. That holds if every quarter of a part has a line break.
+    """
     step = PART_BYTES // 4
     size = size_of(blocks)
     while 4 * step < size:
@@ -407,28 +414,16 @@ def _has_newline_every(step: int, block: bytes) -> bool:
     return all(block.find(b'\n', at, at + step) >= 0 for at in range(0, len(block) - step, step))
 
 
-def _stays_json(data_type: DataType, is_plain: bool = False) -> bool:
-    """Whether a field is read as JSON. DuckDB's JSON writer prints a fraction several times faster than its cast."""
-    return is_nested(data_type) or data_type[0] in ('float', 'double', 'decimal') or (is_plain and is_bare(data_type))
+def _hiding_rounding(wanted: Columns, structs: Mapping[str, Columns]) -> Columns:
+    """The columns in which a strict query could not tell that DuckDB has rounded a number."""
+    columns = {}
+    for name, kind in wanted.items():
+        scalars = structs[name].values() if name in structs else [kind]
+        if not all(map(shows_rounding, scalars)):
+            columns[name] = kind
+    return columns
 
 
-def _struct_type(data_type: DataType, is_plain: bool) -> str:
-    if data_type[0] != 'struct':
-        return 'JSON' if _stays_json(data_type, is_plain) else 'VARCHAR'
-    members = (f'{identifier(name)} {_struct_type(kind, is_plain)}' for name, kind in data_type[1].items())
-    return f'STRUCT({commas(members)})'
-
-
-def _texts(field: str, data_type: DataType, is_marked: bool, keeps_quotes: bool = False) -> str:
-    """A scalar as it was written, or a struct of such texts."""
-    if data_type[0] == 'struct':
-        members = []
-        for name, kind in data_type[1].items():
-            text = _texts(f'{field}.{identifier(name)}', kind, is_marked, keeps_quotes)
-            members.append(f'{identifier(name)} := {text}')
-        return f'CASE WHEN {field} IS NOT NULL THEN struct_pack({commas(members)}) END'
-    if keeps_quotes and is_bare(data_type):
-        field = f'{field}::VARCHAR'
-    elif _stays_json(data_type):
-        field = f"CASE WHEN starts_with({field}, '\"') THEN {field}->>'$' ELSE {field}::VARCHAR END"
-    return unmarked(field) if is_marked else field
+def _has_valid_names(wanted: Columns) -> bool:
+    """DuckDB has no columns whose names are empty or differ only in case."""
+    return distinct_names(wanted) == list(wanted)

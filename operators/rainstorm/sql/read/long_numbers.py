@@ -1,7 +1,10 @@
-"""Protects long numbers from DuckDB's JSON parser, which reads those with a point or an exponent as doubles.
+"""Protects numbers from DuckDB's JSON parser, which reads every number with a point or an exponent as a double.
 
-A number that is read as text also needs protection if a double is spelled in another way, as with 1.50, 1e3 and -0.
-Such a number travels as a string that begins with `_MARK`, until it is converted to its type.
+That would round 12345678901234567.89 in a decimal column, and turn 1.50 into 1.5 in a text column. So such a number is
+*marked* before parsing: `{"price": 1.50}` becomes `{"price": "<mark>1.50"}`. The mark is removed when the value is
+converted to its type.
+
+`mark_lines` marks the bytes of a batch in Python. The functions after it build SQL that adds or removes marks.
 """
 
 from __future__ import annotations
@@ -20,15 +23,25 @@ VERBATIM = _MARK + '='
 # JSON's null in a list, map or struct travels like a number.
 INNER_NULL = f'"{_MARK}null"'
 _MARKED = rf'{_MARK}([-+\d.eE]+|null)'
-# A double keeps any 15 digits.
+# A double keeps any 15 digits, so only a longer number can be rounded.
+_LONG_DIGITS = 16
 _LONG = r'-?(?:\d[\d.]{16,}(?:[eE][+-]?\d+)?|\d{16}[eE][+-]?\d+)'
+# How DuckDB prints a double: 1.5 or 1e+21.
 _PRINTED_DOUBLE = r'-?\d+(\.\d+|(\.\d+)?e[+-]?\d+)'
+# Numbers that it would print differently: 1.50, 1e3, 0.00001 and -0.
 _RESPELLED = r'-?(?:\d+\.\d+0|[\d.]+[eE][+-]?\d+|0\.0000\d+)|-0'
+# The tokens of JSON.
 _NUMBER = r'-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?'
+_STRING = r'"(?:[^"\\]|\\.)*"'
+# Matches the pattern in the place of %s if it is a whole value of an object or array.
 _VALUE = r'(?<=[:,\[])\s*(%s)(?=\s*[,\]}])'
-_ZEROS = bytes.maketrans(b'123456789E', b'000000000e')
-_ZEROS_AND_POINTS = bytes.maketrans(b'.e', b'00')
+# With every digit turned into 0, a plain search for zeros finds long numbers much faster than a regular expression.
+_ZEROS_FOR_DIGITS = bytes.maketrans(b'123456789E', b'000000000e')
+_ZEROS_FOR_POINT_AND_E = bytes.maketrans(b'.e', b'00')
 _ZEROS_FOR_DIGITS_AND_POINTS = bytes.maketrans(b'123456789.', b'0000000000')
+_SPACES_AND_SIGN = b' \t\r-'
+# A long number has half of its digits on one side of the point, or all of them before the exponent.
+_LONG_SHAPES = (b'00000000.', b'.00000000', b'0' * _LONG_DIGITS + b'e')
 _NEVER_EXACT = ('float', 'double', 'boolean', 'null')
 
 
@@ -52,6 +65,7 @@ def may_be_rounded_text(text: str) -> str:
     """A condition for text that DuckDB may have made from a double or -0, or from an array or object with one."""
     is_double = rf"regexp_full_match({text}, '{_PRINTED_DOUBLE}')"
     has_double = rf"regexp_matches({text}, '[\[:,](0|{_PRINTED_DOUBLE})[\]}},]')"
+    # Text that begins with a digit or a minus sign sorts before ':'.
     return (
         f"CASE WHEN {text} = '0' THEN true "
         f"WHEN {text} < ':' THEN (contains({text}, '.') OR contains({text}, 'e')) AND {is_double} "
@@ -68,6 +82,7 @@ def mark_lines(data: bytes, wanted: Mapping[str, DataType], keeps_spelling: bool
     if not (is_text or _may_be_rounded(data, wanted)):
         return data
     numbers = f'{_LONG}|{_RESPELLED}' if is_text else _LONG
+    # Without escaped quotes, a match is outside all strings if an even number of quotes precedes it.
     data = data.replace(b'\\\\', b'\\u005c').replace(b'\\"', b'\\u0022')
     parts = []
     start = 0
@@ -76,31 +91,33 @@ def mark_lines(data: bytes, wanted: Mapping[str, DataType], keeps_spelling: bool
     for found in re.finditer((_VALUE % numbers).encode(), data):
         quotes = quotes + data.count(b'"', counted, found.start())
         counted = found.start()
-        if quotes % 2 == 0 and _is_number(found[1]):
+        if quotes % 2 == 0 and _is_read_as_double(found[1]):
             parts += [data[start : found.start(1)], b'"%b%b"' % (_MARK.encode(), found[1])]
             start = found.end()
     return b''.join([*parts, data[start:]])
 
 
-def _is_number(text: bytes) -> bool:
-    """Other integers are read exactly, and a malformed number must stay malformed."""
+def _is_read_as_double(text: bytes) -> bool:
+    """True for -0 and for valid JSON numbers with a point or exponent. A malformed number must stay malformed."""
     return re.fullmatch(rb'-0|-?(0|[1-9]\d*)(?=[.eE])(\.\d+)?([eE][+-]?\d+)?', text) is not None
 
 
 def _may_be_rounded(data: bytes, wanted: Mapping[str, DataType]) -> bool:
-    """A quick test, because long numbers are common in fields that are doubles anyway."""
+    """A quick test for a long number in a field that must be exact. Long numbers are common in other fields."""
     fields = _exact_fields(wanted)
-    if not fields or b'0' * 16 not in data.translate(_ZEROS_FOR_DIGITS_AND_POINTS):
+    if not fields or b'0' * _LONG_DIGITS not in data.translate(_ZEROS_FOR_DIGITS_AND_POINTS):
         return False
-    shape = data.translate(_ZEROS, b' \t\r-')
-    if not any(digits in shape for digits in (b'00000000.', b'.00000000', b'0' * 16 + b'e')):
+    shape = data.translate(_ZEROS_FOR_DIGITS, _SPACES_AND_SIGN)
+    if not any(long_shape in shape for long_shape in _LONG_SHAPES):
         return False
     if None in fields:
         return True
-    shape = shape.translate(_ZEROS_AND_POINTS)
+    # The batch has a long number. It matters only after the name of an exact field, or nested below that name.
+    shape = shape.translate(_ZEROS_FOR_POINT_AND_E)
+    value_starts = (b':' + b'0' * (_LONG_DIGITS + 1), b':[', b':{')
     for spelling in _spellings(fields):
-        name = spelling.translate(_ZEROS, b' \t\r-').translate(_ZEROS_AND_POINTS)
-        if any(name + start in shape for start in (b':' + b'0' * 17, b':[', b':{')):
+        name = spelling.translate(_ZEROS_FOR_DIGITS, _SPACES_AND_SIGN).translate(_ZEROS_FOR_POINT_AND_E)
+        if any(name + start in shape for start in value_starts):
             return True
     return False
 
@@ -133,7 +150,7 @@ def _text_fields(name: str, data_type: DataType) -> Iterator[str]:
 
 
 def _exact_fields(fields: Mapping[str, DataType]) -> set[str | None]:
-    """The names that directly precede such numbers. None stands for numbers without a known name."""
+    """The names of the fields whose numbers must be exact. None stands for the items of lists, maps and JSON."""
     found: set[str | None] = set()
     for name, data_type in fields.items():
         if data_type[0] == 'struct' and data_type[1]:
@@ -145,7 +162,8 @@ def _exact_fields(fields: Mapping[str, DataType]) -> set[str | None]:
 
 def marked_json(text: str) -> str:
     """An expression for JSON text with its numbers marked, if one needs that. Valid JSON has no chr(1)."""
-    tokens = rf"""regexp_replace({text}, '("(?:[^"\\]|\\.)*")|({_NUMBER})', '\1' || chr(1) || '\2' || chr(2), 'g')"""
+    # Each number is put between chr(1) and chr(2). A string is followed by an empty pair, which is then removed.
+    tokens = rf"""regexp_replace({text}, '({_STRING})|({_NUMBER})', '\1' || chr(1) || '\2' || chr(2), 'g')"""
     marked = f"""replace(replace(replace({tokens}, chr(1) || chr(2), ''), chr(1), '"{_MARK}'), chr(2), '"')"""
     return f'CASE WHEN {has_fragile_number(text)} THEN {marked} ELSE {text} END'
 
@@ -172,7 +190,11 @@ def shown_value(raw: str) -> str:
 
 
 def unmarked_json(text: str) -> str:
-    """Short numbers are spelled as DuckDB does, because it depends on the rest of a batch whether they are marked."""
+    """An expression for the value of a JSON column, without marks.
+
+    Whether a short number is marked depends on the rest of its batch. So a value without a long number is parsed again,
+    which gives it the spelling that it would have had without marks.
+    """
     restored = written_json(text)
     is_long = rf"regexp_matches({text}, '[\d.]{{16}}')"
     return (
@@ -189,4 +211,4 @@ def verbatim_json(raw: str, otherwise: str) -> str:
 
 def minified(text: str) -> str:
     """An expression for JSON text without white space between its tokens, and without trailing commas."""
-    return rf"""regexp_replace({text}, '("(?:[^"\\]|\\.)*")|\s+|,\s*([\]}}])', '\1\2', 'g')"""
+    return rf"""regexp_replace({text}, '({_STRING})|\s+|,\s*([\]}}])', '\1\2', 'g')"""

@@ -1,4 +1,8 @@
-"""Tells JSON objects whose keys are data, such as product codes, from objects whose keys name fields."""
+"""Tells JSON objects whose keys are data, such as product codes, from objects whose keys name fields.
+
+`{"name": "Ann", "age": 31}` should become a struct, with a field for each key. `{"p17": 2}` and `{"p903": 1}` should
+become maps, because later rows will have other keys. The main evidence is how often the objects repeat their keys.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""The members of nested values. A path names the column and the fields down to a member; lists and maps add nothing."""
+"""Finds and replaces the members of nested types and values.
+
+A *path* names a column and the struct fields down to a member. Lists and maps add nothing to it: in the row `{"order":
+{"items": [{"sku": "a"}]}}`, the path of "a" is `('order', 'items', 'sku')`.
+
+A nested type is `('struct', {name: member})`, `('list', item)` or `('map', key, item)`.
+"""
 
 from __future__ import annotations
 

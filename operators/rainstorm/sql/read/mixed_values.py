@@ -1,7 +1,12 @@
-"""Finds types for a column or member whose values are of several kinds, such as numbers and the word ERR.
+"""Finds types for a column or member whose values are of several kinds, such as temperatures and the word ERR.
 
-Only text or JSON holds them all. If the query accepts neither, the place gets the type that reads the most values, and
-the rows with the others are rejected. `narrowings` applies that rule to the sample, and `UsableTypes` to a batch.
+Only text or JSON holds them all, but a query with `avg(temp)` accepts neither. The column then gets the type that reads
+the most values, and the rows with the other values, the *misfits*, are rejected.
+
+- `narrowings` lists the types that could replace text or JSON in the sample.
+- `UsableTypes` widens a type for a later batch, but only as far as the query accepts.
+
+A value is *plain* in a type if it has a spelling from which that type is inferred: 49 is, but +49 is *odd*.
 """
 
 from __future__ import annotations
@@ -82,7 +87,7 @@ def may_fit(text: str, data_type: DataType) -> bool:
 
 
 def narrowings(sample: str, columns: Mapping[str, str], is_csv: bool, spelling: Spelling) -> list[Narrowing]:
-    """Those for the inferred columns of some JSON Lines. One for an object precedes those for its members."""
+    """Lists the narrowings for the inferred columns of some JSON Lines. An object comes before its members."""
     rows = []
     for line in sample.split('\n'):
         with suppress(ValueError, RecursionError):  # the line fails again when the job reads it
@@ -116,6 +121,7 @@ class _SampledColumn:
             yield from self._as_shape(place, values, list)
 
     def _as_shape(self, place: Place, values: list[Any], shape: type) -> Iterator[Narrowing]:
+        """Narrows JSON to the type of only its objects, or only its arrays. `shape` is dict or list."""
         fitting = [value for value in values if isinstance(value, shape)]
         others = [value for value in values if not isinstance(value, shape)]
         if not (fitting and others):
@@ -134,29 +140,31 @@ class _SampledColumn:
         if self._name in self._spelling.get('ambiguous', ()):
             if self._database.rows(f'SELECT text FROM {table} WHERE {is_ambiguous("text")} LIMIT 1'):
                 return  # the user must say what 1.200 means
-        best: dict[str, tuple[int, Narrowing]] = {}
+        best: dict[str, Narrowing] = {}  # by family
+        misfit_counts: dict[str, int] = {}
         for kind in self._shown_types(table):
-            data_type = parse_type(kind)
-            misfits = _misfits(self._database, table, data_type, self._spelling)
+            misfits = _misfits(self._database, table, parse_type(kind), self._spelling)
             family = _family_of(kind)
-            if family not in best or len(misfits) < best[family][0]:
+            if family not in best or len(misfits) < misfit_counts[family]:
                 example = _example(misfits[0]) if misfits else ''
-                best[family] = len(misfits), Narrowing(self._name, place, kind, example)
+                best[family] = Narrowing(self._name, place, kind, example)
+                misfit_counts[family] = len(misfits)
         # Booleans come last, because sum() accepts them too.
-        for family in sorted(best, key=lambda family: (family == 'boolean', best[family][0])):
-            misfit_count, narrowing = best[family]
-            if misfit_count < len(values):
-                yield narrowing
+        for family in sorted(best, key=lambda family: (family == 'boolean', misfit_counts[family])):
+            if misfit_counts[family] < len(values):
+                yield best[family]
 
     def _shown_types(self, table: str) -> list[str]:
-        """Those in which some value is plain, the ones with the most such values first."""
+        """The types in which at least one value is plain, ordered from the most such values to the fewest."""
         patterns = {**TEXT_PATTERNS, **_TIMES}
         tests = []
         for kind, pattern in patterns.items():
             text = respelled('text', parse_type(kind), self._spelling)
-            counts = 'true' if self._is_csv or kind in _TIMES else 'NOT is_quoted'
+            # In JSON, "1" is a string and not a number, but times always have quotes.
+            is_eligible = 'true' if self._is_csv or kind in _TIMES else 'NOT is_quoted'
+            matches = f'regexp_full_match({text}, {literal(pattern)})'
             fits = f'TRY_CAST({text} AS {to_duck(parse_type(kind))}) IS NOT NULL'
-            tests.append(f'count(*) FILTER ({counts} AND regexp_full_match({text}, {literal(pattern)}) AND {fits})')
+            tests.append(f'count(*) FILTER ({is_eligible} AND {matches} AND {fits})')
         (found,) = self._database.rows(f'SELECT {commas(tests)} FROM {table}')
         plain_counts = {kind: count for kind, count in zip(patterns, found) if count}
         return sorted(plain_counts, key=lambda kind: -plain_counts[kind])
@@ -182,6 +190,7 @@ class UsableTypes:
         return self._accepts(with_type_at(self._column_type, place, member))
 
     def _widened(self, place: Place, data_type: DataType, values: list[Any], widen_scalar: _ScalarRule) -> DataType:
+        """Applies `widen_scalar` to each scalar member. A nested member with values of another shape becomes JSON."""
         if not values or data_type[0] in ('string', 'json', 'null'):
             return data_type
         shape = _SHAPES.get(data_type[0])
@@ -195,7 +204,7 @@ class UsableTypes:
         return wider
 
     def _plain_scalar(self, is_json: bool, place: Place, data_type: DataType, values: list[Any]) -> DataType:
-        """Where the query accepts no text, `+5` stays the number that the cast has made of it."""
+        """The accepted type that leaves the fewest odd values. If the query accepts no text, +5 stays a number."""
 
         def is_plain(value: Any, kind: DataType) -> bool:
             if not isinstance(value, str):
@@ -214,6 +223,7 @@ class UsableTypes:
         return best
 
     def _wider_scalar(self, place: Place, data_type: DataType, values: list[Any]) -> DataType:
+        """The accepted type that leaves the fewest misfits."""
         table = _table_of(self._database, values)
         best = data_type
         misfits = _misfits(self._database, table, data_type, {})
@@ -224,6 +234,7 @@ class UsableTypes:
             if len(left) < len(misfits):
                 best = candidate
                 misfits = left
+        # Where it is accepted, prefer the type that these values would have had in the sample.
         if best == ('time_ns',) and self._accepts_at(place, _TEXT):
             best = _TEXT
         has_nested = any(isinstance(value, (dict, list)) for value in values)

@@ -1,4 +1,8 @@
-"""Warns of fields that the sample lacked, if the results would have had them, as with `SELECT *`."""
+"""Finds the fields of a batch that the table's first rows lacked, and warns that the results lack them too.
+
+This matters only if the results would show such a field, as with `SELECT *`. To find that out, the compiler tries the
+query on a `widened` table. If the extra field shows, it puts the table's `known_fields` into the plan.
+"""
 
 from __future__ import annotations
 
@@ -20,21 +24,21 @@ _reported: set[str] = set()
 
 
 def known_fields(table: Table) -> dict[str, str]:
-    """A declared type may leave out fields on purpose, so it stands for any value."""
+    """The types to compare a batch with. A declared type may omit fields on purpose, so it counts as any JSON."""
     return {name: kind if name in table.inferred else 'json' for name, kind in table.columns.items()}
 
 
 def widened(table: Table) -> dict[str, DataType]:
     """The columns if the table and each of its inferred objects had another field."""
     types = {name: parse_type(kind) for name, kind in table.columns.items()}
-    return {**types, **{name: _wider(types[name]) for name in table.inferred}, _PROBE: ('string',)}
+    return {**types, **{name: _with_probe(types[name]) for name in table.inferred}, _PROBE: ('string',)}
 
 
-def _wider(data_type: DataType) -> DataType:
+def _with_probe(data_type: DataType) -> DataType:
     if data_type[0] == 'struct':
-        fields = {name: _wider(kind) for name, kind in data_type[1].items()}
+        fields = {name: _with_probe(kind) for name, kind in data_type[1].items()}
         return 'struct', {**fields, _PROBE: ('string',)}
-    return (*data_type[:-1], _wider(data_type[-1])) if data_type[0] in ('list', 'map') else data_type
+    return (*data_type[:-1], _with_probe(data_type[-1])) if data_type[0] in ('list', 'map') else data_type
 
 
 def warn_of_new_fields(database: Database, spec: Input, input_format: Format) -> None:
@@ -67,11 +71,11 @@ def new_fields(database: Database, spec: Input, input_format: Format, limit: int
     lines = f'read_ndjson_objects({database.lines}, ignore_errors = true)'
     row = "json_extract(json, '$.after')" if isinstance(input_format, Changes) else 'json'
     paths = f'SELECT unnest({_unknown(row, ("struct", known), ())})::VARCHAR AS path FROM {lines}'
-    # In the order of their appearance, which is the same wherever a batch ends. Numbering takes a single thread.
-    ordered = f'SELECT path FROM (SELECT path, row_number() OVER () AS n FROM ({paths})) GROUP BY 1 ORDER BY min(n)'
     found = database.texts(f'SELECT DISTINCT path FROM ({paths}) LIMIT 2')
     if len(found) > 1:
-        found = database.texts(f'{ordered} LIMIT {limit}')
+        # The order of appearance does not depend on where a batch ends. It takes a slower query, on a single thread.
+        numbered = f'SELECT path, row_number() OVER () AS n FROM ({paths})'
+        found = database.texts(f'SELECT path FROM ({numbered}) GROUP BY 1 ORDER BY min(n) LIMIT {limit}')
     return [json.loads(path) for (path,) in found]
 
 
@@ -81,19 +85,27 @@ def _unknown(value: str, data_type: DataType, prefix: Path, depth: int = 0) -> s
     It descends only as far as the type does. DuckDB's `json_structure` fails on a deeply nested value.
     """
     name = f'value{depth}'
-    if items := {'list': '$[*]', 'map': '$.*'}.get(data_type[0]):
+    if data_type[0] in ('list', 'map'):
+        items = '$[*]' if data_type[0] == 'list' else '$.*'
         each = _unknown(name, data_type[-1], prefix, depth + 1)
         return f"flatten(list_transform(json_extract({value}, '{items}'), lambda {name}: {each}))"
     tree = dict(tree_of(data_type))
-    structs = [path for path, kind in tree.items() if kind[0] == 'struct']
-    own = []
-    for n, path in enumerate(structs, 1):
-        keys = f'list_filter({name}[{n}], lambda key: NOT list_contains([{commas(map(literal, tree[path][1]))}], key))'
-        own.append(f'list_transform({keys}, lambda key: to_json([{commas(map(literal, prefix + path), "key")}]))')
-    inner = (
-        _unknown(f'json_extract({value}, {json_pointer(*path)})', kind, prefix + path, depth + 1)
-        for path, kind in tree.items()
-        if kind[0] in ('list', 'map') and _wider(kind) != kind
-    )
-    found = naming(f'json_keys({value}, {pointers(structs)})', name, f'flatten([{commas(own)}])')
-    return f'flatten([{commas(found, inner)}])'
+    searches = [_unknown_keys(value, tree, prefix, name)]
+    for path, kind in tree.items():
+        is_collection_of_structs = kind[0] in ('list', 'map') and _with_probe(kind) != kind
+        if is_collection_of_structs:
+            member = f'json_extract({value}, {json_pointer(*path)})'
+            searches.append(_unknown(member, kind, prefix + path, depth + 1))
+    return f'flatten([{commas(searches)}])'
+
+
+def _unknown_keys(value: str, tree: dict[Path, DataType], prefix: Path, name: str) -> str:
+    """The part of `_unknown` for the structs in `tree`. One call of json_keys() lists the keys of all, as `name`."""
+    structs = {path: kind[1] for path, kind in tree.items() if kind[0] == 'struct'}
+    searches = []
+    for n, (path, fields) in enumerate(structs.items(), 1):
+        is_known = f'list_contains([{commas(map(literal, fields))}], key)'
+        new_keys = f'list_filter({name}[{n}], lambda key: NOT {is_known})'
+        full_path = f'to_json([{commas(map(literal, prefix + path), "key")}])'
+        searches.append(f'list_transform({new_keys}, lambda key: {full_path})')
+    return naming(f'json_keys({value}, {pointers(structs)})', name, f'flatten([{commas(searches)}])')

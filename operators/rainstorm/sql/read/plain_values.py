@@ -1,7 +1,8 @@
-"""The *plain* spellings of each type: those from which a sample infers it.
+"""Defines the *plain* spellings of each type: the texts from which that type is inferred.
 
-DuckDB's casts accept many more, such as `+49`, `1_000`, `no`, and a number in JSON's quotes. In the sample, such a
-value gives its column another type. Later rows are checked against the same patterns, so that it does so there too.
+DuckDB's casts accept many more, such as `+49` and `1_000` for an integer, or `no` for a boolean. In the first rows of a
+table, such a value makes its column text. Later rows are checked against the same patterns, so that a column's type
+does not depend on where the value appears.
 """
 
 from __future__ import annotations
@@ -36,10 +37,12 @@ TEXT_PATTERNS = {
 }
 # The characters that DuckDB's cast skips in or after a number, unlike the patterns.
 SKIPPED = '_\t\n\v\f\r'
-# By length, how the usual timestamps end after their seconds.
-_ENDINGS = {19: '', 23: '.' + '[0-9]' * 3, 26: '.' + '[0-9]' * 6}
+# GLOB patterns for what follows the seconds of a usual timestamp, by the length of the whole timestamp.
+_MILLIS = '.' + '[0-9]' * 3
+_MICROS = '.' + '[0-9]' * 6
 _OFFSET = '[-+]??:?[0-9]'
-_ZONED_ENDINGS = {20: 'Z', 24: f'{_ENDINGS[23]}Z', 25: _OFFSET, 27: f'{_ENDINGS[26]}Z', 32: _ENDINGS[26] + _OFFSET}
+TIMESTAMP_ENDINGS = {19: '', 23: _MILLIS, 26: _MICROS}
+_ZONED_ENDINGS = {20: 'Z', 24: f'{_MILLIS}Z', 25: _OFFSET, 27: f'{_MICROS}Z', 32: _MICROS + _OFFSET}
 _USUAL_DAY = '[12]???-??-?[0-9]'
 
 
@@ -49,7 +52,7 @@ def is_bare(data_type: DataType) -> bool:
 
 
 def pattern_of(data_type: DataType) -> str | None:
-    """None for a type that no sample gives to text."""
+    """The regular expression for a type's plain spellings. None if the type is never inferred from text."""
     return _NUMBER if data_type[0] == 'decimal' else TEXT_PATTERNS.get(data_type[0])
 
 
@@ -82,23 +85,33 @@ def is_usual(raw: str, value: str, data_type: DataType, skipped: str) -> str:
     if kind in ('int64', 'integer'):
         return f'{value}::VARCHAR = {raw}'
     if kind == 'double':
-        begins_well = f"{raw} >= '1' OR prefix({raw}, '0.') OR prefix({raw}, '-0.') OR {raw} BETWEEN '-1' AND '-:'"
-        tests = [f'({begins_well})', f'abs({value}) < 1e15']
-        if '_' in skipped:
-            tests.append(f"NOT contains({raw}, '_')")
-        if skipped.strip('_'):
-            tests.append(f"{raw}[-1] > ' '")
-        return ' AND '.join(tests)
+        return _is_usual_double(raw, value, skipped)
     if kind == 'date':
         return f"{raw} GLOB '{_USUAL_DAY}'"
-    if not kind.startswith('timestamp'):
-        return 'false'
-    endings = _ZONED_ENDINGS if 'tz' in kind else _ENDINGS
+    if kind.startswith('timestamp'):
+        return _is_usual_timestamp(raw, has_zone='tz' in kind)
+    return 'false'
+
+
+def _is_usual_double(raw: str, value: str, skipped: str) -> str:
+    # This rules out a leading space, plus sign or needless zero. In ASCII, ':' follows '9'.
+    begins_well = f"{raw} >= '1' OR prefix({raw}, '0.') OR prefix({raw}, '-0.') OR {raw} BETWEEN '-1' AND '-:'"
+    keeps_whole_digits = f'abs({value}) < 1e15'
+    tests = [f'({begins_well})', keeps_whole_digits]
+    if '_' in skipped:
+        tests.append(f"NOT contains({raw}, '_')")
+    if skipped.strip('_'):  # the text may end with white space
+        tests.append(f"{raw}[-1] > ' '")
+    return ' AND '.join(tests)
+
+
+def _is_usual_timestamp(raw: str, has_zone: bool) -> str:
+    endings = _ZONED_ENDINGS if has_zone else TIMESTAMP_ENDINGS
     start = f'{_USUAL_DAY}[T ][0-2]?:[0-5][0-9]:[0-5][0-9]'
     shapes = ' '.join(f"WHEN {size} THEN {raw} GLOB '{start}{ending}'" for size, ending in endings.items())
     by_length = f'CASE strlen({raw}) {shapes} END'
-    if 'tz' not in kind:
+    if not has_zone:
         return by_length
-    # Classes of characters double the time of a GLOB.
+    # Classes of characters double the time of a GLOB, so the most common spelling gets a pattern with fewer.
     is_utc = f"{raw} GLOB '20??-??-??T[0-2]?:??:?[0-9]Z' AND NOT contains({raw}, ' ')"
     return f'CASE WHEN {is_utc} THEN true ELSE {by_length} END'

@@ -1,12 +1,17 @@
-"""SQL for the values of PostgreSQL that no type of DuckDB holds.
+"""SQL for PostgreSQL values that no DuckDB type holds, such as enums, money and `numeric` of unlimited precision.
 
-A 'numeric' is text in one spelling: it has the decimal places of its `size`, and further ones only up to its last digit
-that is not zero. So two values are equal exactly if their text is, and copying, grouping and joining need no rule.
+A column's `Meaning` says which of these it has. A 'numeric' is kept as text in one canonical spelling: it has at least
+`size` decimal places, and no trailing zeros beyond them. With a size of 2, 1.5 is '1.50' and 1.2340 is '1.234'. Two
+values are thus equal exactly if their texts are, so grouping and joining work on the text.
+
+To compute with a numeric, the query casts it to a decimal type, its `arithmetic`. If a value does not fit that type,
+the job makes a *request* for a decimal with fewer or more places, and plans the query again.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import NamedTuple
 
 from ...formats.data_types import parse_type
 from ..duckdb.text import commas, literal
@@ -15,13 +20,14 @@ from ..meaning import LABELS_REQUEST, REQUEST, SCALE_MAX, Meaning
 from .conversion import converted
 from .long_numbers import verbatim_json
 
-# The first type of a column's arithmetic keeps these for sums, if it has few digits before the point.
+# A column that starts with the most decimal places reserves this many digits before the point for sums.
 _SPARE_DIGITS = 3
 FEWER_PLACES = f'{REQUEST}decimal({DECIMAL_DIGITS_MAX},{DEFAULT_SCALE})'
 ALL_PLACES = f'{REQUEST}decimal({DECIMAL_DIGITS_MAX},{SCALE_MAX})'
 
 
 def _is_not_finite(text: str) -> str:
+    """Recognizes NaN, Infinity and -Infinity by their last letter."""
     return f"(suffix({text}, 'N') OR suffix({text}, 'y'))"
 
 
@@ -43,6 +49,7 @@ def sort_key(text: str) -> str:
     """Text that sorts as the number does: its sign, the count of its digits before the point, and all its digits."""
     whole = f"ltrim(split_part({text}, '.', 1), '-0')"
     digits = f"lpad(strlen({whole})::VARCHAR, 6, '0') || {whole} || {_fraction(text)}"
+    # Negative numbers sort in reverse, so their digits are inverted. The '~' puts -1.2 after -1.23.
     negative = f"'1' || translate({digits}, '0123456789', '9876543210') || '~'"
     special = f"CASE {text} WHEN '-Infinity' THEN '0' WHEN 'Infinity' THEN '3' ELSE '4' END"
     return (
@@ -77,28 +84,41 @@ def typed_value(raw: str, data_type: DataType, meaning: Meaning) -> str | None:
     return each(converted(raw, data_type), meaning.depth)
 
 
-def misfit_of(value: str, meaning: Meaning) -> tuple[str, str] | None:
-    """A condition for a value that the query cannot sort or compute with, and the name of what it does not fit."""
-    item = 'item' if meaning.depth else value
+class MisfitCheck(NamedTuple):
+    condition: str  # SQL that is true for a value that does not fit
+    type_name: str  # for the message
+
+
+def misfit_of(value: str, meaning: Meaning) -> MisfitCheck | None:
+    """The check for a value that the query cannot sort or compute with. None if all values are usable."""
+    is_array = meaning.depth > 0
+    item = 'item' if is_array else value
     if meaning.kind == 'enum' and meaning.labels:
-        conditions = [f'NOT list_contains([{commas(map(literal, meaning.labels))}]::VARCHAR[], {item})']
-        name = f'{meaning.type}, as it was when the job began'
-    elif meaning.kind == 'numeric':
-        conditions = []
-        name = meaning.arithmetic
-        if meaning.arithmetic:
-            spare = _SPARE_DIGITS * (_scale(meaning) == SCALE_MAX and not meaning.is_widened)
-            digits = f"strlen(ltrim(split_part({item}, '.', 1), '-'))"
-            conditions += [_is_not_finite(item), f'{digits} > {DECIMAL_DIGITS_MAX - _scale(meaning) - spare}']
-            if meaning.is_widened and _scale(meaning) < SCALE_MAX:
-                conditions.append(f'strlen({_fraction(item)}) > {_scale(meaning)}')
+        condition = f'NOT list_contains([{commas(map(literal, meaning.labels))}]::VARCHAR[], {item})'
+        type_name = f'{meaning.type}, as it was when the job began'
+    elif meaning.kind == 'numeric' and meaning.arithmetic:
+        condition = _exceeds_arithmetic(item, meaning)
+        type_name = meaning.arithmetic
     else:
         return None
-    if not conditions:
-        return None
-    condition = ' OR '.join(conditions)
-    items = 'flatten(' * (meaning.depth - 1) + value + ')' * (meaning.depth - 1)
-    return f'len(list_filter({items}, lambda item: {condition})) > 0' if meaning.depth else condition, name
+    if is_array:
+        items = value
+        for _ in range(meaning.depth - 1):
+            items = f'flatten({items})'
+        condition = f'len(list_filter({items}, lambda item: {condition})) > 0'
+    return MisfitCheck(condition, type_name)
+
+
+def _exceeds_arithmetic(text: str, meaning: Meaning) -> str:
+    scale = _scale(meaning)
+    whole_digits_max = DECIMAL_DIGITS_MAX - scale
+    if scale == SCALE_MAX and not meaning.is_widened:
+        whole_digits_max -= _SPARE_DIGITS
+    whole_digits = f"strlen(ltrim(split_part({text}, '.', 1), '-'))"
+    conditions = [_is_not_finite(text), f'{whole_digits} > {whole_digits_max}']
+    if meaning.is_widened and scale < SCALE_MAX:
+        conditions.append(f'strlen({_fraction(text)}) > {scale}')
+    return ' OR '.join(conditions)
 
 
 def _scale(meaning: Meaning) -> int:
@@ -121,7 +141,7 @@ def request_for(meaning: Meaning, misfit: str) -> str | None:
 
 
 def requests_after_overflow(meanings: Mapping[str, Meaning]) -> dict[str, str]:
-    """For the columns that could leave more digits before the point."""
+    """Requests fewer decimal places for each column that can give some up, to make room before the point."""
     requests = {}
     for name, meaning in meanings.items():
         is_computed = meaning.kind == 'numeric' and meaning.arithmetic

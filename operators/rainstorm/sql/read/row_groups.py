@@ -1,4 +1,9 @@
-"""Reads the row groups of Parquet files that the engine passes on undecoded (`src/tuples/stored-rows.ts`)."""
+"""Reads the row groups of Parquet files that the engine passes on undecoded (`src/tuples/stored-rows.ts`).
+
+A block is the length of a JSON header, that header, and a small Parquet file, which DuckDB reads directly. If a column
+has another type in the file than in the table, it is first written as the text that the engine's own decoder would
+give. A value is thus converted in the same way on both routes.
+"""
 
 from __future__ import annotations
 
@@ -9,9 +14,11 @@ from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.text import commas, literal
 from ..duckdb.types import DataType, parse_duck, to_duck
-from .conversion import RANGE_ENDS, float_json, float_text, is_nested
+from .conversion import is_nested
 from .input_formats import Blocks, Columns, Parquet, Raw
+from .number_texts import float_json, float_text
 from .results import json_text
+from .scalar_conversion import RANGE_ENDS
 
 _LENGTH_BYTES = 4
 _ZONED = to_duck(('timestamptz',))
@@ -47,36 +54,43 @@ class RowGroups(Parquet):
         return RowGroups(types, constants, None if len(rows) == header['rows'] else rows)
 
     def read(self, database: Database, blocks: Blocks, wanted: Columns) -> Raw:
-        paths = []
-        for number, block in enumerate(blocks):
-            database.group_files[number].write(memoryview(block)[_file_start(block) :])
-            paths.append(literal(database.group_files[number].path))
-        table = self._table(paths, 'f', 'strict')
-        problems = []
-        if self.has_invalid_text:
-            marked = self._table(paths, 'f', 'replace')
-            stripped = self._table(paths, 'g', 'ignore')
-            table = f'(FROM {marked}) POSITIONAL JOIN (FROM {stripped})'
-            problems = self._invalid_text()
+        table = self._load(database, blocks)
+        problems = self._invalid_text() if self.has_invalid_text else []
         stored = {name: (f'f{n}', to_duck(parse_type(kind))) for n, (name, kind) in enumerate(self.types)}
         values = []
         typed = set()
         for n, (name, data_type) in enumerate(wanted.items()):
-            constant = f'{literal(dict(self.constants).get(name, "null"))}::JSON'
-            column, duck = stored.get(name, (constant, 'JSON'))
+            if name in stored:
+                column, duck = stored[name]
+            else:  # a field from a partition folder, or null
+                column = f'{literal(dict(self.constants).get(name, "null"))}::JSON'
+                duck = 'JSON'
             value = f'({column}::{duck})'
             if duck in _EARLIEST:
                 is_early = f"{value} < '{_EARLIEST[duck]}'::{duck} AND isfinite({value})"
-                if data_type[0] == 'string':
-                    text = _raw(f'(CASE WHEN NOT ({is_early}) THEN {value} END)', duck, data_type)
+                in_range = f'(CASE WHEN NOT ({is_early}) THEN {value} END)'
+                if data_type[0] == 'string':  # only text can hold an early value
+                    text = _raw(in_range, duck, data_type)
                     values.append(f'CASE WHEN {is_early} THEN {_early_text(value, duck)} ELSE {text} END')
                     continue
                 problems.append(f'WHEN {is_early} THEN {literal(f"column {name}: the value is out of range")}')
-                value = f'(CASE WHEN NOT ({is_early}) THEN {value} END)'
+                value = in_range
             if name in stored and duck == to_duck(data_type):
                 typed.add(n)
             values.append(value if n in typed else _raw(value, duck, data_type))
         return Raw(table, values, frozenset(typed), problem=f'CASE {" ".join(problems)} END' if problems else None)
+
+    def _load(self, database: Database, blocks: Blocks) -> str:
+        """Puts the blocks into the database's files, and returns a FROM clause with the columns `f0, f1, ...`."""
+        paths = []
+        for number, block in enumerate(blocks):
+            database.group_files[number].write(memoryview(block)[_file_start(block) :])
+            paths.append(literal(database.group_files[number].path))
+        if not self.has_invalid_text:
+            return self._table(paths, 'f', validation='strict')
+        marked = self._table(paths, 'f', validation='replace')
+        stripped = self._table(paths, 'g', validation='ignore')
+        return f'(FROM {marked}) POSITIONAL JOIN (FROM {stripped})'
 
     def _table(self, paths: list[str], prefix: str, validation: str) -> str:
         names = commas(f'{prefix}{n}' for n in range(len(self.types)))
@@ -109,8 +123,10 @@ def _raw(value: str, duck: str, data_type: DataType) -> str:
         return f"nullif({json_text(value, parse_duck(duck))}, 'null')::JSON"
     if duck == 'JSON':
         text = f"({value}->>'$')"
+    elif duck.startswith('DECIMAL'):
+        text = json_text(value, parse_duck(duck))
     else:
-        text = json_text(value, parse_duck(duck)) if duck.startswith('DECIMAL') else f'{value}::VARCHAR'
+        text = f'{value}::VARCHAR'
     return text if data_type[0] in ('string', 'binary') else f"nullif({text}, '')"
 
 
@@ -123,7 +139,7 @@ def _iso_text(value: str, duck: str) -> str:
     if unit == 'ns':  # `year` would round the last nanoseconds of a year before 1970 up
         year = f"strftime({value}, '%Y')"
     rest = f"strftime({utc}, '-%m-%d')"
-    if unit != 'day':
+    if unit != 'day':  # the fraction has 0, 6 or 9 digits
         rest = rf"regexp_replace(strftime({utc}, '-%m-%dT%H:%M:%S.%n'), '(\.0{{9}}|000)$', '')"
     lowest, highest = RANGE_ENDS[unit]
     ends = f"WHEN {value} = '-infinity' THEN '{lowest}' WHEN {value} = 'infinity' THEN '{highest}'"
@@ -134,9 +150,10 @@ def _early_text(value: str, duck: str) -> str:
     """The same for a value before `_EARLIEST`. There is one such date, and all such timestamps are on one day."""
     if duck == 'DATE':
         return "'-5877641-06-23'"
-    day = 86_400_000_000
+    zone = '+00:00' if duck == _ZONED else ''
+    day = 86_400_000_000  # microseconds
     time = f"strftime(make_timestamp(epoch_us({value}) % {day} + {day}), 'T%H:%M:%S.%f')"
-    return f"'-290308-12-21' || replace({time}, '.000000', '') || '{'+00:00' * (duck == _ZONED)}'"
+    return f"'-290308-12-21' || replace({time}, '.000000', '') || '{zone}'"
 
 
 def _file_start(block: bytes) -> int:

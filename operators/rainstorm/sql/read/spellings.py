@@ -1,4 +1,9 @@
-"""Reads the numbers and dates of a CSV table as `csv()` declares them, and refuses those that have two meanings."""
+"""Builds SQL that rewrites the numbers and dates of a CSV file in the spelling that DuckDB's casts read.
+
+A table's `Spelling` has the options of `csv()`, and what was detected in the file. With `thousands := ','`, the text
+1,200.50 becomes 1200.50. With `dateformat := '%d/%m/%Y'`, 31/01/2026 becomes 2026-01-31. This module also recognizes
+numbers that have two meanings, so that they can be refused.
+"""
 
 from __future__ import annotations
 
@@ -9,11 +14,13 @@ from collections.abc import Collection
 from ..duckdb.text import commas, literal
 from ..duckdb.types import INTEGERS, DataType, to_duck
 from ..plan import Spelling
-from .conversion import MISSING, with_decimal_point
+from .conversion import MISSING
+from .number_texts import with_decimal_point
 
-# Twelve hundred where decimals follow a comma, and 1.2 elsewhere.
+# A number such as 1.200, which is twelve hundred where decimals follow a comma, and 1.2 elsewhere.
 AMBIGUOUS = r' *[+-]?[1-9]\d{0,2}\.\d{3} *'
 _FRACTION = r' *[+-]?\d*\.\d+ *'
+# The directives of strptime() that read a part of the time.
 _TIME_OF_DAY = re.compile(r'%-?[HIMScXTfgn]')
 # A spreadsheet writes one of these where the user sees a space or an apostrophe.
 _LOOK_ALIKES = {' ': ' \u00a0\u202f', "'": "'’"}
@@ -31,6 +38,7 @@ def respelled(raw: str, data_type: DataType, spelling: Spelling) -> str:
     """An expression for the text of a value as DuckDB's cast reads it. Any other text stays as it is."""
     if 'thousands' in spelling and is_number(data_type):
         mark = f'[{_LOOK_ALIKES.get(spelling["thousands"], spelling["thousands"])}]'
+        # Inner groups may have two digits, as in India's 12,34,567.
         grouped = literal(rf' *[+-]?[1-9]\d{{0,2}}({mark}\d{{2,3}})*{mark}\d{{3}}(\.\d*)? *')
         plain = f"regexp_replace({raw}, {literal(mark)}, '', 'g')"
         return f'CASE WHEN regexp_full_match({raw}, {grouped}) THEN {plain} ELSE {raw} END'
@@ -41,18 +49,18 @@ def respelled(raw: str, data_type: DataType, spelling: Spelling) -> str:
 
 
 def as_digits(raw: str, spelling: Spelling) -> str:
-    """For a column in `Spelling.digits`, which has the missing values and the thousands of a number."""
+    """Normalizes a number that stays text to keep all its digits: NA becomes null, and thousands marks go."""
     markers = commas(map(literal, ('', *MISSING)))
     return f'CASE WHEN NOT list_contains([{markers}], {raw}) THEN {respelled(raw, ("double",), spelling)} END'
 
 
 def without_comma(raw: str) -> str:
-    """For a column in `Spelling.commas`. 1.200 stays, because the reader of another file may have made it of 1,200."""
+    """Rewrites 1.234,5 as 1234.5. It leaves 1.200 alone, which the CSV reader may already have made from 1,200."""
     return f'CASE WHEN {is_ambiguous(raw)} THEN {raw} ELSE {with_decimal_point(raw)} END'
 
 
 def _parsed(raw: str, date_format: str) -> str:
-    """`%Y` would take 26 for the year 26."""
+    """The date or time as ISO text. A year before 1000 gives null, because `%Y` would take 26 for the year 26."""
     cast = '' if _TIME_OF_DAY.search(date_format) else '::DATE'
     text = f'try_strptime({raw}, {literal(date_format)}){cast}::VARCHAR'
     return f"CASE WHEN NOT starts_with({text}, '0') THEN {text} END"
@@ -72,8 +80,10 @@ def ambiguous_columns(sample: bytes, decimals: Collection[str]) -> list[str]:
     """
     has_point: dict[str, bool] = {}
     for row in map(json.loads, filter(None, sample.split(b'\n'))):
-        for name in (name for name in row if name not in decimals):
-            has_point[name] = has_point.get(name) or _has_decimal_point(row[name])
+        for name, value in row.items():
+            if name not in decimals:
+                has_point[name] = has_point.get(name) or _has_decimal_point(value)
+    # In a file without decimal commas, one unmistakable decimal point settles all columns.
     if not decimals and any(has_point.values()):
         return []
     return [name for name, is_settled in has_point.items() if not is_settled]

@@ -1,72 +1,49 @@
-"""Builds the query that reads a batch as the typed columns `c0, c1, ...`, with the `problem` of each row."""
+"""Builds the query that reads a batch as the typed columns `c0, c1, ...`, with the `problem` of each bad row.
+
+For one integer column, the query has this shape:
+
+    SELECT c0, CASE WHEN <r0 does not fit> THEN <message> END AS problem
+    FROM (SELECT *, <r0 as an integer> AS c0 FROM (SELECT <the field's text> AS r0 FROM <the batch>))
+
+It has two forms. The *strict* query fails at the first row with a problem or an unusual spelling, and is quick to plan
+and to run. The *lenient* query accepts all spellings and explains each problem.
+
+A value is *plain* if a sample would infer its column's type from it (`plain_values.py`). It is *odd* if it fits but is
+not plain, like +49 in a column of integers. An odd value may show that a guessed type is wrong.
+"""
 
 from __future__ import annotations
 
 import json
-import re
-from collections.abc import Collection, Container, Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
-from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.optimizers import keeping_order
 from ..duckdb.text import columns, commas, literal
 from ..duckdb.types import INTEGERS, DataType, to_duck
 from ..plan import COMMIT, Input
-from .conversion import MISSING, checked_cast, converted, is_nested, scalars_of
+from .conversion import converted, is_nested, scalars_of
 from .input_formats import Blocks, Changes, CommittedChanges, Csv, Format, JsonLines, Raw, has_bare_values
-from .long_numbers import may_be_rounded_text, shown_value, written_json
-from .members import any_member, paths_to
+from .long_numbers import written_json
 from .plain_values import SKIPPED, is_bare, is_plain, is_usual, matches_pattern, pattern_of
-from .postgres_values import misfit_of, typed_value
-from .spellings import as_digits, is_ambiguous, is_calendar, is_number, respelled, without_comma
+from .spellings import as_digits, respelled, without_comma
+from .value_checks import ValueChecks, fails_when
 
+# SQL lists of the values that the field `op` of a change may have.
 DELETES = "('d', 'delete')"
 TRUNCATIONS = "('t', 'truncate')"
 INSERTS = "('c', 'r', 'insert', 'snapshot')"
 SNAPSHOT_ROWS = "('r', 'snapshot')"
 _PUTS = "('c', 'u', 'r', 'insert', 'update', 'snapshot')"
 _UPDATES = "('u', 'update')"
-_MICROSECONDS = {'timestamp_ns': 'TIMESTAMP', 'timestamptz_ns': 'TIMESTAMPTZ'}
 # So much of a batch stays in the processor's cache from one search to the next.
 _CACHED_BYTES = 256 << 10
-_MISFIT = ' does not fit the type '
-_GUESSED = ', which was guessed from the first rows'
-_AMBIGUITY = 'could have thousands or decimals'
-# An IN list would become a join, and list_contains() slows down even a batch without such values.
-_MISSING_PATTERN = literal('|'.join(map(re.escape, MISSING)))
-
-
-def misfit_of_guess(column: str, value: object, kind: str) -> str:
-    return f'column {column}: {json.dumps(value, ensure_ascii=False)[:80]}{_MISFIT}{kind}{_GUESSED}'
-
-
-def is_misfit(problem: str, column: str) -> bool:
-    """Whether the problem of a row is that its value does not fit the type of this column."""
-    return problem.startswith(f'column {column}: ') and (_MISFIT in problem or _AMBIGUITY in problem)
-
-
-def misfit_column(problem: str, names: Container[str]) -> str | None:
-    """The one of `names` for which the problem `is_misfit`."""
-    for colon in re.finditer(': ', problem):  # a name may have one too
-        name = problem[len('column ') : colon.start()]
-        if name in names and is_misfit(problem, name):
-            return name
-    return None
-
-
-def is_ambiguity(problem: str, column: str) -> bool:
-    return is_misfit(problem, column) and _MISFIT not in problem
-
-
-def misfit_value(problem: str, column: str) -> str:
-    """The beginning of the value that such a problem shows, without quotes."""
-    return problem.removeprefix(f'column {column}: ').partition(_MISFIT)[0].strip('"')
 
 
 def _skipped_in(blocks: Blocks, layout: Csv) -> str:
-    """Those of `SKIPPED` that a field may contain. Searching the whole batch is quicker than checking each value."""
+    """The characters of `SKIPPED` that a field may contain. One search of the batch saves a check of each value."""
     characters = SKIPPED if layout.has_line_breaks else SKIPPED.replace('\n', '')
     absent = list(characters.encode())
     for block in blocks:
@@ -83,21 +60,21 @@ def _has_odd_key(n: int, data_type: DataType) -> str:
 class _Parts:
     """The select lists of a query, from the inside out, and the WHEN clauses of its problems."""
 
-    raws: list[str] = field(default_factory=list)
-    usual: list[str] = field(default_factory=list)
-    values: list[str] = field(default_factory=list)
-    kept: list[str] = field(default_factory=list)
+    raws: list[str] = field(default_factory=list)  # the fields as they were written
+    usual: list[str] = field(default_factory=list)  # the casts that have passed a quick check
+    values: list[str] = field(default_factory=list)  # the typed values
+    kept: list[str] = field(default_factory=list)  # the columns of the result
     problems: list[str] = field(default_factory=list)
 
 
 class TypedRows:
-    """A strict query fails at the first row that has a problem, or a value in an unusual spelling.
+    """The query for one table and format.
 
-    It is quicker to plan and to run than the other, which accepts all spellings and explains each problem.
-
-    The columns in `plain` should have only the spellings of `plain_values.py`. The lenient query repeats any other
-    value, as JSON, in one of its `odd_columns`. For a nested column that doubles the time for planning, so such a value
-    is a problem instead, unless the query `has_odd_members`.
+    Args:
+        plain: The columns that should have only plain values. The lenient query repeats each odd value of theirs, as
+            JSON, in one of its `odd_columns`.
+        has_odd_members: Whether it does so for nested columns too, which doubles the time for planning. Otherwise an
+            odd member is a problem.
     """
 
     def __init__(
@@ -116,26 +93,26 @@ class TypedRows:
         self._format = input_format
         if self._has_bare_values and isinstance(input_format, JsonLines):
             self._format = replace(input_format, plain=self._plain)
-        self._skipped = SKIPPED
+        self._checks = ValueChecks(spec, input_format, is_strict, self._plain, has_odd_members)
         self.odd_columns: dict[str, str] = {}  # by the name of a column, once the query has been built
-        self.types = {name: parse_type(kind) for name, kind in spec.columns.items()}
+        self.types = self._checks.types
 
     def read(self, database: Database, blocks: Blocks, unusual: Iterable[str] = ()) -> str:
         """Puts the batch into the database's input file, and returns the query.
 
-        A strict query also fails at a typed row that meets one of the conditions in `unusual`. The other has the
-        positions of those that a row meets in the column `unusual`, each followed by a space.
+        `unusual` has further conditions on a typed row. A strict query fails if one holds. A lenient query lists the
+        positions of the conditions that hold in its column `unusual`, as in '0 2 '.
         """
         if self._is_strict and isinstance(self._format, JsonLines):
             raw = self._format.read(database, blocks, self.types, is_strict=True)
         else:
             raw = self._format.read(database, blocks, self.types)
         if isinstance(self._format, Csv) and ('double',) in self.types.values() and self._plain:
-            self._skipped = _skipped_in(blocks, self._format)
+            self._checks.skipped = _skipped_in(blocks, self._format)
         return self.query(raw, unusual)
 
     def inline(self, blocks: Blocks) -> tuple[int, Raw] | None:
-        """As `JsonLines.inline`."""
+        """Reads a small batch from a variable, and returns its number of rows too. None if it needs the file."""
         assert isinstance(self._format, JsonLines)
         return self._format.inline(blocks, self.types)
 
@@ -144,7 +121,7 @@ class TypedRows:
         return f'SELECT {commas(kept, f"{self._first_of(problems)} AS problem")} FROM ({rows})'
 
     def all_problems(self, database: Database, blocks: Blocks) -> list[list[str]]:
-        """For each row that has a problem, that one and those which it hides. The query must not be strict."""
+        """Lists every problem of each bad row, not just the first. The query must be lenient."""
         _, clauses, rows = self._parts(self._format.read(database, blocks, self.types), ())
         # A clause that gives null exempts its row from the later ones, as for a delete.
         outcomes = commas(f"CASE {clause} ELSE '' END" for clause in clauses if clause)
@@ -161,7 +138,7 @@ class TypedRows:
             self._add_column(parts, raw, n, name)
         parts.problems += self._missing_values()
         if self._is_strict:
-            parts.problems += [f"WHEN {condition} THEN ''" for condition in unusual]
+            parts.problems += map(fails_when, unusual)
         else:
             self._add_odd_values(parts, raw)
             marks = [f"CASE WHEN {condition} THEN '{n} ' END" for n, condition in enumerate(unusual)]
@@ -170,8 +147,9 @@ class TypedRows:
         if isinstance(self._format, Changes):
             self._add_change_fields(parts, raw.is_marked)
         elif self._is_strict and isinstance(self._format, JsonLines) and self.types:
+            # DuckDB reads the malformed line `null` as a row of nulls.
             has_only_nulls = ' AND '.join(f'r{n} IS NULL' for n in range(len(self.types)))
-            parts.problems.append(f"WHEN {has_only_nulls} THEN ''")
+            parts.problems.append(fails_when(has_only_nulls))
         if raw.problem is not None:
             parts.raws.append(f'{raw.problem} AS unreadable')
             parts.problems.insert(0, 'WHEN unreadable IS NOT NULL THEN unreadable')
@@ -181,6 +159,7 @@ class TypedRows:
         return parts.kept, parts.problems, f'SELECT {commas("*", parts.values)} FROM ({raw_rows})'
 
     def _add_column(self, parts: _Parts, raw: Raw, n: int, name: str) -> None:
+        """Adds the text `r{n}`, with its separators and date format normalized, the value `c{n}`, and its checks."""
         data_type = self.types[name]
         spelling = self._spec.spelling
         text = raw.values[n]
@@ -197,29 +176,29 @@ class TypedRows:
         if n in raw.structs:
             parts.values.append(f'TRY_CAST(r{n} AS {to_duck(data_type)}) AS c{n}')
             for path, kind in (scalars_of(data_type) or {}).items():
-                parts.problems.append(self._unusual(name, kind, f'r{n}{path}', f'c{n}{path}'))
+                parts.problems.append(self._checks.unusual(name, kind, f'r{n}{path}', f'c{n}{path}'))
         elif n in raw.typed:
             parts.values.append(f'r{n} AS c{n}')
         else:
-            value = self._typed(name, f'r{n}')
-            if not self._is_strict and self._has_pattern(name):
-                # A usual value is both exact and plain, so only the others need those two checks.
-                parts.raws.append(f'TRY_CAST({text} AS {to_duck(data_type)}) AS cast{n}')
-                condition = is_usual(f'r{n}', f'cast{n}', data_type, self._skipped)
-                parts.usual.append(f'CASE WHEN {condition} THEN cast{n} END AS usual{n}')
+            value = self._checks.typed(name, f'r{n}')
+            if not self._is_strict and self._checks.has_pattern(name):
+                self._add_usual_value(parts, n, text, data_type)
                 value = f'coalesce(usual{n}, {value})'
             parts.values.append(f'{value} AS c{n}')
-            parts.problems.append(self._ambiguity(name, written))
-            parts.problems.append(self._misfit(name, f'r{n}', f'c{n}'))
-            parts.problems.append(self._beyond_meaning(name, f'r{n}', f'c{n}'))
+            parts.problems.append(self._checks.ambiguity(name, written))
+            parts.problems.append(self._checks.misfit(name, f'r{n}', f'c{n}'))
+            parts.problems.append(self._checks.beyond_meaning(name, f'r{n}', f'c{n}'))
 
-    def _has_pattern(self, name: str) -> bool:
-        return name in self._plain and pattern_of(self.types[name]) is not None
+    def _add_usual_value(self, parts: _Parts, n: int, text: str, data_type: DataType) -> None:
+        """Adds `usual{n}`: the value if a quick test shows it to be exact and plain, which saves the slow tests."""
+        parts.raws.append(f'TRY_CAST({text} AS {to_duck(data_type)}) AS cast{n}')
+        condition = is_usual(f'r{n}', f'cast{n}', data_type, self._checks.skipped)
+        parts.usual.append(f'CASE WHEN {condition} THEN cast{n} END AS usual{n}')
 
     def _checks_old_key(self, n: int, name: str) -> bool:
         """Whether an old key must be plain too. Otherwise the delete of +49 would remove the row 49."""
         has_old_keys = isinstance(self._format, Changes) and not self._spec.other_changes
-        return has_old_keys and n in self._spec.key and self._has_pattern(name)
+        return has_old_keys and n in self._spec.key and self._checks.has_pattern(name)
 
     def _missing_values(self) -> list[str]:
         """The WHEN clauses for a row without its key or event time."""
@@ -238,6 +217,10 @@ class TypedRows:
         return problems
 
     def _add_odd_values(self, parts: _Parts, raw: Raw) -> None:
+        """Adds `odd{n}` for each column that should be plain.
+
+        It has the JSON of an odd value, and is otherwise null.
+        """
         for n, (name, data_type) in enumerate(self.types.items()):
             is_checked = self._has_odd_members if is_nested(data_type) else pattern_of(data_type) is not None
             if name not in self._plain or n in raw.typed or not is_checked:
@@ -248,6 +231,7 @@ class TypedRows:
                 is_odd = f'{converted(f"r{n}", data_type, is_inferred=True, only_plain=True)} IS NULL'
                 written = written_json(f'r{n}')
             elif self._has_bare_values and is_bare(data_type):
+                # In JSON, a number or boolean in quotes is odd too.
                 parts.raws.append(f'{raw.fields[n]} AS field{n}')
                 is_odd = f"""(prefix(field{n}, '"') OR {is_odd})"""
                 written = written_json(f'field{n}')
@@ -258,104 +242,30 @@ class TypedRows:
             parts.kept.append(f'CASE {clauses} END AS odd{n}')
 
     def _first_of(self, problems: list[str]) -> str:
+        """An expression for the first problem of a row. In a strict query it raises an error instead."""
         if not any(problems):
             return 'NULL::VARCHAR'
         problem = f'CASE {" ".join(problems)} END'
         return f"CASE WHEN {problem} IS NOT NULL THEN error('unusual row') END::VARCHAR" if self._is_strict else problem
-
-    def _typed(self, name: str, raw: str) -> str:
-        data_type = self.types[name]
-        is_inferred = name in self._spec.inferred
-        if name in self._spec.meanings and (value := typed_value(raw, data_type, self._spec.meanings[name])):
-            return value
-        cast = checked_cast(raw, '', data_type, is_inferred) if self._is_strict else None
-        only_plain = name in self._plain and is_nested(data_type) and not self._has_odd_members
-        return cast[0] if cast else converted(raw, data_type, is_inferred, only_plain=only_plain)
-
-    def _unusual(self, name: str, data_type: DataType, raw: str, value: str) -> str:
-        """The strict query's WHEN clause for a value in the column `name`, or nothing if all values are usual."""
-        is_json = isinstance(self._format, JsonLines)
-        if to_duck(data_type) == 'VARCHAR':
-            return f"WHEN {may_be_rounded_text(raw)} THEN ''" if is_json else ''
-        is_money = name in self._spec.meanings and self._spec.meanings[name].kind == 'money'
-        cast = None if is_money else checked_cast(raw, value, data_type, name in self._spec.inferred)
-        is_exact = cast[1] if cast else 'true'
-        # The check of an integer allows only one spelling, and JSON has no odd one for a fraction.
-        is_plain_anyway = to_duck(data_type) in INTEGERS or (self._has_bare_values and is_number(data_type))
-        if name in self._plain and not is_plain_anyway:
-            is_exact = is_plain(raw, value, data_type, is_exact, self._skipped)
-        if isinstance(self._format, Csv) and self._has_pattern(name):  # one NA would double the time of its batch
-            is_missing = f'regexp_full_match({raw}, {_MISSING_PATTERN})'
-            is_unusual = f'CASE WHEN {value} IS NULL THEN NOT {is_missing} WHEN {is_exact} THEN false ELSE true END'
-            return f"WHEN {is_unusual} THEN ''"
-        fits = f'{value} IS NOT NULL AND {is_exact}'
-        texts = [any_member(value, data_type, path, may_be_rounded_text) for path in paths_to(data_type, 'string')]
-        unusual = [f'{raw} IS NOT NULL AND ({fits}) IS NOT TRUE', *(texts if is_json else ())]
-        return ' '.join(f"WHEN {condition} THEN ''" for condition in unusual)
-
-    def _beyond_meaning(self, name: str, raw: str, value: str) -> str:
-        """A WHEN clause for a value that the query can hold, but cannot sort or compute with."""
-        found = name in self._spec.meanings and misfit_of(value, self._spec.meanings[name])
-        if not found:
-            return ''
-        shown = f'{literal(f"column {name}: ")} || {shown_value(raw)}'
-        return f'WHEN {found[0]} THEN {shown} || {literal(_MISFIT + found[1])}'
-
-    def _ambiguity(self, name: str, raw: str) -> str:
-        """A WHEN clause for a number with two meanings, or nothing if the column has none."""
-        spelling = self._spec.spelling
-        has_commas = name in spelling.get('commas', ())
-        is_open = is_number(self.types[name]) and (has_commas or name in spelling.get('ambiguous', ()))
-        if not (is_open or (has_commas and name in spelling.get('cast', ()))):
-            return ''
-        remedy = f"{_AMBIGUITY}; read the file with csv(..., decimal := ',') or decimal := '.'"
-        condition = is_ambiguous(raw, with_comma=name in spelling.get('unsure', ()))
-        return f'WHEN {condition} THEN {literal(f"column {name}: ")} || {raw} || {literal(f" {remedy}")}'
-
-    def _misfit(self, name: str, raw: str, value: str) -> str:
-        """A WHEN clause for the problem of a value that does not fit, or nothing if all values do."""
-        data_type = self.types[name]
-        if self._is_strict:
-            return self._unusual(name, data_type, raw, value)
-        if to_duck(data_type) == 'VARCHAR':
-            return ''
-        message = f'{literal(f"column {name}: ")} || {shown_value(raw)} || '
-        shown = to_duck(data_type).lower() if data_type[0] == 'decimal' else self._spec.columns[name]
-        remedy = _GUESSED if name in self._spec.inferred else ''
-        if data_type[0] in _MICROSECONDS and not remedy:
-            remedy = f', which holds the years 1678 to 2261; declare {name}={_MICROSECONDS[data_type[0]]} for others'
-        message += literal(f'{_MISFIT}{shown}{remedy}')
-        if is_calendar(data_type):
-            hint = literal("; for a CSV file, give its format, as in csv(..., dateformat := '%d/%m/%y')")
-            message += f" || if(regexp_matches({raw}::VARCHAR, '^\\d\\d?\\D'), {hint}, '')"
-        return f'WHEN {value} IS NULL AND {raw}::VARCHAR NOT IN ({commas(map(literal, MISSING))}) THEN {message}'
 
     def _add_change_fields(self, parts: _Parts, is_marked: bool) -> None:
         """Adds the operation, the old key `k0, k1, ...`, and the names of the unchanged columns.
 
         For a table without a key, `k0, k1, ...` are the whole old row, and `had_row` says whether the table took it.
         """
-        assert isinstance(self._format, Changes)
-        names = list(self.types)
         is_keyless = self._spec.is_keyless
-        key = range(len(names)) if is_keyless else self._spec.key
+        key = range(len(self.types)) if is_keyless else self._spec.key
+        names = list(self.types)
         parts.raws += ['lower(raw.op) AS op', 'raw.unchanged']
         misfits = []
         for n in key:
-            old = self._format.old_value(names[n], self.types[names[n]], is_marked)
-            parts.raws.append(f'{old} AS old{n}')
-            parts.values.append(f'{self._typed(names[n], f"old{n}")} AS k{n}')
-            misfits.append(self._misfit(names[n], f'old{n}', f'k{n}'))
-            if self._checks_old_key(n, names[n]):
-                key_type = self.types[names[n]]
-                if not self._is_strict:
-                    parts.raws.append(f'{self._format.old_field(names[n])} AS old_field{n}')
-                elif to_duck(key_type) not in INTEGERS:  # their check allows only one spelling
-                    misfits.append(f"WHEN {_has_odd_key(n, key_type)} THEN ''")
+            misfits += self._add_old_value(parts, n, names[n], is_marked)
         if isinstance(self._format, CommittedChanges):
             parts.raws.append(f'coalesce(raw."commit", 0) AS {COMMIT}')
             parts.kept.append(COMMIT)
-        if self._spec.other_changes:
+
+        # THEN NULL exempts a change from the checks of its new row, which it lacks or which nothing reads.
+        if self._spec.other_changes:  # the table takes only inserts
             old_problems = [f'WHEN op IN {DELETES} OR op IN {_UPDATES} THEN NULL']
         elif is_keyless:
             old_problems = [f'WHEN op IN {DELETES} THEN NULL']
@@ -368,5 +278,19 @@ class TypedRows:
             old_problems = [*misfits, delete]
             parts.kept += [f'coalesce(k{n}, c{n}) AS k{n}' for n in key]
         unknown = f"WHEN op IS NULL OR op NOT IN {_PUTS} THEN 'the change has no known op, such as c, u, r or d'"
-        parts.problems[:0] = [f'WHEN op IN {TRUNCATIONS} THEN NULL', *old_problems, unknown]
+        parts.problems = [f'WHEN op IN {TRUNCATIONS} THEN NULL', *old_problems, unknown, *parts.problems]
         parts.kept += ['op', 'unchanged']
+
+    def _add_old_value(self, parts: _Parts, n: int, name: str, is_marked: bool) -> list[str]:
+        """Adds the text `old{n}` and the value `k{n}` from before a change. Returns the clauses for their problems."""
+        assert isinstance(self._format, Changes)
+        data_type = self.types[name]
+        parts.raws.append(f'{self._format.old_value(name, data_type, is_marked)} AS old{n}')
+        parts.values.append(f'{self._checks.typed(name, f"old{n}")} AS k{n}')
+        problems = [self._checks.misfit(name, f'old{n}', f'k{n}')]
+        if self._checks_old_key(n, name):
+            if not self._is_strict:
+                parts.raws.append(f'{self._format.old_field(name)} AS old_field{n}')
+            elif to_duck(data_type) not in INTEGERS:  # their check allows only one spelling
+                problems.append(fails_when(_has_odd_key(n, data_type)))
+        return problems

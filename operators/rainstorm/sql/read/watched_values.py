@@ -12,7 +12,7 @@ from ...formats.data_types import parse_type
 from ..duckdb.text import literal
 from ..duckdb.types import INTEGERS, to_duck
 from ..plan import Input
-from .conversion import is_comma_number
+from .number_texts import is_comma_number
 
 
 @dataclass(frozen=True)

@@ -1,4 +1,8 @@
-"""The order in which the type of a column widens when its values do not fit."""
+"""The order in which the type of a column widens when its values do not fit.
+
+For example, an int64 becomes a 128-bit `integer`, then a double, and finally text. A type is a tuple whose first item
+is its kind: `('int64',)`, `('decimal', precision, scale)`, `('list', item)` or `('struct', {name: member})`.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +30,7 @@ EXACT_FRACTIONS: tuple[DataType, ...] = (
 )
 # Microseconds cover more years than nanoseconds do.
 _MORE_YEARS: dict[str, list[DataType]] = {'timestamp_ns': [('timestamp',)], 'timestamptz_ns': [('timestamptz',)]}
+# Finds an offset or the name of a zone after a time.
 _ZONED = re.compile(r':\d\d(\.\d*)? ?[-+A-Za-z]')
 _DOUBLE_DIGITS = 17
 
@@ -57,7 +62,11 @@ def _wider_decimals(data_type: DataType) -> list[DataType]:
 
 
 def replacements(data_type: DataType, misfits: Collection[str], is_inferred: bool) -> list[DataType]:
-    """The `wider_types` that keep the meaning of these values, and types that hold other values than this one does."""
+    """The types to try for a scalar column, given the texts of the values that do not fit it.
+
+    Unlike `wider_types`, it omits a double that would round a decimal, and a time zone that no value has. It adds types
+    that are not wider but hold other values: exact decimals, and timestamps with more years.
+    """
     kind = data_type[0]
     candidates = wider_types(data_type)[:-1]  # without text, which stays the last resort
     if kind == 'decimal' and not (is_inferred and all(_digits(value) <= _DOUBLE_DIGITS for value in misfits)):
@@ -102,11 +111,12 @@ def common_type(left: DataType, right: DataType) -> DataType:
         return ('timestamptz_ns',)
     if 'decimal' in kinds and is_number(left) and is_number(right):
         return _common_decimal(left, right)
-    return next(kind for kind in (left, *wider_types(left)) if kind in (right, *wider_types(right)))
+    holding_right = [right, *wider_types(right)]
+    return next(kind for kind in (left, *wider_types(left)) if kind in holding_right)
 
 
 def with_text_for_null(data_type: DataType) -> DataType:
-    """As in a sample, what has had only nulls is text."""
+    """Gives the type text to each member that has had only nulls, as inference from a sample does."""
     if data_type[0] == 'struct':
         return 'struct', {name: with_text_for_null(kind) for name, kind in data_type[1].items()}
     if data_type[0] in ('list', 'map'):

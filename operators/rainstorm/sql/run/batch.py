@@ -1,4 +1,11 @@
-"""Stages a batch in a temporary table: its typed columns `c0, c1, ...`, the number `n` of each row, and `is_put`."""
+"""Stages a batch of input: reads it into the temporary table `staged`, and keeps track of its rejected rows.
+
+Staging takes up to three attempts, each slower than the one before:
+
+1. The strict query, which fails at any unusual value (`read/typed_rows.py`).
+2. The lenient query, which gives each bad row a `problem` message.
+3. The lenient query again, after Python has removed the rows that DuckDB cannot parse.
+"""
 
 from __future__ import annotations
 
@@ -13,13 +20,18 @@ from ..duckdb.optimizers import keeping_order
 from ..duckdb.text import columns, commas, literal
 from ..plan import COMMIT, FAIL, Input
 from ..read.conversion import is_nested
+from ..read.decimal_commas import COMMAS_IN_TEXT
 from ..read.input_formats import Blocks, Changes, CommittedChanges, Format, Parquet, RelayedChanges, threads_for
+from ..read.problems import misfit_column
 from ..read.row_groups import RowGroups
-from ..read.typed_rows import DELETES, INSERTS, SNAPSHOT_ROWS, TRUNCATIONS, TypedRows, misfit_column
+from ..read.typed_rows import DELETES, INSERTS, SNAPSHOT_ROWS, TRUNCATIONS, TypedRows
 from ..read.watched_values import strict_conditions, watches
-from .guesses import NO_GUESSES, Guesses
+from .first_values import check_first_values
+from .guesses import NO_GUESSES, Guesses, NarrowTypes
 from .misfits import Misfits
 from .mixed_columns import MixedColumns
+from .raw_batch import RawBatch
+from .unknown_fields import check_fields
 
 SNAPSHOT_NUMBERS = f'SELECT rowid FROM staged WHERE op IN {SNAPSHOT_ROWS}'
 
@@ -28,6 +40,13 @@ class Batch:
     """A staged batch, without the rows that do not fit. With `is_unusual`, the strict query is not tried.
 
     A rejected row of a changing table becomes a delete, because the row that it should have replaced is outdated.
+
+    Attributes:
+        rows: A subquery with the typed columns `c0, c1, ...`, the row number `n`, and `is_put` (false for a delete).
+        count: The number of staged rows, including those that were then rejected.
+        last_truncation: The number of the last change that empties the table, if any does.
+        respelled: The columns with a value such as +7, whose text cannot be restored from its typed value.
+        has_snapshot: Whether it has rows of a table's snapshot, which may go on after the next flush.
 
     Raises:
         NarrowTypes: One of the `guesses` was wrong.
@@ -60,21 +79,17 @@ class Batch:
         self._plain = guesses.plain
         self._mixed = MixedColumns(spec, input_format, guesses)
         self._odd_columns: dict[str, str] = {}
-        count = None if is_unusual else self._stage_strictly()
-        self.count = self._stage_leniently(repairs) if count is None else count
+
+        strict_count = None if is_unusual else self._stage_strictly()
+        is_lenient = strict_count is None
+        self.count = self._stage_leniently(repairs) if strict_count is None else strict_count
         if self._may_have_odd_members():
             self._stage(self._staged_blocks, has_odd_members=True)
-        misfits = Misfits(database, spec, self._staged_blocks, self._format, guesses)
-        misfits.check_fields()
-        misfits.check_spellings()
-        misfits.check_empty(self._problems.values())
-        misfits.check_values(self._problems.values())
-        misfits.check_odd_values(self._odd_columns)
-        self._mixed.check_documents(database, self._staged_blocks)
-        if count is None:
-            self._mixed.check_staged(database, self._staged_blocks)
-        self.respelled = misfits.check_watches(self._watches) if count is None else []
+        self._check_guesses(guesses, is_lenient)
+        self.respelled = self._check_watches() if is_lenient else []
         self._reject_problems()
+
+        # The table behind `rows`, and its column of row numbers.
         self._table = 'staged'
         self._number = 'rowid'
         is_put = 'problem IS NULL' if spec.changing else 'true'
@@ -84,15 +99,41 @@ class Batch:
         elif isinstance(input_format, Changes):
             self.is_truncating = self.last_truncation is not None
             self.rows = split_changes(spec, self.last_truncation)
-        # Whether it has rows of a snapshot that may go on after the next flush.
         may_have_snapshot = spec.is_timed and isinstance(input_format, RelayedChanges)
         self.has_snapshot = may_have_snapshot and bool(database.rows(f'{SNAPSHOT_NUMBERS} LIMIT 1'))
 
+    def _check_guesses(self, guesses: Guesses, is_lenient: bool) -> None:
+        """Raises NarrowTypes or FirstValues if the staged rows need other types."""
+        raw = RawBatch(self._database, self._spec, self._staged_blocks, self._format, guesses)
+        check_fields(raw)
+        check_first_values(raw, self._problems.values())
+        misfits = Misfits(raw)
+        misfits.check_values(self._problems.values())
+        misfits.check_odd_values(self._odd_columns)
+        self._mixed.check_documents(self._database, self._staged_blocks)
+        if is_lenient:
+            self._mixed.check_staged(self._database, self._staged_blocks)
+
+    def _check_watches(self) -> list[str]:
+        """Returns the columns with a watched value (`read/watched_values.py`). Decimal commas raise NarrowTypes."""
+        if not self._watches:
+            return []
+        positions: set[int] = set()
+        for (listed,) in self._database.texts('SELECT DISTINCT unusual FROM staged'):
+            positions.update(map(int, listed.split()))
+        triggered = [self._watches[n] for n in sorted(positions)]
+        if names := [watch.column for watch in triggered if watch.is_comma]:
+            problem = f'the text column {names[0]}, which the query casts to a number, has decimal commas'
+            raise NarrowTypes(dict.fromkeys(names, COMMAS_IN_TEXT), problem)
+        return [watch.column for watch in triggered]
+
     def _may_have_odd_members(self) -> bool:
+        """Whether a nested value may have been refused only for the spelling of a member, such as +49."""
         unfit = {misfit_column(problem, self._plain) for problem in self._problems.values()}
         return any(is_nested(parse_type(kind)) for name, kind in self._spec.columns.items() if name in unfit)
 
     def _stage_strictly(self) -> int | None:
+        """Returns the number of rows, or None if the batch needs the lenient query."""
         try:
             return self._stage(self._blocks, is_strict=True)
         except DuckError as error:
@@ -104,8 +145,8 @@ class Batch:
         try:
             return self._stage(self._blocks)
         except DuckError as error:
-            is_text = 'Invalid string encoding' in error.summary
-            if is_text and isinstance(self._format, RowGroups) and not self._format.has_invalid_text:
+            is_bad_encoding = 'Invalid string encoding' in error.summary
+            if is_bad_encoding and isinstance(self._format, RowGroups) and not self._format.has_invalid_text:
                 self._format = replace(self._format, has_invalid_text=True)
                 return self._stage_leniently(repairs)
             if isinstance(self._format, Parquet):
@@ -118,6 +159,7 @@ class Batch:
         return self._stage(self._staged_blocks)
 
     def _repaired(self) -> bytes:
+        """The batch without its malformed rows, which are noted as rejected."""
         assert not isinstance(self._format, Parquet)
         rows = list(enumerate(self._format.repair(b''.join(self._blocks), self._spec.columns)))
         self._malformed = [(n, str(row)) for n, row in rows if isinstance(row, ValueError)]
@@ -134,10 +176,11 @@ class Batch:
         typed = TypedRows(self._spec, self._format, is_strict, self._plain, has_odd_members)
         rows = typed.read(database, blocks, unusual)
         self._odd_columns = typed.odd_columns
-        is_plain = is_strict and not isinstance(self._format, Changes)
-        with nullcontext() if is_plain else keeping_order(database), database.at_least(threads):
+        has_rows_to_find = not is_strict or isinstance(self._format, Changes)  # problems or truncations
+        ordering = keeping_order(database) if has_rows_to_find else nullcontext()
+        with ordering, database.at_least(threads):
             count = database.run(f'CREATE OR REPLACE TEMP TABLE staged AS {rows}')
-        if not is_plain:
+        if has_rows_to_find:
             truncation = f'problem IS NULL AND op IN {TRUNCATIONS}' if isinstance(self._format, Changes) else 'false'
             found = database.rows(f'SELECT rowid, problem FROM staged WHERE problem IS NOT NULL OR {truncation}')
             self._problems = {n: problem.decode() for n, problem in found if problem is not None}
@@ -145,8 +188,10 @@ class Batch:
         return count
 
     def _keep_inserts(self) -> None:
+        """For a table that takes only inserts, drops all other changes, or fails at the first."""
         others = f'FROM staged WHERE op NOT IN {INSERTS}'
-        for (op,) in self._database.texts(f'SELECT op {others} LIMIT 1') if self._spec.other_changes == FAIL else ():
+        if self._spec.other_changes == FAIL and (found := self._database.texts(f'SELECT op {others} LIMIT 1')):
+            (op,) = found[0]
             raise SqlError(
                 f'lookup() has emitted each row of {self._spec.name} for good, so it cannot apply the {op} that has '
                 "arrived there. To ignore all changes but inserts, read the table with source('...', inserts := true), "
@@ -195,7 +240,8 @@ class Batch:
         """The position in the data and the problem of each rejected row. Blank lines have a position too."""
         if self._problems and self._positions is None and not isinstance(self._format, Parquet):
             data = b''.join(self._blocks)
-            if data.count(b'\n') + (not data.endswith(b'\n')) != self.count:
+            line_count = data.count(b'\n') + (0 if data.endswith(b'\n') else 1)
+            if line_count != self.count:  # DuckDB may have skipped blank lines
                 rows = self._format.repair(data, self._spec.columns)
                 self._positions = [n for n, row in enumerate(rows) if row is not None]
         found = [(n if self._positions is None else self._positions[n], text) for n, text in self._problems.items()]
@@ -203,10 +249,11 @@ class Batch:
 
 
 def split_changes(spec: Input, last: int | None = None, has_unchanged: bool = False) -> str:
-    """Makes a delete of the old key and a put of each change in `staged`.
+    """A subquery that turns each change in `staged` into a put of its new row, a delete of its old key, or both.
 
-    Only a history needs what precedes the `last` truncation. The column `unchanged` is slow to plan, and stays empty
-    without `has_unchanged`.
+    The old key is in `k0, k1, ...`. Changes before the `last` truncation are dropped unless the table keeps a history.
+    The column `unchanged` lists the positions of the columns that an update has omitted. It is slow to plan, so it
+    stays empty without `has_unchanged`.
     """
     key = spec.key
     rows = f'FROM staged WHERE rowid > {-1 if last is None else last}'
@@ -220,15 +267,17 @@ def split_changes(spec: Input, last: int | None = None, has_unchanged: bool = Fa
             f'(SELECT rowid AS n, {commas(new)}, true AS is_put {rows} AND NOT {is_delete} AND problem IS NULL '
             f'UNION ALL SELECT rowid, {commas(old)}, false {rows} AND had_row)'
         )
-    is_moved = ' OR '.join(f'k{n} IS DISTINCT FROM c{n}' for n in key)
-    further = commas((f'k{n}' for n in key), [COMMIT] * spec.has_commits)
+    has_new_key = ' OR '.join(f'k{n} IS DISTINCT FROM c{n}' for n in key)
+    old_key_and_commit = commas((f'k{n}' for n in key), [COMMIT] if spec.has_commits else [])
     deleted = commas(f'k{n}' if n in key else 'NULL' for n in range(len(spec.columns)))
-    names = commas(map(literal, spec.columns))
-    positions = f'list_transform(unchanged, lambda one: list_position([{names}], one) - 1)'
-    unchanged = f'coalesce(list_filter({positions}, lambda one: one IS NOT NULL AND problem IS NULL), [])'
-    unchanged = unchanged if has_unchanged else '[]'
-    return (
-        f'(SELECT rowid AS n, {commas(columns(len(spec.columns)))}, '
-        f'problem IS NULL AS is_put, {unchanged} AS unchanged, {further} {rows} AND NOT {is_delete} UNION ALL '
-        f'SELECT rowid, {deleted}, false, [], {further} {rows} AND ({is_delete} OR {is_moved}))'
+    unchanged = '[]'
+    if has_unchanged:
+        names = commas(map(literal, spec.columns))
+        positions = f'list_transform(unchanged, lambda one: list_position([{names}], one) - 1)'
+        unchanged = f'coalesce(list_filter({positions}, lambda one: one IS NOT NULL AND problem IS NULL), [])'
+    puts = (
+        f'SELECT rowid AS n, {commas(columns(len(spec.columns)))}, '
+        f'problem IS NULL AS is_put, {unchanged} AS unchanged, {old_key_and_commit} {rows} AND NOT {is_delete}'
     )
+    deletes = f'SELECT rowid, {deleted}, false, [], {old_key_and_commit} {rows} AND ({is_delete} OR {has_new_key})'
+    return f'({puts} UNION ALL {deletes})'

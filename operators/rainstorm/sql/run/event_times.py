@@ -8,9 +8,9 @@ from itertools import count
 from ..duckdb.database import Database
 from ..plan import Input
 from ..read.input_formats import CSV_OBJECTS, JSON_LINES
-from .absorbing import times_of
 from .batch import Batch
 from .guesses import NO_GUESSES, Guesses
+from .late_rows import times_of
 
 
 def event_times(database: Database, spec: Input, data: bytes, guesses: Guesses = NO_GUESSES) -> list[tuple[int, int]]:

@@ -1,7 +1,8 @@
-"""Inserts a few JSON Lines with statements that are planned only once.
+"""A fast path that inserts a small batch of JSON Lines with statements that are planned only once.
 
-DuckDB keeps the plan of a statement that reads neither a table nor a file. These therefore get the lines as a variable,
-and stage them in a CTE. They fail at any row that needs more than inserting, and the batch then takes the usual route.
+For a few rows, planning takes longer than running. DuckDB keeps the plan of a statement that reads neither a table nor
+a file, so these statements get the lines in a variable. They fail at any row that needs more than inserting, such as
+one that must be rejected. The batch then takes the usual route (`batch.py`).
 """
 
 from __future__ import annotations
@@ -19,9 +20,10 @@ from ..read.watched_values import strict_conditions, watches
 from .batch import split_changes
 from .guesses import Guesses
 from .intake import Intake
-from .misfits import Misfits
 from .mixed_columns import MixedColumns
+from .raw_batch import RawBatch
 from .state import State
+from .unknown_fields import check_fields
 
 # Python checks the shape of each line. For more input, that takes longer than planning.
 LINES_MAX = 256
@@ -39,12 +41,13 @@ class FewRows:
         self._state = state
         self._spec = spec
         self._index = index
-        needs_table = spec.is_timed or spec.other_changes or len(spec.inserts) + len(spec.checks) > _STATEMENTS_MAX
+        statement_count = len(spec.inserts) + len(spec.checks)
+        needs_table = spec.is_timed or spec.other_changes or statement_count > _STATEMENTS_MAX
         self._is_possible = bool(spec.inserts) and not needs_table and not plan.functions
         self._small_batches = 0
 
     def _accepts(self, intake: Intake, blocks: Blocks, input_format: Format) -> bool:
-        """A join might not read the rows, and so not check them."""
+        """Whether to try the fast path. A statement with a join cannot, since it might skip rows and their checks."""
         if intake.had_problems or not (self._is_possible and isinstance(input_format, JsonLines)):
             return False
         if size_of(blocks) > _BYTES_MAX or sum(block.count(b'\n') for block in blocks) > LINES_MAX:
@@ -66,29 +69,39 @@ class FewRows:
             return []
         count, raw = inlined
         database.write_lines(blocks, 2 * _BYTES_MAX)  # new fields are looked for in the file
-        misfits = Misfits(database, spec, blocks, input_format, guesses)
-        misfits.check_fields()
-        misfits.check_spellings()
+        check_fields(RawBatch(database, spec, blocks, input_format, guesses))
         mixed = MixedColumns(spec, input_format, guesses)
         mixed.check_documents(database, blocks)
         unusual = strict_conditions(spec, watches(spec, guesses.as_written))
         rows = typed.query(raw, [*unusual, *mixed.conditions().values()])
-        values = {**progress.parameters(), f'batch{self._index}': self._staged(rows, input_format, guesses)}
         try:
-            for check in spec.checks:
-                database.rows(bind(check, values))
-            with database.transaction() if len(spec.inserts) > 1 else nullcontext():
-                added = [
-                    (name, self._state.stores[name].insert(bind(query, values), progress.step))
-                    for name, query in spec.inserts
-                ]
+            added = self._fill_stores(self._staged(rows, input_format, guesses))
         except DuckError:  # the usual route reports it
             return []
-        progress.tables[self._index].position += 2 * count if spec.changing else count * spec.is_numbered
+        if spec.changing:
+            progress.tables[self._index].position += 2 * count  # a change has an old and a new row
+        elif spec.is_numbered:
+            progress.tables[self._index].position += count
+        return added
+
+    def _fill_stores(self, rows: str) -> list[tuple[str, int]]:
+        """Runs the table's checks, and then all of its inserts or none."""
+        progress = self._state.progress
+        values = {**progress.parameters(), f'batch{self._index}': rows}
+        for check in self._spec.checks:
+            self._database.rows(bind(check, values))
+        added = []
+        with self._database.transaction() if len(self._spec.inserts) > 1 else nullcontext():
+            for name, query in self._spec.inserts:
+                count = self._state.stores[name].insert(bind(query, values), progress.step)
+                added.append((name, count))
         return added
 
     def _staged(self, typed: str, input_format: Format, guesses: Guesses) -> str:
-        """As `Batch.rows`. No filter of the query can move below the numbering, so every row is checked."""
+        """A subquery with the columns of `Batch.rows`, which fails at an unusual row.
+
+        DuckDB cannot push a filter of the user's query below the numbering, so every row is checked.
+        """
         unusual = ['problem IS NOT NULL', *first_value_conditions(self._spec, guesses.empty).values()]
         if isinstance(input_format, Changes):
             unusual += [f'op IN {TRUNCATIONS}', 'len(unchanged) > 0']

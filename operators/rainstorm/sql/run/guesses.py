@@ -1,4 +1,9 @@
-"""What has been guessed about a table's types, and the exceptions by which `misfits.py` corrects a guess."""
+"""What has been guessed about a table's types, and the exceptions by which a batch corrects a guess.
+
+Types that the user has not declared are inferred from the table's first rows, the *sample*. Each later batch is read
+with a `Guesses`. If it shows a guess to be wrong, as 2.5 does in a column of integers, it raises `NarrowTypes` or
+`FirstValues`. The caller then plans the query with the new types, and tries the batch again.
+"""
 
 from __future__ import annotations
 
@@ -24,15 +29,15 @@ class Guesses:
     """What has only been guessed about a table.
 
     Attributes:
-        columns: Those whose types may widen. A value that does not fit any other column is rejected.
+        columns: The columns whose types may widen. A value that does not fit any other column is rejected.
         is_open: Whether a new field becomes a column. Otherwise it gets a warning.
         is_csv: Whether all values are text, from which numbers are recognized.
-        empty: The paths, as in `Table.doubts`, that have had no value. True if a marker such as NA was read as text.
+        empty: The columns and members that have had no value. True if a marker such as NA was read as text.
         tried: The types that a column has had. It never returns to one.
-        are_commas_usual: As in `comma_kind`. None unless decimal commas are to be detected.
+        are_commas_usual: Whether the file has semicolons or decimal commas. None unless the latter are to be detected.
         named: The columns with members that only the query has named (`read/empty_objects.py`).
         is_sampled: False if a first file has declared the types. Its decimals are exact, and never become doubles.
-        as_written: The `watchable_columns` that have had no value which another reading would take differently.
+        as_written: The columns whose text can be restored from their values, because none was spelled like +7 or NA.
         given: The type of the Python values in the rows of the batch (`read/given_types.py`).
         accepts: Whether the query is valid if a column has another type.
         rejects_unusable: Whether a value that needs a type which the query does not accept is rejected.

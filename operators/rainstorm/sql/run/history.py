@@ -5,8 +5,8 @@ from __future__ import annotations
 from ..duckdb.text import commas, hashed, variable
 from ..plan import COMMIT, Input
 from ..read.typed_rows import TRUNCATIONS
-from .absorbing import TIME_MAX, Split, counted_times
-from .state import TableProgress
+from .late_rows import TIME_MAX, Split, counted_times
+from .progress import TableProgress
 
 
 def truncations_query(spec: Input, position: int) -> str:

@@ -1,4 +1,7 @@
-"""Gives a large store an index on `h`, once flushes of hundreds of keys have scanned it several times.
+"""Gives a large store an index, once flushes of hundreds of keys have scanned it several times.
+
+A *store* is a table of a query's state, and its column `h` is the hash of each row's key. A *flush* updates the
+results, for which it looks up the stored rows that have the same keys as the new ones.
 
 A lookup of a few keys skips most of a sorted store. One of a hundred keys finds some in nearly every block, and takes
 10 ms for each million stored rows. With an index it takes about 10 µs for each row that it finds. An index needs up to
@@ -40,7 +43,8 @@ _INDEX_BYTES_PER_ROW = 50
 
 _QUOTED = re.compile(r"""'[^']*'|"[^"]*\"""")
 _PARENTHESIS = re.compile(r'[()]')
-# All or the old rows of a store, as `Store` and the rules write them, before a join on `h`.
+# Matches `FROM (FROM store3 WHERE step <= $flushed) SEMI JOIN (`, and the compiler's other ways to join all or the old
+# rows of a store on `h`. A parameter's name stands between NUL characters.
 _JOINED_ROWS = re.compile(
     r'FROM \((?:SELECT \* EXCLUDE \(step\) |SELECT \*, step <= \0flushed\0 AS is_old )?'
     r'FROM (?P<store>(?:store|earlier)\d+)(?: WHERE step <= \0flushed\0)?\)'
@@ -116,6 +120,7 @@ class Indexes:
 
 @lru_cache(maxsize=4096)
 def with_lookups_first(query: str, stores: frozenset[str]) -> str:
+    """Rewrites each lookup in one of these stores as the module's header shows."""
     lookup = next((found for found in _lookups(query) if found.store in stores), None)
     if lookup is None:
         return query

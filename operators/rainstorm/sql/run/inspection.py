@@ -1,4 +1,10 @@
-"""Reads the stores of a restored query, for `rainstorm state` and the web UI."""
+"""Reads the stores of a restored query, for `rainstorm state` and the web UI.
+
+A *store* is a DuckDB table of the query's state. It has the columns `c0, c1, ...`, and the number of copies of each row
+in `w`. A `ShownStore` gives those columns the user's names, so that a row can be printed as:
+
+    {"row":{"shop":"north","total":12},"copies":1}
+"""
 
 from __future__ import annotations
 
@@ -40,7 +46,9 @@ class Inspector:
         types = {column[0]: column[1] for column in self._database.describe(rows)}
         row = json_object([(name, f'c{n}', parse_duck(types[f'c{n}'])) for n, name in store.columns.items()])
         line = f"""concat({literal('{' + head + '"row":')}, {row}, ',"copies":', w, '}}')"""
-        order = commas([f'c{n}' for n in store.columns], 'w') + ('' if limit is None else f' LIMIT {limit}')
+        order = commas([f'c{n}' for n in store.columns], 'w')
+        if limit is not None:
+            order += f' LIMIT {limit}'
         query = f'SELECT {line} AS line FROM (FROM ({rows}) ORDER BY {order})'
         return (block.data for block in read_lines(self._database, query, is_small=limit is not None))
 
@@ -54,7 +62,10 @@ class Inspector:
         return rows if key is None else f'FROM ({rows}) WHERE {self._has_key(rows, store.key, key)}'
 
     def _has_key(self, rows: str, parts: Sequence[str], key: str) -> str:
-        """`key` is the text of the first part, or JSON for one or more parts."""
+        """A condition for the rows with a key that the user has typed, as in `north` or `["north", 2026]`.
+
+        `parts` are the SQL expressions of the store's key. The user may give only the first few.
+        """
         if not parts:
             return 'false'
         types = [kind for _, kind in self._database.describe(f'SELECT {commas(as_columns(parts))} FROM ({rows})')]

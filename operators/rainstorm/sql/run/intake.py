@@ -1,4 +1,9 @@
-"""Chooses how the large batches of a table reach its first stores: on how many threads, and with or without staging."""
+"""Chooses the number of threads for a batch of input, and inserts the batch directly where that is possible.
+
+A batch is normally *staged*: parsed into a temporary table (`batch.py`), and copied from there to the *stores*, the
+tables that hold the query's state. If it goes to a single store and nothing else needs its rows, one statement can
+parse and insert it. That statement fails at any unusual value, and the batch is then staged after all.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +22,10 @@ from ..read.input_formats import Blocks, Format, Parquet, size_of
 from ..read.typed_rows import TypedRows
 from ..read.watched_values import strict_conditions, watches
 from .guesses import Guesses
-from .misfits import Misfits
 from .mixed_columns import MixedColumns
+from .raw_batch import RawBatch
 from .state import State
+from .unknown_fields import check_fields
 
 # If only parsing may use several threads, the batch must be staged. For a smaller one, that costs more than they save.
 STAGED_BYTES_MIN = 8 << 20
@@ -33,7 +39,7 @@ class Intake:
         self._index = index
         self.had_problems = False  # after a batch with rejected rows, the strict statement would probably fail
 
-    def _values(self, rows: str) -> dict[str, str]:
+    def _parameters(self, rows: str) -> dict[str, str]:
         return {**self._state.progress.parameters(), f'batch{self._index}': rows}
 
     @cached_property
@@ -43,7 +49,7 @@ class Intake:
         others = f'0 AS n, true AS is_put, 0 AS {COMMIT}'
         self._database.run(f'CREATE OR REPLACE TEMP TABLE shape AS SELECT {commas(nulls, others)}')
         for _, query in self._spec.inserts:
-            for row in self._database.texts(f'EXPLAIN (FORMAT json) {bind(query, self._values("shape"))}'):
+            for row in self._database.texts(f'EXPLAIN (FORMAT json) {bind(query, self._parameters("shape"))}'):
                 if any('_JOIN' in plan or 'CROSS_PRODUCT' in plan for plan in row):
                     return True
         return False
@@ -53,13 +59,17 @@ class Intake:
         spec = self._spec
         if threads > 1:
             reuse_freed_memory()
-        has_results = any(store == RESULT for store, _ in spec.inserts)  # these keep the order of the input
-        is_shared = threads > 1 and may_reorder and not (has_results and self.has_join)
-        self._database.use_threads(threads if is_shared else 1)
-        needs_rows = len(spec.inserts) != 1 or spec.is_timed or spec.changing or spec.is_numbered
-        needs_rows = needs_rows or bool(spec.other_changes or spec.checks)
-        parses_apart = threads > 1 and not is_shared and size_of(blocks) >= STAGED_BYTES_MIN
-        return not (needs_rows or parses_apart or self.has_join)
+        # Rows that go straight to the result must keep the order of the input, which a parallel join would lose.
+        has_results = any(store == RESULT for store, _ in spec.inserts)
+        is_parallel = threads > 1 and may_reorder and not (has_results and self.has_join)
+        self._database.use_threads(threads if is_parallel else 1)
+
+        reads_rows_once = len(spec.inserts) == 1 and not (spec.is_timed or spec.checks or spec.other_changes)
+        needs_row_numbers = spec.changing or spec.is_numbered
+        if needs_row_numbers or not reads_rows_once:
+            return False
+        is_staging_faster = threads > 1 and not is_parallel and size_of(blocks) >= STAGED_BYTES_MIN
+        return not (is_staging_faster or self.has_join)
 
     def insert_directly(self, blocks: Blocks, input_format: Format, guesses: Guesses) -> tuple[str, int] | None:
         """Returns the store and the number of its new rows. None if a row is unusual; nothing is inserted then."""
@@ -72,15 +82,13 @@ class Intake:
         try:
             rows = TypedRows(self._spec, input_format, is_strict=True, plain=guesses.plain)
             typed = rows.read(database, blocks, unusual)
-            statement = bind(query, self._values(f'(FROM ({typed}) WHERE problem IS NULL)'))
+            statement = bind(query, self._parameters(f'(FROM ({typed}) WHERE problem IS NULL)'))
             with checking_every_row(database):
                 count = self._state.stores[store].insert(statement, self._state.progress.step)
         except DuckError as error:
             if error.is_about_data or isinstance(input_format, Parquet):
                 return None
             raise
-        misfits = Misfits(database, self._spec, blocks, input_format, guesses)
-        misfits.check_fields()
-        misfits.check_spellings()
+        check_fields(RawBatch(database, self._spec, blocks, input_format, guesses))
         mixed.check_documents(database, blocks)
         return store, count

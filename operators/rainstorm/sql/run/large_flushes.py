@@ -6,7 +6,8 @@ from collections.abc import Mapping
 
 from ..duckdb.text import variable
 from ..plan import RESULT
-from .state import FlushedRows, State
+from .progress import FlushedRows
+from .state import State
 
 # Rows of a fixed size are not measured if they fill at most this share of a part.
 _UNMEASURED_SHARE = 1 / 64

@@ -65,7 +65,10 @@ class MixedColumns:
             self._check(database, blocks, list(compress(conditions, found)))
 
     def check_documents(self, database: Database, blocks: Blocks) -> None:
-        """Raises NarrowTypes. Every string with JSON in it would meet a condition, so this searches the bytes."""
+        """Checks the text columns whose strings are known to hold JSON. Raises NarrowTypes.
+
+        Each such string would be a suspect, so this searches the batch's bytes for an unquoted object or array instead.
+        """
         suspects = []
         for path in sorted(self._guesses.mixed.documents - self._guesses.mixed.settled):
             nested_value = re.compile(rf'"{re.escape(path[-1])}"\s*:\s*[{{\[]'.encode())
@@ -74,6 +77,7 @@ class MixedColumns:
         self._check(database, blocks, suspects)
 
     def _check(self, database: Database, blocks: Blocks, suspects: list[Path]) -> None:
+        """Switches each confirmed suspect from text to JSON or back, by raising NarrowTypes, or else warns."""
         guesses = self._guesses
         changed: dict[str, str] = {}
         problem = ''
@@ -84,11 +88,7 @@ class MixedColumns:
             other_type = ('json',) if is_text else ('string',)
             other = format_type(with_members(with_nulls(known, name, guesses.empty), {path: other_type}, (name,)))
             uses = guesses.uses(known, path)
-            should_change = uses.only_as_text
-            if is_text:
-                is_relied_on = uses.as_text or uses.as_json or uses.is_united
-                is_relied_on = is_relied_on or PATH_SEPARATOR.join(path) in guesses.kept_texts
-                should_change = guesses.can_rebuild and not is_relied_on and other not in guesses.tried.get(name, ())
+            should_change = self._may_become_json(path, other, uses) if is_text else uses.only_as_text
             if should_change and guesses.accepts(name, other):
                 changed[name] = other
                 problem = problem or f'the column {".".join(path)} has objects or arrays beside other values'
@@ -96,6 +96,12 @@ class MixedColumns:
                 self._keep_type(path, is_text, uses)
         if changed:
             raise NarrowTypes(changed, problem)
+
+    def _may_become_json(self, path: Path, column_type: str, uses: Uses) -> bool:
+        """Text becomes JSON only by a rebuild, and only if neither the query nor a reader relies on its type."""
+        guesses = self._guesses
+        is_relied_on = uses.as_text or uses.as_json or uses.is_united or PATH_SEPARATOR.join(path) in guesses.kept_texts
+        return guesses.can_rebuild and not is_relied_on and column_type not in guesses.tried.get(path[0], ())
 
     def _confirmed(self, database: Database, blocks: Blocks, suspects: list[Path]) -> Iterator[Path]:
         """The suspects that really have a value of the other kind. The rest have strings that hold JSON."""

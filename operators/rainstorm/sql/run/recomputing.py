@@ -1,11 +1,17 @@
-"""Gives a view another arithmetic for `numeric`, by computing its state again from the stored rows of its tables.
+"""Computes a query's state again when it must use another decimal type for PostgreSQL's `numeric`.
 
-Casting the stores would not do: a quotient may differ in its last bit, and a later retraction would then miss it.
+Casting the stored values would not do: a quotient may differ in its last bit, and a later retraction would then miss
+it. But a query over changing tables stores their current rows, so `recompute` can start from those:
+
+1. It runs the old plan over the rows, which gives the results that the sinks hold.
+2. It runs the new plan over them, which fills the new *stores*, the tables of the state.
+3. It keeps only the difference between the two results, which the next flush emits as corrections.
 """
 
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import NamedTuple
 
 from ..duckdb.database import Database
 from ..duckdb.text import bind, columns, commas, consolidated
@@ -17,13 +23,18 @@ from .state import State
 _EARLIER = 'earlier_results'
 
 
-def _table_stores(plan: Plan) -> list[tuple[str, str]] | None:
-    """The stores of each table's pending changes and current rows (`compile/sources.py`). None if one has no such."""
+class _TableStores(NamedTuple):
+    pending: str  # the changes since the last flush
+    current: str  # the rows at the last flush
+
+
+def _table_stores(plan: Plan) -> list[_TableStores] | None:
+    """The two stores of each table, which come first in a plan. None unless all tables keep their rows."""
     keeps_rows = all(spec.changing and not spec.is_timed and len(spec.inserts) == 1 for spec in plan.inputs)
     if plan.waits_for or not keeps_rows:
         return None
     names = [store.name for store in plan.stores]
-    return [(names[2 * n], names[2 * n + 1]) for n in range(len(plan.inputs))]
+    return [_TableStores(names[2 * n], names[2 * n + 1]) for n in range(len(plan.inputs))]
 
 
 def needs_recomputing(old: Plan, new: Plan) -> bool:
@@ -51,8 +62,10 @@ def can_recompute(database: Database, state: State, old: Plan, new: Plan) -> boo
     """Whether each value that the tables of `old` hold now fits its arithmetic in `new`."""
     values = state.progress.parameters()
     for spec, (pending, current) in zip(new.inputs, _table_stores(old) or ()):
-        meanings = ((f'c{n}', spec.meanings.get(name)) for n, name in enumerate(spec.columns))
-        misfits = [found[0] for value, meaning in meanings if meaning and (found := misfit_of(value, meaning))]
+        misfits = []
+        for n, name in enumerate(spec.columns):
+            if name in spec.meanings and (check := misfit_of(f'c{n}', spec.meanings[name])):
+                misfits.append(check.condition)
         for rows in (state.stores[pending].live_rows(values), _merged(current, len(spec.columns))):
             if database.value(f'SELECT count(*) FROM ({rows}) WHERE {" OR ".join(misfits) or "false"}'):
                 return False
@@ -77,8 +90,9 @@ def recompute(old: State, old_plan: Plan, new: State, plan: Plan, database: Data
     new.continue_from(progress)
     if progress.flushed:
         _keep_corrections(new, plan, database)
-    for name in (RESULT, *(pending for pending, _ in _table_stores(plan) or ())):
-        copy_rows(old, new, name)
+    copy_rows(old, new, RESULT)
+    for table in _table_stores(plan) or ():
+        copy_rows(old, new, table.pending)
 
 
 def _flush_all(old: State, new: State, plan: Plan, database: Database) -> None:
@@ -86,7 +100,7 @@ def _flush_all(old: State, new: State, plan: Plan, database: Database) -> None:
     first = replace(old.progress, flushed=0, released=0, clock=old.progress.flushed_clock, flushed_clock=None)
     step = old.progress.flushed
     values = first.parameters()
-    tables = [current for _, current in _table_stores(plan) or ()]
+    tables = [table.current for table in _table_stores(plan) or ()]
     for name in tables:
         copy_rows(old, new, name)
         merge = next(store.merge for store in plan.stores if store.name == name)
@@ -106,7 +120,9 @@ def _keep_corrections(state: State, plan: Plan, database: Database) -> None:
     """Replaces the whole result with its difference from the earlier one."""
     types = plan.stores[-1].types
     names = columns(len(types))
-    earlier = f'SELECT {commas("h", map("{}::{}".format, names, types), "-w")} FROM {_EARLIER}'
+    casts = [f'{name}::{kind}' for name, kind in zip(names, types)]
+    # `h` is the hash of a row's key and `w` its weight, so the negated rows cancel those that have not changed.
+    earlier = f'SELECT {commas("h", casts, "-w")} FROM {_EARLIER}'
     difference = consolidated(f'SELECT * EXCLUDE (step) FROM {RESULT} UNION ALL {earlier}', ['h', *names])
     database.run(f'CREATE OR REPLACE TABLE {_EARLIER} AS {difference}')
     results = state.stores[RESULT]

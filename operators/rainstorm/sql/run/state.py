@@ -1,5 +1,9 @@
 """The state of a running query, with its changelog and snapshots.
 
+The state is a set of *stores*, DuckDB tables of weighted rows (`stores.py`), and a `Progress`. `checkpoint` gives the
+next *entry* of the changelog, `snapshot` gives the whole state in *pieces*, and `restore` reads both. A *flush* is the
+update of the results. The *slack* is the number of superfluous rows that a store may have before it is compacted.
+
 1. A step ends with each flush and each checkpoint. An entry has the rows of the steps since the previous one.
 2. Weights must not be added twice, so `restore` skips an entry whose steps it has, and refuses a gap.
 3. Dropping dead rows and merging never change what a store means, so neither is logged.
@@ -18,18 +22,17 @@ import weakref
 from collections import Counter
 from collections.abc import Generator, Iterator
 from contextlib import AbstractContextManager, contextmanager
-from dataclasses import dataclass, field, replace
 from itertools import groupby
-from typing import Any
+from typing import Any, NamedTuple
 
-from ..compile.event_time import BEFORE, NOW
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
 from ..duckdb.kept_plans import CREATE_SEQUENCES
 from ..duckdb.text import variable
-from ..plan import RESULT, START, Plan
+from ..plan import RESULT, Plan
 from . import row_texts
 from .indexes import Indexes
+from .progress import LargeFlush, Progress, TableProgress
 from .stores import StoredRows
 
 PIECE_BYTES = 4 << 20
@@ -57,96 +60,13 @@ _STAGED = '+'
 _LINES = '='
 
 
-@dataclass
-class TableProgress:
-    """Times are in microseconds."""
+class _RowRange(NamedTuple):
+    """The rows of a store that belong in a snapshot."""
 
-    watermark: int | None = None
-    has_ended: bool = False
-    # The same two at the last flush.
-    flushed_watermark: int | None = None
-    had_ended: bool = False
-    # The highest event time, if the table has a clock of its own.
-    highest: int | None = None
-    # The position of the next change or numbered row, and of the first change after an unflushed truncation.
-    position: int = 0
-    cut: int = -1
-
-
-@dataclass
-class Progress:
-    """The state apart from the stores."""
-
-    tables: list[TableProgress]
-    step: int = 1
-    # The last step that was flushed, that is in the changelog, and whose results were handed out.
-    flushed: int = 0
-    logged: int = 0
-    released: int = 0
-    # What has happened since the last flush.
-    causes: list[str] = field(default_factory=lambda: [START])
-    # Rows added to the result's store and not handed out.
-    unreleased: int = 0
-    # While the results are handed out in parts: how many lines have gone, and how many as a preview.
-    sent: int | None = None
-    previewed: int = 0
-    # The job's clock in microseconds, now and at the last flush.
-    clock: int | None = None
-    flushed_clock: int | None = None
-
-    def copy(self) -> Progress:
-        tables = [TableProgress(**vars(table)) for table in self.tables]
-        return Progress(**{**vars(self), 'tables': tables, 'causes': list(self.causes)})
-
-    def to_json(self) -> dict[str, Any]:
-        """Earlier releases refuse an unknown member."""
-        members = {**vars(self), 'tables': [dict(vars(table)) for table in self.tables], 'causes': list(self.causes)}
-        return {name: value for name, value in members.items() if value is not None or not name.endswith('clock')}
-
-    def parameters(self) -> dict[str, str]:
-        values = {'flushed': variable(self.flushed), 'released': variable(self.released)}
-        values['arrived'] = variable(sum(table.position for table in self.tables))
-        values[f'{NOW}.clock'] = _time(self.clock)
-        values[f'{BEFORE}.clock'] = _time(self.flushed_clock)
-        for n, table in enumerate(self.tables):
-            values[f'position{n}'] = variable(table.position)
-            values[f'cut{n}'] = variable(table.cut)
-            clocks = (NOW, table.watermark, table.has_ended), (BEFORE, table.flushed_watermark, table.had_ended)
-            for when, watermark, has_ended in clocks:
-                values[f'{when}.watermark{n}'] = _time(watermark)
-                values[f'{when}.ended{n}'] = str(has_ended)
-        return values
-
-
-@dataclass
-class FlushedRows:
-    """What a large flush has added to a store, by row id. Those before `logged` are in the changelog."""
-
+    name: str
     start: int
-    logged: int
     end: int
-    rows_per_part: int  # 0 if no later flush needs them
-
-    @property
-    def has_parts(self) -> bool:
-        return self.rows_per_part > 0 and self.logged < self.end
-
-
-@dataclass
-class LargeFlush:
-    before: Progress
-    rows: dict[str, FlushedRows]
-
-    def undone(self, now: Progress) -> Progress:
-        """The progress with all input so far, but without this flush."""
-        tables = [
-            replace(new, flushed_watermark=old.flushed_watermark, had_ended=old.had_ended, cut=max(old.cut, new.cut))
-            for old, new in zip(self.before.tables, now.tables)
-        ]
-        causes = list(dict.fromkeys(self.before.causes + now.causes))
-        flushed = self.before.flushed
-        clock = self.before.flushed_clock
-        return replace(now, tables=tables, flushed=flushed, flushed_clock=clock, causes=causes, sent=None)
+    condition: str
 
 
 class State:
@@ -164,7 +84,8 @@ class State:
         # By store, what `restore` has yet to load, each with whether it is lines.
         self._unloaded: dict[str, list[tuple[bool, memoryview]]] = {}
         self._snapshots: weakref.WeakSet[Generator[bytes, None, None]] = weakref.WeakSet()
-        self._restored_pieces = self._next_expiry_check = 0
+        self._restored_pieces = 0
+        self._next_expiry_check = 0
         self._next_merge = MERGE_STEPS
         self._added_rows = 0  # including those that were restored, and those that have since been dropped
         self.large_flush: LargeFlush | None = None  # until it is logged (5)
@@ -189,38 +110,44 @@ class State:
         return self._database.keeping_plans(self._added_rows // _ROWS_PER_PLAN)
 
     def cause(self, cause: str) -> None:
+        """Notes an event, or a store with new rows, to which the next flush must react."""
         if cause not in self.progress.causes:
             self.progress.causes.append(cause)
 
     def compact(self, follows_flush: bool = False) -> None:
+        """Shrinks the stores that are due. It waits while a large flush is in progress, which relies on row ids."""
         progress = self.progress
-        is_in_parts = self.large_flush or self._staged_step is not None or progress.sent is not None
-        if not is_in_parts:
-            if follows_flush and not 0 < progress.logged < progress.flushed:
-                self._note_expired()
-            is_pinned = any(getattr(snapshot, 'gi_frame', None) for snapshot in self._snapshots)  # (4)
-            values = progress.parameters()
-            boundaries = {progress.flushed, progress.logged, progress.step}
-            merges = follows_flush and not is_pinned and progress.logged >= max(progress.flushed, self._next_merge)
-            if merges:
-                self._next_merge = progress.logged + MERGE_STEPS
-            for name, store in self.stores.items():
-                # Retractions cannot be merged with logged rows until they are logged too.
-                may_shrink = store.has_dying_rows or not 0 < progress.logged < progress.flushed
-                slack = self._slack
-                if not (follows_flush and may_shrink and name != RESULT):
-                    slack *= _SLACK_BETWEEN_FLUSHES
-                    slack *= _SLACK_OF_DYING_ROWS if store.has_dying_rows and progress.flushed else 1
-                elif merges and store.can_merge:
-                    slack = min(slack, _MERGE_SLACK_ROWS)
-                if not self.is_spent(name, progress):
-                    store.compact_if_due(slack, boundaries, values, is_pinned)
-                    if merges:
-                        store.merge_hot_keys(boundaries)
-                elif store.count > self._slack and not is_pinned:
-                    store.clear()
-            if not is_pinned:
-                self.indexes.move_to_file_if_due()
+        if self.large_flush or self._staged_step is not None or progress.sent is not None:
+            return
+        if follows_flush and not progress.has_unlogged_flush:
+            self._note_expired()
+        # A generator has a frame until it has finished (4).
+        is_pinned = any(getattr(snapshot, 'gi_frame', None) for snapshot in self._snapshots)
+        values = progress.parameters()
+        boundaries = {progress.flushed, progress.logged, progress.step}
+        merges = follows_flush and not is_pinned and progress.logged >= max(progress.flushed, self._next_merge)
+        if merges:
+            self._next_merge = progress.logged + MERGE_STEPS
+        for name, store in self.stores.items():
+            if not self.is_spent(name, progress):
+                store.compact_if_due(self._slack_of(name, follows_flush, merges), boundaries, values, is_pinned)
+                if merges:
+                    store.merge_hot_keys(boundaries)
+            elif store.count > self._slack and not is_pinned:
+                store.clear()
+        if not is_pinned:
+            self.indexes.move_to_file_if_due()
+
+    def _slack_of(self, name: str, follows_flush: bool, merges: bool) -> int:
+        store = self.stores[name]
+        # Retractions cannot be merged with logged rows until they are logged too.
+        may_shrink = store.has_dying_rows or not self.progress.has_unlogged_flush
+        if follows_flush and may_shrink and name != RESULT:
+            return min(self._slack, _MERGE_SLACK_ROWS) if merges and store.can_merge else self._slack
+        slack = self._slack * _SLACK_BETWEEN_FLUSHES
+        if store.has_dying_rows and self.progress.flushed:
+            slack *= _SLACK_OF_DYING_ROWS
+        return slack
 
     def _note_expired(self) -> None:
         """Rows that the clock has passed die without input, so their stores would never double and be compacted."""
@@ -268,7 +195,9 @@ class State:
         if not flush and not self._has_unlogged_changes():
             return b''
         files = self._next_part(flush) if flush else {}
-        header = {'since': self.progress.logged, **({'flush': self.progress.flushed} if flush else {})}
+        header = {'since': self.progress.logged}
+        if flush:
+            header['flush'] = self.progress.flushed
         durable = self._durable_progress()
         for name in sorted(self._unlogged):
             if not self.is_spent(name, durable):
@@ -317,14 +246,15 @@ class State:
         flush = self.large_flush
         progress = self._durable_progress()
         ranges = [
-            (name, 0, store.count, _apart_from(flush, name))
+            _RowRange(name, 0, store.count, _apart_from(flush, name))
             for name, store in self.stores.items()
             if not self.is_spent(name, progress)
         ]
         header: dict[str, Any] = {}
         if flush:
             header['flush'] = self.progress.flushed
-            ranges += [(_STAGED + name, rows.start, rows.logged, 'true') for name, rows in flush.rows.items()]
+            for name, rows in flush.rows.items():
+                ranges.append(_RowRange(_STAGED + name, rows.start, rows.logged, 'true'))
         pieces = self._pieces(header, progress.to_json(), ranges, progress.parameters())
         self._snapshots.add(pieces)
         return pieces
@@ -333,7 +263,7 @@ class State:
         self,
         header: dict[str, Any],
         progress: dict[str, Any],
-        ranges: list[tuple[str, int, int, str]],
+        ranges: list[_RowRange],
         values: dict[str, str],
     ) -> Generator[bytes, None, None]:
         number = 0
@@ -341,11 +271,12 @@ class State:
             store = self.stores[name.removeprefix(_STAGED)]
             rows = _FIRST_PIECE_ROWS
             while start < count:
-                rows = min(rows, _PIECE_ROWS_BETWEEN_SMALL_CHANGES) if store.has_small_changes else rows
+                if store.has_small_changes:
+                    rows = min(rows, _PIECE_ROWS_BETWEEN_SMALL_CHANGES)
                 end = min(count, start + rows)
                 data = store.export(f'{_between(start, end)} AND {condition}', values)
                 start = end
-                rows = max(1, min(4 * rows, rows * PIECE_BYTES // max(len(data), 1), _PIECE_ROWS_MAX))
+                rows = _next_piece_rows(rows, len(data))
                 if data:
                     yield self._framed({**header, 'piece': number}, {name: data})
                     number += 1
@@ -388,6 +319,7 @@ class State:
         self._unloaded = {}
 
     def _is_next(self, header: dict[str, Any]) -> bool:
+        """False for an entry that has been applied already. Raises SqlError for one that is out of order (2)."""
         is_known = 'piece' not in header and header['progress']['logged'] <= self.progress.logged
         if header['plan'] != self._fingerprint and not is_known:  # a known entry may have narrower types
             raise SqlError('cannot restore the query: the stored state belongs to another query or other column types')
@@ -412,7 +344,7 @@ class State:
                 unloaded.append((name.startswith(_LINES), files[:size]))
             files = files[size:]
         if progress := header.get('progress'):
-            self.progress = Progress(**{**progress, 'tables': [TableProgress(**table) for table in progress['tables']]})
+            self.progress = Progress.from_json(progress)
             if self._staged_step == self.progress.flushed:
                 self._load()
                 for store in self.stores.values():
@@ -420,8 +352,10 @@ class State:
                 self._staged_step = None
 
 
-def _time(microseconds: int | None) -> str:
-    return 'NULL::BIGINT' if microseconds is None else variable(microseconds)
+def _next_piece_rows(rows: int, size: int) -> int:
+    """Aims at `PIECE_BYTES` after a piece of `rows` rows and `size` bytes, but grows at most fourfold."""
+    fitting_rows = rows * PIECE_BYTES // max(size, 1)
+    return max(1, min(4 * rows, fitting_rows, _PIECE_ROWS_MAX))
 
 
 def _between(start: int, end: int) -> str:
@@ -429,5 +363,6 @@ def _between(start: int, end: int) -> str:
 
 
 def _apart_from(flush: LargeFlush | None, store: str) -> str:
+    """A condition for the rows of a store that the large flush has not added."""
     rows = flush.rows.get(store) if flush else None
     return f'NOT ({_between(rows.start, rows.end)})' if rows else 'true'

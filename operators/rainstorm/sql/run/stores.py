@@ -1,4 +1,12 @@
-"""Stores: tables that are only appended to, in which each row has the step that added it.
+"""A *store* is a DuckDB table that holds a part of a query's state. This module fills, exports and compacts it.
+
+A row has the hash `h` of its key, the values `c0, c1, ...`, a weight `w` that is negative for a retraction, and the
+`step` that added it. Rows are only appended, so a store is *compacted* whenever it has about doubled. Its layout says
+which of these things compaction does:
+
+- It drops *dead* rows, such as those of a closed window.
+- It *merges* the rows of a key, so that a row and its retraction cancel out.
+- It sorts by `h`, so that a lookup of a few keys can skip most of the table.
 
 Only the merge of hot keys deletes rows in place. Their ids stay unused, and `count` includes them.
 """
@@ -7,10 +15,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping
+from typing import NamedTuple
 
 from ..duckdb.background import BackgroundStatement
 from ..duckdb.database import Database
-from ..duckdb.text import bind, commas, literal, parameter, union_all, variable, with_keys_of
+from ..duckdb.text import bind, columns, commas, literal, parameter, union_all, variable, with_keys_of
 from ..duckdb.types import parquet_safe, parse_duck
 from ..plan import StoreLayout
 from .hot_keys import HotKeys, listed_keys
@@ -34,6 +43,13 @@ _LOADING_SLACK = 16
 HOT_KEYS_ROWS_MIN = 2000
 # Numbers, booleans and times, but not lists of them, such as INTEGER[].
 _FIXED_SIZE = re.compile(r'(U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL|DATE|TIME)[^[]*')
+
+
+class _Compaction(NamedTuple):
+    """A compacted copy that is being made in the background."""
+
+    statement: BackgroundStatement
+    rows_read: int
 
 
 class StoredRows:
@@ -62,20 +78,16 @@ class StoredRows:
         self.expires_by_clock = parameter('before.clock') in (layout.dead or '')
         self._count_after_compaction = 0
         self._compacted_rows = 0  # the rows that the latest compaction read
-        self._has_kept_most = False  # of those rows
+        self._has_kept_most = False  # whether it kept more than half of them
         self._first_run = 0  # the rows that were last sorted together; newer ones form a second sorted run
-        self._sorts = False  # whether the latest compaction does
+        self._sorts = False  # whether the latest compaction sorts the rows
         self._last_inserted = 0
         self._has_staged = False
-        self._compaction: tuple[BackgroundStatement, int] | None = None  # with the number of rows that it reads
+        self._compaction: _Compaction | None = None
         self._is_live = f'NOT (step <= {parameter("flushed")} AND {layout.dead})' if layout.dead else 'true'
-        exact = [
-            f'c{n}::{parquet_safe(parse_duck(kind))} AS c{n}' if _is_inexact(kind) else f'c{n}'
-            for n, kind in enumerate(layout.types)
-        ]
         self.has_texts = have_texts(layout.types)
         self._line = line_of_row(layout.types)
-        self._exported = commas('h', exact, 'w', 'step')
+        self._exported = commas('h', map(_for_parquet, columns(len(layout.types)), layout.types), 'w', 'step')
 
     def _begin_table(self) -> None:
         """Forgets what belonged to the table that has just been replaced."""
@@ -91,7 +103,9 @@ class StoredRows:
     def clear(self) -> None:
         self.cancel_compaction()
         self._database.run(self._layout.creation)
-        self.count = self._count_after_compaction = self._first_run = 0
+        self.count = 0
+        self._count_after_compaction = 0
+        self._first_run = 0
         self._begin_table()
 
     def remove(self, condition: str) -> None:
@@ -194,12 +208,13 @@ class StoredRows:
         return self._layout.is_sorted and (self.has_small_changes or self.count > PRESORTED_ROWS_MIN)
 
     def _is_due(self, slack: int, has_flushed: bool) -> bool:
+        """Whether too many unsorted rows slow down lookups, or the store has grown enough to be worth compacting."""
         layout = self._layout
         kept = self._count_after_compaction
         unsorted = self.count - kept if self._sorts else self.count
-        if layout.is_sorted and self.has_small_changes and not self.is_indexed:
-            if unsorted > max(kept // 8, UNSORTED_ROWS_MIN, slack):
-                return True
+        lookups_need_order = layout.is_sorted and self.has_small_changes and not self.is_indexed
+        if lookups_need_order and unsorted > max(kept // 8, UNSORTED_ROWS_MIN, slack):
+            return True
         is_useful = layout.merge or (layout.dead and has_flushed) or self._wants_sorting
         growth = _LOADING_GROWTH if self._has_kept_most and layout.merge and not has_flushed else 2
         return self.count > growth * kept + slack and bool(is_useful)
@@ -207,7 +222,8 @@ class StoredRows:
     def expect_shrinking(self) -> None:
         """The next compaction is due although the store has not doubled."""
         if self._compaction is None and (self._layout.merge or self._layout.dead):
-            self._count_after_compaction = self._first_run = 0
+            self._count_after_compaction = 0
+            self._first_run = 0
 
     def compact_if_due(self, slack: int, boundaries: set[int], values: Mapping[str, str], is_pinned: bool) -> None:
         """Drops dead rows and merges the others. Rows on different sides of a step in `boundaries` stay apart.
@@ -216,41 +232,48 @@ class StoredRows:
         While the table `is_pinned`, such a copy may begin, but no row moves.
         """
         layout = self._layout
-        database = self._database
-        may_wait = bool(layout.merge or layout.is_sorted) and self.count >= BACKGROUND_ROWS_MIN
+        in_background = bool(layout.merge or layout.is_sorted) and self.count >= BACKGROUND_ROWS_MIN
         if self._compaction is not None:
             statement, count = self._compaction
             has_doubled = self.count > 2 * count + slack  # the query then waits for the copy
             if is_pinned or not (statement.is_done or has_doubled):
                 return
-            may_wait = self._switch_to_copy(statement, count) and may_wait
+            if not self._switch_to_copy(statement, count):
+                in_background = False
         has_flushed = values['flushed'] != variable(0)
         if not self._is_due(slack, has_flushed):
             return
-        may_wait = may_wait and database.has_ample_memory
-        if may_wait and not has_flushed and self.count < _LOADING_SLACK * slack:
+        in_background = in_background and self._database.has_ample_memory
+        if in_background and not has_flushed and self.count < _LOADING_SLACK * slack:
             return
-        if is_pinned and not may_wait:
-            return
+        if in_background or not is_pinned:
+            self._compact(boundaries, values, in_background)
+
+    def _compact(self, boundaries: set[int], values: Mapping[str, str], in_background: bool) -> None:
+        layout = self._layout
+        database = self._database
         self._sorts = self._wants_sorting
         self._compacted_rows = self.count
+        # The first sorted run is copied as it is, until the newer rows outnumber it.
         if not self._first_run < self.count <= 2 * self._first_run:
             self._first_run = 0
         rows = self._compacted(boundaries, values)
-        if may_wait:
+        if in_background:
             statement = BackgroundStatement(database, f'CREATE TABLE compacted_{layout.name} AS {rows}')
-            self._compaction = statement, self.count
+            self._compaction = _Compaction(statement, self.count)
         else:
-            self._has_kept(database.run(f'CREATE OR REPLACE TABLE {layout.name} AS {rows}'))
+            self._note_compacted(database.run(f'CREATE OR REPLACE TABLE {layout.name} AS {rows}'))
 
-    def _has_kept(self, count: int) -> None:
-        self._has_kept_most = 2 * count > self._compacted_rows >= LOADING_ROWS_MIN
-        self.count = self._count_after_compaction = count
+    def _note_compacted(self, count: int) -> None:
+        self._has_kept_most = self._compacted_rows >= LOADING_ROWS_MIN and 2 * count > self._compacted_rows
+        self.count = count
+        self._count_after_compaction = count
         if self._sorts and not self._first_run:
             self._first_run = count
         self._begin_table()
 
     def _compacted(self, boundaries: set[int], values: Mapping[str, str]) -> str:
+        """A query for the rows that replace the table."""
         layout = self._layout
         table = f'FROM {layout.name}'
         start = self._first_run
@@ -262,7 +285,7 @@ class StoredRows:
         return union_all([f'{table} WHERE rowid < {start}', rows]) if start else rows
 
     def _merged(self, rows: str, boundaries: set[int]) -> str:
-        """`rows` is a FROM clause with a WHERE clause."""
+        """Merges the rows between each two boundaries separately. `rows` is a FROM clause with a WHERE clause."""
         assert self._layout.merge is not None
         steps = sorted(boundaries)
         parts = []
@@ -309,22 +332,25 @@ class StoredRows:
         kept = statement.result()
         if kept is None:
             return False
-        self._has_kept(kept)
+        self._note_compacted(kept)
         self.count += self._database.run(f'INSERT INTO compacted_{name} FROM {name} WHERE rowid >= {count}')
         self._database.run(f'DROP TABLE {name}; ALTER TABLE compacted_{name} RENAME TO {name}')
         return True
 
     def await_compaction(self) -> None:
         if self._compaction is not None:
-            self._compaction[0].wait()
+            self._compaction.statement.wait()
 
     def cancel_compaction(self) -> None:
         """Call this before changing the table other than by appending to it."""
         if self._compaction is not None:
-            self._compaction[0].cancel()
+            self._compaction.statement.cancel()
             self._compaction = None
             self._database.run(f'DROP TABLE IF EXISTS compacted_{self._layout.name}')
 
 
-def _is_inexact(kind: str) -> bool:
-    return parquet_safe(parse_duck(kind)).count('VARCHAR') != kind.count('VARCHAR')
+def _for_parquet(column: str, kind: str) -> str:
+    """Selects a column, with text in place of any type that Parquet would not store exactly."""
+    safe = parquet_safe(parse_duck(kind))
+    needs_text = safe.count('VARCHAR') != kind.count('VARCHAR')
+    return f'{column}::{safe} AS {column}' if needs_text else column

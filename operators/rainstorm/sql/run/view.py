@@ -1,8 +1,16 @@
-"""A running query."""
+"""A running query, which keeps its result current as input arrives. Its caller repeats this cycle:
+
+    view.absorb('orders', data, JSON_LINES)  # adds rows to the stores, the tables of the state
+    view.flush()                             # runs the statements that the new rows affect
+    lines = list(view.results('changes'))    # hands out what has changed in the result
+    entry = view.checkpoint()                # gives the next entry of the changelog
+
+A *large flush* adds too many rows for one commit. It is logged and then handed out in parts, over several cycles.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Generator, Iterable, Iterator, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 
@@ -32,9 +40,10 @@ from .first_rows import first_query
 from .growth import GrowthLimit
 from .inspection import Inspector
 from .large_flushes import added_rows, divided
+from .progress import LargeFlush, Progress
 from .recasting import copy_state, is_lossless
 from .recomputing import can_recompute, computes_alike, needs_recomputing, recompute
-from .state import LargeFlush, Progress, State
+from .state import State
 from .view_input import ViewInput
 
 # A store is compacted when it has this many rows more than twice what the last compaction kept.
@@ -105,12 +114,11 @@ class View(ViewInput):
     @property
     def needs_flush(self) -> bool:
         """Whether `flush` has work. It has none until the tables in `Plan.waits_for` have ended."""
-        tables = self._state.progress.tables
-        if self._plan.has_clock and self._state.progress.clock is None:
+        progress = self._state.progress
+        lacks_clock = self._plan.has_clock and progress.clock is None
+        if lacks_clock or not progress.causes:
             return False
-        return bool(self._state.progress.causes) and all(
-            tables[self._indexes[name]].has_ended for name in self._plan.waits_for
-        )
+        return all(progress.tables[self._indexes[name]].has_ended for name in self._plan.waits_for)
 
     @property
     def has_parts(self) -> bool:
@@ -133,36 +141,16 @@ class View(ViewInput):
         values = progress.parameters()
         before = progress.copy()
         counts = {name: store.count for name, store in state.stores.items()}
-        # In the first flush no side of a join is known to be small.
-        is_large = self._plan.is_whole or (START in progress.causes and bool(self._plan.statements))
+        is_last = all(table.has_ended for table in progress.tables)
         with reported():
             state.discard_staged()
-            if is_last := all(table.has_ended for table in progress.tables):
+            if is_last:
                 state.cancel_compactions()
-            if is_large:
-                for store in state.stores.values():  # the setting is global, and DuckDB can fail to plan a compaction
-                    store.await_compaction()
-                allow_optimizers(self._database, None)
-            for n, statement in enumerate(self._plan.statements):
-                if any(cause in progress.causes for cause in statement.causes):
-                    if is_large:
-                        statement = replace(statement, query=first_query(self._database, self._plan, state.stores, n))
-                    timing = self.timings.charging(self.timings.statements, n)
-                    with timing, nullcontext() if is_large else state.keeping_plans():
-                        self._run(statement, values, sum(counts.values()))
-            if is_large:
-                allow_optimizers(self._database, FOR_CHANGES)
+            self._run_statements(values, stored_rows=sum(counts.values()))
             for name, query in self._plan.late_counts.items():
                 if name in progress.causes:
                     self._late_changes += self._database.value(bind(query, values))
-            progress.flushed = progress.step
-            progress.step += 1
-            progress.causes = []
-            progress.flushed_clock = progress.clock
-            for table in progress.tables:
-                table.flushed_watermark = table.watermark
-                table.had_ended = table.has_ended
-                table.cut = -1
+            progress.end_flush()
             if in_parts:
                 self._divide_if_large(before, counts)
             self._threads = 1
@@ -171,8 +159,28 @@ class View(ViewInput):
                 state.compact(follows_flush=True)
                 state.indexes.end_flush()
 
+    def _run_statements(self, values: dict[str, str], stored_rows: int) -> None:
+        """Runs each statement that has a cause. The rows that one adds are a cause for later ones."""
+        state = self._state
+        # In the first flush no side of a join is known to be small, so DuckDB gets all of its optimizers.
+        is_bulk = self._plan.is_whole or (START in state.progress.causes and bool(self._plan.statements))
+        if is_bulk:
+            for store in state.stores.values():  # the setting is global, and DuckDB can fail to plan a compaction
+                store.await_compaction()
+            allow_optimizers(self._database, None)
+        for n, statement in enumerate(self._plan.statements):
+            if not any(cause in state.progress.causes for cause in statement.causes):
+                continue
+            if is_bulk:
+                statement = replace(statement, query=first_query(self._database, self._plan, state.stores, n))
+            timing = self.timings.charging(self.timings.statements, n)
+            with timing, nullcontext() if is_bulk else state.keeping_plans():
+                self._run(statement, values, stored_rows)
+        if is_bulk:
+            allow_optimizers(self._database, FOR_CHANGES)
+
     def follow_results(self, table: str, earlier: View, columns: Iterable[str]) -> None:
-        """Gives a table the watermark up to which `earlier` has handed out results, for the floors of `columns`."""
+        """Advances a table that holds the results of `earlier`, as far as the inputs behind its time `columns`."""
         if earlier.has_parts or earlier._has_results:
             return
         numbers: set[int] = set()
@@ -202,7 +210,7 @@ class View(ViewInput):
             self._added(statement.store, self._growth.insert(store, query, step, stored_rows))
 
     def _divide_if_large(self, before: Progress, counts: dict[str, int]) -> None:
-        """`counts` has the rows of each store before the flush."""
+        """Begins a large flush if this one has added too much. `counts` has the rows of each store before it."""
         state = self._state
         progress = self._state.progress
         if max([progress.unreleased, *added_rows(state, counts).values()]) < MEASURED_ROWS_MIN:
@@ -286,28 +294,37 @@ class View(ViewInput):
                 for output in self._changed_outputs():
                     yield from self._lines_of(output, forms[output])
             else:
-                if not self._numbered:
-                    for output, form in enumerate(forms):
-                        self._numbered.append(self._numbered_rows(output, form) or self._numbered_lines(output, form))
-                total = sum(numbered.count for numbered in self._numbered)
-                if previews and progress.previewed < total:
-                    for lines in self._part_at(progress.previewed):
-                        progress.previewed += lines.count
-                        yield replace(lines, kind='preview')
+                is_complete = yield from self._next_part(forms, previews)
+                if not is_complete:
                     return
-                for lines in self._part_at(progress.sent):
-                    progress.sent += lines.count
-                    yield lines
-                if progress.sent < total:
-                    return
-                while self._numbered:
-                    self._numbered.pop().close()
-                progress.sent = None
-                progress.previewed = 0
             progress.released = progress.flushed
             if RESULT not in progress.causes:
                 progress.unreleased = 0
                 self._state.compact()
+
+    def _next_part(self, forms: Sequence[ResultForm], previews: bool) -> Generator[Lines, None, bool]:
+        """Yields one part of the results of a large flush, and returns whether it was the last."""
+        progress = self._state.progress
+        assert progress.sent is not None
+        if not self._numbered:
+            for output, form in enumerate(forms):
+                self._numbered.append(self._numbered_rows(output, form) or self._numbered_lines(output, form))
+        total = sum(numbered.count for numbered in self._numbered)
+        if previews and progress.previewed < total:
+            for lines in self._part_at(progress.previewed):
+                progress.previewed += lines.count
+                yield replace(lines, kind='preview')
+            return False
+        for lines in self._part_at(progress.sent):
+            progress.sent += lines.count
+            yield lines
+        if progress.sent < total:
+            return False
+        while self._numbered:
+            self._numbered.pop().close()
+        progress.sent = None
+        progress.previewed = 0
+        return True
 
     def _part_at(self, start: int) -> Iterable[Lines]:
         """The part that begins with this result, counted through all outputs."""
@@ -362,10 +379,10 @@ class View(ViewInput):
         return NumberedRows(self._database, plan, output, columns, rows, order, form.partition_by)
 
     def _changed_outputs(self) -> list[int]:
-        """Those that may have results. With two outputs or many rows, asking costs more than it could save."""
+        """The outputs that may have results. With two outputs or many rows, asking costs more than it could save."""
         if len(self._outputs) <= 2 or self._state.progress.unreleased > ROWS_MAX:
             return list(range(len(self._outputs)))
-        tag = f'c{len(self._plan.stores[-1].types) - 1}'
+        tag = f'c{len(self._plan.stores[-1].types) - 1}'  # the last column has the number of the output
         with self._state.keeping_plans():
             rows = self._database.rows(f'SELECT {tag}::BIGINT FROM {RESULT} WHERE {self._next_results}')
         return sorted({output for (output,) in rows})

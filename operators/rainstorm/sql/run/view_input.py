@@ -1,4 +1,9 @@
-"""The input side of a running query: its rows, versions, watermarks and clock. `view.py` adds the flushes."""
+"""The input side of a running query: it takes rows, watermarks, truncations and the time of `now()`.
+
+To *absorb* a batch is to parse it and add its rows to the first *stores*, the DuckDB tables that hold the query's
+state. The results change only at the next *flush*, which `view.py` adds. Each method here records a *cause*, so that
+the flush knows which statements to run.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +17,7 @@ from ..duckdb.text import bind
 from ..plan import CLOCK, RESULT, TIME, Plan
 from ..read.input_formats import Blocks, Changes, CopyText, Format, threads_for
 from ..read.marked_values import read_marks
-from .absorbing import LATE_NUMBERS, Horizon, Insertion, Split, Times, find_late, without_outliers
+from .absorbing import Insertion
 from .batch import Batch
 from .event_times import event_times
 from .failures import reported
@@ -20,6 +25,7 @@ from .few_rows import FewRows
 from .guesses import NO_GUESSES, Guesses
 from .history import rises_query, truncations_query
 from .intake import Intake
+from .late_rows import LATE_NUMBERS, Horizon, Split, Times, find_late, without_outliers
 from .state import State
 from .timings import Timings
 from .unchanged import fill_unchanged
@@ -105,20 +111,14 @@ class ViewInput:
             # A small batch must not take the threads from the flush of the large ones before it.
             self._threads = max(threads_for(blocks, format), self._threads if may_reorder else 0)
             is_direct = intake.prepare(blocks, self._threads, may_reorder)
-            if counts := self._few_rows[index].insert(intake, blocks, format, guesses):
-                for store, count in counts:
-                    self._added(store, count)
+            if self._insert_unstaged(index, blocks, format, guesses, is_direct):
                 self._state.compact()
                 return Absorbed(0, [], None)
-            if is_direct and not intake.had_problems and (added := intake.insert_directly(blocks, format, guesses)):
-                self._added(*added)
-                self._state.compact()
-                return Absorbed(0, [], None)
-            batch = Batch(self._database, spec, blocks, format, repairs, is_direct or intake.had_problems, guesses)
+            is_unusual = is_direct or intake.had_problems  # a strict read has just failed, or probably would
+            batch = Batch(self._database, spec, blocks, format, repairs, is_unusual, guesses)
             if batch.is_truncating and not spec.history:
                 self.truncate(table)
-            may_omit = isinstance(format, Changes) and bool(spec.key)
-            if may_omit and any(b'\\' in block or contains(block, b'unchanged') for block in blocks):
+            if isinstance(format, Changes) and spec.key and _may_omit_columns(blocks):
                 batch.store_changes()
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
             late, highest = self._insert_batch(index, batch, split, horizon, is_ordered)
@@ -126,6 +126,18 @@ class ViewInput:
         rejected = batch.rejected()
         intake.had_problems = bool(rejected)
         return Absorbed(late, rejected, highest, batch.is_truncating, batch.respelled)
+
+    def _insert_unstaged(self, index: int, blocks: Blocks, format: Format, guesses: Guesses, is_direct: bool) -> bool:
+        """Tries the two fast paths, which need no temporary table. False if the batch must be staged in one."""
+        intake = self._intakes[index]
+        if counts := self._few_rows[index].insert(intake, blocks, format, guesses):
+            for store, count in counts:
+                self._added(store, count)
+            return True
+        if is_direct and not intake.had_problems and (added := intake.insert_directly(blocks, format, guesses)):
+            self._added(*added)
+            return True
+        return False
 
     def _insert_batch(
         self, index: int, batch: Batch, split: Split | None, horizon: Horizon | None, is_ordered: bool
@@ -171,15 +183,16 @@ class ViewInput:
     def _judge_times(
         self, index: int, batch: Batch, query: str, split: Split | None, horizon: Horizon | None, is_ordered: bool
     ) -> tuple[int, int | None]:
-        """Takes the late rows out of a staged batch, whose times `query` selects. Returns what `find_late` does."""
+        """Removes the late rows of a staged batch. Returns their number, and the highest time that `query` selects."""
         spec = self._plan.inputs[index]
         progress = self._state.progress.tables[index]
         times = Times.of(self._database, query)
         if horizon is not None and (split is not None or spec.late is not None):
             newest = progress.highest if split is None else split.newest
             times = without_outliers(self._database, times, horizon, split, newest)
-        if spec.rises:
+        if spec.rises:  # the plan has a store for the rows at which the watermark rises
             self._insert(spec.rises, rises_query(times.query, progress, split, batch.has_snapshot))
+        # No row of a database's snapshot is late, even if the table takes only inserts.
         rule = replace(spec, keeps_late=True) if spec.other_changes and not is_ordered else spec
         late, highest = find_late(self._database, batch, rule, times, progress.watermark, split)
         if late and spec.name in self._late_inputs:
@@ -189,6 +202,7 @@ class ViewInput:
         return late, highest
 
     def _absorb_late(self, index: int, rows: Batch) -> None:
+        """Adds late rows to the input from which the query reads them with late()."""
         spec = self._plan.inputs[index]
         for store, count in Insertion(self._database, self._state, spec, index, rows).run().items():
             self._added(store, count)
@@ -229,7 +243,7 @@ class ViewInput:
         self._state.cause(truncation(index))
 
     def _truncate_within(self, index: int, last: int) -> None:
-        """For a table with a history, whose staged batch has its `last` truncation in that row."""
+        """Records the truncations of the staged batch in the table's history. `last` is the row of the last one."""
         spec = self._plan.inputs[index]
         progress = self._state.progress.tables[index]
         self._insert(spec.history, truncations_query(spec, progress.position))
@@ -255,7 +269,7 @@ class ViewInput:
             self._state.cause(TIME)
 
     def watermarks(self) -> dict[str, int | None]:
-        """Those of the timed tables that have not ended."""
+        """The watermark of each timed table that has not ended."""
         tables = zip(self._plan.inputs, self._state.progress.tables)
         timed = [(spec.name, progress) for spec, progress in tables if spec.is_timed or spec.floors]
         return {name: progress.watermark for name, progress in timed if not progress.has_ended}
@@ -274,3 +288,8 @@ class ViewInput:
             if not progress.has_ended:
                 progress.has_ended = True
                 self._state.cause(TIME)
+
+
+def _may_omit_columns(blocks: Blocks) -> bool:
+    """Whether an update may list columns as `unchanged` instead of giving them. An escape could hide that word."""
+    return any(b'\\' in block or contains(block, b'unchanged') for block in blocks)

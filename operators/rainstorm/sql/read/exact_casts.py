@@ -1,0 +1,130 @@
+"""SQL conditions that DuckDB's cast of a text has lost nothing.
+
+The cast turns '1.5' into the integer 2, cuts a timestamp to a date, and ignores a time zone. So each condition looks at
+the text `raw` beside the result `value`; both are SQL expressions. Regular expressions are slow, so most conditions
+have the form `CASE WHEN <a quick test for the usual spelling> THEN true ELSE <the full test> END`.
+
+The rules are stricter for a type that `is_inferred` than for one that the user has declared.
+"""
+
+from __future__ import annotations
+
+from ..duckdb.text import literal
+from ..duckdb.types import INTEGERS, DataType, decimal_shape, to_duck
+from .plain_values import TIMESTAMP_ENDINGS
+
+_NUMBER = r"'\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?\s*'"  # as in 12, -.5 and 1.5e3
+_LEADING_ZERO = r"'^\s*[+-]?0\d'"
+_TIME_AFTER_MIDNIGHT = r"'\d[T ].*[1-9]'"
+# After a time, an offset other than zero or a word such as EST, PM or BC. The cast skips them.
+_ZONE_OR_WORD = r':\d\d(\.\d*)? ?([+-][0:]*[1-9]|[A-Za-z]{2})'
+_LEADING_DATE = '^[0-9]+-'
+# A double holds every integer up to this one, and any number of this many digits.
+_SAFE_INTEGER_MAX = 2**53 - 1
+_SAFE_DIGITS = 15
+# Programs print a single-precision float with one of these numbers of digits.
+_FLOAT_DIGITS = (7, 8, 9, 17)
+_DATE_LENGTH = len('2026-01-31')
+_MINUTES_LENGTH = len('2026-01-31 12:00')
+_SECONDS_LENGTH = len('2026-01-31 12:00:00')
+_MICROSECONDS_LENGTH = len('2026-01-31 12:00:00.123456')
+
+
+def is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> str | None:
+    """A condition that the cast was exact, or None if every successful cast to this type is."""
+    kind = data_type[0]
+    # In a column that only looked numeric, 01234 is a code whose zero matters.
+    is_code = f'regexp_matches({raw}, {_LEADING_ZERO})' if is_inferred else 'false'
+    if to_duck(data_type) in INTEGERS:
+        # The JSON parser reads a number with a point or an exponent as a double, and may have rounded it.
+        is_small = f'{value} BETWEEN -{_SAFE_INTEGER_MAX} AND {_SAFE_INTEGER_MAX}'
+        is_safe = f"({is_small} OR NOT regexp_matches({raw}, '[.eE]'))"
+        return _either(f'{value}::VARCHAR = {raw}', f'{_has_scale(raw, 0)} AND {is_safe} AND NOT {is_code}')
+    if kind == 'decimal':
+        _, scale = decimal_shape(data_type)
+        return _either(f'starts_with({value}::VARCHAR, {raw})', f'{_has_scale(raw, scale)} AND NOT {is_code}')
+    if kind == 'float' and is_inferred:
+        return f'{_spells_float(raw, value)} AND NOT {is_code}'
+    if kind in ('float', 'double'):
+        # Text with a leading zero, sign or space sorts before '1'.
+        is_suspect = f"strlen({raw}) > {_SAFE_DIGITS} OR {raw} < '1'" if is_inferred else 'false'
+        is_kept = f'NOT {is_code} AND {_keeps_whole_number(raw, value)}'
+        return f"CASE WHEN isinf({value}) THEN {raw} ILIKE '%inf%' WHEN {is_suspect} THEN {is_kept} ELSE true END"
+    if kind == 'date':
+        is_day = _either(f'strlen({raw}) <= {_DATE_LENGTH}', f'NOT regexp_matches({raw}, {_TIME_AFTER_MIDNIGHT})')
+        return f'{_begins_with_year(raw)} AND {is_day}'
+    if kind.startswith('timestamp'):
+        usual = ' '.join(f'WHEN {shape} THEN true' for shape in _usual_timestamps(raw, kind))
+        return f'{_begins_with_year(raw)} AND CASE {usual} ELSE {_keeps_time(raw, kind)} END'
+    return _keeps_time(raw, kind) if kind.startswith('time') else None
+
+
+def is_surely_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> str:
+    """A quicker form of `is_exact`, which also refuses an integer in an unusual spelling, such as 1.0."""
+    if to_duck(data_type) in INTEGERS:
+        return f'{value}::VARCHAR = {raw}'
+    return is_exact(raw, value, data_type, is_inferred) or 'true'
+
+
+def _either(quick: str, slow: str) -> str:
+    """Like OR, but `slow` is evaluated only where `quick` does not hold."""
+    return f'CASE WHEN {quick} THEN true ELSE {slow} END'
+
+
+def _has_scale(raw: str, scale: int) -> str:
+    """Whether the text is a number with at most `scale` digits after the point, apart from zeros."""
+    fraction = f"length(rtrim(regexp_extract({raw}, '\\.(\\d*)', 1), '0'))"
+    exponent = f"coalesce(TRY_CAST(regexp_extract({raw}, '[eE]([+-]?\\d+)', 1) AS BIGINT), 0)"
+    general = f'regexp_full_match({raw}, {_NUMBER}) AND {fraction} <= {scale} + {exponent}'
+    return f"CASE WHEN regexp_full_match({raw}, '-?\\d+(\\.\\d{{0,{scale}}})?') THEN true ELSE {general} END"
+
+
+def _spells_float(raw: str, value: str) -> str:
+    """Whether the text is one way to print the single-precision `value`, so that it has no further precision."""
+    texts = [f'{value}::VARCHAR', *(f"printf('%.{digits}g', {value}::DOUBLE)" for digits in _FLOAT_DIGITS)]
+    cases = ' '.join(f'WHEN TRY_CAST({text} AS DOUBLE) = TRY_CAST({raw} AS DOUBLE) THEN true' for text in texts)
+    return f'CASE {cases} ELSE false END'
+
+
+def _keeps_whole_number(raw: str, value: str) -> str:
+    """Whether a double has kept all digits of a long integer.
+
+    JavaScript writes a large double as its shortest digits followed by zeros, so that spelling is exact too.
+    """
+    digits = f"regexp_extract({raw}, '\\d+')"
+    shortest = f"rtrim(regexp_replace({value}::VARCHAR, '[-.]|e.*', '', 'g'), '0')"
+    is_same = f"printf('%.0f', abs({value})) = {digits} OR {shortest} = rtrim({digits}, '0')"
+    return f"CASE WHEN regexp_full_match({raw}, '-?\\d{{16,}}(\\.0*)?') THEN {is_same} ELSE true END"
+
+
+def _begins_with_year(raw: str) -> str:
+    """DuckDB would read 05/01/26 as a day of the year 5. Usual years avoid the slow regular expression."""
+    is_usual = f"prefix({raw}, '202') OR {raw} GLOB '[0-9][0-9][0-9]*'"
+    return f"CASE WHEN {is_usual} THEN true ELSE NOT regexp_matches({raw}, '^\\s*[+-]?\\d\\d?\\D') END"
+
+
+def _keeps_time(raw: str, kind: str) -> str:
+    """Whether the text of a time or timestamp has nothing that this kind of type drops."""
+    places = 9 if kind.endswith('_ns') else 6
+    further_digit = rf'\.\d{{{places}}}\d*[1-9]'
+    dropped = [further_digit]
+    text = raw
+    if 'tz' not in kind:
+        dropped.append(_ZONE_OR_WORD)
+        text = f"replace(replace({raw}, ' UTC', ''), ' GMT', '')"
+    if not kind.startswith('timestamp'):
+        dropped.append(_LEADING_DATE)
+    return f'NOT regexp_matches({text}, {literal("|".join(dropped))})'
+
+
+def _usual_timestamps(raw: str, kind: str) -> list[str]:
+    """Quick conditions, each of which shows that the text has no room for anything that the cast drops."""
+    if 'tz' in kind:
+        longest = (
+            f"CASE WHEN suffix({raw}, 'Z') THEN {_MICROSECONDS_LENGTH + len('Z')} "
+            f"WHEN suffix({raw}, ':00') THEN {_MICROSECONDS_LENGTH + len('+01:00')} ELSE {_MICROSECONDS_LENGTH} END"
+        )
+        has_short_fraction = f"strlen({raw}) <= {longest} AND {raw} GLOB '{'?' * _SECONDS_LENGTH}.*'"
+        return [f"NOT contains({raw}, '.')", has_short_fraction]
+    shapes = [f"WHEN {size} THEN {raw} GLOB '????-??-?????:??:??{end}'" for size, end in TIMESTAMP_ENDINGS.items()]
+    return [f'CASE strlen({raw}) {" ".join(shapes)} ELSE strlen({raw}) < {_MINUTES_LENGTH + 1} END']

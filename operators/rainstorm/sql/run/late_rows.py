@@ -1,0 +1,155 @@
+"""Finds the late rows of a staged batch, and advances the clock of the file or partition (the *split*) that has them.
+
+A row is late if its event time is below the table's watermark, or too far behind an earlier row of its split. With 5
+seconds of allowed lateness and the times 10, 20, 17, 12, only the last row is late.
+
+Times are in microseconds since 1970. In all queries, `n` is the number of a row in its batch.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Protocol
+
+from ..compile.sources import microseconds_of
+from ..duckdb.database import Database
+from ..duckdb.text import bind, commas, variable
+from ..plan import Input
+from .batch import SNAPSHOT_NUMBERS, Batch
+
+TIME_MAX = 1 << 62  # microseconds
+# A query for the numbers of the rows that `find_late` has found.
+LATE_NUMBERS = 'FROM late'
+
+
+class Horizon(Protocol):
+    """Finds the times of a table or split that come from a wrong clock (`runtime/wrong_clocks.py`)."""
+
+    def needs_check(self, highest: int, newest: int | None) -> bool: ...
+    def check(self, times: Sequence[int], newest: int | None) -> tuple[list[int], int | None]: ...
+
+
+@dataclass(frozen=True)
+class Times:
+    """A query for `n` and the `time` of the rows that may move the watermark, and the bounds of those times."""
+
+    query: str
+    lowest: int | None
+    highest: int | None
+
+    @staticmethod
+    def of(database: Database, query: str) -> Times:
+        ((lowest, highest),) = database.rows(f'SELECT min(time), max(time) FROM ({query})')
+        return Times(query, lowest, highest)
+
+
+@dataclass
+class Split:
+    """The clock of a file or partition, in microseconds. Absorbing its rows raises `newest`.
+
+    A row is late if it is more than `late` behind `newest`, or behind an earlier row of the batch. The rows of a
+    snapshot have no order, so their times count only from the next row that belongs to none.
+    """
+
+    late: int
+    newest: int | None
+    dropped: int = 0  # for the caller to count
+    has_times: bool = False  # a row has had a time
+    counted: int | None = None  # `newest` at the last row that was absorbed and belongs to no snapshot
+    # The time of the first late row, and the newest time before it.
+    first_late: tuple[int, int] | None = None
+    ceiling: int = 1 << 63  # the other splits keep the watermark of a changing table at or below it
+
+    @staticmethod
+    def of_late_rows() -> Split:
+        """A split in which every row is late."""
+        return Split(0, (1 << 63) - 1)
+
+
+def counted_times(times: str, split: Split, has_snapshot: bool) -> str:
+    """A query for `n`, `time`, and the split's `newest` time with that row, which is null for a row of a snapshot."""
+    earlier = 'NULL' if split.newest is None or split.newest < -TIME_MAX else variable(split.newest)
+    newest = f'greatest(max(time) OVER (ORDER BY n), {earlier})'
+    if has_snapshot:
+        newest = f'CASE WHEN n NOT IN ({SNAPSHOT_NUMBERS}) THEN {newest} END'
+    return f'SELECT n, time, {newest} AS newest FROM ({times}) WHERE time IS NOT NULL'
+
+
+def times_of(spec: Input, batch: Batch) -> str:
+    """A query for `n` and the `time` of each row, in microseconds. See `ComputedTime` for those of a view."""
+    if spec.computed_time is not None:
+        return bind(spec.computed_time.query, {'batch': batch.rows})
+    assert spec.time is not None
+    time = microseconds_of(f'c{spec.time}', list(spec.columns.values())[spec.time])
+    return f'SELECT n, {time} AS time FROM {batch.rows} WHERE is_put'
+
+
+def without_outliers(
+    database: Database, times: Times, horizon: Horizon, split: Split | None, newest: int | None
+) -> Times:
+    """Leaves out the times of wrong clocks. Their rows stay in the batch. `newest` is the highest earlier time."""
+    if times.highest is None or not horizon.needs_check(times.highest, newest):
+        return times
+    rows = database.rows(f'SELECT n, time FROM ({times.query}) WHERE time IS NOT NULL ORDER BY n')
+    outliers, confirmed = horizon.check([time for _, time in rows], newest)
+    if confirmed is not None and split is not None:
+        split.newest = _latest(confirmed, split.newest)
+    if not outliers:
+        return times
+    numbers = commas(str(rows[index][0]) for index in outliers)
+    database.run(f'CREATE OR REPLACE TEMP TABLE outliers AS SELECT unnest([{numbers}]) AS n')
+    return Times.of(database, f'FROM ({times.query}) WHERE n NOT IN (FROM outliers)')
+
+
+def find_late(
+    database: Database, batch: Batch, spec: Input, known: Times, watermark: int | None, split: Split | None
+) -> tuple[int, int | None]:
+    """Returns the number of late rows and the highest time, and updates `split`. `LATE_NUMBERS` selects the rows."""
+    times = known.query
+    lowest = known.lowest
+    highest = known.highest
+    if lowest is None or highest is None:
+        return 0, None
+
+    conditions = _late_conditions(lowest, highest, watermark, split, batch.has_snapshot)
+    earlier = None
+    if split is not None:
+        if batch.has_snapshot:
+            times = counted_times(times, split, has_snapshot=True)
+        earlier = split.newest
+        split.newest = _latest(highest, earlier)
+        split.has_times = True
+        split.counted = database.value(f'SELECT max(newest) FROM ({times})') if batch.has_snapshot else split.newest
+    if not conditions or spec.keeps_late:
+        return 0, highest
+
+    late = f'SELECT n FROM (SELECT n, {" OR ".join(conditions)} AS is_late FROM ({times})) WHERE is_late'
+    count = database.run(f'CREATE OR REPLACE TEMP TABLE late AS {late}')
+    if count and split is not None and spec.late is None:  # the caller keeps the clock, and warns of the first row
+        first = '(SELECT min(n) FROM late)'
+        ((time, newest),) = database.rows(f'SELECT arg_max(time, n), max(time) FROM ({times}) WHERE n <= {first}')
+        split.first_late = time, _latest(newest, earlier)
+    return count, highest
+
+
+def _late_conditions(
+    lowest: int, highest: int, watermark: int | None, split: Split | None, has_snapshot: bool
+) -> list[str]:
+    """SQL conditions for a late row. Any that the batch's `lowest` and `highest` time rule out are omitted."""
+    conditions = []
+    limits = [] if watermark is None else [watermark]
+    if split is not None and has_snapshot:
+        conditions.append(f'time < max(newest) OVER (ORDER BY n) - {split.late}')
+    elif split is not None:
+        if split.newest is not None:
+            limits.append(split.newest - split.late)
+        if lowest < highest - split.late:
+            conditions.append(f'time < max(time) OVER (ORDER BY n ROWS UNBOUNDED PRECEDING) - {split.late}')
+    if limits and lowest < max(limits):
+        conditions.append(f'time < {max(limits)}')
+    return conditions
+
+
+def _latest(time: int, other: int | None) -> int:
+    return time if other is None else max(time, other)
