@@ -81,7 +81,8 @@ class Signal:
     """`code` is the letter of its control line."""
 
     def __init__(self, name: str, code: bytes) -> None:
-        self.name, self.code = name, code
+        self.name = name
+        self.code = code
 
     def __repr__(self) -> str:
         return self.name

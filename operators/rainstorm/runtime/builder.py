@@ -1,5 +1,9 @@
 """Turns the nodes of one part into connected operators, fusing as many steps as possible into each loop.
 
+A job's graph is cut into *parts* that run in different tasks. A *node* is a step as the user wrote it, an *operator*
+runs one or more nodes, and a *side* is the number of a node's input. The builder walks from each source along its
+consumers. It collects consecutive filters and transforms in a `run`, which becomes one loop, a `Mapping`.
+
 A loop ends where one record may become several, where a list is needed, where the stream forks, and at a step with
 state. Modules are imported when a graph needs them, because a short run waits for each.
 """
@@ -104,7 +108,8 @@ class Builder(PartEdges):
     def _follow(self, operator: Operator, node: Node) -> None:
         """Connect the consumers of `node`, whose output `operator` emits."""
         consumers = [(reader, side) for reader, side in self.graph.consumers[node] if not isinstance(reader, Late)]
-        operator.keeps_times, operator.output_of = self._needs_times(node), node
+        operator.keeps_times = self._needs_times(node)
+        operator.output_of = node
         if isinstance(operator, Entry) and len(consumers) > 1:  # rows must exist before they can be shared
             operator = self._mapping(operator, node, [])
         if len(consumers) > 1:
@@ -113,7 +118,7 @@ class Builder(PartEdges):
             self._attach(operator, node, [], consumer, side)
 
     def _gated(self, operator: Operator, node: Node) -> Operator:
-        """`operator` emits the output of `node`. Put a gate after it, if this is its place."""
+        """Appends a gate, where records can wait, if one belongs after `node`. Returns the last operator."""
         if node not in self._ungated:
             return operator
         from .gate import Gate
@@ -140,23 +145,11 @@ class Builder(PartEdges):
             if node.inputs[0] in self._ungated:
                 mapping = self._mapping(operator, start, run)
                 mapping.discards = False
-                operator, run = self._gated(mapping, node.inputs[0]), []
+                operator = self._gated(mapping, node.inputs[0])
+                run = []
             self._aggregation(operator, node, run)
             return
-        needs_keys = bool(node.keys) and not is_prepared and (is_local or node.is_keyed)
-        needs_events = is_local and isinstance(node, Timed) and not isinstance(node, TableClock)
-        if run or needs_keys or needs_events or isinstance(operator, Entry):
-            mapping = self._mapping(operator, start, run)
-            mapping.discards = not isinstance(node, (Aggregate, Timed))
-            # Any result of a transform may turn out to have no JSON form.
-            only_filters = isinstance(operator, Entry) and all(isinstance(fused.step, Filter) for fused in run)
-            mapping.is_traced = not (only_filters and isinstance(node, Sink))
-            if needs_keys:
-                mapping.target, mapping.key = node, node.keys[side]
-                mapping.check_key = hash if is_local else self.check_key()
-            elif isinstance(node, Timed) and needs_events:
-                mapping.target, mapping.timed = node.readers[0] if node.is_hidden else node, node
-            operator = mapping
+        operator = self._end_loop(operator, start, run, node, side, is_prepared)
         operator = self._gated(operator, node.inputs[side])
         if self._is_reloaded(node, side) and self._part_of[start] is self.part:
             from .reloaded_join import TableVersions
@@ -164,20 +157,47 @@ class Builder(PartEdges):
             self.tables.append(TableVersions(self.context, node.inputs[side], node))
             operator = self._add(self.tables[-1], operator)
         if not is_local:
-            outlet = self.outlet(node.inputs[side], node, side)
-            if side == MAIN and self._is_reloaded(node, OTHER) and self._part_of[node].mode == 'keyed':
-                from .reloaded_join import GenerationSender
-
-                sender = GenerationSender(self.context, self.outlets[-1], self._generation_edge(node))
-                operator = self._add(sender, operator)
-            self._add(outlet, operator)
+            self._send_to_other_part(operator, node, side)
         elif node in self._made:
             self._add(self._made[node], operator, side)
         else:
-            made = self._made[node] = self._add(self._operator(node), operator, side)
+            made = self._add(self._operator(node), operator, side)
+            self._made[node] = made
             if isinstance(made, StatefulOperator):
                 made.is_ranked = self._is_ranked(node)
             self._follow(made, node)
+
+    def _end_loop(
+        self, operator: Operator, start: Node, run: list[Map], node: Node, side: int, is_prepared: bool
+    ) -> Operator:
+        """Adds the loop for `run`, which also computes the keys or event times of `node`, unless it has no work."""
+        is_local = self._part_of[node] is self.part
+        needs_keys = bool(node.keys) and not is_prepared and (is_local or node.is_keyed)
+        needs_events = is_local and isinstance(node, Timed) and not isinstance(node, TableClock)
+        if not (run or needs_keys or needs_events or isinstance(operator, Entry)):
+            return operator
+        mapping = self._mapping(operator, start, run)
+        mapping.discards = not isinstance(node, (Aggregate, Timed))
+        # Any result of a transform may turn out to have no JSON form, and must then be traced to its source record.
+        only_filters = isinstance(operator, Entry) and all(isinstance(fused.step, Filter) for fused in run)
+        mapping.is_traced = not (only_filters and isinstance(node, Sink))
+        if needs_keys:
+            mapping.target = node
+            mapping.key = node.keys[side]
+            mapping.check_key = hash if is_local else self.check_key()
+        elif isinstance(node, Timed) and needs_events:
+            mapping.target = node.readers[0] if node.is_hidden else node
+            mapping.timed = node
+        return mapping
+
+    def _send_to_other_part(self, operator: Operator, node: Node, side: int) -> None:
+        outlet = self.outlet(node.inputs[side], node, side)
+        if side == MAIN and self._is_reloaded(node, OTHER) and self._part_of[node].mode == 'keyed':
+            from .reloaded_join import GenerationSender
+
+            sender = GenerationSender(self.context, self.outlets[-1], self._generation_edge(node))
+            operator = self._add(sender, operator)
+        self._add(outlet, operator)
 
     def _mapping(self, operator: Operator, start: Node, run: list[Map]) -> Mapping:
         mapping = Mapping(self.context, run, start)
@@ -186,6 +206,7 @@ class Builder(PartEdges):
         return mapping
 
     def _aggregation(self, operator: Operator, node: Aggregate, run: list[Map]) -> None:
+        """Fuses `run` into the aggregate's own loop. A running aggregate also takes the steps from it to a sink."""
         from .aggregation import Aggregation
 
         after: list[Map] = []
@@ -205,20 +226,7 @@ class Builder(PartEdges):
         if isinstance(node, Sink):
             return self._sink_of(node)
         if isinstance(node, Map) and isinstance(node.step, Batch):
-            from ..variables.watch import Watch
-            from .batches import Batches
-
-            context.watch = context.watch or Watch(fn for step in self.part.nodes for fn in step.functions())
-            if not isinstance(node.step, FrameBatch):
-                return Batches(context, node, node.step, context.watch)
-            from .frames import FrameBatches
-
-            frames = FrameBatches(context, node, node.step, context.watch)
-            upstream = node.inputs[0]
-            source = upstream.inputs[0] if isinstance(upstream, Map) and upstream.is_hidden else upstream
-            if isinstance(source, Source) and source.form.kind != 'lines' and self.graph.sole_consumer(upstream):
-                self.frame_readers[source] = frames
-            return frames
+            return self._batches(node, node.step)
         if isinstance(node, Map) and isinstance(node.step, Calls):
             from .calls import CallsOperator
 
@@ -246,9 +254,28 @@ class Builder(PartEdges):
             return ProcessOperator(context, node) if isinstance(node, Process) else UniqueOperator(context, node)
         return self._merge(node)
 
+    def _batches(self, node: Map, step: Batch) -> Operator:
+        from ..variables.watch import Watch
+        from .batches import Batches
+
+        context = self.context
+        context.watch = context.watch or Watch(fn for other in self.part.nodes for fn in other.functions())
+        if not isinstance(step, FrameBatch):
+            return Batches(context, node, step, context.watch)
+        from .frames import FrameBatches
+
+        frames = FrameBatches(context, node, step, context.watch)
+        # As the only reader of a source, it can parse the text straight into a data frame.
+        upstream = node.inputs[0]
+        source = upstream.inputs[0] if isinstance(upstream, Map) and upstream.is_hidden else upstream
+        if isinstance(source, Source) and source.form.kind != 'lines' and self.graph.sole_consumer(upstream):
+            self.frame_readers[source] = frames
+        return frames
+
     def _sink_of(self, node: Sink) -> Operator:
         sink = self._sink(node)
-        terms, is_mirror = self.context.transactions.get(self.graph.names[node]), node.options.get('apply')
+        terms = self.context.transactions.get(self.graph.names[node])
+        is_mirror = node.options.get('apply')
         if node.options.get('ofQuery') and isinstance(sink, LineSink):
             return self._applied_results(node, sink)
         # A query makes each flush a transaction.
@@ -272,7 +299,7 @@ class Builder(PartEdges):
         return query.applied[-1]
 
     def _routes(self, node: Timed) -> list[Route]:
-        """The routes whose splits the clock tracks in this plan."""
+        """The ways from a source to this clock along which it tracks a watermark for each file or partition."""
         sources = self.graph.split_sources(node)
         is_short = self.context.is_short and any(self.graph.splits_mode(source) != 'always' for source in sources)
         if is_short or self.context.keeps_arrival_order or any(source not in self.part.nodes for source in sources):
@@ -310,9 +337,11 @@ class Builder(PartEdges):
         return [side for side, nodes in enumerate(upstream) if nodes.isdisjoint(self.context.unbounded)]
 
     def _waypoint(self, node: Join | Union, routes: list[Route]) -> Merge:
+        """A join or union on such a route. It must tell the clock which file each record came from."""
         from .waypoints import LookupWaypoint, ReloadedWaypoint, UnionWaypoint
 
-        graph, bounded = self.graph, self._bounded_sides(node)
+        graph = self.graph
+        bounded = self._bounded_sides(node)
         made: Waypoint
         if isinstance(node, Join):
             made = (ReloadedWaypoint if self._is_reloaded(node, OTHER) else LookupWaypoint)(self.context, node)
@@ -333,7 +362,8 @@ class Builder(PartEdges):
         from .merge import TimedUnion, UntimedUnion
 
         assert isinstance(node, (Join, Union))
-        graph, context = self.graph, self.context
+        graph = self.graph
+        context = self.context
         made: Merge
         if routes := self._routes_through(node):
             made = self._waypoint(node, routes)
@@ -360,12 +390,16 @@ class Builder(PartEdges):
             chunk.keys = None
         if self.part.mode != 'keyed':
             chunk.ranks = None
-            chunk.times = None if chunk.times is None or chunk.times[0] == NEVER else chunk.times
+            if chunk.times is not None and chunk.times[0] == NEVER:
+                chunk.times = None
         if node in self._aggregations:
             self._aggregations[node].push_unfused(chunk)
             return
-        feeder, made = Operator(self.context, node.inputs[side]), self._made[node]
-        feeder.keeps_times, upstream = True, dict(made.upstream)
+        # A temporary operator feeds the node, whose real inputs are put back afterwards.
+        feeder = Operator(self.context, node.inputs[side])
+        made = self._made[node]
+        feeder.keeps_times = True
+        upstream = dict(made.upstream)
         self._attach(feeder, feeder.node, [], node, side, node.is_keyed)
         made.upstream = upstream
         feeder.emit(chunk)

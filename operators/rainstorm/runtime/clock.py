@@ -1,5 +1,9 @@
 """Runs `timed`: keeps a watermark for each split, rejects late records, and sorts the others by time.
 
+A *split* is a file or partition. With `late` at 5, and two splits whose newest times are 20 and 30, the watermark is
+15. Records up to 15 have left in order, and newer ones wait in the buffer. Each record of a chunk has its own time in
+`events`, and gets the time at which it leaves in `times`. Ties leave in the `order` of their splits.
+
 1. A split's watermark is its newest event time minus `late`. The output watermark is the lowest of them.
 2. A record is late if it is below its own split's watermark, or below the output watermark, which can only be higher
    if that split was idle or is new.
@@ -49,6 +53,8 @@ if TYPE_CHECKING:
 # In the worst case, all held records are sorted again with each chunk.
 HELD_RECORDS = 32_768
 WAITING_RECORDS = 1_000_000
+# Any lower watermark stands for "no time yet", plus or minus some lateness.
+_REAL_TIME_MIN = -END // 2
 
 
 class Clock(SplitTracker):
@@ -103,7 +109,9 @@ class Clock(SplitTracker):
                 self._take(run, split_id, split)
 
     def _take(self, chunk: Chunk, split_id: SplitId, split: list[Any]) -> None:
-        context, events = self.context, chunk.events or ()
+        """Advances the split's watermark, and passes its records on or sorts them in."""
+        context = self.context
+        events = chunk.events or ()
         split[ACTIVE_AT] = context.now
         if self.watermark == self.state.task.data.get('forced'):
             self._check_forced(events, newest_in(split))
@@ -113,10 +121,13 @@ class Clock(SplitTracker):
             return
         newest = max(newest_in(split), self.watermark + self.late)
         peak = peak_if_punctual(events, newest, self.late)
-        split[NEWEST] = self.changed[split_id] = peak if peak and peak > newest else max(newest_in(split), max(events))
-        chunk = self._stamp(chunk, newest, peak is not None)
-        is_alone = len(self._ranks) <= 1 and len(self.splits.data) == 1
-        if is_alone and not (self.buffer.size or self._held.times) and not (self.sorts and self.late):
+        split[NEWEST] = peak if peak and peak > newest else max(newest_in(split), max(events))
+        self.changed[split_id] = split[NEWEST]
+        chunk = self._stamp(chunk, newest, is_punctual=peak is not None)
+        is_only_split = len(self._ranks) <= 1 and len(self.splits.data) == 1
+        has_waiting = self.buffer.size or self._held.times
+        needs_sorting = self.sorts and self.late
+        if is_only_split and not has_waiting and not needs_sorting:
             self._give(chunk)
             self._release()
             return
@@ -136,7 +147,7 @@ class Clock(SplitTracker):
             begun = [split_id for split_id, split in splits if split[IS_DRAINED] or newest_in(split) > NEVER]
             marks = [mark[0] for mark in map(self._mark, begun) if mark is not None]
             watermark = min([self.buffer.time_at(WAITING_RECORDS // 4), *marks])
-            if watermark > max(self.watermark, -END // 2):
+            if watermark > max(self.watermark, _REAL_TIME_MIN):
                 self.state.task.put('forced', watermark)
                 self._flush([], watermark, -1)
         self._most_waiting = max(WAITING_RECORDS, self.buffer.size + WAITING_RECORDS // 4)
@@ -170,10 +181,12 @@ class Clock(SplitTracker):
 
     def _take_aside(self, chunk: Chunk, split: list[Any], sorts: bool) -> None:
         """Take records that are not late, without moving the watermark."""
-        events, now = list(chunk.events or ()), max(self.watermark, -END)
+        events = list(chunk.events or ())
+        now = max(self.watermark, -END)
         self.park()
         chunk.times = events if sorts else [now] * len(events)
-        chunk.ranks, chunk.events = None, None if self.is_strict else events
+        chunk.ranks = None
+        chunk.events = None if self.is_strict else events
         if sorts:
             self._sort(chunk, split[ORDER])
             self.park()
@@ -187,7 +200,8 @@ class Clock(SplitTracker):
             events = [time_ns() // 1000] * len(events)
         self.count(self.node, len(events), 0)
         now = max(self.watermark, -END)
-        chunk.times, chunk.ranks = events if self.sorts else [min(time, now) for time in events], None
+        chunk.times = events if self.sorts else [min(time, now) for time in events]
+        chunk.ranks = None
         chunk.events = None if self.is_strict else events
         picks = sorted(range(len(events)), key=chunk.times.__getitem__)
         ready = bisect_right(sorted(chunk.times), now)
@@ -202,9 +216,12 @@ class Clock(SplitTracker):
         if self._siblings == ALONE and chunk.siblings != ALONE:
             self._siblings = SCATTERED
             self.state.task.put('siblings', SCATTERED)
-        held, self._held_order = self._held, split_order
+        held = self._held
+        self._held_order = split_order
         held.add(chunk)
-        end = (bisect_right if split_order <= order else bisect_left)(held.times, watermark)
+        # The held records before `end` may leave. Those before `start` must first be merged with buffered ones.
+        may_leave_at_watermark = split_order <= order
+        end = bisect_right(held.times, watermark) if may_leave_at_watermark else bisect_left(held.times, watermark)
         start = min(end, bisect_right(held.times, self.buffer.latest)) if self.buffer.size else 0
         entries = self._entries(held.take(start, self._siblings)) if start else []
         ready = held.take(end - start, self._siblings)
@@ -214,28 +231,44 @@ class Clock(SplitTracker):
         self._flush([], watermark, order)
 
     def _entries(self, chunk: Chunk) -> list[tuple[Any, ...]]:
-        columns = chunk.times or (), repeat(self._held_order), self.ranks_of(chunk), repeat(None), chunk.values
-        return list(zip(*columns, chunk.origins or repeat(None), chunk.events or repeat(None)))
+        """The records as the buffer's tuples, which sort by time, split and rank."""
+        orders = repeat(self._held_order)
+        keys = repeat(None)
+        origins = chunk.origins or repeat(None)
+        events = chunk.events or repeat(None)
+        return list(zip(chunk.times or (), orders, self.ranks_of(chunk), keys, chunk.values, origins, events))
 
     def park(self) -> None:
+        """Moves the held records to the buffer, which is stored (5)."""
         if size := len(self._held.times):
             self.buffer.exchange(self._entries(self._held.take(size, self._siblings)), (), self.context.detach)
 
     def _stamp(self, chunk: Chunk, newest: int, is_punctual: bool) -> Chunk:
         """Set the times at which the records leave, and remove those that are rejected."""
-        events, late = list(chunk.events or ()), self.late
+        events = list(chunk.events or ())
+        late = self.late
         keeps_all = self.keeps_late
-        chunk.times, chunk.ranks, chunk.events = events, None, events if keeps_all else None
+        chunk.times = events
+        chunk.ranks = None
+        chunk.events = events if keeps_all else None
         if is_punctual and (not keeps_all or self.sorts or not late):
             return chunk
-        highest = [newest := t if t > newest else newest for t in events]
-        if keeps_all:
-            if self.sorts and late:
-                chunk.times = [max(t, n - late) for t, n in zip(events, highest)]
-            else:
-                chunk.times = [n - late for n in highest] if late else highest
-            return chunk
-        rejected = [index for index, (t, n) in enumerate(zip(events, highest)) if t < n - late]
+        # The running maximum. A comprehension is faster than accumulate() with max().
+        highest = [newest := time if time > newest else newest for time in events]
+        if not keeps_all:
+            return self._without_late(chunk, events, highest)
+        if not late:
+            chunk.times = highest
+        elif self.sorts:
+            chunk.times = [max(time, peak - late) for time, peak in zip(events, highest)]
+        else:
+            chunk.times = [peak - late for peak in highest]
+        return chunk
+
+    def _without_late(self, chunk: Chunk, events: list[int], highest: list[int]) -> Chunk:
+        """Rejects the late records (2). `highest` has the newest time up to each record."""
+        late = self.late
+        rejected = [index for index, (time, peak) in enumerate(zip(events, highest)) if time < peak - late]
         self.context.late[self.node] += len(rejected)
         if self.rejected.outputs or self.node.handles_late:
             late_chunk = chunk.select(rejected)
@@ -267,7 +300,7 @@ class Clock(SplitTracker):
         self._release()
 
     def _end_snapshot(self, split_ids: Sequence[SplitId], steps: int) -> None:
-        """Take one of the `steps` that are left to the watermark of the newest row, each with an equal share (9)."""
+        """Releases an equal share of a snapshot's buffered rows, with `steps` such releases left (9)."""
         size = self.buffer.size
         limit = self.buffer.time_at(size // steps) + self.late if size and steps > 1 else FOREVER
         for split_id in split_ids:
@@ -306,9 +339,10 @@ class Clock(SplitTracker):
 
     def _flush(self, entries: list[tuple[Any, ...]], watermark: int, order: int) -> None:
         self._give_ready(entries, watermark, order)
-        self.forward(watermark if watermark > -END // 2 else NEVER)
+        self.forward(watermark if watermark > _REAL_TIME_MIN else NEVER)
 
     def _give_ready(self, entries: list[tuple[Any, ...]], watermark: int, order: int) -> None:
+        """Adds `entries` to the buffer, and emits all that are due. At the watermark itself, `order` is the limit."""
         if entries or self.buffer.size:
             ready = self.buffer.exchange(entries, (watermark, order + 1), self.context.detach)
             for chunk, _ in chunks_of(ready, self._siblings):

@@ -1,4 +1,9 @@
-"""What the operators of one part share, and what they report to their host."""
+"""What the operators of one part share, and what they report to their host.
+
+A *part* is the piece of a job's graph that one task runs. Its *host* is the program that feeds it: a worker's process,
+a standalone run, or Spark. The host fills the `Context` with the job's settings, the runner keeps the facts about the
+current records in it, and operators hand each failed record to `Context.failed`.
+"""
 
 from __future__ import annotations
 
@@ -96,7 +101,7 @@ class Context:
         self.queries: Mapping[str, Mapping[str, Any]] = {}  # by step, as the job has stored them
         self.dropped: Mapping[str, int] = {}  # by step, the revision of the job in which its state was dropped
         self.reloaded: Collection[Source] = ()  # the lookup tables that come in versions
-        self.transactions: Mapping[str, Mapping[str, bool]] = {}  # by name, the sinks that take them whole
+        self.transactions: Mapping[str, Mapping[str, bool]] = {}  # by name, the sinks that apply transactions whole
         self.generation = 0  # of the tables that the current records must be joined to
         self.keeps_arrival_order = False  # for jobs stored in format 2
         self.spills_joins = True  # otherwise their records stay in a form that earlier releases can read
@@ -109,7 +114,7 @@ class Context:
         self.commits_parts = False  # the host can spread a large flush of a query over several commits
         self.logs_rows_as_lines = True  # no node that may run the job needs a query's changelog as Parquet
         self.started_at = time_ns() // 1000  # `now()` of a bounded query, unless its state has an earlier time
-        self.flush_seconds = 0.0  # that all queries have spent in flushes
+        self.flush_seconds = 0.0  # the time that all queries have spent in flushes
         self.unhurried = DeadlinePause()  # for work that no record's deadline counts
         self.can_rebuild = False  # the engine can read all input again, and replace the results
         self.unanswered = 0  # records of earlier batches that will be answered with the present one
@@ -125,10 +130,10 @@ class Context:
         self.route: tuple[int, ...] = ()  # the inputs that they have taken at unions
         self.is_unordered = False  # they are rows of a table's snapshot
         self.now: int | None = None  # the logged wall clock in microseconds
-        self.received_at: int | None = None  # likewise, but of the task, which has it for every source
+        self.received_at: int | None = None  # when the task received them; unlike `now`, every source has it
         self.position = NEVER
         self.may_hold = False  # more chunks of the same piece follow, and `Clock.park` is called after them
-        self.holders: dict[object, Callable[[], None]] = {}  # likewise, what to call for the joins that hold records
+        self.holders: dict[object, Callable[[], None]] = {}  # to call after those chunks, for joins that hold records
         self.parse_json: Callable[[str], Any] | None = None  # a faster parser that suits the current lines
         self.taken: Piece | None = None  # the source's records that are passing through the steps
         self.detach: Callable[[int], Any] = lambda index: None

@@ -1,4 +1,9 @@
-"""Builds the ends of the edges between one part of a graph and the others, and decides what records carry on them."""
+"""Builds the ends of the edges between one part of a graph and the others, and decides what records carry on them.
+
+A *part* is the piece of a job's graph that one task runs. A *keyed* part runs in several tasks, which share the keys.
+Records leave a part through an `Outlet`, and enter the next through an `Inlet`. Where it is needed, they carry their
+event time and a *rank*, by which the records of several tasks are put back into one order.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +32,9 @@ class PartEdges:
     """The base of `Builder`. Hosts that exchange records in another form override its public methods."""
 
     def __init__(self, context: Context, parts: list[Part], part: Part) -> None:
-        self.context, self.graph, self.part = context, context.graph, part
+        self.context = context
+        self.graph = context.graph
+        self.part = part
         self._part_of = {node: each for each in parts for node in each.nodes}
         self.operators: list[Operator] = []
         self.inlets: dict[str, Inlet] = {}
@@ -47,6 +54,7 @@ class PartEdges:
         return any(self._part_of[consumer] is not self.part or self._leaves(consumer) for consumer, _ in consumers)
 
     def _is_ranked(self, node: Node) -> bool:
+        """Whether the results of `node` need ranks, because a later part merges them with those of other tasks."""
         return self.part.mode == 'keyed' and self._leaves(node)
 
     def _needs_ranks(self, node: Node) -> bool:
@@ -55,6 +63,7 @@ class PartEdges:
         return self.part.mode == 'keyed' and (not is_total or self._is_ranked(node))
 
     def _needs_times(self, node: Node) -> bool:
+        """Whether the results of `node` must keep their times, for such a merge or for a later step."""
         if self._is_ranked(node):
             return True
         consumers = [consumer for consumer, _ in self.graph.consumers[node] if not isinstance(consumer, (Timed, Late))]
@@ -73,7 +82,7 @@ class PartEdges:
         return max((self.context.dropped.get(name, 0) for name in names if name), default=0)
 
     def route(self, head: dict[str, Any]) -> None:
-        """Take the slot tables of a frame."""
+        """Takes the engine's latest assignment of key slots to the tasks of the next parts."""
         for name, slots in head.get('slots', {}).items():
             self.ports[name].reroute(slots['tasks'], slots['table'])
 
@@ -104,6 +113,7 @@ class PartEdges:
         return self.context.store.release(shares, slot_of)
 
     def check_key(self) -> Callable[[object], object]:
+        """A function that raises for a key which cannot be sent to another part."""
         from ..state.slots import slot_of
 
         return slot_of
@@ -115,7 +125,13 @@ class PartEdges:
         port = self.ports.setdefault(consumer.name, self.new_port())
         merges = self.part.mode == 'keyed' or len(node.inputs) > 1
         forwards = consumer.mode == 'keyed' and any(isinstance(output, Part) for output in consumer.outputs)
-        progress = 'all' if merges or forwards else 'owners' if upstream.is_timed else 'none'
+        # Which tasks of the consumer are told how far this one has come.
+        if merges or forwards:
+            progress = 'all'
+        elif upstream.is_timed:
+            progress = 'owners'
+        else:
+            progress = 'none'
         outlet = Outlet(self.context, upstream, self._edge(node, side), port, self.part.mode == 'keyed', progress)
         outlet.has_times = self._needs_times(upstream) or self._is_reloaded(node, side)
         outlet.key = node.keys[side] if node.is_keyed else None
@@ -135,11 +151,13 @@ class PartEdges:
     def inlet(self, upstream: Node, node: Node, side: int) -> Operator:
         from .exchange import Inlet
 
-        name, edge = self._part_of[upstream].name, self._edge(node, side)
+        name = self._part_of[upstream].name
+        edge = self._edge(node, side)
         producers = [index for index, given in enumerate(self.context.inputs) if given.part == name]
         inlet = self.inlets[edge] = Inlet(self.context, upstream, edge, producers, self._needs_ranks(node))
         inlet.keeps_times |= self._is_reloaded(node, side)
         inlet.has_keys = node.is_keyed
         if node.is_keyed:
-            inlet.key, inlet.dropped_in = node.keys[side], self._dropped_in(node)
+            inlet.key = node.keys[side]
+            inlet.dropped_in = self._dropped_in(node)
         return inlet

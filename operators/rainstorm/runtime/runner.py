@@ -1,4 +1,9 @@
-"""Feeds the inputs of one part to its operators."""
+"""Feeds the inputs of one *part*, the piece of a job's graph that a task runs, to its operators.
+
+For each batch, the host calls `notify` with the source's notice, then a method that takes the records, `notify` again,
+and `settle`. `take` processes a `Piece` of parsed records, `take_text` and `take_copy` offer the raw bytes to an
+operator that can read them faster, and `receive` takes records from another part. `index` is the number of the input.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +33,8 @@ if TYPE_CHECKING:
 MANY_RECORDS = 20_000
 # The records of a savepoint that were waiting between two parts. Each has its step's name in place of an origin.
 PENDING = ' pending'
+# Takes the place of an input's number for dead letters that are tried again.
+_RETRIED_INPUT = -1
 
 
 class Runner:
@@ -36,7 +43,8 @@ class Runner:
             builder.build()
         self.built = builder
         context = self.context = builder.context
-        self._report, context.failed = context.failed, self._failed
+        self._report = context.failed
+        context.failed = self._failed
         self._taken = 0
         self._followed: dict[str, set[Any]] = {}  # by step, the tables that other processes have changed
         self._piece: Piece | None = None
@@ -50,9 +58,9 @@ class Runner:
         self._pending = context.store.step(PENDING, 'pending').table('waiting') if is_stateful else None
         for query in builder.queries:
             before = context.graph.upstream(query.node)
-            query.clock.earlier = [one for one in builder.queries if one is not query and one.node in before]
-            query.clock.sorting = [one for one in builder.sorting if one.node in before]
-            query.clock.windows = [one for one in builder.windows if one.node in before]
+            query.clock.earlier = [other for other in builder.queries if other is not query and other.node in before]
+            query.clock.sorting = [step for step in builder.sorting if step.node in before]
+            query.clock.windows = [step for step in builder.windows if step.node in before]
         self._groups: list[CommitGroup] = []
         if any('committedBy' in terms for terms in context.transactions.values()):
             from .commits import commit_groups
@@ -61,9 +69,12 @@ class Runner:
 
     def refresh(self) -> None:
         """Bring the operators up to date after the store has been restored, has lost keys or has followed a replica."""
-        store, changed = self.context.store, self._followed
+        store = self.context.store
+        changed = self._followed
         if store.is_stale or changed:
-            is_stale, store.is_stale, self._followed = store.is_stale, False, {}
+            is_stale = store.is_stale
+            store.is_stale = False
+            self._followed = {}
             self.ended = self._state.data.get('ended', frozenset()) if self._state else frozenset()
             for operator in self.built.operators:
                 if is_stale or not isinstance(operator, StatefulOperator):
@@ -81,9 +92,14 @@ class Runner:
             self._followed.setdefault(name, set()).update(tables)
 
     def _prepare(self, index: int, records: int = 0) -> None:
+        """Resets the context for work on an input, after any catching up that a restore has left to do."""
         context = self.context
-        context.input, context.beats, context.parse_json, self._piece = index, 0, None, None
-        context.is_retried, context.taken = False, None
+        context.input = index
+        context.beats = 0
+        context.parse_json = None
+        self._piece = None
+        context.is_retried = False
+        context.taken = None
         self.refresh()
         if self._pending is not None and self._pending.data:
             self._take_pending(self._pending.clear().values())
@@ -110,10 +126,12 @@ class Runner:
             raise IncompatibleStateError(name, 'records of the savepoint are waiting for this step, which is gone')
 
     def _watch_decimals(self, sources: Sequence[Source], piece: Piece) -> None:
-        source = next((one for one in sources if one.form.dialect is not None), None)
+        """Lets the check for decimal commas see the piece, if one of the sources is CSV."""
+        source = next((source for source in sources if source.form.dialect is not None), None)
         if source is not None and source not in self._checks:
             self._checks[source] = source.form.decimal_check()
-        self._piece, self._decimals = piece, None if source is None else self._checks[source]
+        self._piece = piece
+        self._decimals = None if source is None else self._checks[source]
         if self._decimals:
             self._decimals.watch(piece)
 
@@ -123,12 +141,13 @@ class Runner:
         assert source is not None
         left = length_hint(piece.cursor)
         size = left if limit is None else min(left, limit)
-        self._prepare(-1 if is_retried else index, size)
+        self._prepare(_RETRIED_INPUT if is_retried else index, size)
         self._watch_decimals([source], piece)
         self._taken_piece = self.context.taken = piece
         if source.form.kind == 'jsonl' and (piece.is_parsed or self.context.inliner is not None):
             self.context.parse_json = _parsed if piece.is_parsed else self._json_parser(piece, source)
-        self.context.may_hold, rest = True, left - size
+        self.context.may_hold = True
+        rest = left - size
         while left > rest:
             size = min(left - rest, self.context.chunk_records or left)
             self.built.entries[source].emit(SourceChunk(piece, size))
@@ -138,7 +157,8 @@ class Runner:
     def open_gate(self, index: int, gate: Gate) -> None:
         """Process the records of input `index` that have waited at its gate."""
         self._prepare(index)
-        self._piece, self.context.may_hold = self._taken_piece, True
+        self._piece = self._taken_piece
+        self.context.may_hold = True
         gate.open()
         self._park()
 
@@ -147,6 +167,7 @@ class Runner:
         self.context.active = Chunk(())
 
     def _park(self) -> None:
+        """After a piece, joins and clocks move the records that they have held in memory into their state."""
         self.context.may_hold = False
         while self.context.holders:
             self.context.holders.pop(next(iter(self.context.holders)))()
@@ -184,15 +205,18 @@ class Runner:
     def take_text(self, index: int, data: bytes, count: int, form: dict[str, Any], read: Callable[[], Piece]) -> bool:
         """Give `count` records of source text to a query, a mirror or a step that takes a frame. False if none can."""
         source = self.context.inputs[index].source
-        for query in self.built.queries if source is not None and self.context.graph.sole_consumer(source) else ():
-            if source in query.node.inputs:
-                self._prepare(index)
-                return query.take_text(query.node.inputs.index(source), data, count, form, read)
-        for sink in self.built.transactions if source is not None and count else ():
-            if source is not None and sink.node is self.context.graph.sole_consumer(source):
-                self._prepare(index)
-                return sink.take_text(source, data, count)
-        if source is not None and self.built.queries and self.built.clocks:
+        if source is None:
+            return False
+        if consumer := self.context.graph.sole_consumer(source):
+            for query in self.built.queries:
+                if source in query.node.inputs:
+                    self._prepare(index)
+                    return query.take_text(query.node.inputs.index(source), data, count, form, read)
+            for sink in self.built.transactions:
+                if count and sink.node is consumer:
+                    self._prepare(index)
+                    return sink.take_text(source, data, count)
+        if self.built.queries and self.built.clocks:
             from .query.splits import take_timed_text
 
             self._prepare(index)
@@ -200,7 +224,7 @@ class Runner:
                 return True
         reader = self.built.frame_readers.get(source)
         frame = reader and reader.parse(data, count, form, read)
-        if source is None or reader is None or frame is None:
+        if reader is None or frame is None:
             return False
         from .._json_lines import record
         from .frames import ParsedText
@@ -224,7 +248,8 @@ class Runner:
         from .exchange import RETRIED
         from .received import Records, in_runs
 
-        marks, self.context.may_hold = 0, True
+        marks = 0
+        self.context.may_hold = True
         for edge, found in in_runs(self.built.read_messages(piece, limit), self.context.chunk_records):
             if isinstance(found, Records):
                 self._prepare(index, len(found.values))
@@ -232,20 +257,24 @@ class Runner:
             else:
                 self._prepare(index)
                 marks += 1
-            self._piece, self.context.is_retried = piece, is_retried or edge.endswith(RETRIED)
+            self._piece = piece
+            self.context.is_retried = is_retried or edge.endswith(RETRIED)
             edge = edge.removesuffix(RETRIED)
             if isinstance(found, int) and edge in self.built.generations:
                 self.built.generations[edge].begin_generation(index, found)
                 continue
-            name, _, revision = (edge, '', '') if edge in self.built.inlets else edge.rpartition('#')
-            inlet = self.built.inlets[name]
-            inlet.receive(index, found, int(revision or 0) < inlet.dropped_in)
+            revision = ''  # the update in which the sender's key last changed
+            if edge not in self.built.inlets:
+                edge, _, revision = edge.rpartition('#')
+            inlet = self.built.inlets[edge]
+            has_outdated_keys = int(revision or 0) < inlet.dropped_in
+            inlet.receive(index, found, has_outdated_keys)
         self._park()
         return marks
 
     def retry(self, saved: Sequence[tuple[str, int, Any]]) -> bool:
         """Resume failed records at the steps where they failed. False if one of those steps no longer exists."""
-        self._prepare(-1)
+        self._prepare(_RETRIED_INPUT)
         by_name = {operator.name: operator for operator in self.built.operators}
         if any(name not in by_name for name, _, _ in saved):
             return False
@@ -257,25 +286,34 @@ class Runner:
         """Apply a source's notice about its splits, once before its records and once after them."""
         self._prepare(index)
         if 'clock' in notice:  # such a marker says nothing else
-            for query in self.built.queries if is_after else ():
-                query.clock.report(self.context.inputs[index], notice['clock'])
-                query.backlogs.report(self.context.inputs[index], notice['clock'])
+            if is_after:
+                for query in self.built.queries:
+                    query.clock.report(self.context.inputs[index], notice['clock'])
+                    query.backlogs.report(self.context.inputs[index], notice['clock'])
             return
-        self.context.split, self.context.is_unordered = notice.get('split'), notice.get('unordered', False)
+        self.context.split = notice.get('split')
+        self.context.is_unordered = notice.get('unordered', False)
         self.context.now = None if 'now' not in notice else notice['now'] * 1000
-        for sink in self.built.transactions if 'transaction' in notice and not is_after else ():
-            sink.notify(index, notice)
-        for query in self.built.queries if 'transaction' in notice and not is_after else ():
-            query.notify(self.context.inputs[index], notice['transaction'])
-        for group in self._groups if 'transaction' in notice and not is_after else ():
-            group.notify(index, notice['transaction'])
-        for query in self.built.queries if 'table' in notice else ():
-            query.notify_version(self.context.inputs[index], notice['table'], is_after)
+        if 'transaction' in notice and not is_after:
+            self._notify_transaction(index, notice)
+        if 'table' in notice:
+            for query in self.built.queries:
+                query.notify_version(self.context.inputs[index], notice['table'], is_after)
         for table in self.built.tables:
             table.notify(index, notice, is_after)
+        is_about_splits = notice.get('transaction', 'open') == 'open' and 'complete' not in notice
         for clock in self.built.clocks:
-            if index in clock.tracked and notice.get('transaction', 'open') == 'open' and 'complete' not in notice:
-                (clock.after_records if is_after else clock.before_records)(index, notice)
+            if is_about_splits and index in clock.tracked:
+                notify_clock = clock.after_records if is_after else clock.before_records
+                notify_clock(index, notice)
+
+    def _notify_transaction(self, index: int, notice: dict[str, Any]) -> None:
+        for sink in self.built.transactions:
+            sink.notify(index, notice)
+        for query in self.built.queries:
+            query.notify(self.context.inputs[index], notice['transaction'])
+        for group in self._groups:
+            group.notify(index, notice['transaction'])
 
     def end_input(self, index: int) -> None:
         self._prepare(index)
@@ -285,8 +323,9 @@ class Runner:
         if self._state is not None:
             self._state.put('ended', self.ended)
         origin = self.context.inputs[index]
-        for query in () if origin.is_relayed else self.built.queries:  # other tasks of that stage may be behind
-            query.notify(origin, 'end')
+        if not origin.is_relayed:  # otherwise further tasks of that stage may be behind
+            for query in self.built.queries:
+                query.notify(origin, 'end')
         for query in self.built.queries:
             query.clock.end(origin)
         for group in self._groups:
@@ -312,12 +351,13 @@ class Runner:
     def catch_up(self) -> None:
         """Let the queries stop waiting for the inputs that are other stages."""
         for origin in self.context.inputs:
-            for query in self.built.queries if origin.is_relayed else ():
-                query.notify(origin, 'end')
+            if origin.is_relayed:
+                for query in self.built.queries:
+                    query.notify(origin, 'end')
 
     @property
     def is_flush_overdue(self) -> bool:
-        return any(query.is_overdue for query in self.built.queries) or any(one.is_overdue for one in self._groups)
+        return any(query.is_overdue for query in self.built.queries) or any(group.is_overdue for group in self._groups)
 
     def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
         """Let the queries emit their results after a batch; see `QueryOperator.settle`."""
@@ -345,7 +385,7 @@ class Runner:
 
     def satisfied(self) -> list[int]:
         """The inputs of which no further record can change a result."""
-        sources = [one for query in self.built.queries for one in query.satisfied_sources()]
+        sources = [source for query in self.built.queries for source in query.satisfied_sources()]
         return [index for index, producer in enumerate(self.context.inputs) if producer.source in sources]
 
     def close_queries(self) -> None:
@@ -370,7 +410,10 @@ class Runner:
         """The inputs to stop reading, because more than `limit` of their records wait for other inputs."""
         paused: set[int] = set()
         needed: set[int] = set()
-        for operator in reversed(self.built.operators) if len(self.context.inputs) > 1 else ():
+        if len(self.context.inputs) <= 1:
+            return paused
+        # An input that a later operator waits for is never paused, or the job would stall.
+        for operator in reversed(self.built.operators):
             ahead = operator.ahead(limit)
             slowest = operator.slowest() - paused - self.ended if ahead else None
             if slowest:
@@ -381,20 +424,24 @@ class Runner:
     def done(self) -> int:
         """A measure of the progress within the current piece. Another thread may ask."""
         chunk = self.context.active
-        index, origins = chunk.index(), chunk.origins
+        index = chunk.index()
+        origins = chunk.origins
         origin = origins[index] if origins is not None and 0 <= index < len(origins) else None
-        return (origin if isinstance(origin, int) and origin >= 0 else max(index, 0)) + self.context.beats
+        position = origin if isinstance(origin, int) and origin >= 0 else max(index, 0)
+        return position + self.context.beats
 
     def _failed(self, failure: Failure) -> None:
         for sink in self.built.transactions:
             sink.check(failure, self.built.operators)
-        origin, piece = failure.origin, self._piece
+        origin = failure.origin
+        piece = self._piece
         if isinstance(failure.error, SourceValueError):
             failure.record = failure.error.record
         index = origin if isinstance(origin, int) and origin >= 0 and piece is not None else None
         if self._decimals:
             self._decimals.failed(failure.error, failure.record, piece, index if self.built.entries else None)
         if piece is not None and isinstance(origin, int):
+            # A negative origin is the complement of a position that is only approximate.
             line = piece.line_of(max(origin, ~origin))
             failure.line, failure.near = (line, None) if origin >= 0 else (None, line)
         self._report(failure)

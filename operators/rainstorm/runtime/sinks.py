@@ -1,4 +1,8 @@
-"""The operators at the ends of a graph."""
+"""The operators at the ends of a graph: where records enter, and where results become lines or are collected.
+
+A sink that `has_controls` also takes control lines, which begin with the byte 0xFF and a letter. They delete a record,
+begin or end a transaction, or declare the field types of the lines that follow (native-proto/batch.md).
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,7 @@ from .operator import Operator
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
     from ..graph.nodes import Node, Sink
@@ -21,6 +25,7 @@ if TYPE_CHECKING:
     Run = tuple[int, bytes, str]  # the number of lines, the lines, and the JSON text of their field types or ''
 
 MANY_RESULTS = 10_000  # for fewer, importing orjson takes longer than it saves
+# The module of `Delete` and the transaction signals. If no one has imported it, no result can be one of those.
 CHANGES = __name__.replace('runtime.sinks', '_changes')
 APPENDS_ONLY = "the sink only appends; write to a file or table with keep='last', or filter the deletions out"
 
@@ -73,23 +78,30 @@ class LineSink(Operator):
         self._results += len(results)
         self.is_unmarked = True
         if self.context.inliner is not None and (self._results >= MANY_RESULTS or 'orjson' in sys.modules):
-            from ..formats.fast_json import flat_array, flat_lines
-
-            if data := (flat_array if self.write_array else flat_lines)(results):
-                (self.write_array or self.write)(len(results), data)
+            if self._write_with_orjson(results):
                 return
         errors: dict[int, Exception] = {}
         count, data = self._lines(results, lambda error, result: errors.update({id(result): error}))
         if errors:
-            failed = [(index, errors[id(one)], one) for index, one in enumerate(results) if id(one) in errors]
+            failed = [(n, errors[id(result)], result) for n, result in enumerate(results) if id(result) in errors]
             kept = self.report(chunk, failed, {0: 'the result'}, chunk)
             if kept is not None:
                 results = [results[index] for index in sorted({*kept, *_boundaries_in(results)})]
-            count, data = self._lines([one for one in results if id(one) not in errors], _reraise)
+            count, data = self._lines([result for result in results if id(result) not in errors], _reraise)
         if self._counts_texts:
             self.context.texts += countOf(map(type, results), str)
         if data:
             self.write(count, data)
+
+    def _write_with_orjson(self, results: Sequence[Any]) -> bool:
+        """The fast path for flat records. False if these need the usual one."""
+        from ..formats.fast_json import flat_array, flat_lines
+
+        data = flat_array(results) if self.write_array else flat_lines(results)
+        if data:
+            write = self.write_array or self.write
+            write(len(results), data)
+        return bool(data)
 
     def write_lines(self, count: int, data: bytes, types: str) -> None:
         """Write lines that are already formatted. `types` has their encoding and field types, or is empty."""
@@ -109,7 +121,7 @@ class LineSink(Operator):
         return [(count, data, types or self.default_types) for count, data, types in self._encode(records, failed)]
 
     def _lines(self, results: Sequence[Any], failed: Failed) -> tuple[int, bytes]:
-        """What to write, unless `failed` is called."""
+        """The number of lines and their bytes. They are not valid if `failed` has been called."""
         if CHANGES in sys.modules:
             from .sink_changes import has_changes
 
@@ -117,9 +129,10 @@ class LineSink(Operator):
                 return self._changes(results, failed)
         runs = self._runs(results, failed)
         parts = [self._typed(self._escaped(data), types) for _, data, types in runs]
-        return sum(run[0] for run in runs), b''.join(parts)
+        return sum(count for count, _, _ in runs), b''.join(parts)
 
     def _changes(self, results: Sequence[Any], failed: Failed) -> tuple[int, bytes]:
+        """Like `_lines`, for results that include deletions or signals. A signal has no record, only a control code."""
         from .sink_changes import NOTHING, control_of, is_boundary, records_of, without_repeats
 
         results = without_repeats(results, self.has_controls)
@@ -129,23 +142,36 @@ class LineSink(Operator):
             [record for record in records if record is not NOTHING],
             lambda error, record: failed(error, result_of[id(record)]),
         )
-        encoded = ((line, types) for _, data, types in runs for line in self._escaped(data).split(b'\n')[:-1])
-        lines = [(b'', None) if record is NOTHING else next(encoded, (b'', '')) for record in records]
-        parts: list[tuple[str, list[bytes]]] = [('', [])]
-        for result, (line, types) in zip(results, lines):
-            if types is not None and types != parts[-1][0]:
-                parts.append((types, []))
-            parts[-1][1].append(b'%s%s\n' % (control_of(result), line))
+        encoded = self._each_line(runs)
+        current_types = ''
+        lines: list[bytes] = []
+        parts = [(current_types, lines)]  # consecutive lines with the same field types
+        for result, record in zip(results, records):
+            line = b''
+            if record is not NOTHING:
+                line, types = next(encoded, (b'', ''))  # lines are missing if a record has failed
+                if types != current_types:
+                    current_types = types
+                    lines = []
+                    parts.append((types, lines))
+            lines.append(b'%s%s\n' % (control_of(result), line))
         # A pass-through stage numbers every line.
         count = len(results) - (0 if self.is_forwarded else sum(map(is_boundary, results)))
         return count, b''.join([self._typed(b''.join(part), types) for types, part in parts])
 
+    def _each_line(self, runs: list[Run]) -> Iterator[tuple[bytes, str]]:
+        for _, data, types in runs:
+            for line in self._escaped(data).split(b'\n')[:-1]:
+                yield line, types
+
     def _escaped(self, data: bytes) -> bytes:
+        """Doubles a 0xFF at the start of a line, so that the record is not taken for a control line."""
         if not (self.has_controls and b'\xff' in data):
             return data
         return (b'\n' + data).replace(b'\n\xff', b'\n\xff\xff')[1:]
 
     def _typed(self, data: bytes, types: str) -> bytes:
+        """Declares the field types around these lines, or on each of them if another stage forwards them."""
         if not (types and data and self.has_controls):
             return data
         declared = b'\xffT' + types.encode()
@@ -161,7 +187,7 @@ class ListSink(Operator):
 
     def push(self, side: int, chunk: Chunk) -> None:
         boundaries = set(_boundaries_in(chunk.values))
-        self.results += [one for index, one in enumerate(chunk.values) if index not in boundaries]
+        self.results += [result for index, result in enumerate(chunk.values) if index not in boundaries]
 
 
 def _boundaries_in(results: Sequence[Any]) -> list[int]:

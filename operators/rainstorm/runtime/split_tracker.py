@@ -1,5 +1,11 @@
 """Tracks the splits that reach a clock, and computes its watermark from theirs.
 
+A *split* is a file or partition of an input. It is *drained* while it has been read to its present end. Its *mark* is
+its own watermark, with an order that breaks ties. The clock's watermark is the lowest mark, which a heap keeps at hand.
+
+A *route* is one way from a source to the clock, through unions and joins (the *waypoints*). A file has a separate split
+for each route, because its records may take longer on one than on another.
+
 Numbers in parentheses refer to the invariants in `clock.py`, which handles the records.
 """
 
@@ -11,7 +17,7 @@ from ..graph.time import ARRIVAL
 from .chunk import END, FOREVER, NEVER
 from .context import NO_FILE
 from .operator import StatefulOperator
-from .split_times import IS_DRAINED, NEWEST, NEWEST_UNORDERED, ORDER, newest_in, newest_of_all
+from .split_times import ACTIVE_AT, IS_DRAINED, NEWEST, ORDER, newest_in, newest_of_all
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -25,6 +31,7 @@ if TYPE_CHECKING:
 
     # An input, the name of one of its splits, and the number of the route unless it is the input's first.
     SplitId = tuple[Any, ...]
+    # A split's watermark, its order among splits with the same one, and its id.
     Mark = tuple[int, int, SplitId]
 
 WHOLE_STREAM = (-1, None)
@@ -33,7 +40,7 @@ _SPLITS_PER_INPUT = 1 << 32
 
 
 class SplitTracker(StatefulOperator):
-    """It follows the splits of the `routes`, which are in the order that breaks ties; none if it sees one stream."""
+    """`routes` are in the order that breaks ties. Without any, all records count as one split."""
 
     node: Timed
 
@@ -44,17 +51,24 @@ class SplitTracker(StatefulOperator):
         self._routes: dict[int, dict[tuple[int, ...], tuple[int, ...]]] = {}  # by input and sides, the end of a SplitId
         self._ranks: dict[tuple[int, ...], int] = {}  # by a SplitId without its name
         for route in routes:
-            inputs = [index for index, given in enumerate(context.inputs) if given.source is route.source]
-            for index in inputs if route.source else [NO_FILE]:
-                own = self._routes.setdefault(index, {})
-                number = own.setdefault(route.sides, (len(own),) if own else ())
-                rank = self._ranks.setdefault((index, *number), len(self._ranks))
-                if route.source:
+            if not route.source:
+                self._add_route(NO_FILE, route)
+                continue
+            for index, given in enumerate(context.inputs):
+                if given.source is route.source:
+                    rank = self._add_route(index, route)
                     self.tracked.setdefault(index, rank)
         self.is_strict = not node.is_hidden
         self.late = END if context.is_short and node.waits_if_short else node.late
         self.splits = self.state.table('splits')
         self.held_by: SplitId | None = None
+
+    def _add_route(self, index: int, route: Route) -> int:
+        """Registers a route of an input, and returns its rank among all routes."""
+        known = self._routes.setdefault(index, {})
+        if route.sides not in known:
+            known[route.sides] = (len(known),) if known else ()
+        return self._ranks.setdefault((index, *known[route.sides]), len(self._ranks))
 
     @property
     def may_pause_in_snapshot(self) -> bool:
@@ -70,7 +84,10 @@ class SplitTracker(StatefulOperator):
         self._index_marks()
 
     def _current_input(self) -> int | None:
-        """Records that waited between two parts of a savepoint come with any input. None if they fit no sole split."""
+        """The input of the records that are being processed, or None if it is unknown.
+
+        Records that were in transit at a savepoint arrive under any input. They are attributed only to a sole split.
+        """
         if self.context.input in self._routes:
             return self.context.input
         is_sole = len(self._ranks) == 1 and all(split_id[1] is None for split_id in self.splits.data)
@@ -94,13 +111,14 @@ class SplitTracker(StatefulOperator):
         return split_id, split
 
     def _ids(self, index: int, name: str | None) -> list[SplitId]:
+        """The ids of a file or partition, one for each route of its input."""
         return [(index, name, *number) for number in self._routes.get(index, {(): ()}).values()]
 
     def _is_blocked(self) -> bool:
         return bool(self.waypoints) and any(waypoint.holds_records for waypoint in self.waypoints)
 
     def _open(self, split_id: SplitId) -> list[Any]:
-        """The split, which has something to read."""
+        """Returns the stored fields of a split (`split_times.py`). It creates the split, or marks it as not drained."""
         split: list[Any] | None = self.splits.data.get(split_id)
         may_lower_mark = split is None or split[IS_DRAINED]
         if split is None:
@@ -125,7 +143,9 @@ class SplitTracker(StatefulOperator):
         if own := ended.intersection(self.tracked):
             self.state.task.put('ended', self._ended | own)
         for (index, name, *_), split in splits.items():
-            for split_id in self._ids(index, name) if index in self.tracked and split[IS_DRAINED] != ENDED else ():
+            if index not in self.tracked or split[IS_DRAINED] == ENDED:
+                continue
+            for split_id in self._ids(index, name):
                 self._open(split_id)[IS_DRAINED] = split[IS_DRAINED]
         self.rebuild()
 
@@ -141,12 +161,15 @@ class SplitTracker(StatefulOperator):
     def before_records(self, index: int, notice: dict[str, Any]) -> None:
         self._start(index)
         self._note_check(index, notice)
-        names = [*notice.get('opened', ()), *([notice['split']] if self.waypoints and 'split' in notice else ())]
+        names = list(notice.get('opened', ()))
+        if self.waypoints and 'split' in notice:
+            names.append(notice['split'])
         for name in names:
             for split_id in self._ids(index, name):
                 self._open(split_id)
 
     def _note_check(self, index: int, notice: dict[str, Any]) -> None:
+        """Notes when the source last looked for new records, from which a split's silence is measured (11)."""
         if (self.node.idle or self.node.skip_idle) and 'now' in notice:
             before = self._checked.get(index, 0)
             self._checked[index] = notice.get('checkedAt', notice['now']) * 1000
@@ -155,40 +178,50 @@ class SplitTracker(StatefulOperator):
 
     def _mark(self, split_id: SplitId) -> Mark | None:
         """The watermark and order of a split; None if the output does not wait for it."""
-        index, idle, now = split_id[0], self.node.idle, self.context.now
+        index = split_id[0]
         if split_id not in self.splits.data:
+            # An input that has not announced its splits yet holds the watermark below all others.
             is_unknown = index in self.tracked and index not in self._started and index not in self._ended
             return (2 * NEVER, self.tracked[index], split_id) if is_unknown else None
+        route = split_id[2:]
+        if route and (index, *route) not in self._ranks:  # an update has removed it
+            return None
         split = self.splits.data[split_id]
-        newest, order, is_drained, active_at = split[:NEWEST_UNORDERED]
-        skip_idle, checked = self.node.skip_idle, self._checked.get(index, 0)
-        silence = checked - (active_at or 0)
-        if is_drained and not (self.is_strict or idle or skip_idle):
+        newest = self._time_of_drained(index, split) if split[IS_DRAINED] else split[NEWEST]
+        return None if newest is None else (newest - self.late, split[ORDER], split_id)
+
+    def _time_of_drained(self, index: int, split: list[Any]) -> int | None:
+        """The time that a drained split is taken to have reached. None if the output does not wait for it."""
+        idle = self.node.idle
+        skip_idle = self.node.skip_idle
+        if not (self.is_strict or idle or skip_idle):  # (4)
             return None
-        if is_drained and skip_idle and silence >= skip_idle:  # (12)
+        checked = self._checked.get(index, 0)
+        silence = checked - (split[ACTIVE_AT] or 0)
+        if skip_idle and silence >= skip_idle:  # (12)
             return None
-        if split_id[2:] and (index, *split_id[2:]) not in self._ranks:  # an update has removed its route
-            return None
-        if is_drained and not self.may_pause_in_snapshot:
-            newest = newest_in(split)
-        if is_drained and now is not None and self.node.time is ARRIVAL:
-            newest = max(newest, now)
-        elif is_drained and idle and silence >= idle:
-            newest = max(newest_in(split), checked - idle)
-        return newest - self.late, order, split_id
+        newest: int = split[NEWEST] if self.may_pause_in_snapshot else newest_in(split)
+        if self.context.now is not None and self.node.time is ARRIVAL:
+            return max(newest, self.context.now)
+        if idle and silence >= idle:
+            return max(newest_in(split), checked - idle)
+        return newest
 
     def _index_marks(self) -> None:
         split_ids = {*self.splits.data, *((index, None) for index in self.tracked)}
         self._marks: list[Mark] = sorted(filter(None, map(self._mark, split_ids)))
 
     def _lowest(self) -> Mark | None:
-        """The heap of marks may be out of date, but none of its entries is too high."""
-        marks = self._marks
-        while marks and (mark := self._mark(marks[0][2])) != marks[0]:
-            heappop(marks)
+        """The lowest mark. An entry of the heap may be too low but never too high, so only the top is refreshed."""
+        while self._marks:
+            _, _, split_id = self._marks[0]
+            mark = self._mark(split_id)
+            if mark == self._marks[0]:
+                return mark
+            heappop(self._marks)
             if mark is not None:
-                heappush(marks, mark)
-        return marks[0] if marks else None
+                heappush(self._marks, mark)
+        return None
 
     def _output_mark(self) -> tuple[int, int]:
         """The output watermark, and the order of the last split whose records at that time may leave."""
@@ -198,11 +231,15 @@ class SplitTracker(StatefulOperator):
         lowest = self._lowest()
         if lowest is not None:
             watermark, order, self.held_by = lowest
-        else:
+        else:  # no split holds it back, so it follows the newest record, or the wall clock
             known = [newest_of_all(self)]
             running = [index for index in self.tracked if index not in self._ended] if self.node.idle else []
             checks = (self._checked.get(index, 0) for index in running)
             if self.node.follows_wall_clock and (checked := min(checks, default=self.context.now)):
                 known.append(checked - self.node.idle)
-            watermark, order, self.held_by = max(known) - self.late, FOREVER, None
-        return max(watermark, self.watermark), order if watermark >= self.watermark else -1
+            watermark = max(known) - self.late
+            order = FOREVER
+            self.held_by = None
+        if watermark < self.watermark:
+            return self.watermark, -1
+        return watermark, order

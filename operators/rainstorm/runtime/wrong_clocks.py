@@ -1,5 +1,7 @@
 """Finds the records whose times come from a wrong clock. They are processed, but move no watermark.
 
+One record from the year 2099 would otherwise make all later records of its *split*, a file or partition, late.
+
 1. A time is an *outlier* if it is more than `ahead` beyond both the wall clock and the newest time of its split.
 2. The wall clock is the time at which the task received the batch. The engine logs that, so a replay decides alike.
 3. A split whose newest time is itself that far beyond the wall clock lies in the future, and has no outliers.
@@ -72,12 +74,14 @@ class WrongClocks:
         confirmed = None
         outliers: list[int] = []
         for index, time in enumerate(times):
-            if first is not None and time > min(limit, first - self._ahead):
-                confirmed = newest = first
-                outliers.clear()  # only the first time can be among them
-            elif first is not None:
-                self._report(first)
-            first = None
+            if first is not None:  # this is the second time, which decides (4)
+                if time > min(limit, first - self._ahead):
+                    confirmed = first
+                    newest = first
+                    outliers.clear()  # only the first time can be among them
+                else:
+                    self._report(first)
+                first = None
             if self._allows_future and time > limit and newest is None:
                 first = time
                 outliers.append(index)

@@ -12,7 +12,7 @@ from test_query_widening import Task
 
 from halves import long, scaled
 from rainstorm._errors import NarrowTypesError, UnsupportedError
-from rainstorm.runtime.query import usable_types
+from rainstorm.runtime.query import accepted_types
 from rainstorm.sql.read.input_formats import JsonLines
 
 SUM = 'SELECT sum(v) AS r FROM t'
@@ -63,7 +63,7 @@ class Poison(unittest.TestCase):
     def test_a_repeated_one_is_cheap_and_a_recovery_rejects_it_again(self) -> None:
         task = Task(SUM, rows(1)).send(rows(1, 'ERR'))
         with mock.patch.object(JsonLines, 'read', autospec=True, side_effect=JsonLines.read) as read:
-            with mock.patch.object(usable_types, 'compile_final') as compile_final:
+            with mock.patch.object(accepted_types, 'compile_final') as compile_final:
                 task.send(rows(1, 'E42', {'code': 5}))
         self.assertEqual((read.call_count, compile_final.call_count), (1, 0))
         task.restart().send(rows('ERR', 0.5))

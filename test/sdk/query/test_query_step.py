@@ -10,7 +10,7 @@ from pathlib import Path
 import rainstorm
 from rainstorm.graph.nodes import GraphError
 from rainstorm.runtime.context import UnsupportedError
-from rainstorm.runtime.query.rows import plain_csv
+from rainstorm.runtime.query.plain_csv import plain_csv
 
 
 def change(op, before=None, after=None):

@@ -1,12 +1,15 @@
-"""Maintains a sink with `apply=True` from what some steps have made of a query's results.
+"""Keeps a sink with `apply=True` up to date, where Python steps lie between it and a query.
+
+Each *flush* of the query emits changes such as `{'op': 'update', 'before': {...}, 'after': {...}}`, which the steps
+may alter. This operator turns each change into a write of the new row, a `Delete` of the old key, or both.
 
 1. The results of a flush are one transaction. The first one replaces what the sink held.
 2. The changes of a flush have no order, and one row may take over the key of another. A key that has been written is
    therefore not deleted in the same flush. The keys of a flush that takes several commits are stored.
 3. A change that fails after the query ends the run. As a dead letter, it would leave an outdated row.
-4. So do two rows with one key, unless that is the query's own, for which a step may turn a deletion into an update.
-5. So does a changed value in a column of the query that is part of the key. Two rows could get the same one, and a
-   step that forgot `before` would delete nothing. A field that a step adds is safe, because of (4) and `_key`.
+4. Two rows with one key end the run too. The query's own key is exempt, so a step may turn a deletion into an update.
+5. A step must not change a column of the query that is part of the key. Two rows could get the same key, and a step
+   that forgot `before` would delete nothing. A key field that a step adds is safe, because of (4) and `_key`.
 """
 
 from __future__ import annotations
@@ -40,12 +43,14 @@ class AppliedResults(Transactions):
         super().__init__(context, node, sink, context.transactions.get(context.graph.names[node], {}))
         self._state = query.state
         self.output = output_before(node) or 0
-        self._after = set(self._upstream).difference(context.graph.upstream(query.node))
+        self._steps_after_query = set(self._upstream).difference(context.graph.upstream(query.node))
         self._stored = self._state.table(f'written by {self.name}')  # (2)
         self._written: set[str] = set()
         self._keys: SinkKeys | None = None  # (4)
-        self._given: dict[Any, set[str]] = {}  # (5) by column, its values in this part of the flush
-        self._has_rows = self._is_open = self._stores_keys = False
+        self._emitted_values: dict[Any, set[str]] = {}  # (5) by column, its values in this part of the flush
+        self._has_rows = False  # the query only appends, so its results are plain rows instead of changes
+        self._is_open = False  # a transaction has begun
+        self._stores_keys = False  # (2)
         self._text = json_writer().text
 
     def notify(self, index: int, notice: Mapping[str, Any]) -> None:
@@ -53,7 +58,7 @@ class AppliedResults(Transactions):
 
     def check(self, failure: Failure, operators: Sequence[Operator]) -> None:
         failed = failure.retry and failure.retry[0]
-        if any(operator.name == failed and operator.node in self._after for operator in operators):  # (3)
+        if any(operator.name == failed and operator.node in self._steps_after_query for operator in operators):  # (3)
             problem = f'{Place(failure).role} failed on {shown(failure.record)} ({cause_of(failure)})'
             raise UnsupportedError(f'{problem}, and apply=True leaves out no change') from failure.error
 
@@ -68,7 +73,8 @@ class AppliedResults(Transactions):
         self.sink.key = key or list(plan.key or ())
         if not (plan.append_only or is_proven(self.sink.key, plan)):
             self._keys = SinkKeys(self._state, self.name, self.sink.key)
-        self._given = {name: set() for name in self.sink.key if name in plan.columns and not plan.append_only}
+        checked = [] if plan.append_only else self.sink.key
+        self._emitted_values = {name: set() for name in checked if name in plan.columns}
         self._has_rows = plan.append_only
         self._stores_keys = view.has_parts and not is_first
         is_replacing = is_first and self.terms.get('isMaintained') and self.terms['replaces']
@@ -79,7 +85,7 @@ class AppliedResults(Transactions):
 
     def expect(self, changes: Sequence[Mapping[str, Any]]) -> None:
         """Call this with the query's changes, before a step gets them."""
-        for name, values in self._given.items():
+        for name, values in self._emitted_values.items():
             for change in changes:
                 for row in (change['before'], change['after']):
                     if row:
@@ -117,10 +123,12 @@ class AppliedResults(Transactions):
             self.sink.push(side, chunk.derive(results, lambda: picks, TOGETHER))
 
     def _results(self, change: Any) -> list[Any]:
+        """What the sink gets for one change: the delete of its old key, if one is needed, and then its new row."""
         if not isinstance(change, dict) or change.get('op') not in _OPERATIONS:
             raise ValueError("the results of this query are changes; alter change['after'], and return the change")
         results = []
         op = change['op']
+        has_before = change.get('before') is not None
         if op != 'delete':
             results.append(change.get('after'))
             written = self._text(self._key(results[0], "change['after']"))
@@ -128,9 +136,10 @@ class AppliedResults(Transactions):
             if self._stores_keys:
                 self._stored.put(written, True)
             if self._keys:
-                self._keys.remove([written] if op == 'update' and change.get('before') is None else ())
+                replaces_own_key = op == 'update' and not has_before
+                self._keys.remove([written] if replaces_own_key else ())
                 self._keys.add([written])
-        if op == 'delete' or (op == 'update' and change.get('before') is not None):
+        if op == 'delete' or (op == 'update' and has_before):
             old = self._key(change.get('before'), "change['before']")
             if (text := self._text(old)) not in self._written and not self._stored.get(text):  # (2)
                 results.insert(0, Delete(old))
@@ -144,7 +153,7 @@ class AppliedResults(Transactions):
             raise ValueError(f'{place} is not a dictionary')
         if missing := [name for name in self.sink.key if name not in row]:
             raise ValueError(f'{place} lacks the key field {missing[0]!r}; keep it, or name other fields with key=')
-        for name, values in self._given.items():
+        for name, values in self._emitted_values.items():
             if self._text(row[name]) not in values:
                 raise ValueError(
                     f'a step has changed the key field {name!r}; convert it in the query, or put the new value into '

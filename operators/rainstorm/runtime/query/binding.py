@@ -1,4 +1,10 @@
-"""What a job stores of a query: a schema for each table, the plan, and what remains of earlier revisions."""
+"""What a job stores of a query: a schema for each table, the plan, and what remains of earlier revisions.
+
+A `Binding` is stored as compressed JSON, which earlier releases must be able to read too. They refuse an unknown member
+inside a schema or a plan, but ignore one at the top. So the fields of each `Schema` are spread over three places:
+
+    {"schemas": [<the original fields>], "guesses": [<later fields>], "plain": [<one of the newest fields>], ...}
+"""
 
 from __future__ import annotations
 
@@ -18,6 +24,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 
+# These are stored in `guesses`.
 _LATER_MEMBERS = (
     'guessed',
     'wider',
@@ -31,7 +38,7 @@ _LATER_MEMBERS = (
     'named',
     'meanings',
 )
-# These are stored only if they are set, because earlier releases refuse them.
+# These are stored there only if they are set, because earlier releases refuse them.
 _OPTIONAL_MEMBERS = ('is_versioned', 'database', 'is_sequential', 'is_one_file', 'choices', 'floors')
 # These are stored beside the schemas, where earlier releases ignore them.
 _SEPARATE_MEMBERS = ('copied', 'loaded', 'narrowings', 'plain', 'kept_texts')
@@ -42,8 +49,8 @@ class Origin:
     """What a job keeps of the earlier revisions of a query (`edits.py`).
 
     Attributes:
-        binding: The encoded one with which the log began.
-        signature: That of all its entries.
+        binding: The encoded binding with which the log began.
+        signature: The signature of all entries in that log.
         dropped: By the name of a view or an output, the last revision that has dropped its state.
         columns: By table, the columns that any of them has read, with their types.
     """
@@ -59,14 +66,14 @@ class Binding:
     """A schema for each table, and the plan once all are known.
 
     Attributes:
-        untyped: The query's `untyped_digest`.
+        untyped: A digest of the query without its declared types.
         generation: How often its state has been converted to wider types or another plan.
         sinks: What the engine has said about the sinks, for a plan that is compiled later (`result_form.py`).
         revision: How often the query has been edited while it ran. The job's binding then has an `origin`.
-        handover: While earlier revisions finish their windows. `plan` is then the one that it has combined.
+        handover: Set while earlier revisions finish their windows. `plan` then combines all running revisions.
         lateness: In microseconds, for the tables with a clock of their own. It only serves to describe an edit.
-        edition: That of the rules for a plan that is compiled later. A job of an earlier release may still run on that
-            release's nodes, so it keeps the first.
+        edition: The edition of the compiler's rules for a plan that is compiled later. A job of an earlier release may
+            still run on that release's nodes, so it keeps the first edition.
     """
 
     schemas: list[Schema]
@@ -90,7 +97,7 @@ class Binding:
         return self.sinks is None if self.plan is None else has_final_rows(self.plan)
 
     def signature(self, digest: str) -> str:
-        """That of its state. `digest` is the query's."""
+        """The text that identifies this query's state in the log. Without a plan, the query's `digest` stands in."""
         if self.origin is not None:
             return self.origin.signature
         return f'the query {self.plan.fingerprint if self.plan else digest}'
@@ -110,7 +117,6 @@ class Binding:
     def encode(self) -> str:
         """As text, because JavaScript would reorder the names of columns that look like numbers."""
         schemas = [dict(vars(schema)) for schema in self.schemas]
-        # Earlier releases ignore a further member here, but not in a schema.
         guesses = []
         separate: dict[str, list[object]] = {name: [] for name in _SEPARATE_MEMBERS}
         for schema in schemas:
@@ -126,7 +132,7 @@ class Binding:
                 separate[name].append(schema.pop(name))
         data = {**vars(self), 'schemas': schemas, 'plan': self.plan and self.plan.to_json(), 'guesses': guesses}
         data['edition'] = self.stored_edition
-        if self.plan:  # nor in a plan
+        if self.plan:  # earlier releases would refuse it there
             data['plan'].pop('edition', None)
         if self.sinks is None:
             del data['sinks']
@@ -140,24 +146,11 @@ class Binding:
     @staticmethod
     def decode(text: str) -> Binding:
         data = json.loads(zlib.decompress(b64decode(text)))
-        # Earlier releases stored only whether the columns are from a sample.
-        sampled = []
-        for stored in data['schemas']:
-            columns = list(stored['columns'] or ())
-            sampled.append({'guessed': columns if stored['is_inferred'] else []})
-        guesses = data.get('guesses') or sampled
-        schemas = [Schema(**stored, **guessed) for stored, guessed in zip(data['schemas'], guesses)]
-        for schema in schemas:
-            schema.choices = schema.choices and {name: Choice(*other) for name, other in schema.choices.items()}
-        for name in _SEPARATE_MEMBERS:
-            for schema, value in zip(schemas, data.get(name, ())):
-                setattr(schema, name, value)
-        for schema in schemas:
-            schema.narrowings = [Narrowing(*fields) for fields in schema.narrowings]
+        schemas = _decode_schemas(data)
         optional = ('untyped', 'generation', 'sinks', 'revision', 'lateness')
         others = {name: data[name] for name in optional if name in data}
         if 'guesses' not in data and not data['plan']:
-            others['sinks'] = {}  # that release gave changes
+            others['sinks'] = {}  # the release without `guesses` gave changes; see `keeps_rows`
         if 'origin' in data:
             others['origin'] = Origin(**data['origin'])
         if 'handover' in data:
@@ -167,6 +160,26 @@ class Binding:
         if plan and 'guesses' not in data:
             _distrust_numbers(schemas, plan)
         return Binding(schemas, plan, **others)
+
+
+def _decode_schemas(data: Mapping[str, Any]) -> list[Schema]:
+    """Gathers the fields of each schema from the three places."""
+    schemas = []
+    for side, fields in enumerate(data['schemas']):
+        if data.get('guesses'):
+            later = data['guesses'][side]
+        else:  # earlier releases stored only whether the columns are from a sample
+            later = {'guessed': list(fields['columns'] or ()) if fields['is_inferred'] else []}
+        schema = Schema(**fields, **later)
+        for name in _SEPARATE_MEMBERS:
+            if name in data:
+                setattr(schema, name, data[name][side])
+        # JSON has turned these named tuples into lists.
+        if schema.choices:
+            schema.choices = {name: Choice(*choice) for name, choice in schema.choices.items()}
+        schema.narrowings = [Narrowing(*narrowing) for narrowing in schema.narrowings]
+        schemas.append(schema)
+    return schemas
 
 
 def _distrust_numbers(schemas: Sequence[Schema], plan: Plan) -> None:

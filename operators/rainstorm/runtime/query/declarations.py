@@ -1,4 +1,8 @@
-"""Matches the types that the user has declared with a table's columns. They override its schema."""
+"""Matches the types that the user has declared with the columns of a query's tables.
+
+A declaration such as `price=DOUBLE` applies to every table with that column, and `orders.price=DOUBLE` to one. It
+overrides the table's `Schema`. The other types may be *guessed* from the first rows, and only those ever widen.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ def guessed_columns(node: Query, table: TableInput, schema: Schema) -> set[str]:
 
 
 def guessed_types(node: Query, binding: Binding) -> dict[str, list[tuple[str, str]]]:
-    """The member of a compiled query that has the declarations of its guessed types; none if nothing is guessed."""
+    """The guessed types, written as the user would declare them: `{'guessedTypes': [('price', 'BIGINT')]}`, or `{}`."""
     aliases = [default_alias(table.name) for table in node.tables]
     declarations: dict[str, str] = {}
     planned_types = {spec.name: spec.columns for spec in binding.plan.inputs} if binding.plan else {}
@@ -67,7 +71,7 @@ def _with_encoding(declared: str, own: str) -> str:
 
 
 def declared_types(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
-    """Those that the user has given to columns of the table, or to the columns that they are copied into."""
+    """The types that the user has declared for the table's columns, or for the sink's columns that copy them."""
     # The more specific declaration wins: a sink's column, then that for all tables, then the table's own.
     types = {name: 'string' if kind == DIGITS else kind for name, kind in schema.copied.items()}
     for name, kind in node.types.items():
@@ -81,7 +85,10 @@ def declared_types(node: Query, table: TableInput, schema: Schema) -> dict[str, 
 def columns_with_empty_strings(
     node: Query, table: TableInput, schema: Schema, types: Mapping[str, str]
 ) -> frozenset[str]:
-    """See `empty_strings.py`. A column that has had no value so far may still turn out to hold numbers."""
+    """The CSV columns in which a quoted empty field is an empty string instead of null.
+
+    A column that has had no value so far is left out, because it may still turn out to hold numbers.
+    """
     if not schema.loaded:
         return frozenset()
     undecided = set(schema.empty).difference(declared_types(node, table, schema))
@@ -102,7 +109,7 @@ def declared_column(name: str, table: TableInput, schema: Schema) -> str | None:
 
 
 def spelled_column(name: str, schema: Schema) -> str | None:
-    """As in SQL, the case of a name need not match."""
+    """The column with this name, as the table spells it. As in SQL, the case need not match."""
     columns = schema.columns or {}
     if name in columns:
         return name

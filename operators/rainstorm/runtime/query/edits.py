@@ -1,5 +1,10 @@
 """Applies `rainstorm update --from-now` to a running query. `sql/README.md` describes the method.
 
+A *binding* is a query's plan with the schemas of its tables. `report` tells the user what an edit would do, and
+`apply` switches to the edited binding, following a *transition* that says which state carries over. Windows that are
+open at the switch may be finished by an earlier *version* of the plan. The *handover* lists such remains of earlier
+plans, until `retire` removes them.
+
 1. The job stores the edited query, and the binding with which its log began. The task restores its state with the
    bindings in its log, and switches before it takes the next batch. The switch is part of that batch's commit.
 2. The engine's check and the task make the same decision, each on the state that it has restored.
@@ -30,7 +35,7 @@ from ...sql.api import (
 from ..chunk import END, NEVER
 from ..clock import Clock
 from ..context import UnsupportedError
-from ..split_times import newest_in
+from ..split_times import newest_of_all
 from ..stamps import shown_time
 from ..wrong_clocks import highest_outlier
 from .planning import compile_final, tables_of
@@ -148,7 +153,7 @@ class Edits:
         )
 
     def _compiled(self) -> Binding:
-        """The plan has the rules of the job's, for which the engine has prepared the sinks."""
+        """The edited binding. It is compiled by the same rules as the job's plan, for which the sinks were prepared."""
         revised = self._revised()
         like = self._edited.plan or revised.plan
         with locating(self._query.node):
@@ -168,6 +173,7 @@ class Edits:
         return describe_views(node.text, tables_of(node, binding.schemas), node.python_functions, binding.plan, names)
 
     def _decide(self, binding: Binding, views: Sequence[ShownView]) -> Transition:
+        """Gathers the facts about the edit and the input so far, from which `plan_transition` decides."""
         running = self._state.binding
         names = output_names(self._query)
         dropped = self._dropped
@@ -195,12 +201,14 @@ class Edits:
         """The highest event time that has reached a table, or a clock before it."""
         own = self._state.view.newest_time(table)
         times = [NEVER if own is None else own]
-        for operator in _operators_before(self._query.upstream.get(side)):
-            if isinstance(operator, Clock):
-                times.append(operator.state.task.data.get('closed', NEVER))
-                times += map(newest_in, operator.splits.data.values())
+        times += map(newest_of_all, self._clocks_before(side))
         newest = max(times)
-        return newest if newest > -END // 2 else None
+        is_real_time = newest > -END // 2  # and not NEVER, plus or minus some lateness
+        return newest if is_real_time else None
+
+    def _clocks_before(self, side: int) -> list[Clock]:
+        operators = _operators_before(self._query.upstream.get(side))
+        return [operator for operator in operators if isinstance(operator, Clock)]
 
     def _lost_future_rows(self, binding: Binding, transition: Transition) -> str | None:
         """Describes the rows beyond the switch that only the old windows hold. Waiting for them could take years."""
@@ -212,15 +220,13 @@ class Edits:
             if table not in transition.rewindowed or not spec.is_timed:
                 continue
             times = [highest_outlier(self._state)]
-            for operator in _operators_before(self._query.upstream.get(side)):
-                if isinstance(operator, Clock):
-                    times.append(highest_outlier(operator.state))
+            times += [highest_outlier(clock.state) for clock in self._clocks_before(side)]
             if max(times) > (self._newest(table, side) or NEVER):
                 return f'the rows from wrong clocks that the job has read so far, up to {shown_time(max(times))}'
         return None
 
     def _obstacles_around(self, transition: Transition) -> list[Obstacle]:
-        """Those that lie in the steps after the query, and in how its tables arrive."""
+        """The obstacles outside the plan: a later query that reads a changed output, or rows that await a lookup."""
         query = self._query
         graph = query.context.graph
         operators = output_operators(query)
@@ -329,7 +335,7 @@ def _same_stores(plan: Plan | None) -> dict[str, str]:
 
 
 def _operators_before(last: Operator | None) -> list[Operator]:
-    """Up to another query, whose results have times of their own."""
+    """`last` and the operators that feed it, back to a clock or a query, whose output has times of its own."""
     found = [last] if last else []
     for operator in found:  # which grows meanwhile
         if not isinstance(operator, Clock) and not isinstance(operator.node, Query):
@@ -338,7 +344,7 @@ def _operators_before(last: Operator | None) -> list[Operator]:
 
 
 def _stores_of(view: ShownView) -> list[str]:
-    """Those of its own operators, without the tables that it reads."""
+    """The names of the stores that hold a view's own state, without those of the tables that it reads."""
     stores = []
     for operator in view.operators:
         if not operator.name.startswith(('table ', 'lookup ')):

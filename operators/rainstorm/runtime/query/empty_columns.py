@@ -1,5 +1,8 @@
 """Gives a column, or a member of one, the type of its first values if it had none in the sample.
 
+For example, `discount` is null in all first rows, and 0.1 in a later one. The query is then compiled again with a
+double. Its state is *converted* to the new plan, or else the engine *rebuilds* it by reading all input again.
+
 1. Until then it is text, or another type if the query needs one (`compile/bound_query.py`).
 2. It keeps that type if the query does not accept the one of its values, as in `coalesce(code, 'none')`.
 3. State that has seen only nulls is converted. Markers such as NA have been read as text, so they need a rebuild.
@@ -30,7 +33,10 @@ if TYPE_CHECKING:
 
 class EmptyColumns(Widening):
     def give_types(self, side: int, found: FirstValues) -> None:
-        """Afterwards the batch can be tried again. Raises NarrowTypesError."""
+        """Changes or confirms the types of table `side`, so that its batch can be tried again.
+
+        Raises NarrowTypesError to ask for a rebuild.
+        """
         self._state.note_absorbed(side, found.markers, has_values=False)
         self._keep(side, found.texts)
         self._warn_of_order(side, {path: example for path, example in found.texts.items() if example})
@@ -48,9 +54,10 @@ class EmptyColumns(Widening):
         paths = _doubts_about(columns, found)
         empty = self._state.empty_paths(side, columns)
         has_markers = any(empty[path] for path in paths) and self._types(side, wider) != self._types(side)
-        if not has_markers and self._can_take(wider) and self._state.convert(wider):  # (3)
+        if not has_markers and self._can_convert_to(wider) and self._state.convert(wider):  # (3)
             return
-        if not (self._context.can_rebuild or has_markers or self._shows_text(side, paths, wider)):  # (4)
+        needs_new_types = self._context.can_rebuild or has_markers or self._shows_text(side, paths, wider)
+        if not needs_new_types:  # (4)
             self._keep(side, paths)
             return
         present = self._declaration(side, {name: self._types(side)[name] for name in columns})
@@ -59,9 +66,11 @@ class EmptyColumns(Widening):
         raise self._failure(side, NarrowTypes(columns, problem), advice, columns)
 
     def _keep(self, side: int, paths: Collection[str]) -> None:
+        """These paths keep their present types for good."""
         self._state.note_absorbed(side, paths, has_values=True)
 
     def _accepted(self, side: int, columns: Mapping[str, str]) -> Binding | None:
+        """The query compiled with these types, or None if it does not accept them."""
         try:
             wider = self._binding(side, columns)
         except SqlError:
@@ -73,17 +82,19 @@ class EmptyColumns(Widening):
             empty.update(self._state.empty_paths(number, schema.guessed))
         return None if needs_text(self._node.text, binding.plan, wider.plan, empty) else wider
 
-    def _can_take(self, wider: Binding) -> bool:
+    def _can_convert_to(self, wider: Binding) -> bool:
         plan = self._state.binding.plan
         assert plan is not None and wider.plan is not None
         return self._is_alone(wider) and can_give_types(self._node.text, plan, wider.plan)
 
     def _shows_text(self, side: int, paths: Mapping[str, str], wider: Binding) -> bool:
+        """Whether keeping text would change the type of a result, or the order of some values."""
         assert self._state.binding.plan is not None and wider.plan is not None
         kinds = zip(self._state.binding.plan.columns.values(), wider.plan.columns.values())
         return any(old != new and 'string' in old for old, new in kinds) or bool(self._order_warnings(side, paths))
 
     def _order_warnings(self, side: int, doubts: Mapping[str, str]) -> list[str]:
+        """Warnings for the paths that the query sorts or compares as text. `doubts` has an example for each path."""
         binding = self._state.binding
         assert binding.plan is not None
         table = self._node.tables[side]

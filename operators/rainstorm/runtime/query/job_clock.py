@@ -1,5 +1,8 @@
 """Keeps the time that `now()` has in a query. It is part of the query's state, so recovery repeats it.
 
+The wall clock would not do. A query for "orders without a payment after an hour" would then raise false alarms
+whenever the payments are read late. So the time follows the input that has been read least far.
+
 1. A followed source reports times up to which it has sent all that it had (`src/worker/sources/source-clock.ts`). The
    clock is the earliest of the latest reports, so it is never ahead of unread input. It never goes back.
 2. Any other input holds the clock until it has ended. A followed one that was stopped keeps holding it.
@@ -78,8 +81,9 @@ class JobClock:
             return
         if 'startedAt' in notice:
             self._begin(notice['startedAt'] * 1000 - _START_MICROSECONDS)
-        known, _ = self._reports.get(name, (None, False))
-        time = max(round(notice['readUntil'] * 1000), known or 0) if 'readUntil' in notice else known
+        time, _ = self._reports.get(name, (None, False))
+        if 'readUntil' in notice:  # in milliseconds
+            time = max(round(notice['readUntil'] * 1000), time or 0)
         self._state.task.put('read until', {**self._reports, name: (time, notice.get('isFinal', False))})
 
     def end(self, origin: Input) -> None:
@@ -90,28 +94,36 @@ class JobClock:
         """Gives the view the latest time that is safe. Call it once all input so far has been absorbed."""
         if not self._is_used:
             return
-        if not self._is_moving:
+        time: int | None
+        if self._is_moving:
+            time = self._advance()
+        else:
             self._begin(self._context.started_at)  # (5)
-        state = self._state
-        time = self._safe_time() if self._is_moving else None
-        lowest = state.task.data.get('clock start')
-        is_running = time is not None and time >= (lowest or 0)
-        if awaited := self._awaited_watermarks():  # (6)
-            watermarks = [watermark for watermark in awaited if watermark is not None]
-            lacks_watermark = len(watermarks) < len(awaited)
-            if time is None or not is_running or lacks_watermark:
-                return
-            time = min(time, *watermarks)
-            lowest = None
-        if is_running and self.is_starting:
-            state.task.put('clock runs', True)
-        known = [candidate for candidate in (time, lowest) if candidate is not None]
-        if known and state.binding.plan is not None:
-            state.view.tick(max(known))
+            time = self._state.task.data['clock start']
+        if time is not None and self._state.binding.plan is not None:
+            self._state.view.tick(time)
+
+    def _advance(self) -> int | None:
+        """The time of a followed query, if it has one. The first safe time also lets the query flush."""
+        time = self._safe_time()
+        start: int | None = self._state.task.data.get('clock start')
+        awaited = self._awaited_watermarks()
+        if time is None or time < (start or 0):  # the clock does not run yet (3)
+            if awaited:
+                return None
+            return time if start is None else start
+        for watermark in awaited:  # (6)
+            if watermark is None:
+                return None
+            time = min(time, watermark)
+        if self.is_starting:
+            self._state.task.put('clock runs', True)
+        return time
 
     def _awaited_watermarks(self) -> list[int | None]:
+        """The watermarks that the clock must not pass (6). None stands for one that has not been set yet."""
         plan = self._state.binding.plan
-        if plan is None or not self._is_moving:
+        if plan is None:
             return []
         if self._awaited is None:
             self._awaited = awaited_tables(plan)
@@ -122,7 +134,7 @@ class JobClock:
         return watermarks
 
     def slowest(self) -> tuple[int | None, Input] | None:
-        """The input that holds the clock, after the time of its last report. None unless one does."""
+        """The time of the earliest report, and the input that has made it. None if no input holds the clock."""
         if not self._is_moving:
             return None
         waiting = []

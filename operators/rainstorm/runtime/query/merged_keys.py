@@ -1,4 +1,6 @@
-"""Fails a flush that leaves two results whose keys differ in the query, but are one key in a sink.
+"""Fails the job if two results have keys that differ in the query but are equal in a sink, which would lose one.
+
+Each kind of sink takes these values for the same key:
 
     file        1, 1.0 and "1"; true and "true"; [] and "[]"; JSON's null and NULL
     Kafka       the same except for 1.0; also NULL and the text 'null'
@@ -46,6 +48,7 @@ def _in_sqlite(value: Any) -> Any:
 
 
 def _by_value(value: Any) -> Any:
+    """Compares JSON as PostgreSQL's jsonb does: numbers by their value, and members in any order."""
     if type(value) is Members:
         return {name: _by_value(item) for name, item in sorted(dict(value).items())}
     if type(value) is list:
@@ -53,7 +56,7 @@ def _by_value(value: Any) -> Any:
     return ('number', plain_number(value)) if type(value) is Number else value
 
 
-# By connector, a function whose results are equal for values that are one key.
+# For each connector, a function that gives equal results for the values that the sink takes for one key.
 _FORMS: dict[str, Callable[[Any], Any]] = {
     'file': _in_file,
     'kafka': _in_kafka,
@@ -63,7 +66,7 @@ _FORMS: dict[str, Callable[[Any], Any]] = {
 
 
 class MergedKeys:
-    """`output` is the number of the output that has this `plan`."""
+    """Checks one sink of the query's output number `output`, whose plan is `plan`."""
 
     def __init__(self, state: ViewState, plan: Plan, output: int, sink: LineSink, connector: str) -> None:
         self.output = output
@@ -79,30 +82,31 @@ class MergedKeys:
         for name in self._texts:
             label = json.dumps(name, ensure_ascii=False)
             self._nulls += [f'{label}:null'.encode(), f'{label}:"null"'.encode()]
-        # Otherwise, a result is meant to replace an earlier one whose key has the same value.
+        # If the key is not unique, a result is meant to replace an earlier one whose key has the same value.
         self._is_unique = not plan.append_only or is_proven(self._key, plan)
         self.is_needed = bool(self._json or self._texts) and (self._is_unique or connector != 'postgres')
 
     def may_be_in(self, lines: bytes) -> bool:
+        """A quick test of whether these lines of results have a key that needs the check."""
         return bool(self._json) or any(null in lines for null in self._nulls)
 
     def check(self) -> None:
         """Call this at most once for a flush, before the end of its first part."""
         held = self._state.table(f'{TABLE_PREFIX}{self._sink} as {self._connector} spells {self._key}')
-        changed: dict[str, Any] = {}  # by key in the sink, what tells its row from others; None once that is deleted
+        changed: dict[str, Any] = {}  # like `held`, maps the sink's form of a key to the query's; None if deleted
         for key, spelling, added in self._state.view.changed_keys(self.output, self._key, self._json, self._texts):
-            stored, identity = self._forms(key, spelling)
-            other = changed[stored] if stored in changed else held.get(stored)
-            if added > 0 and other not in (None, identity):
+            in_sink, in_query = self._forms(key, spelling)
+            other = changed[in_sink] if in_sink in changed else held.get(in_sink)
+            if added > 0 and other not in (None, in_query):
                 raise self._error(key)
-            changed[stored] = identity if added > 0 else None
+            changed[in_sink] = in_query if added > 0 else None
         if not self._may_recur:
             return
-        for stored, identity in changed.items():
-            if identity is None:
-                held.delete(stored)
+        for in_sink, in_query in changed.items():
+            if in_query is None:
+                held.delete(in_sink)
             else:
-                held.put(stored, identity)
+                held.put(in_sink, in_query)
 
     @property
     def _may_recur(self) -> bool:
@@ -110,18 +114,19 @@ class MergedKeys:
         plan = self._plan
         has_time = any(n == plan.time and name in self._key for n, name in enumerate(plan.columns))
         is_followed = any(schema.followed for schema in self._state.binding.schemas)
-        return not (plan.append_only and (has_time or (plan.is_whole and not is_followed)))
+        has_single_flush = plan.is_whole and not is_followed
+        return not (plan.append_only and (has_time or has_single_flush))
 
     def _forms(self, key: bytes, spelling: bytes) -> tuple[str, str]:
         """The key as the sink compares it, and as the query does."""
         fields = fields_of(key) or {'': key.decode()}  # if it is nested too deeply
-        stored = list(map(_FORMS[self._connector], fields.values()))
+        in_sink = list(map(_FORMS[self._connector], fields.values()))
         if self._connector == 'postgres':  # which tells JSON's null from NULL
-            stored.append(re.findall(rb'null\t?', key))
+            in_sink.append(re.findall(rb'null\t?', key))
         if self._is_unique:
-            return repr(stored), spelling.decode()
+            return repr(in_sink), spelling.decode()
         values = [_by_value(value) if name in self._json else value is None for name, value in fields.items()]
-        return repr(stored), repr(values)
+        return repr(in_sink), repr(values)
 
     def _error(self, key: bytes) -> UnsupportedError:
         if self._json:

@@ -1,5 +1,9 @@
 """Runs a partitioned query as three parts: one task reads, several share the keys, and one merges their results.
 
+    Reader  --rows, by the hash of their key-->  KeyedTask (several)  --results-->  Merger
+
+Keys hash to a fixed number of *slots*, and each slot is owned by one keyed task. A *flush* updates a part's results.
+
 1. Each flush of the reading part is a *round*. It sends the new rows to the owners of their slots, and then the end of
    the round, with the watermarks, to all owners. So a round never ends inside a source's transaction.
 2. A keyed task flushes exactly at the end of each round. Rows of later rounds wait until it has passed that end on.
@@ -43,7 +47,7 @@ if TYPE_CHECKING:
 ROUND_END = 4
 PARQUET_ROWS = 2
 ROUND_BYTES = 8
-# Each may add 32 MiB of state and as many results to one commit.
+# A keyed task ends at most this many rounds in one commit. Each may add 32 MiB of state and as many results.
 FLUSHES_PER_ANSWER = 3
 
 
@@ -75,7 +79,7 @@ class Receiver(QueryOperator):
 
     def __init__(self, context: Context, node: Query) -> None:
         super().__init__(context, node)
-        context.least_records = 1 << 30
+        context.least_records = 1 << 30  # so that the host never slices a batch
 
     @property
     def has_unflushed(self) -> bool:
@@ -118,13 +122,15 @@ class KeyedTask(Receiver):
         for number, (kind, payload) in sorted(self._waiting.data.items()):
             if kind == RECORDS:
                 self._load(payload)
-            elif (flushes == FLUSHES_PER_ANSWER and self.context.commits_parts) or not self._end_round(payload):
-                return
+            else:
+                is_commit_full = flushes == FLUSHES_PER_ANSWER and self.context.commits_parts
+                if is_commit_full or not self._end_round(payload):
+                    return
+                flushes += 1
             self._waiting.delete(number)
-            flushes += kind != RECORDS
 
     def _end_round(self, payload: bytes) -> bool:
-        """False if its flush needs further answers."""
+        """Flushes, sends the results, and passes the end on. False if a large flush needs further commits first."""
         end = json.loads(payload)
         view = self.state.view
         self._round = end['round']
@@ -148,9 +154,12 @@ class KeyedTask(Receiver):
         return bool(self._waiting.data)
 
     def release(self, shares: Sequence[Sequence[int]]) -> Iterator[tuple[int, Changes]]:
-        """As `Store.release`. The rows are removed with the last piece, so that a successor has all or none."""
+        """Hands slots over to other tasks. `shares` has the slots for each; this yields its number and a piece.
+
+        The rows are removed here only with the last piece, so that after a crash this task has all of them or none.
+        """
         view = self.state.view
-        owners = list['int | None']([None] * SLOTS)
+        owners: list[int | None] = [None] * SLOTS
         with refusing():
             used = view.slots_in_use()
             leaving = [sorted(used.intersection(slots)) for slots in shares]
@@ -170,6 +179,7 @@ class KeyedTask(Receiver):
         yield previous
 
     def _pieces(self, leaving: list[list[int]], owners: list[int | None]) -> Iterator[tuple[int, Changes]]:
+        """The first piece of each share clears its slots, in case an earlier attempt has left rows there."""
         move = os.urandom(8)
         numbers = [0] * len(leaving)
         for share, slots in enumerate(leaving):
@@ -209,23 +219,25 @@ class Merger(Receiver):
 
 
 class BlockPiece(Piece):
-    """The messages of a batch. The engine may cut one at any row, and it is read with its last."""
+    """The messages of a batch. The engine may cut a message at any row; it is then read with its last row."""
 
     def __init__(self, data: bytes, records: int) -> None:
         super().__init__(range(records), int)
         self._data = memoryview(data)
         self._offset = 0
-        self._end = 0
+        self._rows_read = 0
 
     def read(self, limit: int) -> Iterator[tuple[int, bytes]]:
-        """The kind and payload of those that end within the next `limit` inputs."""
-        deque(islice(self.cursor, limit), 0)
+        """Yields the kind and payload of each message that ends within the next `limit` rows."""
+        deque(islice(self.cursor, limit), maxlen=0)  # advances the cursor
+        rows_taken = self.size - length_hint(self.cursor)
         while self._offset < len(self._data):
             found = Message(self._data, self._offset)
-            if self._end + found.stop - found.start > self.size - length_hint(self.cursor):
+            rows = found.stop - found.start
+            if self._rows_read + rows > rows_taken:
                 return
             self._offset = found.end
-            self._end += found.stop - found.start
+            self._rows_read += rows
             if found.stop == found.size:
                 yield found.kind, bytes(found.payload)
 

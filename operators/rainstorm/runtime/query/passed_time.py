@@ -1,5 +1,9 @@
 """Moves the watermark of a table that is the result of an earlier query (`sql/compile/passed_time.py`).
 
+Suppose that one query counts by minute, and the next sums those counts by hour. Once the first has passed 13:00, no
+later result of it can start before 13:00, so the second can close that hour. Such a lower bound on a column of future
+results is a *floor*.
+
 All queries of a file run in one task, and settle in their order. The later one reads the earlier one's stored progress,
 so nothing more is logged, and a recovery finds the same watermark.
 """
@@ -38,7 +42,7 @@ def passed_floors(node: Query, table: TableInput, schema: Schema, columns: Mappi
 
 
 def lost_time_warnings(node: Query, tables: Mapping[str, Table], plan: Plan) -> list[str]:
-    """For windows over the results of a timed query whose time cannot pass."""
+    """Warns of windows that never close, because the watermark of an earlier query does not reach them."""
     outline = outline_of(node.text)
     if plan.append_only or not outline.has_windows or any(spec.is_timed or spec.floors for spec in plan.inputs):
         return []
@@ -58,7 +62,9 @@ def lost_time_warnings(node: Query, tables: Mapping[str, Table], plan: Plan) -> 
 def take_watermarks(context: Context, node: Query, state: ViewState) -> None:
     """Call this once the query has absorbed all that earlier queries have emitted."""
     plan = state.binding.plan
-    for spec in plan.inputs if plan else ():
+    if plan is None:
+        return
+    for spec in plan.inputs:
         if spec.floors:
             table = next(table for table in node.tables if table.name == spec.name)
             earlier = _state_of(context, table.origin)

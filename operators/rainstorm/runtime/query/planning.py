@@ -1,4 +1,9 @@
-"""Compiles a query over the schemas of its tables and the user's declarations."""
+"""Compiles a query over the schemas of its tables and the user's declarations.
+
+A `Schema` has what a source or a sample says about a table. This module combines it with the user's options, such as
+`types=` and the keys, into the `Table` that the SQL compiler takes. `compile_known` is for submission, when some tables
+may have no rows yet. `compile_final` is for when nothing more can be learned.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +18,7 @@ from ...sql.api import (
     SKIP,
     Meaning,
     Plan,
+    Spelling,
     SqlError,
     Table,
     column_of_path,
@@ -48,6 +54,7 @@ def compile_known(node: Query, schemas: Sequence[Schema]) -> Plan | None:
         return None
     if any(table.name in outline_of(node.text).takes_time and not table.time for table in unknown):
         return None  # only the plan of the earlier query has that time
+    # The declared columns suffice unless the query would read a further one, as `SELECT *` does.
     try:
         probe = _compile(node, schemas, {UNDECLARED: 'string'})
     except SqlError:
@@ -60,15 +67,7 @@ def compile_final(node: Query, schemas: Sequence[Schema], like: Plan | None = No
     tables = list(zip(node.tables, schemas))
     for name in node.types:
         if not any(declared_column(name, table, schema) for table, schema in tables):
-            columns: dict[str, str] = {}
-            for table, schema in tables:
-                columns |= table_columns(node, table, schema)
-            listed = ', '.join(columns)
-            sampled = [default_alias(table.name) for table, schema in tables if schema.columns]
-            remedy = f' If only later rows have it, name its table too, as in {sampled[0]}.{name}.' if sampled else ''
-            raise SqlError(
-                f'a type is declared for {name}, but no table has that column. The columns are: {listed}.{remedy}'
-            )
+            raise _unknown_column_error(node, schemas, name)
     plan = _compile(node, schemas, {}, like)
     for table, schema in tables:
         for name in declared_types(node, table, schema):
@@ -76,6 +75,18 @@ def compile_final(node: Query, schemas: Sequence[Schema], like: Plan | None = No
                 problem = f'{table.name} has no such column, and the query does not read it'
                 raise SqlError(f'a type is declared for {name}, but {problem}. Check the spelling.', table=table.name)
     return plan
+
+
+def _unknown_column_error(node: Query, schemas: Sequence[Schema], name: str) -> SqlError:
+    columns: dict[str, str] = {}
+    sampled = []
+    for table, schema in zip(node.tables, schemas):
+        columns |= table_columns(node, table, schema)
+        if schema.columns:
+            sampled.append(default_alias(table.name))
+    listed = ', '.join(columns)
+    remedy = f' If only later rows have it, name its table too, as in {sampled[0]}.{name}.' if sampled else ''
+    return SqlError(f'a type is declared for {name}, but no table has that column. The columns are: {listed}.{remedy}')
 
 
 def tables_of(node: Query, schemas: Sequence[Schema], extra: dict[str, str] | None = None) -> dict[str, Table]:
@@ -89,11 +100,10 @@ def tables_of(node: Query, schemas: Sequence[Schema], extra: dict[str, str] | No
 
 def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like: Plan | None = None) -> Plan:
     tables = tables_of(node, schemas, extra)
-    arguments = node.text, tables, node.python_functions, node.time_zone, like
     edition = LATEST_EDITION if node.stored_edition is None else node.stored_edition
 
     def compile_plan(prefers_changes: bool) -> Plan:
-        return compile_query(*arguments, prefers_changes, edition)
+        return compile_query(node.text, tables, node.python_functions, node.time_zone, like, prefers_changes, edition)
 
     plan = compile_in_form(node, compile_plan, like is not None)
     plan.warnings = [located_warning(node, warning) for warning in plan.warnings]
@@ -119,12 +129,6 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
     declared = declared_types(node, table, schema)
     inferred = tuple(name for name in columns if name not in declared)
     commas, lists = _comma_columns(schema, declared)
-    spelling = schema.spelling(table.spelling).copy()
-    if schema.commas is not None:
-        unsure = [name for name in commas if schema.commas[name] == COMMAS_IN_TEXT and not schema.are_commas_usual]
-        spelling.update({'commas': commas, 'cast': [], 'unsure': unsure})
-    if digits := [name for name, kind in schema.copied.items() if kind == DIGITS and columns[name] == 'string']:
-        spelling['digits'] = digits
     found = Table(
         {**columns, **dict.fromkeys(lists, 'string')},
         followed=schema.followed,
@@ -136,7 +140,7 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         doubts={path: example for path, example in schema.doubts.items() if column_of_path(path) in inferred},
         is_open=schema.columns is not None,
         filename=schema.filename,
-        spelling=spelling,
+        spelling=_spelling(table, schema, columns, commas),
         lists={name: columns[name] for name in lists},
         meanings=_meanings(schema, columns, inferred),
         is_versioned=schema.is_versioned,
@@ -150,8 +154,19 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
     return found.as_inserts(SKIP) if table.takes_inserts and changing else found
 
 
+def _spelling(table: TableInput, schema: Schema, columns: Mapping[str, str], commas: list[str]) -> Spelling:
+    """How the table writes numbers and dates. `commas` are the columns with decimal commas."""
+    spelling = schema.spelling(table.spelling).copy()
+    if schema.commas is not None:
+        unsure = [name for name in commas if schema.commas[name] == COMMAS_IN_TEXT and not schema.are_commas_usual]
+        spelling.update({'commas': commas, 'cast': [], 'unsure': unsure})
+    if digits := [name for name, kind in schema.copied.items() if kind == DIGITS and columns[name] == 'string']:
+        spelling['digits'] = digits
+    return spelling
+
+
 def _meanings(schema: Schema, columns: Mapping[str, str], inferred: Sequence[str]) -> dict[str, Meaning]:
-    """A declared type takes the place of a meaning."""
+    """The PostgreSQL types behind the columns, such as enums and numeric. A declared type overrides them."""
     meanings = {}
     for name, fields in schema.meanings.items():
         meaning = Meaning.from_json(fields)
@@ -163,21 +178,23 @@ def _meanings(schema: Schema, columns: Mapping[str, str], inferred: Sequence[str
 
 
 def _comma_columns(schema: Schema, declared: Mapping[str, str]) -> tuple[list[str], list[str]]:
-    """Those that are read with decimal commas, and those for which the query decides that."""
+    """The columns with decimal commas, and the columns in which 1,5 may be a list, so that the query must decide."""
     commas = list[str]()
     lists = list[str]()
     for name, kind in (schema.commas or {}).items():
         if kind == COMMAS_IN_TEXT:
             commas.append(name)
+        elif name not in declared and kind == COMMAS:
+            commas.append(name)
         elif name not in declared:
-            (commas if kind == COMMAS else lists).append(name)
+            lists.append(name)
         elif kind in (COMMAS, COMMAS_OR_LISTS) and is_number(parse_type(declared[name])):
             commas.append(name)
     return commas, lists
 
 
 def _may_round(schema: Schema, name: str) -> bool:
-    """Whether a cast could bend the values of another Parquet file, such as 007. Avro's rules promote numbers."""
+    """Whether a numeric type came from the first Parquet file, so that later files need the checks of a guess."""
     kind = (schema.columns or {}).get(name, '')
     is_numeric = 'double' in kind or bool(NUMBER_TYPES.fullmatch(kind))
     return schema.schema_id is None and name in schema.guessed and is_numeric

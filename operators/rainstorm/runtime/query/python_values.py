@@ -1,7 +1,9 @@
-"""Keeps the Python values of a table exact on their way through JSON Lines.
+"""Keeps the Python values of a table exact on their way to DuckDB through JSON Lines.
 
-Dates, times and integers are recognized in the lines. The other exact types travel beside them, as the *given* type of
-a row (`sql/read/given_types.py`).
+JSON hides three types: a `Decimal` looks like a float, a `timedelta` like a number of seconds, and `bytes` like text.
+`given_type` finds them in the records, as a struct with only those members. This *given* type travels beside the lines,
+and corrects the inferred types (`sql/read/given_types.py`). Once a column's type is known, `spelled_lines` rewrites its
+values as that type expects them, such as bytes in Base64.
 """
 
 from __future__ import annotations
@@ -29,7 +31,8 @@ if TYPE_CHECKING:
 
 # Control characters, and bytes that are not UTF-8.
 BINARY = re.compile('[\x00-\x08\udc80-\udcff]')
-# As many as a query keeps for PostgreSQL's numeric. A quotient has more, and would leave no digits for arithmetic.
+# A Decimal with more places, such as a quotient, becomes a double, because it would leave no digits for arithmetic.
+# PostgreSQL's numeric has the same limit.
 PLACES_MAX = 20
 # A float with more places than this is no decimal that was merely written as a float.
 _FLOAT_PLACES_MAX = 9
@@ -38,7 +41,7 @@ _SIDES = ('before', 'after')
 
 
 def given_type(objects: Sequence[Any], are_changes: bool) -> DataType:
-    """That of the rows in these objects, all of which have a form in JSON."""
+    """The given type of these rows, or of the rows in these changes. All must have a form in JSON."""
     rows = [change.get(side) for change in objects for side in _SIDES] if are_changes else objects
     given = _type_of(rows, 0)
     return given if given[0] == 'struct' else NOT_GIVEN
@@ -53,7 +56,7 @@ def _type_of(values: Sequence[Any], depth: int) -> DataType:
         simpler = [simplified(value) if type(value) in unknown_kinds else value for value in values]
         return _type_of(simpler, depth)
     if kinds & {dict, Record}:
-        return _of_objects([value for value in values if isinstance(value, dict)], depth)
+        return _type_of_objects([value for value in values if isinstance(value, dict)], depth)
     if list in kinds:
         lists = [value for value in values if type(value) is list]
         item_type = _type_of(list(chain.from_iterable(lists)), depth + 1)
@@ -63,12 +66,13 @@ def _type_of(values: Sequence[Any], depth: int) -> DataType:
         is_binary = any(BINARY.search(data.decode('utf-8', 'surrogateescape')) for data in byte_strings)
         return BYTES if is_binary else TEXT_BYTES
     if any(issubclass(kind, Decimal) for kind in kinds):
-        return _of_numbers(values)
+        return _type_of_numbers(values)
     return SECONDS  # of the known kinds, only timedelta is left
 
 
 @lru_cache(maxsize=1024)
 def _is_plain(kind: type) -> bool:
+    """Whether the JSON of such a value shows its type, as for numbers, strings and dates."""
     return kind in FLAT or kind is Digits or hasattr(kind, 'isoformat')
 
 
@@ -76,7 +80,7 @@ def _is_known(kind: type) -> bool:
     return kind in (dict, Record, list) or issubclass(kind, (Decimal, bytes, bytearray, timedelta))
 
 
-def _of_objects(objects: Sequence[dict[Any, Any]], depth: int) -> DataType:
+def _type_of_objects(objects: Sequence[dict[Any, Any]], depth: int) -> DataType:
     # Objects with only plain values need no more than this test, which has no loop in Python.
     all_values = chain.from_iterable(map(dict.values, objects))
     kinds = set(map(type, all_values))
@@ -90,7 +94,7 @@ def _of_objects(objects: Sequence[dict[Any, Any]], depth: int) -> DataType:
     return ('struct', given) if given else NOT_GIVEN
 
 
-def _of_numbers(values: Sequence[Any]) -> DataType:
+def _type_of_numbers(values: Sequence[Any]) -> DataType:
     exact = [Decimal(value) for value in values if isinstance(value, Decimal) or type(value) is int]
     floats = [Decimal(repr(value)) for value in values if type(value) is float]
     exact_places = _places(exact)
@@ -115,7 +119,7 @@ def spelled_lines(data: bytes, given: DataType, row: DataType, are_changes: bool
     speller = _speller(given, row)
     if speller is None:
         return data
-    spell = _of_members(dict.fromkeys(_SIDES, speller)) if are_changes else speller
+    spell = _object_speller(dict.fromkeys(_SIDES, speller)) if are_changes else speller
 
     def fail(error: Exception, _: Any) -> None:
         raise error
@@ -126,13 +130,13 @@ def spelled_lines(data: bytes, given: DataType, row: DataType, are_changes: bool
 
 
 def _speller(given: DataType, kind: DataType) -> Callable[[Any], Any] | None:
-    """None if the JSON is right as it is."""
+    """A function that rewrites a parsed JSON value of the `given` type for a column of type `kind`, if any must."""
     if given[0] == 'struct' and kind[0] in ('struct', 'map', 'null'):
         spellers = {}
         for name, member in given[1].items():
             if speller := _speller(member, _member_type(kind, name)):
                 spellers[name] = speller
-        return _of_members(spellers) if spellers else None
+        return _object_speller(spellers) if spellers else None
     if given[0] == 'list' and kind[0] in ('list', 'null'):
         spell_item = _speller(given[1], kind if kind[0] == 'null' else kind[1])
         if spell_item is None:
@@ -156,7 +160,7 @@ def _member_type(whole: DataType, name: str) -> DataType:
     return member
 
 
-def _of_members(spellers: dict[str, Callable[[Any], Any]]) -> Callable[[Any], Any]:
+def _object_speller(spellers: dict[str, Callable[[Any], Any]]) -> Callable[[Any], Any]:
     def spell(value: Any) -> Any:
         if type(value) is dict:
             for name in spellers.keys() & value.keys():

@@ -1,5 +1,6 @@
 """Decides whether a followed deduplication or backward window function gives plain rows or changes.
 
+Such a query never revises a result, so it can emit `{"id": 7}` as well as `{"op": "insert", "after": {"id": 7}}`.
 One release gave changes for them and the next gave plain rows, so programs exist for both. Without `emit=`:
 
 1. A stored job keeps its form.
@@ -81,6 +82,7 @@ class ResultReaders:
         self._keeps_rows = keeps_rows
 
     def wanted_form(self, plan: Plan) -> str:
+        """CHANGES if any reader expects those, and otherwise ROWS, unless the only verdict is 'unknown'."""
         queries = getattr(self._query, 'members', [self._query])
         if self._keeps_rows or any(map(_has_later_syntax, queries)):  # (1), (2)
             return ROWS
@@ -92,9 +94,8 @@ class ResultReaders:
 
     def see_types(self) -> bool:
         """Whether any of them could tell a date from its text."""
-        outputs: list[Node] = [node for node, _ in self._graph.consumers[self._query] if isinstance(node, QueryOutput)]
         readers = []
-        for output in outputs or [self._query]:  # a single output has no node of its own
+        for output in self._outputs().values():
             readers += [reader for reader, _ in self._graph.consumers[output]]
         for reader in readers:
             if not isinstance(reader, Sink) or reader.function:
@@ -106,12 +107,18 @@ class ResultReaders:
     def table_outputs(self) -> set[int]:
         """The positions of the outputs that go straight to tables, and nowhere else."""
         consumers = self._graph.consumers
-        outputs = {node.position: node for node, _ in consumers[self._query] if isinstance(node, QueryOutput)}
         positions = set()
-        for position, output in outputs.items() if outputs else [(0, self._query)]:
+        for position, output in self._outputs().items():
             if all(self._is_table(reader) for reader, _ in consumers[output]):
                 positions.add(position)
         return positions
+
+    def _outputs(self) -> Mapping[int, Node]:
+        """The node of each output, by position. A single output has no node apart from the query."""
+        nodes = [node for node, _ in self._graph.consumers[self._query] if isinstance(node, QueryOutput)]
+        if not nodes:
+            return {0: self._query}
+        return {node.position: node for node in nodes}
 
     def _is_table(self, node: Node) -> bool:
         return isinstance(node, Sink) and all(_TABLE.match(sink['path']) for sink in self._facts(node))
@@ -137,7 +144,10 @@ class ResultReaders:
         return self._sinks.get(self._graph.names[sink]) or [{**sink.options, 'path': sink.path or '-'}]
 
     def _forms(self, node: Node, columns: Collection[str], plan: Plan | None) -> Iterator[str]:
-        """What the first telling reader on each path from `node` wants. `plan` is None behind a step."""
+        """Follows each path from `node` to the first reader that shows which form it expects, and yields that form.
+
+        `plan` is None after a Python step, whose results may no longer have the plan's key.
+        """
         for reader, side in self._graph.consumers[node]:
             if isinstance(reader, Query):
                 if reader.tables[side].form == CHANGES:
@@ -158,11 +168,12 @@ class ResultReaders:
 
 
 def _has_later_syntax(query: Query) -> bool:
-    """(2)"""
+    """Whether the query uses a feature that the release which gave changes did not have (2)."""
     outline = outline_of(query.text)
-    has_later_table = any(table.idle or table.view or table.lines is not None for table in outline.references)
-    has_later_table = has_later_table or any(table.skip_idle or table.ahead for table in outline.references)
-    has_later_table = has_later_table or bool(outline.takes_time)
+    has_later_table = outline.takes_time or any(
+        table.idle or table.skip_idle or table.ahead or table.view or table.lines is not None
+        for table in outline.references
+    )
     has_later_call = outline.looked_up or outline.reads_clock or _WINDOW_CALL.search(query.text)
     has_later_option = query.python_functions or query.time_zone != 'UTC'
     return bool(query.is_script or has_later_table or has_later_call or has_later_option)
@@ -176,7 +187,7 @@ def _names_read(step: Node, side: int) -> set[str]:
 
 
 def _form_for(names: Collection[str], columns: Collection[str]) -> str | None:
-    """(3)"""
+    """The form that a reader of these field names expects (3), or None if they do not show it."""
     first_parts = {str(name).partition('.')[0] for name in names}
     if first_parts & _CHANGE_FIELDS.difference(columns):
         return CHANGES
@@ -184,7 +195,7 @@ def _form_for(names: Collection[str], columns: Collection[str]) -> str | None:
 
 
 def _forms_of_sink(sink: Mapping[str, Any], columns: Collection[str], plan: Plan | None) -> Iterator[str]:
-    """Nothing if both forms suit it (4)."""
+    """Yields the form that a sink needs, or nothing if both forms suit it (4)."""
     key = sink.get('keyBy') or ()
     is_table = bool(_TABLE.match(sink['path']))
     if sink.get('ofQuery'):

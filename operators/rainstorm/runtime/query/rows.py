@@ -1,11 +1,13 @@
-"""Turns the records of a table into the bytes that DuckDB reads, where the source's own bytes will not do."""
+"""Writes the Python records of a table as JSON Lines, for batches that DuckDB cannot read in the source's own bytes.
+
+A record may be a dictionary, a line of JSON, a CSV `Row`, a named tuple or a dataclass. The table's *form* says what it
+means: a row (ROWS), a change with `op`, `before` and `after` (CHANGES), or a topic's message that replaces the row with
+its key (MESSAGES). A record that cannot be written is listed in `Rows.failed`.
+"""
 
 from __future__ import annotations
 
-import csv
 import json
-import re
-from codecs import BOM_UTF8
 from contextlib import suppress
 from decimal import Decimal
 from functools import lru_cache
@@ -13,20 +15,21 @@ from math import isfinite
 
 from ..._results import DICTIONARIES, lines_of
 from ..._rows import Row
-from ...formats.connect import PLACEHOLDER_MARKS, Envelopes, decode_exactly, is_placeholder
+from ...formats.connect import PLACEHOLDER_MARKS, Envelopes, decode_exactly
 from ...formats.fast_json import flat_lines
 from ...formats.uniform_json import uniform_lines
 from ...formats.values import Digits
 from ...graph.nodes import Source
 from ...graph.query import CHANGES, MESSAGES, ROWS
-from ...sql.api import NOT_GIVEN, Csv, contains, parse_line
+from ...sql.api import NOT_GIVEN, contains, parse_line
+from .change_records import change_of, message_change
 from .csv_checks import check_row, is_fence
 from .empty_strings import QUOTED_EMPTY
-from .python_values import BINARY, given_type
+from .python_values import given_type
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Sequence
     from typing import Any
 
     from ...formats.connect import Version
@@ -52,67 +55,6 @@ def is_plain_json(data: bytes, form: str) -> bool:
     return form != MESSAGES and data[:1] == b'{' and is_utf8(data)
 
 
-def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
-    """A batch in which DuckDB either finds the same rows and fields as the package's reader would, or fails.
-
-    None if there is no such text.
-    """
-    delimiter = layout['delimiter'][0].encode()
-    has_quotes = b'"' in data
-    blank = delimiter + b' ' if len(layout['delimiter']) > 1 else None  # the reader skips blanks before a field
-    if not has_quotes:
-        data = data.replace(b'\r\n', b'\n') if b'\r' in data else data
-        data = data.replace(blank, delimiter) if blank else data
-    has_return = b'\r' in data
-    if len(delimiter) > 1 or not is_utf8(data):
-        return None
-    if _has_skipped_row(data, delimiter, layout.get('repeated')):
-        return None
-    if blank and data.startswith(b' '):
-        return None
-    escaped = re.escape(delimiter)
-    suspect_places = []  # patterns that match right after a space
-    if has_quotes:
-        suspect_places += [b'"', b'(?<=" )']  # before and after a quote
-    if blank:
-        suspect_places.append(b'(?<=[%b\n] )' % escaped)  # at the start of a field
-    has_suspect_space = suspect_places and b' ' in data and re.search(b' (?:%b)' % b'|'.join(suspect_places), data)
-    if not (has_suspect_space or has_return):
-        return data
-    # DuckDB would skip spaces around quotes, so each quote must belong to a whole field. Only that may have a CR.
-    quoted_field = b'"(?<![^%b\n]")[^"]*(?:""[^"]*)*"(?![^%b\n])' % (escaped, escaped)
-    unquoted = re.sub(quoted_field, b'', data)
-    has_stray_quote = b'"' in unquoted
-    has_leading_blank = blank and (blank in unquoted or b'\n ' in unquoted)
-    return None if has_stray_quote or has_leading_blank or b'\r' in unquoted else data
-
-
-def csv_format(
-    layout: Mapping[str, Any], columns: tuple[str, ...], has_line_breaks: bool, empty_strings: frozenset[str]
-) -> Csv:
-    """How DuckDB reads the text that `plain_csv` has returned, for a table with these columns."""
-    own = layout['names']
-    fields = layout.get('fields') or ()
-    names = as_columns((*own, *(field['name'] for field in fields)), columns)
-    constants = tuple(zip(names[len(own) :], (field['value'] for field in fields)))
-    decimals = tuple(layout.get('decimals', ()))
-    return Csv(names[: len(own)], layout['delimiter'][0], '"', has_line_breaks, decimals, constants, empty_strings)
-
-
-def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None) -> bool:
-    """Whether a line may be blank or repeat the header. DuckDB would also drop a byte order mark from the first."""
-    starts = [b'[ %b]*\n' % re.escape(delimiter), BOM_UTF8]  # patterns for such lines
-    initials = b' \n' + delimiter + BOM_UTF8[:1]  # the bytes with which they can begin
-    if header:
-        names = [name.partition('"')[0].encode() for name in header]
-        starts.append(b'"?' + (b'(?:"[^\n]*?)?%b"?' % re.escape(delimiter)).join(map(re.escape, names)))
-        initials += b'"' + names[0][:1]
-    if re.match(b'|'.join(starts), data):
-        return True
-    suspect = re.search(b'\n[%b]' % re.escape(initials), data)  # twice as fast as the whole pattern
-    return bool(suspect and re.compile(b'\n(?:%b)' % b'|'.join(starts)).search(data, suspect.start()))
-
-
 @lru_cache(maxsize=64)
 def as_columns(header: tuple[str, ...], columns: tuple[str, ...]) -> tuple[str, ...]:
     """The names of a file, spelled as the columns of its table. SQL ignores case, and a later file may use another."""
@@ -125,7 +67,7 @@ def _with_spelled_floats(value: Any) -> Any:
 
     Otherwise NaN and infinities would become null, and a column of text would depend on how its rows have arrived.
     """
-    if type(value) is float:
+    if type(value) is float:  # within this range, Python's own spelling is the same
         return value if 1e-4 <= abs(value) < 1e16 or not value else Digits(_float_text(value))
     if type(value) is dict:
         return {name: _with_spelled_floats(member) for name, member in value.items()}
@@ -133,6 +75,7 @@ def _with_spelled_floats(value: Any) -> Any:
 
 
 def _float_text(value: float) -> str:
+    """Like JavaScript, it uses an exponent only below 1e-6 and from 1e21 on."""
     if not isfinite(value):
         return json.dumps(value)
     if not 1e-6 <= abs(value) < 1e21:
@@ -184,7 +127,7 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, 
     for index, record in enumerate(records):
         try:
             if form == CHANGES:
-                fields = _change_of(record, envelopes)
+                fields = change_of(record, envelopes)
             elif form == ROWS and not is_text and _is_object_line(record):
                 fields = record.strip()  # DuckDB judges it, as in any other batch
             elif is_csv and isinstance(record, Row) and is_fence(record):
@@ -195,7 +138,7 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, 
                 fields = {'line': record} if is_text else _fields_of(record, is_csv, columns)
                 fields = _with_spelled_floats(fields) if has_floats else fields
             if fields is not None and form == MESSAGES:
-                fields = _message_change(fields, table, envelopes)
+                fields = message_change(fields, table, envelopes)
         except (ValueError, RecursionError) as error:
             rows.failed.append((index, error, record))
             fields = _deletion_of(record, table) if form == MESSAGES else None
@@ -242,7 +185,7 @@ def _ordinary_lines(records: Sequence[Any]) -> bytes | None:
 
 
 def _fields_of(record: Any, is_csv: bool, columns: tuple[str, ...]) -> Any:
-    """None for a blank line."""
+    """The record as an object with named fields, or None for a blank line."""
     if isinstance(record, Row):
         fields = zip(as_columns(record._names, columns), record)
         return {name: None if is_csv and value == '' and value is not QUOTED_EMPTY else value for name, value in fields}
@@ -265,83 +208,12 @@ def _is_object_line(record: Any) -> bool:
         return False
 
 
-def _change_of(record: Any, envelopes: Envelopes) -> Any:
-    """None for a blank line, and for the tombstone that Debezium sends after a deletion.
-
-    A line that may have marks (`sql/read/marked_values.py`) stays as it is, unless it needs a conversion.
-    """
-    line = record.strip() if isinstance(record, str) else ''
-    if isinstance(record, str):
-        record = decode_exactly(record) if line else None
-    change = envelopes.open(record)
-    if change is None:
-        return None
-    if not isinstance(change, dict) or 'op' not in change:
-        raise ValueError("a change must be a dictionary with 'op', 'before' and 'after'")
-    change = _without_placeholders(change) if change['op'] in ('u', 'c') else change
-    return line if change is record and '\t' in line and '\n' not in line else change
-
-
-def _without_placeholders(change: dict[str, Any]) -> dict[str, Any]:
-    row = change.get('after')
-    if not isinstance(row, dict):
-        return change
-    unchanged = [name for name, value in row.items() if is_placeholder(value)]
-    return {**change, 'after': {**row, **dict.fromkeys(unchanged)}, 'unchanged': unchanged} if unchanged else change
-
-
-def _message_change(message: Mapping[str, Any], table: TableInput, envelopes: Envelopes) -> dict[str, Any]:
-    value = _opened(message['value'], table, envelopes)
-    if value is None:
-        return {'op': 'delete', 'before': _key_fields(message['key'], table), 'after': None}
-    if not isinstance(value, dict):
-        raise ValueError('the value of a message must be a JSON object')
-    if not value.keys() >= set(table.key):
-        value = {**_key_fields(message['key'], table), **value}
-    return _without_placeholders({'op': 'update', 'before': None, 'after': value})
-
-
-def _opened(value: Any, table: TableInput, envelopes: Envelopes) -> Any:
-    """The source puts its `timeField` beside a `schema` and a `payload`, but the field belongs to the row."""
-    if not (isinstance(value, dict) and len(value) == 3 and 'payload' in value and (name := table.time_field)):
-        return envelopes.open(value)
-    row = envelopes.open({field: member for field, member in value.items() if field != name})
-    if isinstance(row, dict) and name in row:
-        raise ValueError(f'the row already has the field {name}; choose another name for timeField')
-    return {**row, name: value.get(name)} if isinstance(row, dict) else row
-
-
 def _deletion_of(record: Any, table: TableInput) -> dict[str, Any] | None:
     """Deletes the row that a rejected message should have replaced. None if its key cannot be read either."""
     try:
-        return _message_change({'key': _fields_of(record, False, ())['key'], 'value': None}, table, Envelopes())
+        return message_change({'key': _fields_of(record, False, ())['key'], 'value': None}, table, Envelopes())
     except (ValueError, RecursionError):
         return None
-
-
-def _key_fields(fields: Any, table: TableInput) -> dict[str, Any]:
-    """A message's key is an object with the key's columns, their only value, or their values as a row of CSV."""
-    key = table.key
-    if isinstance(fields, str) and 'keyFormat=' not in (getattr(table.origin, 'path', None) or ''):
-        fields = _detected_key(fields, is_single=len(key) == 1)
-    fields = Envelopes().open(fields)
-    if fields is None:
-        raise ValueError(f'the message has no key, so its {", ".join(key)} is unknown')
-    if isinstance(fields, dict):
-        return fields
-    values = next(csv.reader([fields])) if len(key) > 1 and isinstance(fields, str) else [fields]
-    if len(values) != len(key):
-        raise ValueError(f"the message's key does not have a value for each of {', '.join(key)}")
-    return dict(zip(key, values))
-
-
-def _detected_key(text: str, is_single: bool) -> Any:
-    if BINARY.search(text):
-        raise ValueError("the message's key is not text; name its format in the URL, as in keyFormat=avro")
-    if text.startswith('{') or (is_single and text.startswith('"')):
-        with suppress(ValueError):  # it only begins like JSON
-            return decode_exactly(text)
-    return text
 
 
 def sample_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool) -> tuple[bytes, dict[str, str]]:

@@ -2,6 +2,9 @@
 
 What a source declares comes first, then a sample. A table that has neither at submission, such as the output of a
 Python step, is sampled from its first records, and the query is compiled then.
+
+A *path* names a column or a nested member. A *doubt* marks a text path that may have been meant as another type: it is
+an example such as '$1,200.50', or '' if the path has had no value.
 """
 
 from __future__ import annotations
@@ -62,7 +65,10 @@ _LISTS_KEYS = re.compile(r'\bjson_(keys|exists|structure|each|tree)\b', re.IGNOR
 
 
 class Choice(NamedTuple):
-    """Another type that a column could have (`type_choices.py`). It `shows` 'always', 'in types' or 'never'."""
+    """Another type that a column could have, with the doubts that go with it (`type_choices.py`).
+
+    `shows` says when the results reveal which type was taken: 'always', 'never', or 'in types' if their types differ.
+    """
 
     kind: str
     doubts: dict[str, str]
@@ -78,16 +84,16 @@ class Schema:
     columns: dict[str, str] | None = None
     key: list[str] = field(default_factory=list)
     is_inferred: bool = False
-    doubts: dict[str, str] = field(default_factory=dict)  # as in `Table`
+    doubts: dict[str, str] = field(default_factory=dict)  # by path
     is_csv: bool = False  # an empty field is null
     is_partitioned: bool = False  # only the records of one key are in order
     is_log: bool = False  # as in `TableInput`
     # The columns with a decimal comma, if the user has not named them and the file has some, or has semicolons.
     decimals: list[str] | None = None
-    ambiguous: list[str] = field(default_factory=list)  # as in `Spelling`
+    ambiguous: list[str] = field(default_factory=list)  # the columns in which 1.200 may mean twelve hundred
     guessed: list[str] = field(default_factory=list)  # the columns whose types may widen
     wider: dict[str, str] = field(default_factory=dict)  # the types that values after the sample have needed
-    tried: dict[str, list[str]] = field(default_factory=dict)  # as in `Guesses`
+    tried: dict[str, list[str]] = field(default_factory=dict)  # the types that a column has had, and never gets again
     empty: list[str] = field(default_factory=list)  # the paths in `doubts` that take the type of their first values
     schema_id: int | None = None  # that of the columns in a schema registry
     filename: str | None = None  # as in `Table`
@@ -95,22 +101,23 @@ class Schema:
     has_old_rows: bool = False  # an update or a delete comes with the whole old row, so the table needs no key
     # The `comma_kind` of each column with decimal commas that the reader leaves. None unless they are to be detected.
     commas: dict[str, str] | None = None
-    named: list[str] = field(default_factory=list)  # as in `Guesses`
+    named: list[str] = field(default_factory=list)  # the columns with members that only the query has named
     meanings: dict[str, dict[str, Any]] = field(default_factory=dict)  # the fields of each `Meaning`
-    is_versioned: bool = False  # as in `Table`
+    is_versioned: bool = False  # it is a lookup file that is read again after each change
     database: int | None = None  # as in `Table`; it is set only in a query with lookup(), or if `is_sequential`
     is_sequential: bool = False  # as in `Table`; it is set only for changes in timed()
     is_one_file: bool = False  # it is set only for keyed rows in timed() with an idle time
     choices: dict[str, Choice] | None = None  # by column, until the query has been compiled
     copied: dict[str, str] = field(default_factory=dict)  # the types that the sink declares (`hosts/sink_types.py`)
     loaded: list[str] = field(default_factory=list)  # the CSV columns that are only copied into tables
-    # As in `Guesses`. A job of an earlier release has none, and keeps reading its values as it did.
+    # The columns whose types were inferred from their spelling, which later rows are checked for too.
+    # A job of an earlier release has none, and keeps reading its values as it did.
     plain: list[str] = field(default_factory=list)
-    kept_texts: list[str] = field(default_factory=list)  # as in `Guesses`
+    kept_texts: list[str] = field(default_factory=list)  # the paths whose type a reader relies on to stay text
     # Until the query has been compiled: the sample, or what `usable_types.py` has found in it.
     sampled_lines: str = ''
     narrowings: list[Narrowing] = field(default_factory=list)
-    floors: dict[str, list[str]] | None = None  # as in `Table`
+    floors: dict[str, list[str]] | None = None  # lower bounds on an earlier query's times (`passed_time.py`)
 
     def take_layout(self, table: TableInput, layout: Mapping[str, Any]) -> None:
         """`layout` has the `delimiter`, `names` and `decimals` that were detected in a CSV file."""
@@ -122,11 +129,11 @@ class Schema:
 
     @property
     def are_commas_usual(self) -> bool | None:
-        """As in `Guesses`."""
+        """Whether the file has semicolons or decimal commas. None unless decimal commas are to be detected."""
         return None if self.commas is None else self.decimals is not None
 
     def detect_maps(self, node: Query, table: TableInput, data: bytes) -> None:
-        """Call this before `sample`. Objects whose keys are data are values too."""
+        """Reads each record as one value if its keys are data instead of columns. Call this before `sample`."""
         is_free = self.form == ROWS and not (self.is_csv or table.key or table.clock)
         if is_free and isinstance(table.origin, Source) and table.origin.form.takes_values and not self.has_values:
             self.has_values = are_maps(data, node.text)
@@ -162,18 +169,23 @@ class Schema:
             for name in maps:
                 if structs[name] == inferred[name]:
                     continue
-                is_picked = bool(sql) and reads_only_members(sql, name, inferred[name])
-                shows = 'never' if is_picked else 'always'
+                reads_by_name = bool(sql) and reads_only_members(sql, name, inferred[name])
+                shows = 'never' if reads_by_name else 'always'
                 as_map = Choice(inferred[name], _doubts_of(name, doubts), shows)
                 as_struct = Choice(structs[name], _doubts_of(name, struct_doubts), shows)
-                # A struct would drop the keys that the sample lacks, and give each object those of the others.
-                prefers_struct = is_picked or (has_known_keys(data, name, is_whole) and not _LISTS_KEYS.search(sql))
-                if prefers_struct:
+                alternative = as_struct
+                if reads_by_name or _is_struct_safe(data, name, is_whole, sql):
                     inferred[name] = as_struct.kind
                     doubts = _doubts_outside([name], doubts) | as_struct.doubts
-                self.choices = {**(self.choices or {}), name: as_map if prefers_struct else as_struct}
+                    alternative = as_map
+                self.choices = {**(self.choices or {}), name: alternative}
 
         self.doubts = _doubts_outside(declared, doubts)
+        self._take_sampled_columns(data, inferred, declared, sql)
+
+    def _take_sampled_columns(
+        self, data: bytes, inferred: Mapping[str, str], declared: Mapping[str, str], sql: str
+    ) -> None:
         self.columns = {**inferred, **declared}
         self.empty = _empty_paths(self.doubts)
         self.is_inferred = True
@@ -189,6 +201,7 @@ class Schema:
 
     @deep_recursion()
     def _add_named_members(self, data: bytes, inferred: Mapping[str, str], sql: str) -> None:
+        """Gives an object that is empty in the sample the members that the query names."""
         assert self.columns is not None
         objects = named_objects(data, inferred, self.empty, sql)
         self.named = list(dict.fromkeys(path[0] for path in objects))
@@ -204,12 +217,17 @@ class Schema:
         """Give some columns these types, now or once there is a sample. A column may be new, or have had no value."""
         self.wider = {**self.wider, **columns}
         self.choices = {name: other for name, other in (self.choices or {}).items() if name not in columns} or None
+        # A request changes how the query computes with a PostgreSQL value, but not the column's type.
         columns = {name: kind for name, kind in columns.items() if not kind.startswith(REQUEST)}
         for name, kind in columns.items():
             had = {kind, (self.columns or {}).get(name, kind), *self.tried.get(name, ())}
             self.tried = {**self.tried, name: sorted(had - {'string'})}  # an empty column may have to return to text
-        if self.columns is None:
-            return  # `sample` calls this method again
+        if self.columns is not None:  # otherwise `sample` calls this method again
+            self._retype(columns)
+
+    def _retype(self, columns: Mapping[str, str]) -> None:
+        """Fields are replaced and never changed in place, because shallow copies of the schema share them."""
+        assert self.columns is not None
         if commas := {name: kind for name, kind in columns.items() if kind in COMMA_KINDS}:
             self.commas = {**(self.commas or {}), **commas}
         new_types = {}
@@ -266,6 +284,11 @@ class Schema:
             self.has_old_rows = self.has_old_rows or not (self.key and key)
             self.form = CHANGES
             self.key = key
+
+
+def _is_struct_safe(sample: bytes, column: str, is_whole: bool, sql: str) -> bool:
+    """A struct would drop the keys that the sample lacks, and give each object the keys of the others."""
+    return has_known_keys(sample, column, is_whole) and not _LISTS_KEYS.search(sql)
 
 
 def _text_paths(columns: Mapping[str, str], empty: Collection[str]) -> list[str]:

@@ -1,4 +1,16 @@
-"""Keeps the state of a query in the engine's log. The rows are in DuckDB; the store only carries their bytes."""
+"""Connects the state of a query, which is in DuckDB, with the task's store and so with the engine's log.
+
+`ViewState` owns the query's *binding*, which is its plan and the schemas of its tables, and its *view*, which runs that
+plan. The store calls `changes` for each commit, `parts` for a snapshot, and `apply` to restore either. Changes of the
+view are logged as dictionaries with some of these keys:
+
+    binding    The plan with which an empty view begins.
+    piece      An entry of the view's changelog, or a piece of its snapshot.
+    widened    A binding to whose types the view is converted. With `origins`, it is an edited query (`edits.py`).
+    removed    The slots (ranges of keys) whose rows are deleted, because they move between tasks.
+    rows       Rows that have moved here from another task.
+    positions  How far another task has read the tables, for continuing from there.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +32,7 @@ if TYPE_CHECKING:
     from ...state.store import Changes, Store, TableChanges
     from .pinned_packages import PinnedPackages
 
-# The table that stands for the view. Its `binding` begins an empty view, and each `piece` is restored into that.
-# Moved state has `rows` and `positions`, and `removed` lists slots whose rows are deleted.
-# `widened` is a binding to whose types the view is converted. With `origins`, it has another plan (`edits.py`).
+# The name of the store's table under which those dictionaries are logged.
 VIEW = 'view'
 # DuckDB cannot spill what a single statement needs at once.
 MEMORY_BYTES_MIN = 256 * 1024 * 1024
@@ -113,6 +123,7 @@ class ViewState(StepState):
         self._is_binding_logged = False
 
     def _become(self, wider: Binding, origins: Mapping[str, str] | None = None) -> None:
+        """Moves the rows into a new view for this binding. The old one stays open if a snapshot is reading it."""
         narrower = self.view
         close = self._close_view
         self.binding = wider
@@ -134,7 +145,7 @@ class ViewState(StepState):
         return self._holds_calls
 
     def flush(self, in_parts: bool) -> None:
-        """As `View.flush`. It also fails if a function has changed its results."""
+        """Updates the results. It then repeats a few earlier calls of Python functions, which must give the same."""
         self.view.flush(in_parts=in_parts)
         if not self.holds_calls:
             # The next process may run edited files, and nothing here needs the old results.
@@ -147,19 +158,26 @@ class ViewState(StepState):
             self.task.put('probes', probes)
 
     def empty_paths(self, side: int, guessed: Collection[str]) -> dict[str, bool]:
-        """The `Guesses.empty` of a table."""
-        has_values = self.task.data.get('empty columns', {}).get(side, {})
-        paths = (path for path in self.binding.schemas[side].empty if column_of_path(path) in guessed)
-        return {path: path in has_values for path in paths if not has_values.get(path)}
+        """The columns and members of a table that have had no value, each with whether it has had a marker like NA."""
+        has_values = self.task.data.get('empty columns', {}).get(side, {})  # see `note_absorbed`
+        empty = {}
+        for path in self.binding.schemas[side].empty:
+            if column_of_path(path) in guessed and not has_values.get(path):
+                empty[path] = path in has_values
+        return empty
 
     def note_absorbed(self, side: int, paths: Collection[str], has_values: bool) -> None:
         """These paths, which were empty in the sample, get values in their present type, or else markers such as NA."""
         if paths:
             known = self.task.data.get('empty columns', {})
-            self.task.put('empty columns', {**known, side: {**known.get(side, {}), **dict.fromkeys(paths, has_values)}})
+            of_table = {**known.get(side, {}), **dict.fromkeys(paths, has_values)}
+            self.task.put('empty columns', {**known, side: of_table})
 
     def as_written(self, side: int, table: str) -> set[str]:
-        """The `Guesses.as_written` of a table. Earlier releases did not watch the values in their state."""
+        """The columns whose original text can be restored from the state, because no value was spelled like +7.
+
+        Earlier releases did not watch for such values, so no column qualifies if one of them has stored rows.
+        """
         assert self.binding.plan is not None
         inputs = {spec.name: spec for spec in self.binding.plan.inputs}
         if 'respelled' not in self.task.data:
@@ -194,7 +212,7 @@ class ViewState(StepState):
         plan = self.binding.plan
         if not self.functions or plan is None:
             return None
-        if self._packages is None and (not plan.append_only or any(step.state != 'none' for step in plan.operators)):
+        if self._packages is None and _has_state(plan):
             from .pinned_packages import PinnedPackages
 
             self._packages = PinnedPackages(self.functions)
@@ -206,7 +224,9 @@ class ViewState(StepState):
                 self.task.put(key, version)
         changes = super().changes()
         values = self._view_changes()
-        operations = [*self._conversions, *([ViewChange(values)] if values else [])]
+        operations = self._conversions
+        if values:
+            operations.append(ViewChange(values))
         self._conversions = []
         if operations:
             changes[VIEW] = {}, [*operations]
@@ -238,6 +258,7 @@ class ViewState(StepState):
         values, operations = changes.get(VIEW, ({}, []))
         if 'binding' in values:  # a snapshot that extends another replaces its view
             self.close_view()
+        # A commit has operations, and a snapshot has values.
         for view_change in [operation.values for operation in operations] or [values]:
             self._apply_to_view(view_change)
         super().apply({name: change for name, change in changes.items() if name != VIEW})
@@ -261,7 +282,7 @@ class ViewState(StepState):
                 self._become(wider, values.get('origins'))
 
     def _restore(self, piece: bytes) -> None:
-        """The first piece does not wait, so that the state of another query is refused at once."""
+        """Collects pieces to restore them together. The first goes at once, so that a wrong state is refused early."""
         if self._view is not None and len(self._unrestored) + len(piece) <= RESTORED_BYTES_MAX:
             self._unrestored += piece
         else:
@@ -292,3 +313,7 @@ class ViewState(StepState):
             self.view.adopt(*values['rows'])
         if 'positions' in values:
             self.view.resume(*values['positions'])
+
+
+def _has_state(plan: Plan) -> bool:
+    return not plan.append_only or any(step.state != 'none' for step in plan.operators)

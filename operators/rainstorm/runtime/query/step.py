@@ -1,5 +1,9 @@
 """Runs an SQL query: decides when its view is flushed, and emits the results. `tables.py` feeds the view.
 
+The *view* is the running plan in DuckDB. *Absorbing* a batch stores its rows there. A *flush* computes how the rows
+since the previous flush change the results, and *draining* emits those changes. An *answer* is this process's reply to
+the engine, which becomes one commit.
+
 1. A batch is only absorbed. Results come from a flush, which never happens inside a source's transaction,
    nor before each input that begins with a snapshot has ended it. In a rebuild, every followed input does,
    or is another stage that the engine reports to have caught up.
@@ -65,7 +69,8 @@ class QueryOperator(QueryTables):
         self.backlogs = TableBacklogs(self.state, names)
         self._pending_since: float | None = None
         self.flushes = 0  # of this process
-        self._rests_until = self._yields_until = 0.0  # when the next flush is due, without and with a backlog
+        self._due_at = 0.0  # when the next flush is due
+        self._due_with_backlog_at = 0.0
         self._is_behind = False  # at the last call of `settle`
         self.edits: Edits | None = None  # if the job has been edited from now on
         if self._stored_binding.revision:
@@ -136,11 +141,13 @@ class QueryOperator(QueryTables):
                 self.state.close_view()
 
     def notify(self, origin: Input, transaction: str) -> None:
-        """Call this before the records of a batch whose notice has `transaction`."""
+        """Call this before the records of a batch whose `transaction` is 'open', 'snapshot' or 'end'."""
         if origin.source is None or origin.source not in self._sources:
             return
         name = self.context.graph.names[origin.source]
-        for phase in ('open',) if transaction == 'open' else ('open', 'snapshot'):
+        # The task stores which sources are in a transaction, and which of those are in their snapshot.
+        phases = ('open',) if transaction == 'open' else ('open', 'snapshot')
+        for phase in phases:
             before = self._task(phase)
             now = before - {name} if transaction == 'end' else before | {name}
             if now != before:
@@ -177,14 +184,15 @@ class QueryOperator(QueryTables):
         return bool(self._task('open'))
 
     @property
-    def _is_in_transaction(self) -> bool:
+    def _is_flush_blocked(self) -> bool:
         is_loading = self._loading or self._versions.is_waiting or self.backlogs.behind
         return bool(self._task('open') or is_loading or self.clock.is_starting)
 
     def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
         """Call this after a batch. `has_batch` waits up to some seconds for the next; without it, flush now."""
         self.absorb_queues()
-        self._absorbed_bytes, self._is_behind = 0, self._absorbed_bytes >= BACKLOG_BYTES
+        self._is_behind = self._absorbed_bytes >= BACKLOG_BYTES
+        self._absorbed_bytes = 0
         if self.watermark == FOREVER:
             return
         if self._has_ended:
@@ -196,23 +204,25 @@ class QueryOperator(QueryTables):
             self._bind(is_due=has_batch is None or not has_batch(0))
         take_watermarks(self.context, self.node, self.state)
         self.clock.tick()
-        if self.state.binding.plan is None or not self.state.view.needs_flush:
-            return
+        if self.state.binding.plan is not None and self.state.view.needs_flush:
+            self._flush_or_postpone(has_batch)
+
+    def _flush_or_postpone(self, has_batch: Callable[[float], bool] | None) -> None:
         now = self._input_time()
         self._pending_since = self._pending_since or now
-        if self._is_in_transaction:  # (1)
+        if self._is_flush_blocked:  # (1)
             return
         is_free = not self.state.view.has_statements  # its results are ready, and would be logged as state
-        rest = self._rests_until - now - (0 if self._is_behind else SKIPPED_REST_SECONDS)
+        rest = self._due_at - now - (0 if self._is_behind else SKIPPED_REST_SECONDS)
         if has_batch is None or is_free or self.is_overdue or not has_batch(max(0, rest)):
             self.flush()  # (2), (3)
 
     @property
     def is_overdue(self) -> bool:
         """Whether a flush is possible, and has been postponed for long enough."""
-        if self._pending_since is None or self._is_in_transaction or self.has_parts:
+        if self._pending_since is None or self._is_flush_blocked or self.has_parts:
             return False
-        due = self._yields_until if self._is_behind else self._rests_until
+        due = self._due_with_backlog_at if self._is_behind else self._due_at
         return self._input_time() >= max(self._pending_since + FLUSH_SECONDS, due)
 
     def _input_time(self) -> float:
@@ -241,7 +251,7 @@ class QueryOperator(QueryTables):
             return True
         if self.state.binding.plan is None:
             return not self._held.data
-        return not (self.has_parts or self._is_in_transaction or self.state.view.has_changed)
+        return not (self.has_parts or self._is_flush_blocked or self.state.view.has_changed)
 
     @property
     def has_unflushed(self) -> bool:
@@ -254,15 +264,18 @@ class QueryOperator(QueryTables):
 
     def can_flush_early(self, within_transaction: bool) -> bool:
         """Whether the rows of an earlier process can be flushed before this one has caught up (1), (6)."""
-        has_begun = 'has flushed' in self.state.task.data or not (self._loading or self.node.tables[1:])
+        has_begun = 'has flushed' in self.state.task.data or not (self._loading or len(self.node.tables) > 1)
         is_waiting = self.backlogs.behind or (self._task('open') and not within_transaction)
-        return has_begun and not is_waiting and not (self.state.view.has_changed and not self.state.view.needs_flush)
+        if is_waiting or not has_begun:
+            return False
+        return not self.state.view.has_changed or self.state.view.needs_flush
 
     def flush(self, in_parts: bool = True) -> None:
         began = self._input_time()
         self.flushes += 1
         self._versions.apply_held()
         with refusing():
+            # Earlier versions of an edited query emit their last windows first.
             while self.edits and (limit := self.edits.next_limit()) is not None:
                 self.state.view.flush_until(limit)
                 self._drain()
@@ -278,17 +291,18 @@ class QueryOperator(QueryTables):
         self._schedule_next_flush(began)
 
     def _schedule_next_flush(self, began: float) -> None:
-        """After a flush that `began` at this input time, which is then the present one again (3)."""
+        """Sets a pause in proportion to the flush that `began` then, whose duration the input time leaves out (3)."""
         seconds = self._input_time() - began
         plan = self.state.binding.plan
         self.context.flush_seconds += seconds
         queries = sum(isinstance(node, Query) for node in self.context.graph.nodes)
-        rest = backlog_rest = seconds * queries
+        rest = seconds * queries
+        backlog_rest = rest
         if plan and not plan.append_only:
             backlog_rest = max(rest, min(BACKLOG_REST_FACTOR * rest, BACKLOG_REST_SECONDS_MAX))
         self._pending_since = None
-        self._rests_until = began + rest
-        self._yields_until = began + backlog_rest
+        self._due_at = began + rest
+        self._due_with_backlog_at = began + backlog_rest
 
     def _flush_view(self, in_parts: bool = True) -> None:
         try:
@@ -329,7 +343,9 @@ class QueryOperator(QueryTables):
             sink.begin(binding.plan.each_output()[sink.output], is_first)
         with refusing():
             self.count(self.node, 0, results.drain(self.state.view, is_first))
-        for sink in () if self.has_parts else self.applied:
+        if self.has_parts:
+            return
+        for sink in self.applied:
             sink.end()
-        if is_first and not self.has_parts:
+        if is_first:
             self.state.task.put('has flushed', True)

@@ -1,5 +1,9 @@
 """Runs the clock of timed(...) over several files or partitions, or with an idle time.
 
+A `Clock` keeps a watermark for each *split*, which is a file or partition, and sorts records by their event times.
+Here only the query can compute those times. So a batch either *bypasses* the sorting and the query reports its times
+back in a `Split`, or the clock asks the query for the times first, and sorts as usual.
+
 1. The query reads the event times, exactly as it does for a single file. A record that does not fit the table, or
    that a view filters out, has no time. It moves no watermark, and does not keep its split from becoming idle.
 2. Records go to the query at once, which drops the late ones and reports the newest time of their split. They wait to
@@ -17,7 +21,7 @@ from ...graph.graph import reachable
 from ...graph.nodes import Sink
 from ...graph.query import ROWS, Query, QueryOutput, TableClock
 from ...graph.time import Timed
-from ...sql.api import Split, find_tables, outline_of, undeclared_times
+from ...sql.api import Guesses, Split, find_tables, outline_of, undeclared_times
 from ..chunk import FOREVER, NEVER, Chunk
 from ..clock import Clock
 from ..context import UnsupportedError
@@ -42,7 +46,10 @@ RECORDS_MIN = 1000
 
 
 class _ClockCheck:
-    """The `Horizon` of a split. The view's newest time may come from an idle watermark, so only the clock's counts."""
+    """Finds the times of a split that come from a wrong clock.
+
+    The `newest` time that the query passes may only reflect an idle watermark, so the clock's own record is used.
+    """
 
     def __init__(self, clock: Clock, split_id: SplitId, seen: Split) -> None:
         self._clock = clock
@@ -72,6 +79,7 @@ class QueryClock(Clock):
 
     @cached_property
     def _reader(self) -> tuple[Query, int]:
+        """The node of the query, and the number of this table among its inputs."""
         ((node, side),) = self.context.graph.consumers[self.node]
         assert isinstance(node, Query)
         return node, side
@@ -175,16 +183,16 @@ class QueryClock(Clock):
     def can_bypass(self, count: int) -> bool:
         """The rows of a snapshot must not make each other late, so the clock holds them unless they are changes."""
         assert self._query is not None
-        is_plain = not (self.context.is_unordered or self.waypoints or self._has_ordered_source)
-        is_due = count >= RECORDS_MIN or self._query.state.binding.schemas[self._side].followed
-        return self._keeps_key_order or (is_plain and is_due and not self.keeps_order)
+        needs_no_waiting = not (self.context.is_unordered or self.waypoints or self._has_ordered_source)
+        is_worthwhile = count >= RECORDS_MIN or self._query.state.binding.schemas[self._side].followed
+        return self._keeps_key_order or (needs_no_waiting and is_worthwhile and not self.keeps_order)
 
     def bypass(self, count: int, give: Callable[[], bool]) -> bool:
         """`give` hands `count` records of the current split to the query, or returns False (2)."""
         split_id, split = self._current_split()
         seen = Split(self.late, max(newest_in(split), self.watermark + self.late))
         if self.keeps_late:
-            marks = (mark[0] for mark in map(self._mark, self._others(split_id)) if mark)
+            marks = (watermark for watermark, _, _ in filter(None, map(self._mark, self._others(split_id))))
             seen.ceiling = self.watermark if self._is_blocked() else min(marks, default=FOREVER)
         if not self._absorb(split_id, split, seen, give):
             return False
@@ -214,13 +222,16 @@ class QueryClock(Clock):
         return {*self.splits.data, *((index, None) for index in self.tracked)} - {split_id}
 
     def _absorb(self, split_id: SplitId, split: list[Any], seen: Split, give: Callable[[], bool]) -> bool:
+        """Lets the query absorb records under `seen`, and copies the times that it has found there into `split`."""
         assert self._query is not None
+        # `seen` may start from the watermark, which must not be stored as a time of this split.
         floor = seen.newest if newest_in(split) == split[NEWEST] else None
         with self._query.absorbing(seen, _ClockCheck(self, split_id, seen)):
             if not give():
                 return False
         if seen.counted != floor and seen.counted is not None:
-            split[NEWEST] = self.changed[split_id] = seen.counted
+            split[NEWEST] = seen.counted
+            self.changed[split_id] = seen.counted
         if seen.has_times and seen.newest != seen.counted:  # (5)
             split[NEWEST_UNORDERED:] = [seen.newest]
         if seen.first_late is not None:
@@ -251,13 +262,11 @@ class QueryClock(Clock):
                 times = undeclared_times(rows.data, self.node.time)
             else:
                 rows = rows_of(chunk.values, table, ROWS, is_csv, query.columns(side))
-                times = query.widening(
-                    side,
-                    lambda guesses: query.state.view.event_times(
-                        table.name, query.spelled(side, rows.data, guesses), guesses
-                    ),
-                    rows.given,
-                )
+
+                def read_times(guesses: Guesses) -> list[tuple[int, int]]:
+                    return query.state.view.event_times(table.name, query.spelled(side, rows.data, guesses), guesses)
+
+                times = query.widening(side, read_times, rows.given)
         return {rows.picks[line]: time for line, time in times}
 
     def _reject(self, chunk: Chunk) -> None:

@@ -4,8 +4,11 @@ A table's *side* is its number in the query: in `FROM orders JOIN shops`, 0 and 
 `take_text` and `take_copy` accept the bytes of a source if DuckDB can read them as they are. Otherwise `push` gets
 Python records, and writes them as JSON Lines.
 
-1. Until the columns of all tables are known, their records wait in the store.
-2. The text of batches that are answered together is queued, and absorbed at once before anything that follows it.
+To *absorb* rows is to add them to the query's state in DuckDB. Before that, they may wait in two places:
+
+1. They are *held* in the task's stored state until every table has a sample, and the query can be compiled.
+2. They are *queued* in memory if several batches are committed together, so that one statement can read them all.
+   The queues are absorbed before anything that follows them.
 """
 
 from __future__ import annotations
@@ -38,8 +41,9 @@ from .held_batches import HeldBatch, held_sizes, joined
 from .held_sample import sample_held
 from .later_queries import LaterQueries
 from .marked_records import marked_records
+from .plain_csv import csv_format, plain_csv
 from .queue import Queue, QueuedBatch
-from .rows import Rows, csv_format, is_plain_json, plain_csv, rows_of, values_of
+from .rows import Rows, is_plain_json, rows_of, values_of
 from .schema import SAMPLE_BYTES
 from .state import ViewState
 from .type_choices import compile_sampled
@@ -155,7 +159,10 @@ class QueryTables(ViewFeeder):
 
     @contextmanager
     def absorbing(self, split: Split, horizon: Horizon | None) -> Iterator[None]:
-        """What is taken meanwhile belongs to this split, and is absorbed at the end unless it is malformed."""
+        """The rows taken in this block belong to one file or partition, and are absorbed at its end.
+
+        A malformed row raises MalformedError, and the counts of records are reset so that the caller can try again.
+        """
         self.absorb_queues()
         counts = list(self.context.counts[self.node])
         self._split = split
@@ -167,7 +174,8 @@ class QueryTables(ViewFeeder):
             self.context.counts[self.node][:] = counts
             raise
         finally:
-            self._split = self._horizon = None
+            self._split = None
+            self._horizon = None
         self.count(self.node, -split.dropped, 0)
 
     @contextmanager
@@ -186,6 +194,7 @@ class QueryTables(ViewFeeder):
             yield
 
     def _take_columns(self, side: int, block: bytes, count: int, read: Callable[[], Piece]) -> None:
+        """Takes a block of Parquet, which is either a whole row group or columns that the engine has decoded."""
         if stored := RowGroups.of(block):  # the engine decodes the rows for their dead letters
             self._queue(side, stored, QueuedBatch(block, count, self.context.unanswered, lambda: _undecoded))
             if len(self._queues[side].batches) == GROUP_FILES:
@@ -247,7 +256,7 @@ class QueryTables(ViewFeeder):
         `first` is given if the chunk is a whole batch of a source. It is the index of the chunk's first record, counted
         from the start of the host's current batch.
         """
-        if side >= len(self.node.tables):
+        if side >= len(self.node.tables):  # this input is no table
             return
         self.absorb_queues()
         self.count(self.node, len(chunk.values), 0)
@@ -305,6 +314,7 @@ class QueryTables(ViewFeeder):
                 rows.failed.append((index, error, records[index]))
 
     def _obstacle_to_retry(self, side: int) -> str | None:
+        """The reason why a dead letter of this table cannot be retried, or None if it can."""
         table = self.node.tables[side]
         if self.state.binding.schemas[side].form != ROWS or table.key:
             return 'a change cannot be retried, because its row may have changed again; write the row again'
@@ -359,7 +369,7 @@ class QueryTables(ViewFeeder):
         return sum(sizes) >= SAMPLE_BYTES
 
     def _absorb_all_held(self) -> None:
-        """In the order of their arrival, each under the split that it came from."""
+        """Absorbs the held batches in the order of their arrival, each under the split that it came from."""
         batches = (HeldBatch(*stored) for _, stored in sorted(self._held.clear().items()))
         for side, split_id, data, given in joined(batches):
             if split_id == _LATE_ROWS:
@@ -383,5 +393,6 @@ class QueryTables(ViewFeeder):
 
     def _reject_held(self, side: int, error: Exception, line: str) -> None:
         failure = Failure(error, line, {0: self.node.rejects_as})
+        # A held record has no key, times or rank to restore.
         failure.retry = self.name, side, (line, None, None, None, None)
         self.context.failed(failure)

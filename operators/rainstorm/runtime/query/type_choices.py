@@ -35,6 +35,7 @@ if TYPE_CHECKING:
 _MIXTURES_MAX = 32
 # A longer type is abbreviated in a warning.
 _TYPE_CHARS_MAX = 400
+_ABBREVIATION_CHARS = 60
 
 
 def compile_choosing(
@@ -62,7 +63,7 @@ def _choose(node: Query, schemas: Sequence[Schema], compile_plan: Callable[[], P
 
 
 def compile_sampled(node: Query, schemas: Sequence[Schema], later: LaterQueries) -> Plan:
-    """For tables that were sampled while the job ran (3). Raises SqlError."""
+    """Compiles a query whose tables were sampled while the job ran, with doubles where (3) asks. Raises SqlError."""
     plan = compile_choosing(node, schemas, lambda: compile_final(node, schemas), later)
     assert plan is not None
     decimals = []
@@ -80,7 +81,8 @@ def compile_sampled(node: Query, schemas: Sequence[Schema], later: LaterQueries)
 def _first_valid(
     schemas: Sequence[Schema], columns: Sequence[Column], compile_plan: Callable[[], Plan | None]
 ) -> tuple[Plan | None, Sequence[Column]]:
-    """The plan, and as few columns with their other type as make it valid (1)."""
+    """Swaps as few columns as it takes to make the query valid (1). Returns the plan and those columns."""
+    # The smallest subsets come first. Swapping all columns is always tried, even beyond the limit.
     mixtures = chain.from_iterable(combinations(columns, count) for count in range(len(columns)))
     errors = []
     for swapped in (*islice(mixtures, _MIXTURES_MAX), columns):
@@ -96,7 +98,7 @@ def _first_valid(
 def _warnings(
     node: Query, schemas: Sequence[Schema], column: Column, plan: Plan, compile_plan: Callable[[], Plan | None]
 ) -> list[str]:
-    """(2)"""
+    """A warning if the query is also valid with the column's other type, and the results would differ (2)."""
     side, name = column
     schema = schemas[side]
     assert schema.choices is not None and schema.columns is not None
@@ -122,10 +124,14 @@ def _warnings(
 
 def _shown(kind: str) -> str:
     text = sql_type(kind)
-    return text if len(text) <= _TYPE_CHARS_MAX else f'{text[: text.rfind(",", 0, 60) + 1]} ...)'
+    if len(text) <= _TYPE_CHARS_MAX:
+        return text
+    last_comma = text.rfind(',', 0, _ABBREVIATION_CHARS)
+    return f'{text[: last_comma + 1]} ...)'
 
 
 def _swap(schemas: Sequence[Schema], columns: Sequence[Column]) -> None:
+    """Exchanges each column's type with its alternative. A second call undoes the first."""
     for side, name in columns:
         schema = schemas[side]
         assert schema.choices is not None and schema.columns is not None

@@ -1,4 +1,9 @@
-"""Gives an SQL query its stored plan and state, and widens the types of its tables when a batch needs that."""
+"""The lowest layer of a query's operator: it loads the plan and state, and keeps the column types wide enough.
+
+The job stores a *binding* for each query: the plan, and the schemas of its tables. A table's *side* is its number in
+the query. Types that were guessed from the first rows may prove too narrow. So every batch is read through `widening`,
+which changes the types and tries again until the batch fits.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +27,7 @@ from ...sql.api import (
 from ...state.store import IncompatibleJobError
 from ..context import UnsupportedError
 from ..operator import StatefulOperator
+from .accepted_types import AcceptedTypes
 from .binding import Binding
 from .column_history import check_columns, extended
 from .declarations import columns_with_empty_strings, guessed_columns
@@ -30,11 +36,10 @@ from .python_values import PLACES_MAX, spelled_lines
 from .result_form import ResultReaders
 from .schema import Schema, detects_decimals
 from .state import ViewState
-from .usable_types import AcceptedTypes
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator
+    from collections.abc import Callable, Collection, Iterator, Mapping
     from typing import Any, TypeVar
 
     from ...formats.connect import Version
@@ -48,6 +53,7 @@ if TYPE_CHECKING:
 
 @contextmanager
 def refusing() -> Iterator[None]:
+    """Turns an error in the query into one that ends the job without a retry."""
     try:
         yield
     except SqlError as error:
@@ -63,17 +69,12 @@ class TypedTables(StatefulOperator):
         super().__init__(context, node)
         stored = context.queries.get(self.name, {})
         with refusing(), locating(node):
-            binding = Binding.decode(stored['binding']) if stored else Binding(self._open_schemas(), sinks={})
-            node.result_readers = ResultReaders(context.graph, node, binding.sinks or {}, binding.keeps_rows)
-            node.stored_edition = binding.stored_edition if stored else None
-            is_edited = not stored or stored['digest'] != node.digest
-            self._has_new_types = is_edited and binding.untyped == node.untyped_digest
-            if is_edited and not self._has_new_types:
-                self._recompile(binding, is_stored=bool(stored))
+            binding = self._load_binding(stored)
         for table, schema in zip(node.tables, binding.schemas):
             table.is_log = schema.is_log
         signature = binding.signature(stored.get('digest', node.digest))
         self._stored_binding = binding
+        # After `update --from-now`, the log still begins with the query's first plan.
         first = binding if binding.origin is None else Binding.decode(binding.origin.binding)
         self.state = ViewState(context.store, self.state.name, signature, first, stored.get('threads', 1))
         self.state.role = self.role
@@ -82,6 +83,19 @@ class TypedTables(StatefulOperator):
         self.state.newest_revision = binding.revision
         self.state.writes_lines = context.logs_rows_as_lines
         self._accepted = AcceptedTypes(context, node, first)
+
+    def _load_binding(self, stored: Mapping[str, Any]) -> Binding:
+        """The binding that the job has stored, or a new one. It is compiled again if the query has been edited."""
+        node = self.node
+        binding = Binding.decode(stored['binding']) if stored else Binding(self._open_schemas(), sinks={})
+        node.result_readers = ResultReaders(self.context.graph, node, binding.sinks or {}, binding.keeps_rows)
+        node.stored_edition = binding.stored_edition if stored else None
+        is_edited = not stored or stored['digest'] != node.digest
+        # If only the declared types differ, the state is converted before the next batch.
+        self._has_new_types = is_edited and binding.untyped == node.untyped_digest
+        if is_edited and not self._has_new_types:
+            self._recompile(binding, is_stored=bool(stored))
+        return binding
 
     def _open_schemas(self) -> list[Schema]:
         graph = self.context.graph
@@ -93,6 +107,7 @@ class TypedTables(StatefulOperator):
         return schemas
 
     def _recompile(self, binding: Binding, is_stored: bool) -> None:
+        """A stored job may continue only if the edited text gives the same plan."""
         before = binding.plan
         is_alike = len(binding.schemas) == len(self.node.tables)
         # Without the engine, only the first rows show whether a declared number has decimal commas.
@@ -102,6 +117,7 @@ class TypedTables(StatefulOperator):
             raise IncompatibleJobError(self.name, 'the query has changed')
 
     def _task(self, name: str) -> frozenset[Any]:
+        """A set that the task has stored under this name."""
         return frozenset(self.state.task.data.get(name, ()))
 
     def _spec(self, side: int) -> Input:
@@ -110,7 +126,7 @@ class TypedTables(StatefulOperator):
         return next(spec for spec in plan.inputs if spec.name == self.node.tables[side].name)
 
     def _types(self, side: int) -> dict[str, str]:
-        """Those of the columns that the query reads."""
+        """The types of the table's columns that the query reads."""
         return self._spec(side).columns
 
     def columns(self, side: int) -> tuple[str, ...]:
@@ -125,6 +141,7 @@ class TypedTables(StatefulOperator):
         return columns_with_empty_strings(self.node, table, schema, types)
 
     def _check_schemas(self, side: int, versions: list[Version]) -> None:
+        """Records the schemas that a table's messages declare, and checks the columns that the query reads in them."""
         binding = self.state.binding
         name = self.node.tables[side].name
         known = self.state.task.data.get('column history', {})
@@ -212,5 +229,5 @@ class TypedTables(StatefulOperator):
         raise NotImplementedError
 
     def _fixed_columns(self, side: int) -> Collection[str]:
-        """Those that must keep their types for now, although these were guessed."""
+        """The columns that must keep their guessed types for now."""
         raise NotImplementedError

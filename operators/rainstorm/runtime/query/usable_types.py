@@ -1,5 +1,8 @@
 """Keeps the inferred types of a query to those that it accepts, so that `"temp": "ERR"` cannot end `avg(temp)`.
 
+A sample with numbers and "ERR" makes `temp` text. A *narrowing* is another type for such a *place*, a column or nested
+member, at the cost of rejecting the values that do not fit. This module tries narrowings until the query compiles.
+
 1. A query accepts a type if it compiles with it. That depends on no row, so a recovery decides as the first run did.
 2. A place that the sample has made text or JSON gets a narrower type only if the query is invalid without that.
 3. Only a followed query rejects rows for it. A bounded one fails, because its user can correct it and run it again.
@@ -16,7 +19,6 @@ from dataclasses import replace
 from ...formats.data_types import format_type, parse_type
 from ...graph.query import OPTIONS
 from ...sql.api import (
-    MixedPaths,
     MixedUses,
     Narrowing,
     SqlError,
@@ -33,8 +35,7 @@ from ...sql.api import (
 )
 from .declarations import guessed_columns
 from .later_queries import LaterQueries
-from .mixed_types import check_sampled_type, check_wider_types, prefers_text
-from .planning import compile_final
+from .mixed_types import check_sampled_type, prefers_text
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -42,8 +43,6 @@ if TYPE_CHECKING:
 
     from ...graph.query import Query
     from ...sql.api import Plan
-    from ..context import Context
-    from .binding import Binding
     from .schema import Schema
 
     # The number of a table, and a narrower type for a place in it.
@@ -51,36 +50,6 @@ if TYPE_CHECKING:
 
 # An invalid query is compiled with so many sets of narrower types at most.
 _ATTEMPTS_MAX = 200
-
-
-class AcceptedTypes:
-    """Remembers which other types a running query would accept for its columns (1)."""
-
-    def __init__(self, context: Context, node: Query, binding: Binding) -> None:
-        self.binding = binding
-        self.uses = LaterQueries.running(context, node).mixed_uses()
-        self.mixed_paths = [MixedPaths() for _ in node.tables]
-        self._context = context
-        self._node = node
-        self._answers: dict[tuple[int, str, str], bool] = {}
-
-    def accepts(self, side: int, column: str, kind: str) -> bool:
-        if (side, column, kind) not in self._answers:
-            with self._context.unhurried:
-                self._answers[side, column, kind] = self._compiles(side, column, kind)
-        return self._answers[side, column, kind]
-
-    def _compiles(self, side: int, column: str, kind: str) -> bool:
-        schemas = [replace(schema) for schema in self.binding.schemas]
-        schemas[side].widen({column: kind})
-        try:
-            check_wider_types(self.uses, self.binding.schemas[side], {column: kind})
-            plan = compile_final(self._node, schemas, self.binding.plan)
-        except SqlError:
-            return False
-        assert self.binding.plan is not None
-        later = LaterQueries.running(self._context, self._node)
-        return later.accept(plan) or not later.accept(self.binding.plan)  # (5)
 
 
 class SampleNarrowing:
@@ -98,7 +67,7 @@ class SampleNarrowing:
         self._is_followed = any(schema.followed for schema in schemas)
 
     def compile(self, later: LaterQueries) -> Plan | None:
-        """Raises SqlError."""
+        """Prefers types that the later queries accept too, and otherwise considers only this one. Raises SqlError."""
         self._later_text = ' '.join(reader.text for reader in later.readers)
         self._uses = later.mixed_uses()
         if later.readers and self._candidates():  # (5)
@@ -141,6 +110,11 @@ class SampleNarrowing:
                 if self._is_valid([*chosen, candidate]):
                     chosen.append(candidate)
             plan = self._compile_with(chosen)
+        self._finish(plan, chosen)
+        return plan
+
+    def _finish(self, plan: Plan | None, chosen: list[Candidate]) -> None:
+        """Drops the samples from the schemas, and warns of each chosen type that rejects rows."""
         for side, schema in enumerate(self._schemas):
             # Without a plan, the choice waits for the columns of another table.
             schema.narrowings = self._narrowings(side) if plan is None else []
@@ -150,10 +124,9 @@ class SampleNarrowing:
                 schema.kept_texts = []
         if plan is not None:
             plan.warnings += [self._warning(side, narrowing) for side, narrowing in chosen if narrowing.misfit]
-        return plan
 
     def _narrowings(self, side: int) -> list[Narrowing]:
-        """They take a while to find, and most queries never ask."""
+        """The narrowings of a table. They are found on first use, because that is slow and seldom needed."""
         table = self._node.tables[side]
         schema = self._sampled[side]
         if schema.sampled_lines and schema.is_inferred:
@@ -174,7 +147,10 @@ class SampleNarrowing:
         return candidates
 
     def _search(self, first_error: SqlError) -> tuple[list[Candidate], Plan | None]:
-        """The fewest candidates that make the query valid. A set is extended only if it has made progress."""
+        """Finds the fewest candidates that make the query valid, breadth first.
+
+        A set of them is extended only if it has made progress: it has led to a new error, or exposed nested members.
+        """
         reported = first_error
         candidates = self._candidates()
         errors = {str(first_error)}
@@ -198,10 +174,12 @@ class SampleNarrowing:
         raise reported
 
     def _numbers_in_json(self, plan: Plan, chosen: list[Candidate]) -> list[Candidate] | None:
-        """The further candidates for (4). None if none had to be tried, so that `plan` still stands."""
+        """The candidates that turn JSON into numbers (4). None if none was tried, so that `plan` still stands."""
         reads_json = any('json' in kind for table in plan.inputs for kind in table.columns.values())
+        if not (reads_json and self._is_followed):
+            return None
         suspects = []
-        for side, narrowing in self._candidates() if reads_json and self._is_followed else ():
+        for side, narrowing in self._candidates():
             column_type = parse_type((self._schemas[side].columns or {})[narrowing.column])
             if type_at(column_type, narrowing.place) == ('json',) and is_number(parse_type(narrowing.kind)):
                 suspects.append((side, narrowing))
@@ -225,7 +203,9 @@ class SampleNarrowing:
                 for path in paths_to(column_type, 'json', (name,)):
                     if prefers_text(self._uses, column_type, path, self._samples[side]):
                         used_as_text.add(path)
-            for narrowing in self._narrowings(side) if used_as_text else ():
+            if not used_as_text:
+                continue
+            for narrowing in self._narrowings(side):
                 if narrowing.kind == 'string' and narrowing.path in used_as_text:
                     found.append((side, narrowing))
         return found

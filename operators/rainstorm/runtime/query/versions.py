@@ -20,7 +20,12 @@ if TYPE_CHECKING:
 
 
 class Versions:
-    """The task stores, by table, the version that is `arriving`, and the generation of the `complete` one."""
+    """The task stores three facts for each table, by its number (`side`) in the query:
+
+    arriving  The generation and count of the latest version that has begun.
+    complete  The generation of the latest version that has ended.
+    held      Whether the running query has yet to be told of that end, because it had no plan.
+    """
 
     def __init__(self, context: Context, node: Query, state: ViewState) -> None:
         self._context = context
@@ -48,6 +53,7 @@ class Versions:
             return
         self._store('complete', side, None)  # (3)
         self._store('held', side, False)
+        # Empty the lines of this table's waiting batches (`HeldBatch`). Their numbers must stay in use.
         held = self._state.table('held')
         for number, (owner, _, *rest) in list(held.data.items()):
             if owner == side:
@@ -61,7 +67,9 @@ class Versions:
 
     def apply_held(self) -> None:
         """Call this before a flush."""
-        for side, is_held in self._stored('held').items() if self._state.binding.plan is not None else ():
+        if self._state.binding.plan is None:
+            return
+        for side, is_held in self._stored('held').items():
             if is_held:
                 self._state.view.end_version(self._node.tables[side].name)
                 self._store('held', side, False)

@@ -1,4 +1,8 @@
-"""Passes batches and watermarks to the view of a compiled query, and returns the rows that it rejects."""
+"""Passes batches and watermarks to the view of a compiled query, and returns the rows that it rejects.
+
+The *view* is the running plan in DuckDB, and a table's *side* is its number in the query. This is one layer of the
+query's operator: `TypedTables` below it widens the column types, and `QueryTables` above it collects the batches.
+"""
 
 from __future__ import annotations
 
@@ -83,23 +87,26 @@ class ViewFeeder(TypedTables):
         repairs: bool = True,
         given: DataType = NOT_GIVEN,
     ) -> list[tuple[int, Exception]]:
+        """Adds a batch to the view. Returns the position and error of each rejected row. See `View.absorb`."""
         table = self.node.tables[side]
         if self._is_satisfied(side):
             return []
         self._absorbed_bytes += sum(map(len, blocks))
         may_reorder = not self.context.graph.user_steps()  # a function's own state is recovered by a replay
-        options = self._split, is_ordered, repairs, may_reorder
         horizon = self._horizon
         if self._spec(side).late is not None:  # the view keeps this watermark
             horizon = SplitCheck(WrongClocks(self.context, self.state, self.node.label, table.ahead), table.name)
 
         def absorb(guesses: Guesses) -> Absorbed:
             spelled = [self.spelled(side, block, guesses) for block in blocks]
-            return self.state.view.absorb(table.name, spelled, layout, *options, guesses, horizon)
+            return self.state.view.absorb(
+                table.name, spelled, layout, self._split, is_ordered, repairs, may_reorder, guesses, horizon
+            )
 
         absorbed = self.widening(side, absorb, given)
         if absorbed.rejected and table.is_of_view:
-            raise self._view_failure(f'{absorbed.rejected[0][1]} (in {table.name})')
+            _, problem = absorbed.rejected[0]
+            raise self._view_failure(f'{problem} (in {table.name})')
         self.state.note_respelled(table.name, absorbed.respelled)
         if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
             raise UnsupportedError(
@@ -132,7 +139,9 @@ class ViewFeeder(TypedTables):
             return
         spec = self._spec(side)
         is_followed = self.state.binding.schemas[side].followed
+        has_outer_clock = spec.is_timed and spec.late is None  # otherwise the view keeps the watermark itself
         if watermark == FOREVER:
             self.state.view.end(spec.name)
-        elif spec.is_timed and spec.late is None and (is_followed or not spec.keeps_late):
-            self.state.view.advance(spec.name, min(max(watermark, TIME_RANGE[0]), TIME_RANGE[1]))
+        elif has_outer_clock and (is_followed or not spec.keeps_late):
+            earliest, latest = TIME_RANGE
+            self.state.view.advance(spec.name, min(max(watermark, earliest), latest))

@@ -1,5 +1,9 @@
 """Gives a running query wider types: by converting its state, or by asking the engine to rebuild it.
 
+If `price` was guessed to be an integer and a batch has 2.5, the query is compiled again with a double. That gives a new
+*binding*: a plan with the schemas of its tables. If the stored rows cannot be cast for it, `NarrowTypesError` asks the
+engine to read all input again. Where that is impossible too, the job fails with the error's advice.
+
 1. State is converted by itself only if the results are then those that the wider types would have given from the start.
 2. Where the engine cannot rebuild, a decimal may stand in for a double, because it often keeps the form of the state.
 3. A type that the user declares later leaves the results that were sent as they are, and the user is warned.
@@ -117,11 +121,15 @@ class Widening:
         if decimals != columns and (other := self._as_decimals(side, decimals)):
             if not self._context.can_rebuild and self._state.convert(other):  # (2)
                 return
-            columns = decimals if self._is_followed else columns
+            if self._is_followed:  # advise the types with which the job can resume
+                columns = decimals
         raise self._failure(side, found, self._advice(side, columns), found.columns)
 
     def _widen_meanings(self, side: int, found: NarrowTypes) -> None:
-        """If the query cannot continue with fewer places, the digits that were kept for sums may do."""
+        """Handles a PostgreSQL enum with a new label, or a numeric with too many digits before the point.
+
+        A numeric first tries fewer decimal places. Failing that, it uses the digits that were reserved for sums.
+        """
         name, kind = next(iter(found.columns.items()))
         if kind.startswith(LABELS_REQUEST):
             raise self._failure(side, found, 'start over with --restart', found.columns)
@@ -169,6 +177,7 @@ class Widening:
         return any(schema.followed for schema in self._state.binding.schemas)
 
     def _binding(self, side: int, columns: Mapping[str, str]) -> Binding:
+        """Compiles the query with these types for the table with the number `side`. Raises SqlError."""
         binding = self._state.binding
         check_wider_types(LaterQueries.running(self._context, self._node).mixed_uses(), binding.schemas[side], columns)
         schemas = [replace(schema) for schema in binding.schemas]
@@ -184,7 +193,8 @@ class Widening:
     def _keeps_results(self, wider: Binding) -> bool:
         """A bounded query that has written 10 is rebuilt if it would now write 10.0 (1)."""
         has_results = 'has flushed' in self._state.task.data
-        return self._is_followed or not (self._context.can_rebuild and has_results and self._changes_columns(wider))
+        prefers_rebuild = self._context.can_rebuild and has_results and not self._is_followed
+        return not (prefers_rebuild and self._changes_columns(wider))
 
     def _changes_columns(self, wider: Binding) -> bool:
         plan = self._state.binding.plan
@@ -201,14 +211,17 @@ class Widening:
         return is_possible and can_convert(self._node.text, plan, wider.plan, only_numbers)
 
     def _is_alone(self, wider: Binding) -> bool:
-        """The other parts of a partitioned query, and a later query, would keep their types."""
+        """Whether nothing else relies on the old types, as other tasks of this query or a later query may."""
         graph = self._context.graph
         later = reachable([self._node], lambda node: [consumer for consumer, _ in graph.consumers[node]])
         has_reader = any(isinstance(node, Query) and node is not self._node for node in later)
         return self._state.role is None and not (has_reader and self._changes_columns(wider))
 
     def _keeps_keys(self, old: Plan, new: Plan) -> bool:
-        """A row that a sink has under the key 7 is not replaced by one with '7', nor in a topic by one with 7.0."""
+        """Whether new results still replace the rows that the sinks hold.
+
+        A row with the key 7 is not replaced by one with '7', nor in a topic by one with 7.0.
+        """
         new_key_types = []
         for before, after in zip(old.each_output(), new.each_output()):
             for name in before.key or ():
@@ -226,6 +239,7 @@ class Widening:
         return next(table.columns for table in plan.inputs if table.name == self._node.tables[side].name)
 
     def _declaration(self, side: int, columns: Mapping[str, str]) -> str:
+        """The option with which the user would declare these types, for the command line or for Python."""
         known = self._state.binding.schemas[side].columns or {}
         table = default_alias(self._node.tables[side].name)
         is_sole = len(self._node.tables) == 1
@@ -251,6 +265,10 @@ class Widening:
         return f'{advice}; convert the column with try_cast(), or {rejecting}'
 
     def _failure(self, side: int, found: NarrowTypes, advice: str, columns: Mapping[str, str]) -> NarrowTypesError:
+        """An error that asks the engine for a rebuild with all types learned so far.
+
+        Without `columns` it names none.
+        """
         table = self._node.tables[side].name
         schema = self._state.binding.schemas[side]
         learned = {**schema.wider, **columns} if columns else {}
