@@ -24,6 +24,7 @@ WRAPPERS = {
     'v[1]': lambda value: [value],
     'v[1].x': lambda value: [{'x': value}],
 }
+AS_TEXT = {'as_text', 'may_need_text'}
 OBJECT = {'k': 1}
 
 
@@ -122,6 +123,11 @@ class MixedValues(unittest.TestCase):
         self.assertEqual(column(task), ['ann', '1'])
 
     @long
+    def test_a_map_keeps_the_json_values_that_the_query_unquotes(self):
+        table = table_of(*({f'k{n}': [1] if n % 2 else 'a', 'env': 'prod'} for n in range(210)))
+        self.assertEqual(column(rebuilt("SELECT DISTINCT v['env']->>'$' AS r FROM t", table)), ['prod'])
+
+    @long
     def test_strings_are_sorted_without_quotes(self):
         table = table_of('Ann', 'Ann Lee', OBJECT)
         for batches in ([table], [table[:1], table[1:]]):
@@ -146,7 +152,7 @@ class MixedValues(unittest.TestCase):
 class Uses(unittest.TestCase):
     def check(self, expected, *queries, kind='json'):
         for query in queries:
-            uses = MixedUses([query]).of(parse_type(kind), ('v',))
+            uses = MixedUses([query], 't').of(parse_type(kind), ('v',))
             self.assertEqual({name for name, is_found in uses._asdict().items() if is_found}, expected, query)
 
     def test_copying_and_grouping_accept_either_type(self):
@@ -163,7 +169,7 @@ class Uses(unittest.TestCase):
 
     def test_any_other_function_needs_text_under_any_name(self):
         self.check(
-            {'as_text'},
+            AS_TEXT,
             "FROM t WHERE v IN ('a', 'b')",
             'SELECT rank() OVER (ORDER BY v) FROM t',
             'SELECT v.upper() FROM t',
@@ -174,15 +180,35 @@ class Uses(unittest.TestCase):
             'SELECT v FROM t UNION ALL SELECT name FROM u',
             'CREATE VIEW w AS SELECT * RENAME (v AS x) FROM t; SELECT md5(max(x)) FROM w',
         )
-        self.check({'as_text'}, "FROM t, unnest(v) u(tag) WHERE tag LIKE 'a%'", kind='list<json>')
-        self.check({'as_text'}, "FROM t WHERE v['key'] = 'a'", kind='map<string,json>')
+        self.check(AS_TEXT, "FROM t, unnest(v) u(tag) WHERE tag LIKE 'a%'", kind='list<json>')
+        self.check(AS_TEXT, "FROM t WHERE v['key'] = 'a'", kind='map<string,json>')
 
-    def test_a_union_with_another_column_of_the_name_needs_the_present_type(self):
-        self.check({'is_united'}, 'FROM t UNION ALL FROM u', 'SELECT v, n FROM t UNION ALL BY NAME SELECT v FROM u')
+    def test_stars_namesakes_and_tolerant_patterns_leave_the_type_alone(self):
+        self.check(
+            {'may_need_text'},
+            'FROM t UNION ALL FROM u',
+            'SELECT v, n FROM t UNION ALL BY NAME SELECT v FROM u',
+            'FROM t ORDER BY 1',
+            'SELECT t.v, upper(u.v), upper(t.other.v) FROM t JOIN u USING (id)',
+            "FROM t v WHERE v.kind = 'order'",
+            "SELECT coalesce(v, '{}') FROM t WHERE v::VARCHAR LIKE '%a%'",
+            """FROM t WHERE v = '"a"' OR contains(v, '"a"')""",
+        )
 
-    def test_parsing_and_expected_quotes_need_json(self):
-        self.check({'as_json'}, "SELECT upper(v->>'k'), v->'k', json_type(v), v.k, v.n::INT FROM t")
-        self.check({'as_json', 'expects_json'}, """FROM t WHERE v = '"a"'""", 'SELECT v[0] FROM t')
+    def test_a_query_that_is_right_for_json_is_not_refused(self):
+        for query in (
+            "SELECT v->>'text' AS v FROM t ORDER BY v LIMIT 1",
+            "FROM t WHERE kind = 'order' AND v.ok",
+            "SELECT v->>'name', v::VARCHAR FROM t",
+            'SELECT v.name, count(*) FROM t GROUP BY 1 ORDER BY 1',
+            "SELECT v[-1] FROM t WHERE json_type(v) = 'ARRAY'",
+        ):
+            uses = MixedUses([query], 't').of(('json',), ('v',))
+            self.assertFalse(uses.only_as_text or uses.as_list or uses.members_as_text or uses.trips_over_quotes, query)
+
+    def test_parsing_needs_json(self):
+        self.check({'as_json'}, "SELECT upper(v->>'k'), v->'k', v.k, v.n::INT FROM t")
+        self.check({'as_json', 'expects_json'}, 'SELECT json_type(v) FROM t', 'SELECT v[0] FROM t')
 
 
 if __name__ == '__main__':

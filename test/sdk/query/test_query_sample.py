@@ -129,6 +129,13 @@ class Position(unittest.TestCase):
         task = rebuilt('SELECT sum(try_cast(v AS DOUBLE)) AS r FROM t', *map(rows, ('', '0,5', 'free')), delimiter=';')
         self.assertEqual(task.results, [("{'r': 0.5}", 1)])
 
+    @long
+    @mock.patch.object(RebuildingCsv, 'is_followed', False)
+    def test_a_decimal_comma_also_explains_the_unclear_numbers_of_earlier_batches(self) -> None:
+        for first in ('', '1'):
+            task = rebuilt('SELECT max(v) AS r FROM t', *map(rows, (first, '10,500', '2,5')), delimiter=';')
+            self.assertEqual(task.results, [("{'r': 10.5}", 1)], first)
+
     def test_a_cast_reads_decimal_commas_wherever_a_word_is(self) -> None:
         query = 'SELECT sum(try_cast(v AS DOUBLE)) AS r FROM t'
         cases = [(';', ('free', '1', '2,25')), (',', ('free', '1', '2,25')), (';', ('free', '1,000', '2,25'))]

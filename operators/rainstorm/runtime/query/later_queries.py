@@ -44,9 +44,10 @@ class LaterQueries:
 
         return LaterQueries(context.graph, node, schemas_of)
 
-    def mixed_uses(self) -> MixedUses:
-        """How the query and its readers use values that are text or JSON."""
-        return MixedUses([query.text for query in (self._node, *self.readers)])
+    def mixed_uses(self) -> list[MixedUses]:
+        """For each table, how the query and its readers use values that are text or JSON."""
+        texts = [query.text for query in (self._node, *self.readers)]
+        return [MixedUses(texts, table.name) for table in self._node.tables]
 
     def check(self, plan: Plan) -> None:
         """Raises SqlError if one of them is invalid after this plan."""

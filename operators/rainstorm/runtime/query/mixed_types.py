@@ -7,6 +7,8 @@ counts as one that the query does not accept. A followed query therefore rejects
 
 from __future__ import annotations
 
+from itertools import compress
+
 from ...formats.data_types import parse_type
 from ...graph.query import OPTIONS
 from ...sql.api import SqlError, collections_around, paths_to, sampled_values, type_at_path
@@ -59,8 +61,9 @@ def prefers_text(uses: MixedUses, column_type: DataType, path: tuple[str, ...], 
     if not found.as_json:
         return found.as_text
     values = sampled_values(sample, column_type, path)
-    hold_objects = [isinstance(value, str) and value.startswith('{"') for value in values]
-    return _are_half_true(hold_objects) and not found.expects_json
+    are_strings = [isinstance(value, str) for value in values]
+    hold_objects = all(text.startswith('{') for text in compress(values, are_strings))
+    return _are_half_true(are_strings) and hold_objects and not found.expects_json
 
 
 def _are_half_true(outcomes: list[bool]) -> bool:
@@ -69,8 +72,7 @@ def _are_half_true(outcomes: list[bool]) -> bool:
 
 def _check_members(uses: MixedUses, name: str, column_type: DataType) -> None:
     for path in paths_to(column_type, 'json', (name,)):
-        found = uses.of(column_type, path)
-        if found.members_as_text and not found.expects_json:
+        if uses.of(column_type, path).members_as_text:
             shown = '.'.join(path)
             raise SqlError(
                 f'{shown} is JSON, because no struct holds all its values, so the query would compare or print its '

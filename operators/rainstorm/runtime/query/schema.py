@@ -61,6 +61,7 @@ SAMPLE_BYTES = 256 * 1024
 # In `Schema.copied`: a number that is passed on as text, so that it keeps all its digits.
 DIGITS = 'digits'
 NUMBER_TYPES = re.compile(r'(list<)*(u?int\d+|float|double|decimal\(([12]?\d|3[0-8]),\d+\))>*')
+_PARSES_JSON = re.compile(r"'\$'|\bjson_type\b", re.IGNORECASE)
 _LISTS_KEYS = re.compile(r'\bjson_(keys|exists|structure|each|tree)\b', re.IGNORECASE)
 
 
@@ -174,7 +175,9 @@ class Schema:
                 as_map = Choice(inferred[name], _doubts_of(name, doubts), shows)
                 as_struct = Choice(structs[name], _doubts_of(name, struct_doubts), shows)
                 alternative = as_struct
-                if reads_by_name or _is_struct_safe(data, name, is_whole, sql):
+                # In a struct, a string would be text, which JSON's functions fail to parse.
+                parses_values = inferred[name] == 'map<string,json>' and _PARSES_JSON.search(sql)
+                if not parses_values and (reads_by_name or _is_struct_safe(data, name, is_whole, sql)):
                     inferred[name] = as_struct.kind
                     doubts = _doubts_outside([name], doubts) | as_struct.doubts
                     alternative = as_map

@@ -218,9 +218,10 @@ class TypedTables(StatefulOperator):
             accepts=partial(self._accepted.accepts, side),
             rejects_unusable=is_followed and schema.is_inferred,
             plain=guessed.intersection(schema.plain).difference(python_values) if schema.is_inferred else (),
+            typed_later=sorted(guessed.intersection([*schema.empty, *schema.wider])),
             can_rebuild=self.context.can_rebuild,
             kept_texts=schema.kept_texts,
-            uses=self._accepted.uses.of,
+            uses=self._accepted.uses[side].of,
             mixed=self._accepted.mixed_paths[side],
         )
 

@@ -62,7 +62,7 @@ class SampleNarrowing:
         self._compile_alone = compile_plan
         self._later: LaterQueries | None = None
         self._later_text = ''
-        self._uses = MixedUses([node.text])
+        self._uses: list[MixedUses] = []
         self._samples = [schema.sampled_lines for schema in schemas]
         self._is_followed = any(schema.followed for schema in schemas)
 
@@ -90,11 +90,11 @@ class SampleNarrowing:
     def _check_mixed_types(self, plan: Plan) -> None:
         """Raises SqlError if the plan has fallen back to a type that changes the meaning of the query."""
         planned = {spec.name: spec.columns for spec in plan.inputs}
-        for table, schema, sample in zip(self._node.tables, self._sampled, self._samples):
+        for table, schema, sample, uses in zip(self._node.tables, self._sampled, self._samples, self._uses):
             guessed = guessed_columns(self._node, table, schema).intersection(schema.plain)
             for name, kind in planned.get(table.name, {}).items():
                 if name in guessed:
-                    check_sampled_type(self._uses, name, (schema.columns or {})[name], kind, sample)
+                    check_sampled_type(uses, name, (schema.columns or {})[name], kind, sample)
 
     def _compile_narrowed(self) -> Plan | None:
         chosen: list[Candidate] = []
@@ -106,8 +106,9 @@ class SampleNarrowing:
             chosen += numbers
             plan = self._compile_with(chosen)
         if plan is not None and (texts := self._texts_in_json(plan)):
+            are_all_valid = self._is_valid([*chosen, *texts])
             for candidate in texts:
-                if self._is_valid([*chosen, candidate]):
+                if are_all_valid or self._is_valid([*chosen, candidate]):
                     chosen.append(candidate)
             plan = self._compile_with(chosen)
         self._finish(plan, chosen)
@@ -201,7 +202,7 @@ class SampleNarrowing:
                     continue
                 column_type = parse_type(kind)
                 for path in paths_to(column_type, 'json', (name,)):
-                    if prefers_text(self._uses, column_type, path, self._samples[side]):
+                    if prefers_text(self._uses[side], column_type, path, self._samples[side]):
                         used_as_text.add(path)
             if not used_as_text:
                 continue

@@ -179,7 +179,8 @@ class Widening:
     def _binding(self, side: int, columns: Mapping[str, str]) -> Binding:
         """Compiles the query with these types for the table with the number `side`. Raises SqlError."""
         binding = self._state.binding
-        check_wider_types(LaterQueries.running(self._context, self._node).mixed_uses(), binding.schemas[side], columns)
+        uses = LaterQueries.running(self._context, self._node).mixed_uses()
+        check_wider_types(uses[side], binding.schemas[side], columns)
         schemas = [replace(schema) for schema in binding.schemas]
         schemas[side].widen(columns)
         try:

@@ -55,9 +55,13 @@ class ValueFlow:
 
     def carries(self, expression: Tree) -> bool:
         """Whether the value of an expression may be one of the values, or contain one."""
-        if expression.get('class') in ('STAR', 'POSITIONAL_REFERENCE') or member_name(expression) in self.names:
-            return True
-        if self._has_maps and self._names_any(expression.get('column_names', ())):
+        if expression.get('class') in ('STAR', 'POSITIONAL_REFERENCE'):
+            return self._may_be_unnamed(expression)
+        if expression.get('class') == 'COLUMN_REF':
+            parts = [part.lower() for part in expression['column_names']]
+            positions = range(len(parts)) if self._has_maps else [len(parts) - 1]
+            return any(self._is_named_at(parts, position) for position in positions)
+        if member_name(expression) in self.names:
             return True
         if expression.get('type') in EXTRACTIONS:
             whole, key, *_ = expression['children']
@@ -73,8 +77,17 @@ class ValueFlow:
             operands = _read_by_expression(node) if 'class' in node else _read_by_clause(node)
             # `note.upper()` is parsed as a function in the schema `note`.
             implicit = [*node.get('using_columns', ()), node.get('schema') or '']
-            if any(map(self.carries, operands)) or self._names_any(implicit) or _reads_all_columns(node):
+            is_unnamed = _reads_all_columns(node) and self._may_be_unnamed(node)
+            if any(map(self.carries, operands)) or self._names_any(implicit) or is_unnamed:
                 yield node
+
+    def _may_be_unnamed(self, node: Tree) -> bool:
+        """Whether a node that stands for columns without naming them, such as a star, may include the values."""
+        return True
+
+    def _is_named_at(self, parts: list[str], position: int) -> bool:
+        """Whether one part of a reference such as `t.user.name` may name the values."""
+        return parts[position] in self.names
 
     def _names_any(self, names: Collection[str]) -> bool:
         return not self.names.isdisjoint(map(str.lower, names))

@@ -36,6 +36,13 @@ def comma_kind(values: Iterable[str], are_usual: bool) -> str | None:
     return COMMAS if are_usual or any(map(NO_LIST.search, texts)) else COMMAS_OR_LISTS
 
 
+def is_any_number(text: str) -> bool:
+    """Whether the text is a number with a decimal comma, a decimal point, or neither."""
+    from ..._decimals import COMMA_NUMBER, is_point
+
+    return COMMA_NUMBER.fullmatch(text.strip()) is not None or is_point(text.strip())
+
+
 def with_points(sample: bytes, are_usual: bool) -> tuple[bytes, dict[str, str]]:
     """CSV rows as JSON Lines with points for their decimal commas, and the `comma_kind` of those columns."""
     if not re.search(rb'\d,\d', sample):

@@ -25,20 +25,17 @@ class Uses(NamedTuple):
     """What a query does with a column or member `v`, apart from copying, counting and grouping it."""
 
     as_text: bool = False  # `v LIKE 'a%'`, `ORDER BY v`
+    may_need_text: bool = False  # also where the query does not show it, as in `SELECT * FROM t UNION ALL ...`
     as_json: bool = False  # `v->>'name'`, `v.name`
-    as_list: bool = False  # `v[1]` and `len(v)`, which mean something else for text and JSON
+    expects_json: bool = False  # the query was written for mixed JSON, as `json_type(v)` and `v[0]` show
+    # JSON would give a wrong result for these, and so would text.
+    as_list: bool = False  # `v[1]`, `len(v)`
     members_as_text: bool = False  # `v.name LIKE 'a%'`
-    is_united: bool = False  # it shares its type with another table's column, as in UNION ALL
-    expects_json: bool = False  # the query was written for JSON, as `trim(v, '"')` and `v[0]` show
+    trips_over_quotes: bool = False  # `v LIKE 'a%' OR v->>'name' = 'ann'`
 
     @property
     def only_as_text(self) -> bool:
         return self.as_text and not self.as_json
-
-    @property
-    def trips_over_quotes(self) -> bool:
-        """Whether it needs JSON, but would misread a JSON string."""
-        return self.as_text and self.as_json and not self.expects_json
 
 
 def column_of_path(key: str) -> str:

@@ -28,6 +28,7 @@ from ..read.typed_rows import DELETES, INSERTS, SNAPSHOT_ROWS, TRUNCATIONS, Type
 from ..read.watched_values import strict_conditions, watches
 from .first_values import check_first_values
 from .guesses import NO_GUESSES, Guesses, NarrowTypes
+from .late_commas import check_late_commas
 from .misfits import Misfits
 from .mixed_columns import MixedColumns
 from .raw_batch import RawBatch
@@ -110,6 +111,7 @@ class Batch:
         misfits = Misfits(raw)
         misfits.check_values(self._problems.values())
         misfits.check_odd_values(self._odd_columns)
+        check_late_commas(raw)
         self._mixed.check_documents(self._database, self._staged_blocks)
         if is_lenient:
             self._mixed.check_staged(self._database, self._staged_blocks)

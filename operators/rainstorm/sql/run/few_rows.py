@@ -20,6 +20,7 @@ from ..read.watched_values import strict_conditions, watches
 from .batch import split_changes
 from .guesses import Guesses
 from .intake import Intake
+from .late_commas import check_late_commas
 from .mixed_columns import MixedColumns
 from .raw_batch import RawBatch
 from .state import State
@@ -69,7 +70,9 @@ class FewRows:
             return []
         count, raw = inlined
         database.write_lines(blocks, 2 * _BYTES_MAX)  # new fields are looked for in the file
-        check_fields(RawBatch(database, spec, blocks, input_format, guesses))
+        raw_batch = RawBatch(database, spec, blocks, input_format, guesses)
+        check_fields(raw_batch)
+        check_late_commas(raw_batch)
         mixed = MixedColumns(spec, input_format, guesses)
         mixed.check_documents(database, blocks)
         unusual = strict_conditions(spec, watches(spec, guesses.as_written))

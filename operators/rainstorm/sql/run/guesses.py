@@ -17,10 +17,10 @@ from ..read.members import Uses
 
 
 class MixedPaths:
-    """What `mixed_columns.py` has learned under one plan. It only saves work, so a recovery may forget it."""
+    """What `mixed_columns.py` and `late_commas.py` have learned under one plan. A recovery may forget it."""
 
     def __init__(self) -> None:
-        self.settled: set[Path] = set()  # these have scalars and objects, and keep their types
+        self.settled: set[Path] = set()  # these have values of several kinds, and keep their types
         self.documents: set[Path] = set()  # these have strings that hold JSON
 
 
@@ -42,6 +42,7 @@ class Guesses:
         accepts: Whether the query is valid if a column has another type.
         rejects_unusable: Whether a value that needs a type which the query does not accept is rejected.
         plain: Those of `columns` whose types were inferred from the spelling of their values (`read/plain_values.py`).
+        typed_later: The guessed columns that were empty in the sample, or have widened since.
         can_rebuild: Whether the job can read its input again with other types, and replace its results.
         kept_texts: The paths that are text in the sample, if a table, a typed file or a step relies on that type.
         uses: How the query uses the values at a path, given the type of their column (`compile/mixed_uses.py`).
@@ -60,6 +61,7 @@ class Guesses:
     accepts: Callable[[str, str], bool] = field(default=lambda column, kind: True)
     rejects_unusable: bool = False
     plain: Collection[str] = ()
+    typed_later: Collection[str] = ()
     can_rebuild: bool = False
     kept_texts: Collection[str] = ()
     uses: Callable[[DataType, Path], Uses] = field(default=lambda column_type, path: Uses())

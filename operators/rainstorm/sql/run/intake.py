@@ -22,6 +22,7 @@ from ..read.input_formats import Blocks, Format, Parquet, size_of
 from ..read.typed_rows import TypedRows
 from ..read.watched_values import strict_conditions, watches
 from .guesses import Guesses
+from .late_commas import check_late_commas
 from .mixed_columns import MixedColumns
 from .raw_batch import RawBatch
 from .state import State
@@ -89,6 +90,8 @@ class Intake:
             if error.is_about_data or isinstance(input_format, Parquet):
                 return None
             raise
-        check_fields(RawBatch(database, self._spec, blocks, input_format, guesses))
+        raw_batch = RawBatch(database, self._spec, blocks, input_format, guesses)
+        check_fields(raw_batch)
+        check_late_commas(raw_batch)
         mixed.check_documents(database, blocks)
         return store, count

@@ -20,6 +20,7 @@ from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
 from ..duckdb.text import commas
+from ..duckdb.types import DataType
 from ..plan import Input
 from ..read.conversion import Path, converted, is_nested, naming
 from ..read.empty_columns import with_nulls
@@ -49,10 +50,13 @@ class MixedColumns:
             column_type = parse_type(kind)
             for path in paths_to(column_type, 'string', (name,)):
                 if path not in guesses.mixed.documents:
-                    conditions[path] = any_member(f'c{position}', column_type, path[1:], _spells_nested_value)
+                    # Each mention of a wide struct slows down planning, so its members get the rougher test.
+                    is_member = len(path) > 1 and _is_searchable(column_type, path)
+                    test = _is_nested if is_member else _spells_nested_value
+                    conditions[path] = any_member(f'c{position}', column_type, path[1:], test)
             for path in paths_to(column_type, 'json', (name,)):
                 uses = guesses.uses(column_type, path)
-                if uses.as_text or uses.as_json:
+                if uses.may_need_text or uses.as_json:
                     conditions[path] = any_member(f'c{position}', column_type, path[1:], partial(_is_misread, uses))
         return {path: condition for path, condition in conditions.items() if path not in guesses.mixed.settled}
 
@@ -69,12 +73,8 @@ class MixedColumns:
 
         Each such string would be a suspect, so this searches the batch's bytes for an unquoted object or array instead.
         """
-        suspects = []
-        for path in sorted(self._guesses.mixed.documents - self._guesses.mixed.settled):
-            nested_value = re.compile(rf'"{re.escape(path[-1])}"\s*:\s*[{{\[]'.encode())
-            if any(map(nested_value.search, blocks)):
-                suspects.append(path)
-        self._check(database, blocks, suspects)
+        mixed = self._guesses.mixed
+        self._check(database, blocks, sorted(mixed.documents - mixed.settled))
 
     def _check(self, database: Database, blocks: Blocks, suspects: list[Path]) -> None:
         """Switches each confirmed suspect from text to JSON or back, by raising NarrowTypes, or else warns."""
@@ -100,17 +100,22 @@ class MixedColumns:
     def _may_become_json(self, path: Path, column_type: str, uses: Uses) -> bool:
         """Text becomes JSON only by a rebuild, and only if neither the query nor a reader relies on its type."""
         guesses = self._guesses
-        is_relied_on = uses.as_text or uses.as_json or uses.is_united or PATH_SEPARATOR.join(path) in guesses.kept_texts
+        is_relied_on = uses.may_need_text or uses.as_json or PATH_SEPARATOR.join(path) in guesses.kept_texts
         return guesses.can_rebuild and not is_relied_on and column_type not in guesses.tried.get(path[0], ())
 
     def _confirmed(self, database: Database, blocks: Blocks, suspects: list[Path]) -> Iterator[Path]:
         """The suspects that really have a value of the other kind. The rest have strings that hold JSON."""
         for path in suspects:
             column_type = parse_type(self._spec.columns[path[0]])
-            if type_at_path(column_type, path[1:]) == ('json',) or self._has_nested_value(database, blocks, path):
+            if type_at_path(column_type, path[1:]) == ('json',):
                 yield path
-            elif _SIMPLE_KEY.fullmatch(path[-1]) and not collections_around(column_type, path[1:]):
+                continue
+            if _is_searchable(column_type, path):
                 self._guesses.mixed.documents.add(path)
+                if not _has_nested_key(blocks, path[-1]):
+                    continue
+            if self._has_nested_value(database, blocks, path):
+                yield path
 
     def _has_nested_value(self, database: Database, blocks: Blocks, path: Path) -> bool:
         name = path[0]
@@ -128,8 +133,8 @@ class MixedColumns:
             if uses.as_text:
                 problem += ', so even numbers are compared alphabetically'
             remedy = 'declare the column as VARCHAR to confirm that, or as JSON'
-        elif uses.as_text:
-            problem = f'the column {name} is JSON, so its strings keep their quotes where the query uses them as text'
+        elif uses.may_need_text:
+            problem = f'the column {name} is JSON, so its strings keep their quotes, and its numbers sort as text'
             remedy = f"remove the quotes with {name}->>'$', or declare the column as JSON to keep them"
         else:
             problem = f'the column {name} is JSON, so the query finds no members in its strings that hold JSON'
@@ -161,15 +166,27 @@ def preferring_text(wider: Mapping[str, str], present: Mapping[str, str], guesse
     return columns
 
 
+def _is_searchable(column_type: DataType, path: Path) -> bool:
+    """Whether a key precedes each value at the path. The items of a list have none."""
+    return _SIMPLE_KEY.fullmatch(path[-1]) is not None and not collections_around(column_type, path[1:])
+
+
+def _has_nested_key(blocks: Blocks, key: str) -> bool:
+    """Whether an object or array follows this key anywhere in the batch."""
+    pattern = re.compile(rf'"{re.escape(key)}"\s*:\s*[{{\[]'.encode())
+    return any(map(pattern.search, blocks))
+
+
 def _is_nested(value: str) -> str:
-    return f"(prefix({value}, '{{') OR prefix({value}, '['))"
+    """The codes of `[` and `{` differ only in the bit 32."""
+    return f'((unicode({value}) | 32) = {ord("{")})'
 
 
 def _is_misread(uses: Uses, value: str) -> str:
     """A condition for a JSON value that the query would read differently as text."""
     if uses.only_as_text:
         return f'NOT {_is_nested(value)}'
-    if uses.as_text:
+    if uses.may_need_text:
         return f"""prefix({value}, '"')"""
     return f"""CASE WHEN prefix({value}, '"{{') OR prefix({value}, '"[') THEN json_valid({value}->>'$') END"""
 

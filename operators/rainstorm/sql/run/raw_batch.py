@@ -10,7 +10,7 @@ import json
 from contextlib import suppress
 from typing import Any
 
-from ...formats.data_types import parse_type
+from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import Database
 from ..duckdb.types import DataType
 from ..plan import Input
@@ -21,7 +21,7 @@ from ..read.given_types import given_member
 from ..read.inference import infer_columns
 from ..read.input_formats import CSV_OBJECTS, JSON_LINES, Blocks, Csv, Format
 from ..read.long_numbers import written_json
-from ..read.members import paths_to
+from ..read.members import paths_to, with_members
 from ..read.wider_types import is_number
 from .guesses import Guesses
 
@@ -78,9 +78,16 @@ class RawBatch:
         empty = [path for path, example in doubts.items() if not example]
         found = with_nulls(parse_type(types.get('v', 'json')), name, empty)
         if self.guesses.is_open and self.guesses.plain and not is_text:
-            paths = [path for path in paths_to(found, 'json', (name,)) if not self.guesses.uses(found, path).as_text]
+            paths = [path for path in paths_to(found, 'json', (name,)) if self._may_become_struct(found, path)]
             found = with_open_objects(found, paths, texts)
         return found, doubts
+
+    def _may_become_struct(self, column_type: DataType, path: tuple[str, ...]) -> bool:
+        uses = self.guesses.uses(column_type, path)
+        if not uses.may_need_text:
+            return True
+        with_struct = with_members(column_type, {path: ('struct', {'member': ('string',)})}, path[:1])
+        return not uses.as_text and self.guesses.accepts(path[0], format_type(with_struct))
 
     def first_comma_kind(self, name: str) -> str | None:
         """One of `COMMA_KINDS` if a numeric or empty column has its first decimal commas in this batch."""
@@ -91,11 +98,15 @@ class RawBatch:
         if are_usual is None or already_has_commas or not (is_empty or is_number(kind)):
             return None
 
+        values = self.comma_sample(name)
+        if not is_empty:  # one value stands for all the values of the earlier batches
+            values.insert(0, '0' if 'int' in kind[0] else '0.5')
+        return comma_kind(values, are_usual)
+
+    def comma_sample(self, name: str) -> list[str]:
+        """Some values of a column, beginning with those that have a comma or a point."""
         raw = self.format.read(self.database, self.blocks, {name: ('string',)})
         rows = f'FROM (SELECT {raw.values[0]} AS value FROM {raw.table}) WHERE value NOT IN ({MARKERS})'
         commas_first = "contains(value, ',') DESC, contains(value, '.') DESC"
         sample = f'SELECT value {rows} ORDER BY {commas_first} LIMIT {SAMPLED_VALUES}'
-        values = [value for (value,) in self.database.texts(sample)]
-        if not is_empty:  # one value stands for all the values of the earlier batches
-            values.insert(0, '0' if 'int' in kind[0] else '0.5')
-        return comma_kind(values, are_usual)
+        return [value for (value,) in self.database.texts(sample)]
