@@ -104,7 +104,8 @@ class Answering(StateFrames):
             self._overhead = self.watch.seconds + self._query_seconds()
             members['overheadMs'] = round(1000 * (self._overhead - reported))
         self.connection.write('results', b''.join(data), **members)
-        self._combination.answered(sum(map(len, data)))
+        size = sum(map(len, data))
+        self._combination.answered(size, result_bytes=size - members.get('state', 0))
         self._answered += records
         self._marks = context.texts = 0
         context.late.clear()

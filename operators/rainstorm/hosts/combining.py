@@ -10,6 +10,9 @@ if TYPE_CHECKING:
 
 # About the most output of one answer.
 OUTPUT_BYTES_MAX = 16 << 20
+# A database server is idle until an answer comes, so the first answers have only about so many bytes of results.
+# The limit then grows by half of each answer, which leaves the server work while the next one is computed.
+FIRST_SERVER_BYTES = 4 << 20
 # The most input of one answer.
 INPUT_BYTES_MAX = 28 << 20
 # Batches that have to be read record by record reach those limits slowly, so time has a limit too.
@@ -30,13 +33,14 @@ class Combination:
     small transactions together, and flushes with a later batch that gets an answer of its own.
     """
 
-    def __init__(self, is_allowed: bool, may_absorb: bool = False) -> None:
+    def __init__(self, is_allowed: bool, may_absorb: bool = False, feeds_server: bool = False) -> None:
         self.is_allowed = is_allowed
         self.may_absorb = may_absorb and not is_allowed
         self.records = 0
         self._bytes = 0
         self._since = 0.0
         self._bytes_max = 0  # the first answer shows how much the query enlarges its input
+        self._result_bytes_max = FIRST_SERVER_BYTES if feeds_server else OUTPUT_BYTES_MAX
 
     def accepts(self, head: dict[str, Any]) -> bool:
         return self.is_allowed and not any(map(head.get, _FLUSHED_ALONE))
@@ -61,8 +65,14 @@ class Combination:
         """The seconds to wait for another batch. Within a transaction, an answer would only log unflushed rows."""
         return BACKLOG_SECONDS if is_in_transaction or self._bytes >= BACKLOG_BYTES else 0
 
-    def answered(self, size: int) -> None:
-        """Start again after an answer of `size` bytes, which shows how much input the next one has room for."""
+    def answered(self, size: int, result_bytes: int) -> None:
+        """Start again after an answer, which shows how much input the next one has room for.
+
+        It had `size` bytes, of which `result_bytes` were results and the rest was state.
+        """
         if self._bytes:
-            self._bytes_max = min(INPUT_BYTES_MAX, OUTPUT_BYTES_MAX * self._bytes // max(size, 1))
+            by_output = OUTPUT_BYTES_MAX * self._bytes // max(size, 1)
+            by_results = self._result_bytes_max * self._bytes // max(result_bytes, 1)
+            self._bytes_max = min(INPUT_BYTES_MAX, by_output, by_results)
+            self._result_bytes_max += result_bytes // 2
         self.records = self._bytes = 0

@@ -151,6 +151,7 @@ class Worker(Answering):
         self._combination = Combination(
             is_allowed=bool(builder.queries) and not graph.user_steps(),
             may_absorb=bool(builder.queries) and _has_steps_only_after_queries(graph),
+            feeds_server=any('postgres' in feed.get('connectors', ()) for feed in head.get('sinks', {}).values()),
         )
         self.context.commits_parts = store.is_logged and bool(builder.queries)
         self._migration = Migration(self.runner)

@@ -90,6 +90,22 @@ class Pace(unittest.TestCase):
         commit()  # the first answer is never shared
         self.assertEqual(commit(), [4])
 
+    def test_answers_for_a_database_server_start_small_unless_they_hold_only_state(self):
+        def mebibytes_of_answers(feeds_server, has_results):
+            combination = combining.Combination(is_allowed=True, feeds_server=feeds_server)
+            sizes = []
+            for _ in range(8):
+                size = 1
+                while combination.add(1 << 20):
+                    size += 1
+                combination.answered(size << 20, result_bytes=size << 20 if has_results else 0)
+                sizes.append(size)
+            return sizes
+
+        self.assertEqual(mebibytes_of_answers(feeds_server=True, has_results=True), [1, 4, 5, 7, 9, 13, 16, 16])
+        self.assertEqual(mebibytes_of_answers(feeds_server=True, has_results=False), [1] + [16] * 7)
+        self.assertEqual(mebibytes_of_answers(feeds_server=False, has_results=True), [1] + [16] * 7)
+
     def test_the_host_waits_for_more_input_only_after_a_long_flush(self):
         def flush(view, flush=View.flush, **options):
             flush(view, **options)
