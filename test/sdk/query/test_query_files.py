@@ -293,6 +293,12 @@ class Rows(unittest.TestCase):
             check_row(retried_row(letter, ('id', 'amount')), is_quote_declared=False)
         check_row(retried_row(letter, ('id', 'amount', '2')), is_quote_declared=False)
 
+    @long
+    def test_a_short_row_is_reported(self):
+        rows, stderr = run('FROM FILE', 'a,b,c\n1,,3\n4,5\n6,7,8\n')
+        self.assertEqual(rows, [(1, None, 3), (4, 5, None), (6, 7, 8)])
+        self.assertIn('warning: a CSV row has no field for c,', stderr)
+
     def test_a_stray_quote_is_reported(self):
         rows, stderr = run('SELECT id FROM FILE', self.TITLES)
         self.assertEqual(rows, [(1,), (5,)])

@@ -1,4 +1,4 @@
-"""Finds CSV rows whose values may not be in their columns: those with a surplus field, or with a stray quote.
+"""Finds CSV rows whose values may not be in their columns: those with a surplus or missing field, or a stray quote.
 
 A file without quoting may have a value that begins with a quote. Everything up to the next quote then reads as one
 field, in which each line has as many delimiters as a whole row. With tabs that is no coincidence, and the row is
@@ -41,6 +41,9 @@ def check_row(row: Row, is_quote_declared: bool) -> None:
             'quote a value that contains the delimiter, or read a log with lines()'
         )
     fields = [field for field in row if isinstance(field, str)]
+    if len(fields) < len(row) and None in row:
+        missing = next(name for name, field in zip(row._names, row) if field is None)
+        warn('short row', f'a CSV row has no field for {missing}, so it gets null; see `rainstorm help "short row"`')
     if is_quote_declared or len(fields) < 2 or '\n' not in ''.join(fields):
         return
     for delimiter in '\t|;,':
