@@ -60,13 +60,17 @@ export function textColumnWarning(
   now: readonly OutputColumn[],
 ): JobWarning | null {
   const types = new Map(earlier.map(({ name, type }) => [name, type]));
+  const names: string[] = [];
+  const changes: string[] = [];
   for (const { name, type } of now) {
     const before = types.get(name) ?? 'null';
     if (before === 'null' || before === type || (type !== 'string' && type !== 'json')) continue;
-    const message = `the column '${name}' in ${url} is now ${type}, and stays ${before} in the earlier ${noun}s, which readers have to cast; for one type, run the job with --restart and another folder`;
-    return { topic: `text column ${url} ${name}`, message };
+    names.push(name);
+    changes.push(`'${name}' (${before} to ${type})`);
   }
-  return null;
+  if (names.length === 0) return null;
+  const message = `columns in ${url} have changed their type: ${changes.join(', ')}; the earlier ${noun}s keep the old one, so readers have to cast; for one type, declare it with --types, and load all input into another folder`;
+  return { topic: `text column ${url} ${names[0]}`, message };
 }
 
 export function widthOf(columns: readonly OutputColumn[]): number {

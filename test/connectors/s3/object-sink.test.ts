@@ -144,7 +144,7 @@ testUnless(
     const texts = results([7, 'int64'], [2.5, 'double'], ['free', 'string']);
     t.regex(
       String(await run(endpoint, ['text', '0'], texts)),
-      /^the column 'x' .* is now string[^,]*, and stays double/,
+      /changed their type: 'x' \(double to string\);/,
     );
     t.deepEqual(await run(endpoint, ['text', '1'], results(['2.50', 'string'])), []);
     const times = results(['2026-03-01', 'date'], ['2026-03-01T10:00:00', 'timestamp']);
