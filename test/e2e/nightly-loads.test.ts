@@ -1,8 +1,10 @@
 /** With `again=new-files`, a table gets each row once, and no failed row is forgotten. */
-import { existsSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
-import { Place } from './helpers/place.ts';
+import { until } from '../helpers/poll.ts';
+import { holdSources } from './helpers/held-sources.ts';
+import { Place, same } from './helpers/place.ts';
 
 const QUERY = "SELECT day, CAST(amount AS INTEGER) AS amount FROM 'in'";
 const PLAIN = ['run', 'load.sql', '--to', 'sqlite:shop.db/days'];
@@ -174,4 +176,57 @@ test.serial('a join is refused if it would skip all rows of one table @long', as
   place.write('load.sql', query("lookup('names.csv')"));
   t.notRegex(await place.done(t, NIGHTLY), /a join matches only/);
   t.deepEqual(days(place), ['Monday', 'Tuesday']);
+});
+
+test.serial('the load after a strict failure reads only the new files @long', async (t) => {
+  const place = new Place(t);
+  const strict = [...NIGHTLY, '--strict'];
+  place.write('load.sql', QUERY);
+  place.write('in/1.csv', 'day,amount\nmon,1\nbad,2,2\n');
+  t.is((await place.run(strict)).code, 1);
+  await checkRefused(t, place, [...strict, '--overwrite']);
+  t.is((await place.run(['dlq', 'retry', 'load'])).code, 1);
+  renameSync(place.path('in/1.csv'), place.path('1.csv'));
+  t.regex(await place.done(t, strict), /nothing new to load/);
+  renameSync(place.path('1.csv'), place.path('in/1.csv'));
+  place.write('in/2.csv', 'day,amount\ntue,2\n');
+  t.regex(await place.done(t, strict), /1 record failed in earlier runs/);
+  t.deepEqual(days(place), ['mon', 'tue']);
+});
+
+test.serial('a partly loaded file is neither skipped nor loaded again @long', async (t) => {
+  const place = new Place(t);
+  const sink = { file: 'ar/?roll.every=1s', format: 'json', again: 'new-files' };
+  const words = place.job({ sources: ['in'], stages: [same], sink, rate: 20 });
+  const refusal = /has read in\/1\.txt, and this run would add its rows/;
+  place.write('in/1.txt', 'mon\n'.repeat(150));
+  const release = holdSources(t, 5);
+  const running = place.start(words);
+  const archive = place.path('ar');
+  await until(() => existsSync(archive) && readdirSync(archive).length > 0, { what: 'a part' });
+  running.interrupt();
+  await running.ended;
+  release();
+  t.regex((await place.run([...words, '--restart', '--overwrite'])).stderr, refusal);
+  await place.done(t, ['stop', 'job', '--now']);
+  t.regex((await place.run(words)).stderr, refusal);
+
+  // The file is still known after a run without it.
+  renameSync(place.path('in/1.txt'), place.path('1.txt'));
+  place.write('in/2.txt', 'tue\n');
+  t.regex(await place.done(t, words), /previous run was not completed/);
+  renameSync(place.path('1.txt'), place.path('in/1.txt'));
+  t.regex((await place.run(words)).stderr, refusal);
+});
+
+test.serial('an archive gets each file once, and names all retyped columns @long', async (t) => {
+  const place = new Place(t);
+  const words = ['sql', "FROM 'in'", '--to', 'ar.parquet/?again=new-files', '--strict'];
+  place.write('in/1.csv', 'id,fare,tip\n1,4.5,1\n2,2,2,2\n');
+  t.is((await place.run(words)).code, 1);
+  place.write('in/2.csv', 'id,fare,tip\n3,free,none\n');
+  t.regex(await place.done(t, words), /'fare' \(double to string\), 'tip' \(int64 to string\)/);
+  t.regex((await place.run([...words, '--overwrite'])).stderr, /after emptying the folder/);
+  const { stdout } = await place.run(['sql', "SELECT id FROM 'ar.parquet/' ORDER BY id"]);
+  t.is(stdout, '{"id":1}\n{"id":3}\n');
 });

@@ -21,6 +21,8 @@ type Context = CheckContext<unknown, SinkSpec>;
 /** Jobs store this, so its members must stay compatible. */
 export interface EarlierParts {
   readonly columns?: readonly OutputColumn[];
+  /** The folder of an incremental load has parts, so no file may be loaded again. */
+  readonly hasRows?: true;
 }
 
 /** @throws CONNECTOR_FAILED unless the folder has no parts, the job has begun to write it, or the sink may add to it */
@@ -34,15 +36,20 @@ export async function checkEarlierParts(
     await refuseOtherRuns(context, store.noun, store.list(listing));
     return {};
   }
+  let found: EarlierParts = {};
   const latest = new Map<string, StoredFile>();
   for await (const file of store.list(listing)) {
     checkPartitions(context, file);
+    if (again === 'new-files') found = { hasRows: true };
     if (format !== 'parquet') break;
     noteLatest(latest, file);
   }
-  if (format !== 'parquet') return {};
+  if (format !== 'parquet') return found;
   const newestFirst = [...latest.values()].sort((a, b) => b.modifiedMs - a.modifiedMs);
-  return { columns: await earlierColumns(context, store.noun, newestFirst.slice(0, RUNS_READ)) };
+  return {
+    ...found,
+    columns: await earlierColumns(context, store.noun, newestFirst.slice(0, RUNS_READ)),
+  };
 }
 
 /** A job is checked again when it resumes or is edited. A part of its own shows that it has passed this check before. */

@@ -45,6 +45,8 @@ export interface SeenFile extends Content {
   readonly records?: number;
   /** `records` includes blank CSV rows and repeated headers */
   readonly withBlanks?: boolean;
+  /** A discarded run may have delivered some of its rows. No run skips such a file. */
+  readonly isInDoubt?: boolean;
 }
 
 /** How much of a file earlier runs have read. */

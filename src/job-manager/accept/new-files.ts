@@ -20,7 +20,7 @@ import { keepsRows } from '../runs/row-holders.ts';
 import { unsupported } from '../streams/connect-streams.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { inheritLetters } from './earlier-letters.ts';
-import { recordsFiles, seenBy } from './seen-by.ts';
+import { countsAsRead, loadedBy, seenBy } from './seen-by.ts';
 
 interface NewRun {
   readonly id: string;
@@ -75,16 +75,24 @@ export async function inheritHistory(
   }
 
   const previous = known.planOf(newest.job);
-  // The work of an incomplete run is given up, so its input is new again.
-  const previousRunCounts =
-    (await recordsFiles(fs, previous)) && (await known.isComplete(newest, previous));
-  const files = await seenBy(fs, previous, previousRunCounts ? newest.state : null);
+  const loaded = await loadedBy(fs, known, previous);
+  const files = await seenBy(fs, previous, loaded);
   if (isIncremental || files.length > 0) await storeSeen(fs, id, files);
-  const letters = await inheritLetters(fs, id, { previous, withOwn: previousRunCounts });
+  const letters = await inheritLetters(fs, id, { previous, withOwn: countsAsRead(loaded) });
   if (!isIncremental) return { seen: null, warnings: [] };
-  const records = letters === 1 ? '1 record' : `${letters} records`;
-  const warning = `warning: ${records} failed in earlier runs and will not be read again; see \`rainstorm dlq ls ${spec.name} --earlier\``;
-  return { seen: new SeenFiles(files), warnings: letters === 0 ? [] : [warning] };
+
+  const warnings: string[] = [];
+  if (newest.state === 'failed' && countsAsRead(loaded))
+    warnings.push(
+      'warning: the previous run failed after it had delivered its results, so its files count as read',
+    );
+  if (letters > 0) {
+    const records = letters === 1 ? '1 record' : `${letters} records`;
+    warnings.push(
+      `warning: ${records} failed in earlier runs and will not be read again; see \`rainstorm dlq ls ${spec.name} --earlier\``,
+    );
+  }
+  return { seen: new SeenFiles(files.filter((file) => !file.isInDoubt)), warnings };
 }
 
 /**

@@ -10,6 +10,7 @@
 import type { Fault } from '../../core/index.ts';
 import type { JobPlan, JobSink, JobSpec, RebuiltJob } from '../../job/index.ts';
 import type { JobView } from '../../leader/index.ts';
+import type { Loaded } from '../accept/seen-by.ts';
 import type { OpenedJob } from '../resolve/resolve-job.ts';
 import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { Rival } from '../runs/known-jobs.ts';
@@ -150,6 +151,8 @@ export interface PreviousRun {
   readonly gone: string | null;
   /** For each sink of the new job, the sink of this run that wrote results to the same place, if any. */
   readonly sinks: readonly (JobSink | null)[];
+  /** How much of its input stays in its outputs. Null unless it was an incremental load. */
+  readonly loaded: Loaded | null;
   /** A file that the new job would read again despite `again: new-files`, and send to a URL. */
   readonly reloaded: string | null;
 }

@@ -6,7 +6,8 @@
  *    replaces it.
  * 2. A run that reads the same input again and appends adds the same results again. Nothing can be taken back from a
  *    URL, so `--restart` alone does not start such a run there.
- * 3. `again: new-files` never adds a file to a table twice. A run that has no record of a loaded file is refused.
+ * 3. `again: new-files` never adds a file to a table or an archive twice. A run is refused if it would read a file that
+ *    is loaded, or that a discarded run may have loaded in part.
  * 4. Without a previous run, the rows of a table may be another job's or those of a lost history, so that only warns.
  */
 import { type Fault, fault } from '../../core/index.ts';
@@ -20,6 +21,7 @@ import {
   type SinkSpec,
   sinkSpecs,
 } from '../../job/index.ts';
+import { hadOnlyFailed } from '../../leader/index.ts';
 import { isListener } from '../runs/consumed-input.ts';
 import { findingsOf, isAppendedTo, isReloadable } from '../runs/row-holders.ts';
 import type { Permissions } from './command.ts';
@@ -53,10 +55,14 @@ export function judgePreviousRun(
     if (reloaded !== null && isAddedTo) {
       // `again: new-files` never adds a file to a table twice (3).
       if (findingsOf(sink).hasRows) {
-        verdict.obstacles.push(refusedReload(spec, reloaded, file));
+        verdict.obstacles.push(refusedReload(spec, previous, { file: reloaded, url: file }));
         continue;
       }
       if (!namesTable(file)) verdict.warnings.push(warningOfReload(reloaded, sink));
+    } else if (isAddedTo && previous.loaded === 'unknown' && role.rebuilt === null) {
+      verdict.warnings.push(
+        `warning: the previous run was not completed, and the results that it has sent stay in ${file}`,
+      );
     }
 
     const before = previous.sinks[index];
@@ -75,8 +81,7 @@ export function judgePreviousRun(
     } else if (appends && reread !== null) {
       // Results at a URL cannot be taken back, so `--restart` alone must not repeat them (2).
       const hasConsent = overwrite || before.sink.again !== sink.again;
-      if (wasInterrupted && !hasConsent)
-        verdict.obstacles.push(fault('RESTART_SENDS_AGAIN', { name: spec.name, url: file }));
+      if (wasInterrupted && !hasConsent) verdict.obstacles.push(refusedRestart(previous, file));
       verdict.warnings.push(warningOfDuplicates(reread, sink));
     }
   }
@@ -113,10 +118,28 @@ function warningsWithoutHistory(spec: JobSpec): string[] {
   return warnings;
 }
 
-function refusedReload(spec: JobSpec, file: string, url: string): Fault {
-  const option = isReloadable(spec)
+function canResume(previous: PreviousRun): boolean {
+  const { view } = previous;
+  return !hasEnded(previous) && view.state !== 'cancelled' && !hadOnlyFailed(view);
+}
+
+function refusedRestart(previous: PreviousRun, url: string): Fault {
+  const { name } = previous.view;
+  if (canResume(previous)) return fault('RESTART_SENDS_AGAIN', { name, url });
+  const problem = `the last run of ${name} failed after it had sent results to ${url}, and they stay there; pass --overwrite if the input is new, or to send them a second time`;
+  return fault('USAGE', { problem });
+}
+
+function refusedReload(
+  spec: JobSpec,
+  previous: PreviousRun,
+  { file, url }: { readonly file: string; readonly url: string },
+): Fault {
+  let option = isReloadable(spec)
     ? '--replace-rows once, which first deletes the rows of the table, and keep again=new-files'
-    : '--overwrite after emptying the table';
+    : `--overwrite after emptying the ${namesTable(url) ? 'table' : 'folder'}`;
+  if (canResume(previous))
+    option += '; to resume the unfinished run instead, repeat its command without --restart';
   return fault('FILE_LOADED_TWICE', { name: spec.name, file, url, option });
 }
 
@@ -124,6 +147,10 @@ function refusedReload(spec: JobSpec, file: string, url: string): Fault {
 function rereadSource(previous: PreviousRun, spec: JobSpec, restart: boolean): string | null {
   const { view, plan } = previous;
   if (readsNewFiles(spec) && hasEnded(previous)) return null;
+  if (readsNewFiles(spec) && previous.loaded !== null) {
+    const repeatsDeliveredFile = previous.loaded === 'unknown' && previous.reloaded !== null;
+    if (!repeatsDeliveredFile) return null;
+  }
   // After a finished run, `again: append` is the user's statement that the files have new content.
   const reread = plan.spec.sources.filter(
     ({ follow }) => view.state !== 'finished' || restart || follow,

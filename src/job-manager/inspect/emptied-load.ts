@@ -6,7 +6,7 @@ import { isEmptyLocalSet } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { JobSpec } from '../../job/index.ts';
 import { skipsSeenFiles } from '../accept/new-files.ts';
-import { recordsFiles } from '../accept/seen-by.ts';
+import { countsAsRead, loadedBy } from '../accept/seen-by.ts';
 import { resetsHistory } from '../decide/command.ts';
 import type { IdlePlan } from '../decide/plan.ts';
 import { openJob } from '../resolve/resolve-job.ts';
@@ -25,8 +25,7 @@ export async function findEmptiedLoad(
   const newest = known.named(definition.name).at(0);
   if (newest === undefined || !isSameJob(newest, definition)) return null;
   const previous = known.planOf(newest.job);
-  if (!(await recordsFiles(fs, previous))) return null;
-  if (!(await known.isComplete(newest, previous))) return null;
+  if (!countsAsRead(await loadedBy(fs, known, previous))) return null;
   const emptied = await emptiedSources(previous.spec, fs);
   if (emptied === null) return null;
 

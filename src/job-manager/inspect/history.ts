@@ -13,6 +13,7 @@ import {
   sinksOf,
   urlScheme,
 } from '../../job/index.ts';
+import { loadedBy } from '../accept/seen-by.ts';
 import type { EarlierLoad, History, PreviousRun } from '../decide/facts.ts';
 import { deliveredUrls } from '../resolve/external-systems.ts';
 import { outputLength } from '../results/markers.ts';
@@ -56,8 +57,16 @@ async function previousRun({ fs, known }: InspectOptions, job: Job): Promise<Pre
   // A version and a restored job continue the input, so nothing of it is lost to them.
   const startsOver = job.spec.replaces === undefined && job.spec.savepoint === undefined;
   const hasUrls = sinksOf(job).some(({ sink }) => sink.connector !== undefined);
-  const reloaded = hasUrls ? await reloadedFile(fs, job, { view, plan, sinks }) : null;
-  return { view, plan, sinks, reloaded, gone: startsOver ? await goneInput(fs, plan) : null };
+  const loaded = await loadedBy(fs, known, plan);
+  const reloaded = hasUrls ? await reloadedFile(fs, job, { view, plan, sinks, loaded }) : null;
+  return {
+    view,
+    plan,
+    sinks,
+    loaded,
+    reloaded,
+    gone: startsOver ? await goneInput(fs, plan) : null,
+  };
 }
 
 /** The jobs that have read the same input as `job`, and added rows to a table to which it would add too. */

@@ -2,7 +2,7 @@
 import { lookAt, readInputList, readSeen, SeenFiles } from '../../connectors/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import { inputsFileName, type JobPlan, readsNewFiles } from '../../job/index.ts';
-import { recordsFiles, seenBy } from '../accept/seen-by.ts';
+import { seenBy } from '../accept/seen-by.ts';
 import type { PreviousRun } from '../decide/facts.ts';
 import { consumedInput, positionOf } from '../runs/consumed-input.ts';
 import { hasUnusedOverwrite } from '../runs/rebuild.ts';
@@ -12,15 +12,18 @@ type Job = Pick<JobPlan, 'id' | 'spec'>;
 export async function reloadedFile(
   fs: FileSystem,
   job: Job,
-  { view, plan, sinks }: Pick<PreviousRun, 'view' | 'plan' | 'sinks'>,
+  { view, plan, sinks, loaded }: Pick<PreviousRun, 'view' | 'loaded' | 'plan' | 'sinks'>,
 ): Promise<string | null> {
   const { spec } = job;
   if (!readsNewFiles(spec)) return null;
   const hasEnded = view.state === 'finished' || view.state === 'stopped';
-  const hasHistory = (await readSeen(fs, job.id)).length > 0;
-  const isRecorded = await recordsFiles(fs, plan);
-  const counted = hasEnded && isRecorded ? view.state : null;
-  const forgotten = hasHistory ? [] : await seenBy(fs, plan, counted);
+  const history = await readSeen(fs, job.id);
+  const hasHistory = history.length > 0;
+  const isRecorded = loaded !== null;
+  // These files may have rows in the outputs, and yet the new run does not skip them.
+  const forgotten = hasHistory
+    ? history.filter((file) => file.isInDoubt)
+    : await seenBy(fs, plan, loaded);
   // A reload that has failed has reset the history, but has left the old rows.
   const isUnrecorded = isRecorded
     ? !hasEnded && (await hasUnusedOverwrite(fs, plan))

@@ -8,7 +8,7 @@
 import { boundReader, boundSink, type ConnectorHost, release } from '../../connectors/index.ts';
 import { type Clock, processEnvironment, silentLog } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobPlan, leftFileName, sinksOf } from '../../job/index.ts';
+import { type JobPlan, type JobSink, leftFileName, sinksOf } from '../../job/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import type { JobOperators } from '../package/operators.ts';
 import { readLeft } from '../results/left-results.ts';
@@ -34,11 +34,17 @@ export async function deliveredUrls(fs: FileSystem, job: Job | null): Promise<st
   if (job === null) return [];
   const earlier = ((await readLeft(fs, job.id)) ?? []).filter(({ state }) => state === DELIVERED);
   const urls = earlier.map(({ destination }) => destination);
-  for (const output of sinksOf(job).filter(({ sink }) => sink.connector !== undefined)) {
-    const { results, rejected, skipped, pending } = await readDelivery(fs, output);
-    if (pending !== null || results > rejected - skipped.length) urls.push(output.sink.file);
+  for (const output of sinksOf(job)) {
+    if (await hasDelivered(fs, output)) urls.push(output.sink.file);
   }
   return [...new Set(urls)];
+}
+
+/** Whether the job itself may have delivered results to this sink. False for an output file. */
+export async function hasDelivered(fs: FileSystem, output: JobSink): Promise<boolean> {
+  if (output.sink.connector === undefined) return false;
+  const { results, rejected, skipped, pending } = await readDelivery(fs, output);
+  return pending !== null || results > rejected - skipped.length;
 }
 
 /** Passes `deliveredUrls` on to the new job `id`, since its predecessor is about to be forgotten. */
