@@ -310,7 +310,8 @@ class PlantedBugs(unittest.TestCase):
 
     def test_emitting_rows_before_the_watermark(self):
         due = ordered_windows._Window._due
-        self.assert_found(LAG, ordered_windows._Window, '_due', lambda own, key: own._limits.clear() or due(own, key))
+        patch = ordered_windows._Window, '_due', lambda own, key: own._due_floors.clear() or due(own, key)
+        self.assert_found(LAG, *patch)
 
     def test_forgetting_the_keys(self):
         self.assert_found(FIRST_IN_TIME[0], histories.History, '_near', lambda _, stored: f'{stored} AND false')

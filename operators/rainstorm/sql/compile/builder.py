@@ -142,6 +142,10 @@ class Builder:
         If the cost of a change depends on the state, `grows` completes the phrase "cost grows with".
         """
         self.operators.append(Operator(name, self.with_growth(rule, grows), tuple(key), state))
+        self.begin_operator()
+
+    def begin_operator(self) -> None:
+        """Begins an operator whose description depends on its stores. The caller appends it to `operators` later."""
         self.notes.add_operator()
         self._store_keys = {}
 

@@ -1,34 +1,45 @@
-"""The rules for window functions that only look back in time, so that each result is emitted once and never changes.
+"""Compiles window functions that only look back in time, so that each result is emitted once and never changes.
 
-In `lag(v) OVER (ORDER BY ts)`, a row's result is final once the watermark has passed it. The row is then *due*: it
-sorts before all rows that are still to come. The input must have no deletes, and one of two orders:
+Rows arrive out of order, and results are computed in rounds, called *flushes*. Each row waits in a *store*, a table of
+the query's state, until it is *due*: no row that sorts before it can still come. For `lag(v) OVER (ORDER BY ts)`:
 
-    event time    due = the rows of all(W) with passed(ts, now) and not passed(ts, before)
-    arrival       due = new(W)
+    flush   ts of new rows   watermark   due      waiting   history
+    1       3, 1, 7          5           1, 3     7         3
+    2       6, 9             8           6, 7     9         7
 
-Each row waits in the store W until it is due, so the input need not be sorted. `histories.py` keeps what later rows
-need, in a store H. ../README.md defines the rest of the notation.
+The *history* is what later rows need of the emitted ones, here only the last (`histories.py`). Each flush runs:
+
+    SELECT *, lag(v) OVER (ORDER BY ts) FROM (history UNION ALL due rows) QUALIFY the row is due
+
+The *floor* of a column is the lowest value that later rows can have in it: the watermark for ts, and its hour for
+date_trunc('hour', ts). Any column with a floor can serve as the time.
+
+*Deduplication*, `row_number() OVER (PARTITION BY k) = 1`, also works without a time. Each row is then due on arrival.
+
+In the generated SQL, columns are called c0, c1, ... by position, and the weight `w` is 1 for an inserted row.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from ..duckdb.functions import ORDER_SENSITIVE
-from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, columns_in
+from ..duckdb.syntax import Syntax, Tree, arguments, column_index, columns_in
 from ..duckdb.text import columns, commas
-from ..plan import TIME
+from ..plan import TIME, Operator
 from .builder import Builder
-from .event_time import BEFORE, NOW, Floor, column_floor, floor_of
+from .event_time import BEFORE, NOW, floor_of
 from .frames import looks_only_back, reach_in_time
 from .histories import History
 from .partitioning import KeyedOperator
-from .relation import Relation, Term, plain_column, smallest_keys
+from .relation import Relation, Term, smallest_keys
 from .running import Running, running
-from .ties import shows_ties, with_tiebreakers
-from .window_functions import shared_partitions, winning_rows
+from .window_functions import winning_rows
+from .window_layout import WindowLayout
+
+# The `dead` condition of a store whose rows can all be dropped after their flush.
+_ALL_ROWS = 'true'
 
 
 def ordered_window(
@@ -37,31 +48,21 @@ def ordered_window(
     """The relation with a further column for each call, or None if a result could change after it was emitted.
 
     The columns `ties` order the rows that the calls leave tied. `condition` is a later filter on the results.
-
-        new(out) = the due rows of window(what is kept of earlier rows + due)
-
-    `SELECT k, lag(v) OVER (PARTITION BY k ORDER BY ts) FROM e` generates:
-
-        result += SELECT k, lag(v) OVER (PARTITION BY k ORDER BY ts, number)
-                  FROM (old(H)[due] UNION ALL due)
-                  QUALIFY the row is due
-
-    The order of arrival counts only for `row_number() = 1`, and only for rows that no operator has held back.
     """
-    syntax = builder.syntax
-    if not (builder.allows_final_rows and relation.append_only) or relation.is_static:
+    if not builder.allows_final_rows:
         return None
-    is_first = _keeps_only_first_rows(builder, calls, condition, relation.width)
-    time = _event_time(syntax, relation, calls)
-    if time is None:
-        is_by_arrival = is_first and bool(ties) and not _sort_keys(syntax, calls[0])
-        if not is_by_arrival:
-            return None
-        # A row that was held back could have arrived before one that has been emitted.
-        if not all(_is_prompt(builder, term.causes) for term in relation.terms):
-            return None
+    # A delete would change emitted results. A static input is complete from the start, so it need not wait.
+    if not relation.append_only or relation.is_static:
+        return None
+    deduplicates = _is_deduplication(builder, calls, condition, relation.width)
+    time = _event_time(builder.syntax, relation, calls)
+    if time is None and not (deduplicates and _is_in_arrival_order(builder, relation, calls[0], ties)):
+        return None
     builder.has_final_rows = True
-    return _Window(builder, relation, calls, ties, time, is_first).output()
+    layout = WindowLayout(builder, relation, calls, ties, time)
+    labels = [builder.label(relation, call) for call in calls]
+    output = _Window(builder, layout, deduplicates).build(labels)
+    return output.pick([*range(relation.width), *layout.calls])
 
 
 def first_of_each_key(
@@ -77,24 +78,35 @@ def first_of_each_key(
     return output and output.pick(range(relation.width))
 
 
-def _keeps_only_first_rows(builder: Builder, calls: list[Tree], condition: Tree | None, width: int) -> bool:
-    """Whether this is deduplication: `row_number() OVER (PARTITION BY ...) = 1`."""
+def _is_deduplication(builder: Builder, calls: list[Tree], condition: Tree | None, width: int) -> bool:
+    """Whether the calls and the condition amount to `row_number() OVER (PARTITION BY ...) = 1`."""
     if calls[0]['function_name'] != 'row_number':
         return False
     _, is_first = winning_rows(builder, calls, condition, width)
     return is_first and bool(calls[0]['partitions'])
 
 
-def _is_prompt(builder: Builder, causes: Collection[str]) -> bool:
-    """Whether rows with these causes come in the flush after the arrival of their input, as after a lookup."""
-    emptied_by_each_flush = {store.name for store in builder.stores if store.dead == 'true'}
+def _is_in_arrival_order(builder: Builder, relation: Relation, call: Tree, ties: list[int]) -> bool:
+    """Whether a call sorts only by the tiebreakers, which number the rows as they arrive, and gets them in order."""
+    if not ties or _sort_keys(builder.syntax, call):
+        return False
+    # A row that an earlier operator held back could have arrived before one that has been emitted.
+    return all(_holds_no_rows_back(builder, term.causes) for term in relation.terms)
+
+
+def _holds_no_rows_back(builder: Builder, causes: Collection[str]) -> bool:
+    """Whether all stores between the input and a query pass their rows on within one flush, as those of a lookup do.
+
+    `causes` names what makes the query run: the stores whose new rows it reads, or an event such as a new watermark.
+    """
+    emptied_by_each_flush = {store.name for store in builder.stores if store.dead == _ALL_ROWS}
     if not emptied_by_each_flush.issuperset(causes):
         return False
     upstream_causes: set[str] = set()
     for statement in builder.statements:
         if statement.store in causes:
             upstream_causes.update(statement.causes)
-    return not upstream_causes or _is_prompt(builder, upstream_causes)
+    return not upstream_causes or _holds_no_rows_back(builder, upstream_causes)
 
 
 def _sort_keys(syntax: Syntax, call: Tree) -> list[Tree]:
@@ -105,7 +117,7 @@ def _sort_keys(syntax: Syntax, call: Tree) -> list[Tree]:
 
 
 def _event_time(syntax: Syntax, relation: Relation, calls: list[Tree]) -> Tree | None:
-    """An expression with a floor, such that the rows below its floor come first for every call."""
+    """The time by which all calls sort first. None if they share none, or if a call needs rows that come later."""
     leading = {}
     for call in calls:
         keys = _sort_keys(syntax, call)
@@ -113,7 +125,7 @@ def _event_time(syntax: Syntax, relation: Relation, calls: list[Tree]) -> Tree |
             return None
         leading[syntax.text(keys[0]['expression'])] = keys[0]['expression']
     times = list(leading.values())
-    # The calls may sort by a column and by one rising function of it, which then decides when a row is due.
+    # Calls may mix ts with one function of it, such as its hour. Rows then wait for the function, which is coarser.
     computed = [expression for expression in times if column_index(expression) is None]
     if len(columns_in(times)) != 1 or len(computed) > 1:
         return None
@@ -122,110 +134,141 @@ def _event_time(syntax: Syntax, relation: Relation, calls: list[Tree]) -> Tree |
 
 
 class _Window:
-    """Builds the operator. Its queries have these columns, in this order:
+    """Adds the stores and the queries of one operator to the plan."""
 
-    - the input's columns, and then any computed partition keys and time (`_stored`);
-    - the result of each call (`_calls`);
-    - a number that is unique among the due rows (`_place`).
-
-    `time` is None for the order of arrival. `is_first` means that only the first row of each key is wanted.
-    """
-
-    def __init__(
-        self,
-        builder: Builder,
-        relation: Relation,
-        calls: list[Tree],
-        ties: list[int],
-        time: Tree | None,
-        is_first: bool,
-    ) -> None:
+    def __init__(self, builder: Builder, layout: WindowLayout, deduplicates: bool) -> None:
         self._builder = builder
-        self._relation = relation
-        self._is_first = is_first
+        self._layout = layout
+        self._deduplicates = deduplicates
+        self._due_floors = layout.due_floors()
+        self._output_floors = layout.output_floors()
 
-        needed = [column(n) for n in range(relation.width)]
-        for call in calls:
-            needed += call['partitions']
-        if time is not None:
-            needed.append(time)
-        expressions = {builder.syntax.text(expression): expression for expression in needed}
-        self._stored = builder.project(relation, list(expressions.values()))
-        self._indexes = {text: index for index, text in enumerate(expressions)}
-
-        self._time = None if time is None else self._index_of(time)
-        self._place = self._stored.width + len(calls)
-        self._labels = [builder.label(relation, call) for call in calls]
-        self._ties = [*ties, self._place] if any(map(shows_ties, calls)) else []
-        self._calls: dict[int, Tree] = {}  # by the column that has its result
-        for index, call in enumerate(calls, self._stored.width):
-            self._calls[index] = with_tiebreakers(self._over_stored_columns(call), self._ties)
-        shared = shared_partitions(builder.syntax, calls)
-        self._key = list(dict.fromkeys(map(self._index_of, shared)))
-
-        # A row is due once one of these columns is below its floor.
-        limiting = [] if self._time is None else [self._time, *self._key]
-        self._limits = {n: self._stored.floors[n] for n in limiting if n in self._stored.floors}
-        self._floors = self._stored.floors if time is None else {**self._floors_with(time), **self._limits}
-
-    def _index_of(self, expression: Tree) -> int:
-        return self._indexes[self._builder.syntax.text(expression)]
-
-    def _over_stored_columns(self, call: Tree) -> Tree:
-        """The call, reading its keys and its time from their columns instead of computing them."""
-
-        def as_column(expression: Tree) -> Tree:
-            index = self._indexes.get(self._builder.syntax.text(expression))
-            return expression if index is None else column(index)
-
-        partitions = [as_column(partition) for partition in call['partitions']]
-        orders = [{**order, 'expression': as_column(order['expression'])} for order in call['orders']]
-        return {**call, 'partitions': partitions, 'orders': orders}
-
-    def _floors_with(self, time: Tree) -> dict[int, Floor]:
-        """The floors of the output. A waiting row may be below those of the input, unless they follow from its time."""
-        assert self._time is not None
-        stored = self._stored
-        floors = {n: floor for n, floor in stored.floors.items() if _is_function_of(stored, n, self._time)}
-        if bound := column_floor(self._builder.syntax, time, stored.floors[self._time]):
-            source, source_floor = bound  # the column from which the time is computed
-            floors.setdefault(source, source_floor.lowered_to(stored.floors[source]))
-        return floors
-
-    def output(self) -> Relation:
+    def build(self, call_labels: Sequence[str]) -> Relation:
+        """Returns the emitted rows: the stored columns, followed by the result of each call."""
         builder = self._builder
-        stored = self._stored
-        key = [f'c{n}' for n in self._key]
-        name = 'deduplication' if self._is_first else 'window'
-        shown = [stored.labels[n] for n in self._key]
+        layout = self._layout
+        stored = layout.stored
+        key = [f'c{n}' for n in layout.key]
+        builder.needs_order |= layout.time is None or any(map(_follows_input_order, layout.calls.values()))
 
-        # An operator is described before its stores, but its rule and state are known only after them.
-        builder.describe(name, '', shown, '')
-        builder.needs_order |= self._time is None or any(map(_follows_input_order, self._calls.values()))
-        waiting, due = self._due(key)
-        rows, histories = self._with_calls(due)
-        state = 'bounded' if all(history.is_bounded for history in histories) else 'unbounded'
-        rule = builder.with_growth(self._rule(histories), _growth(histories))
-        builder.operators[-1] = replace(builder.operators[-1], rule=rule, state=state)
+        builder.begin_operator()
+        waiting_store, due = self._due(key)
+        results, histories = self._with_calls(due)
+        description = self._description(histories)
+        builder.operators.append(description)
 
-        sorted_by = self._ties if self._time is None else [self._time, *self._ties]
-        order = commas(f'c{n}' for n in sorted_by)
-        query = f'SELECT {commas(columns(self._place), "1::BIGINT AS w")} FROM ({rows}) ORDER BY {order}'
-        term = Term(query, due.terms[0].causes, is_costly=True)
-        output = Relation((term,), (*stored.labels, *self._labels), append_only=True, floors=self._floors)
+        term = Term(self._sorted_inserts(results), due.terms[0].causes, is_costly=True)
+        output = Relation((term,), (*stored.labels, *call_labels), append_only=True, floors=self._output_floors)
 
-        slots = {waiting: key}
+        # Parallel tasks divide the state by key, so they must know where each store has it.
+        key_by_store = {waiting_store: key}
         for history in histories:
-            slots.update(history.slots)
-        operator = KeyedOperator(name, shown, [(stored, key)], slots)
-        output = builder.partitioner.add(operator, output, [frozenset({n}) for n in self._key])
-        output = replace(output, keys=self._keys(), not_null=stored.not_null)
-        return output.pick([*range(self._relation.width), *self._calls])
+            key_by_store.update(history.slots)
+        operator = KeyedOperator(description.name, description.key, [(stored, key)], key_by_store)
+        output = builder.partitioner.add(operator, output, [frozenset({n}) for n in layout.key])
+        return replace(output, keys=self._unique_keys(), not_null=stored.not_null)
 
-    def _rule(self, histories: Sequence[History]) -> str:
-        if self._time is None:
+    def _due(self, key: list[str]) -> tuple[str, Relation]:
+        """Adds the store of waiting rows. Returns its name, and the rows that become due in a flush:
+
+        FROM waiting WHERE ts < this flush's watermark AND NOT ts < the previous flush's watermark
+        """
+        stored = self._layout.stored
+        was_emitted = self._is_due(BEFORE) if self._due_floors else _ALL_ROWS
+        waiting = self._builder.store(stored, key, dead=was_emitted, is_hashed=False)
+        self._builder.notes.stores[waiting.name].title = 'waiting rows'
+        if self._due_floors:
+            term = Term(f'{waiting.all} WHERE {self._is_due(NOW)} AND NOT {was_emitted}', causes=frozenset({TIME}))
+        else:  # without a time, all new rows are due
+            (term,) = waiting.changes()
+        return waiting.name, Relation((term,), stored.labels, append_only=True, floors=self._output_floors)
+
+    def _is_due(self, flush: str) -> str:
+        """A condition such as `ts < watermark`, for this flush (`NOW`) or the previous one (`BEFORE`)."""
+        conditions = [floor.exceeds(f'c{n}', flush) for n, floor in self._due_floors.items()]
+        return f'({" OR ".join(conditions)})'
+
+    def _with_calls(self, due: Relation) -> tuple[str, list[History]]:
+        """A query for the due rows with the results of all calls, and a history for each distinct PARTITION BY."""
+        layout = self._layout
+        calls_by_partition: dict[tuple[int, ...], dict[int, Tree]] = {}
+        for position, call in layout.calls.items():
+            partition = tuple(columns_in(call['partitions']))
+            calls_by_partition.setdefault(partition, {})[position] = call
+        # Only due rows have a serial number, which tells them apart from those of a history.
+        rows = f'SELECT {commas(due.columns)}, row_number() OVER () AS c{layout.serial} FROM ({due.terms[0].query})'
+        histories = []
+        for partition, calls in calls_by_partition.items():
+            history = History(self._builder, due, partition, layout.key)
+            rows = self._with_history(rows, history, calls)
+            histories.append(history)
+        return rows, histories
+
+    def _with_history(self, rows: str, history: History, calls: Mapping[int, Tree]) -> str:
+        """Adds the results of `calls` to the query `rows`. Each kind of call needs another store in the history:
+
+        deduplication                          the keys that have been seen
+        sum(v) OVER (... RANGE 5 PRECEDING)    earlier rows, until the watermark leaves them out of range
+        lag(v) OVER (...)                      earlier rows, until later rows take their place
+        sum(v) OVER (ORDER BY ts)              a running total
+        """
+        if self._deduplicates:
+            ((position, call),) = calls.items()
+            return history.with_only_first_rows(rows, position, call)
+        totals = self._running_totals(calls, rows)
+        by_range = {n: call for n, call in calls.items() if reach_in_time(call)}
+        by_rows = {n: call for n, call in calls.items() if n not in by_range and n not in totals}
+        if by_range:
+            rows = history.with_earlier_rows(rows, by_range, self._layout.serial)
+        if by_rows:
+            rows = history.with_earlier_rows(rows, by_rows, self._layout.serial)
+        if totals:
+            assert self._layout.time is not None  # only deduplication works without a time
+            rows = history.with_totals(rows, totals, self._layout.time)
+        return rows
+
+    def _running_totals(self, calls: Mapping[int, Tree], rows: str) -> dict[int, tuple[Running, str]]:
+        """The calls that can be computed from running totals, each with the type of its result."""
+        syntax = self._builder.syntax
+        found = {}
+        for position, call in calls.items():
+            selected = commas(map(syntax.text, [call, *arguments(call)]))
+            result_type, *argument_types = self._builder.types_of(f'SELECT {selected} FROM ({rows})')
+            if totals := running(syntax, call, argument_types):
+                found[position] = totals, result_type
+        return found
+
+    def _sorted_inserts(self, results: str) -> str:
+        """`SELECT all but the serial number, 1 AS w FROM results ORDER BY ts, tiebreakers`"""
+        layout = self._layout
+        sorted_by = layout.tiebreakers if layout.time is None else [layout.time, *layout.tiebreakers]
+        order = commas(f'c{n}' for n in sorted_by)
+        return f'SELECT {commas(columns(layout.serial), "1::BIGINT AS w")} FROM ({results}) ORDER BY {order}'
+
+    def _unique_keys(self) -> tuple[frozenset[int], ...]:
+        """The sets of columns that identify an output row: those of the input, and a partition with its row number."""
+        keys = list(self._layout.stored.keys)
+        for position, call in self._layout.calls.items():
+            if call['function_name'] == 'row_number':
+                key = columns_in(call['partitions'])
+                if not self._deduplicates:  # otherwise the number is always 1
+                    key.append(position)
+                keys.append(frozenset(key))
+        return smallest_keys(keys)
+
+    def _description(self, histories: Sequence[History]) -> Operator:
+        """What `rainstorm plan` prints for the operator."""
+        return Operator(
+            name='deduplication' if self._deduplicates else 'window',
+            rule=self._builder.with_growth(self._summary(histories), _growth(histories)),
+            key=tuple(self._layout.stored.labels[n] for n in self._layout.key),
+            state='bounded' if all(history.is_bounded for history in histories) else 'unbounded',
+        )
+
+    def _summary(self, histories: Sequence[History]) -> str:
+        if self._layout.time is None:
             return 'emits the first row of each key, and keeps the keys'
-        if self._is_first:
+        if self._deduplicates:
             return 'emits the first row of each key when the watermark has passed it, and keeps the keys'
         if any(history.keeps_all for history in histories):
             kept = 'all rows'
@@ -235,102 +278,18 @@ class _Window:
             kept = 'what later rows need'
         return f'emits each row once, when the watermark has passed it, and keeps {kept}'
 
-    def _due(self, key: list[str]) -> tuple[str, Relation]:
-        """The name of the store W, and the due rows."""
-
-        def passed(when: str) -> str:
-            conditions = [floor.exceeds(f'c{n}', when) for n, floor in self._limits.items()]
-            return f'({" OR ".join(conditions)})'
-
-        store = self._builder.store(self._stored, key, dead=passed(BEFORE) if self._limits else 'true', is_hashed=False)
-        self._builder.notes.stores[store.name].title = 'waiting rows'
-        (term,) = store.changes()
-        if self._limits:
-            term = Term(f'{store.all} WHERE {passed(NOW)} AND NOT {passed(BEFORE)}', frozenset({TIME}))
-        return store.name, Relation((term,), self._stored.labels, append_only=True, floors=self._floors)
-
-    def _with_calls(self, due: Relation) -> tuple[str, list[History]]:
-        """A query for the due rows with the results of all calls, and a history for each PARTITION BY."""
-        calls_by_key: dict[tuple[int, ...], dict[int, Tree]] = {}
-        for index, call in self._calls.items():
-            key = tuple(columns_in(call['partitions']))
-            calls_by_key.setdefault(key, {})[index] = call
-        rows = f'SELECT {commas(due.columns)}, row_number() OVER () AS c{self._place} FROM ({due.terms[0].query})'
-        histories = []
-        for key, calls in calls_by_key.items():
-            history = History(self._builder, due, key, self._key)
-            rows = self._with_history(rows, history, calls)
-            histories.append(history)
-        return rows, histories
-
-    def _with_history(self, rows: str, history: History, calls: Mapping[int, Tree]) -> str:
-        if self._is_first:
-            index, call = next(iter(calls.items()))
-            return history.with_only_first_rows(rows, index, call)
-        totals = self._totals(calls, rows)
-        # These need separate stores, because the watermark frees the rows of a RANGE, and later rows free the others.
-        ranges = {}
-        others = {}
-        for index, call in calls.items():
-            if reach_in_time(call):
-                ranges[index] = call
-            elif index not in totals:
-                others[index] = call
-        if ranges:
-            rows = history.with_earlier_rows(rows, ranges, self._place)
-        if others:
-            rows = history.with_earlier_rows(rows, others, self._place)
-        if totals and self._time is not None:
-            rows = history.with_totals(rows, totals, self._time)
-        return rows
-
-    def _totals(self, calls: Mapping[int, Tree], rows: str) -> dict[int, tuple[Running, str]]:
-        """The calls that can be computed from running totals, each with the type of its result."""
-        syntax = self._builder.syntax
-        found = {}
-        for n, call in calls.items():
-            selected = commas(map(syntax.text, [call, *arguments(call)]))
-            kind, *types = self._builder.types_of(f'SELECT {selected} FROM ({rows})')
-            if totals := running(syntax, call, types):
-                found[n] = totals, kind
-        return found
-
-    def _keys(self) -> tuple[frozenset[int], ...]:
-        keys = list(self._stored.keys)
-        for n, call in self._calls.items():
-            if call['function_name'] == 'row_number':
-                key = columns_in(call['partitions'])
-                if not self._is_first:  # otherwise the number is always 1
-                    key.append(n)
-                keys.append(frozenset(key))
-        return smallest_keys(keys)
-
 
 def _follows_input_order(call: Tree) -> bool:
-    """Whether a call takes the peers of a row as they are stored, because `ties.py` gives it no tiebreakers."""
-    return call['function_name'] in ORDER_SENSITIVE and 'ROWS' not in call['start'] + call['end']
+    """Whether a call, such as list() over a RANGE frame, sees rows with equal times in the order of their store.
 
-
-def _is_function_of(relation: Relation, index: int, time: int) -> bool:
-    """Whether the column `index` was computed from the column `time` alone, as date_trunc('day', ts) is from ts."""
-    # Both columns are traced back through the steps, for as long as `time` is a mere copy.
-    needed = {index}
-    source = time
-    backwards = [reversed(term.steps) for term in relation.terms]
-    for steps in zip(*backwards):
-        step = steps[0]
-        copied = plain_column(step.expressions[source])
-        terms_differ = len(set(steps)) > 1
-        if needed == {source} or terms_differ or step.joined or copied is None:
-            break
-        expressions = commas(step.expressions[position] for position in needed)
-        needed = {int(number) for number in re.findall(r'\bc(\d+)\b', expressions)}
-        source = copied
-    return needed == {source}
+    It cannot sort them by tiebreakers, because a further sort key would change its frame.
+    """
+    has_rows_frame = 'ROWS' in call['start'] or 'ROWS' in call['end']
+    return call['function_name'] in ORDER_SENSITIVE and not has_rows_frame
 
 
 def _growth(histories: Sequence[History]) -> str:
-    """What the cost of a row grows with, if it is not level."""
+    """What the cost of a row grows with, or '' if it is constant."""
     if any(history.keeps_all for history in histories):
         return 'the rows of its key'
     return 'the distinct values of its key' if any(history.keeps_values for history in histories) else ''

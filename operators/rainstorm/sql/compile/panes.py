@@ -4,13 +4,17 @@ A query repeats its rows by joining them with constants, such as range(5) for fi
 time bucket, or *pane*, belong to the same windows. So it is enough to repeat the partial results of each pane. This
 applies to input without deletes.
 
-    partial by window(new(R) join constants) = combine by window(partial by pane(new(R)) join constants)
+For `SELECT time_bucket(INTERVAL '1 min', ts) - to_minutes(i), count(*) FROM e, range(5) r(i) GROUP BY 1`, a thousand
+rows from one minute become one row before the join, instead of five thousand after it:
 
-`SELECT time_bucket(INTERVAL '1 min', ts) - to_minutes(i), count(*) FROM e, range(5) r(i) GROUP BY 1` generates:
+    SELECT pane0 - to_minutes(i), sum(n)                                              -- Panes.groups
+    FROM (SELECT pane0, count(*) AS n
+          FROM (SELECT time_bucket(INTERVAL '1 min', ts) AS pane0 FROM e) GROUP BY 1) -- Panes.rows
+    INNER JOIN (SELECT i FROM range(5) r(i)) ON true                                  -- Panes.joined
+    GROUP BY 1
 
-    P += SELECT pane0 - to_minutes(i), sum(pane1), sum(w)
-         FROM (SELECT time_bucket(..., ts) AS pane0, count(1) AS pane1, count(*) AS w FROM batch(e) GROUP BY 1)
-         INNER JOIN (SELECT i FROM range(5) r(i)) ON true GROUP BY 1
+This file finds those three pieces in the aggregate's input. That is a `Term`: a query, with a list of the filters,
+projections and joins (`steps`) that have been wrapped around it. The joined columns begin at `first_constant`.
 """
 
 from __future__ import annotations
@@ -22,6 +26,7 @@ from ..duckdb.text import commas
 from .relation import Step, Term
 from .sliding import is_unnest
 
+# A placeholder that cannot occur in SQL.
 _INPUT = '\0input\0'
 
 
@@ -35,44 +40,52 @@ class Panes:
     groups: list[str]
 
 
-def panes_of(syntax: Syntax, term: Term, groups: int) -> Panes | None:
-    """Splits the input of an aggregate, whose first `groups` columns are grouped by.
+def panes_of(syntax: Syntax, term: Term, group_count: int) -> Panes | None:
+    """Splits the input of an aggregate, whose first `group_count` columns are grouped by.
 
     Returns None unless the term repeats its rows, and the copies differ only in those columns.
     """
-    # The join with constants must be the last step that joins or filters.
-    start = max((n for n, step in enumerate(term.steps) if step.joined or step.condition), default=None)
-    if start is None:
+    steps = _from_last_join(term.steps)
+    if not steps or steps[0].first_constant is None:
         return None
-    steps = term.steps[start:]
-    join = steps[0]
-    first_constant = join.first_constant
-    if first_constant is None:
-        return None
+    join_clause = steps[0].joined
+    first_constant = steps[0].first_constant
     unjoined = _without_steps(term.query, steps)
-    if unjoined is None:
-        return None
-    repeats_rows = syntax.evaluate(f'SELECT count(*) FROM (FROM (SELECT 1){join.joined} LIMIT 2)') == '2'
-    if not repeats_rows:
+    if unjoined is None or not _repeats_rows(syntax, join_clause):
         return None
     outputs = _composed(syntax, steps)
     if outputs is None:
         return None
-    operands = outputs[groups:]
+    operands = outputs[group_count:]
     if any(n >= first_constant for n in columns_in(operands)):
         return None  # the partial results of a pane would differ between its windows
 
-    panes = []
-    finished = []
-    for number, group in enumerate(outputs[:groups]):
+    before_join = []
+    after_join = []
+    for number, group in enumerate(outputs[:group_count]):
         parts = _row_parts(group, first_constant)
         if parts is None or len(parts) > 1:
-            return None
+            return None  # each group has only one column for its pane
         pane = parts[0] if parts else None  # a group may consist of constants alone
-        panes.append('0' if pane is None else syntax.text(pane))
-        finished.append(syntax.text(_with_pane(group, pane, number)))
-    selection = Step((*panes, *map(syntax.text, operands)))
-    return Panes(selection.applied_to(unjoined), join.joined, finished)
+        before_join.append('0' if pane is None else syntax.text(pane))
+        after_join.append(syntax.text(_with_pane(group, pane, number)))
+    selection = Step((*before_join, *map(syntax.text, operands)))
+    return Panes(rows=selection.applied_to(unjoined), joined=join_clause, groups=after_join)
+
+
+def _from_last_join(steps: tuple[Step, ...]) -> tuple[Step, ...]:
+    """The last join and the steps after it. Empty if one of those filters, because a filter needs the single rows."""
+    for position, step in reversed(list(enumerate(steps))):
+        if step.joined:
+            return steps[position:]
+        if step.condition:
+            break
+    return ()
+
+
+def _repeats_rows(syntax: Syntax, join_clause: str) -> bool:
+    """Whether a join makes at least two rows out of one. Otherwise panes would save nothing."""
+    return syntax.evaluate(f'SELECT count(*) FROM (FROM (SELECT 1){join_clause} LIMIT 2)') == '2'
 
 
 def _without_steps(query: str, steps: tuple[Step, ...]) -> str | None:
@@ -103,9 +116,9 @@ def _row_parts(expression: Tree, first_constant: int) -> list[Tree] | None:
     Returns None if they are combined by more than arithmetic.
     """
     used = columns_in(expression)
-    if not used or used[0] >= first_constant:
+    if all(n >= first_constant for n in used):
         return []
-    if used[-1] < first_constant:
+    if all(n < first_constant for n in used):
         return [expression]
     if expression['class'] == 'CAST':
         return _row_parts(expression['child'], first_constant)
@@ -121,6 +134,7 @@ def _row_parts(expression: Tree, first_constant: int) -> list[Tree] | None:
 
 
 def _with_pane(group: Tree, part: Tree | None, number: int) -> Tree:
+    """Replaces `part` by its column: `time_bucket(...) - to_minutes(i)` becomes `pane0 - to_minutes(i)`."""
     pane = {**column(0), 'column_names': [f'pane{number}']}
     found: Tree = replaced(group, lambda node: pane if node is part else None)
     return found

@@ -44,7 +44,7 @@ class Partials:
     `min` and `max` are like `bool_or`. They and DISTINCT store values only where `extremes.py` and `distinct_values.py`
     do not apply, as in a window.
 
-    With deletes, a sum of floats is stored as an integer sum for each range of exponents; see `_total`.
+    With deletes, a sum of floats is stored as an integer sum for each range of exponents; see `_float_total`.
     """
 
     def __init__(self, append_only: bool) -> None:
@@ -64,12 +64,15 @@ class Partials:
         return values + [f'p{n}' for n in range(len(self.partials))]
 
     def picked(self, pick: Pick, operands: Sequence[str]) -> str:
-        """The final expression for a pick, whose operands are in these columns."""
+        """The final expression for a pick, whose operands are in these columns.
+
+        It stores how many rows pass its test, and the sort keys and the value of the winner among them.
+        """
         test, value, *keys = operands
         passes = f'{test} IS NOT NULL'
         count_index = self._index_of(f'count({test})', 'sum')
-        key_indexes = [self._index_of(pick.of(key, passes, keys), '') for key in keys]
-        value_index = self._index_of(pick.of(value, passes, keys), '')
+        key_indexes = [self._index_of(pick.of(key, passes, keys), combiner='') for key in keys]
+        value_index = self._index_of(pick.of(value, passes, keys), combiner='')
         for index in (*key_indexes, value_index):
             self.picks[index] = pick, [count_index, *key_indexes]
         names = [f'p{n}' for n in range(len(self.partials))]
@@ -88,7 +91,7 @@ class Partials:
         if name in _IDEMPOTENT and self.append_only:
             return self._partial(f'{name}({value})', name)
         if name in _IDEMPOTENT or call['distinct']:
-            self.is_unlimited |= kind != 'BOOLEAN'
+            self.is_unlimited |= kind != 'BOOLEAN'  # each distinct value is stored, and only a boolean has few
             return f'{name}(DISTINCT {self.value(value)})' if name in (*_IDEMPOTENT, *_SUMS, 'count') else None
         if name in ('count', 'count_star'):
             return f'coalesce({self._count(value)}, 0)'
@@ -111,8 +114,18 @@ class Partials:
             return self._partial(f'sum({value})')
         if kind not in _FLOATS:
             return self._partial(f'sum({value}::{_widest(kind)} * w)')
-        # A float cannot be subtracted again: 1e17 + 1.25 - 1e17 is 0. So each range of 32 exponents has an exact
-        # integer sum, in units of a power of two. An infinity or NaN is its own unit.
+        return self._float_total(value)
+
+    def _float_total(self, value: str) -> str:
+        """A sum of floats that allows deletes. A plain sum would not: 1e17 + 1.25 - 1e17 is 0.
+
+        Each value is written as a whole number of a *unit*, a power of two that values of a similar size share:
+
+            stored   SELECT unit, sum((x / unit)::HUGEINT * w) AS units GROUP BY unit
+            final    sum(units::DOUBLE * unit)
+        """
+        # A double has 53 significant bits, so a unit 54 bits below it divides it exactly. Rounding the exponent down to
+        # a multiple of 32 keeps the units few. 2^-1074 is the smallest double. An infinity or NaN is its own unit.
         exponent = f'greatest(floor((log2(abs({value}::DOUBLE)) - 54) / 32) * 32, -1074)'
         unit = f'CASE WHEN {value} = 0 THEN 1 WHEN isfinite({value}) THEN pow(2, {exponent}) ELSE {value} END::DOUBLE'
         units = f'CASE WHEN isfinite({value}) THEN ({value}::DOUBLE / {unit})::HUGEINT ELSE 1 END'

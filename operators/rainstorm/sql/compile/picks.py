@@ -1,15 +1,13 @@
 """Finds the *picks*: aggregates such as `arg_max`, whose result comes from one row, so that only that row is stored.
 
 With the tiebreakers of `ties.py`, each is `first`, `last` or `any_value` with an ORDER BY. A partial result has the
-value and the sort keys of the winning row, so
+value and the sort keys of the winning row of one batch. The overall winner is the winner among those.
 
-    pick(old(R) + new(R)) = pick(pick(old(R)) + pick(new(R)))
+`SELECT k, arg_max(v, ts) FROM t GROUP BY k` stores this for each batch, where `number` is a row's position in t:
 
-`SELECT k, arg_max(v, ts) FROM t GROUP BY k` generates, where key is `create_sort_key(ts, 'DESC', number, 'ASC')`:
-
-    P += SELECT k, arg_min_null(v, key), arg_min_null(ts, key), arg_min_null(number, key), count(key)
-         FROM batch(t)
-         GROUP BY k
+    SELECT k, arg_min_null(v, key), arg_min_null(ts, key), arg_min_null(number, key), count(key)
+    FROM (SELECT *, create_sort_key(ts, 'DESC', number, 'ASC') AS key FROM batch)
+    GROUP BY k
 
 The key itself is not stored, because its bytes could not be cast to a wider type.
 """

@@ -1,53 +1,40 @@
-"""Reads the optimized plan, which DuckDB prints as SQL with resolved names, and applies the rules.
+"""Walks the optimized plan, which DuckDB prints as SQL with resolved names, and compiles each query in it.
 
-Each clause turns one `Relation` into the next. In `SELECT k, sum(v) FROM t WHERE v > 0 GROUP BY k`, `from_clause.py`
-gives the changes of t, `filtered` applies the condition, and `aggregate` adds the store for the sums.
+A query becomes a `Relation`: SQL for the changes of its result. This file handles what surrounds a SELECT. In
 
-Much of this file is about the order of rows, which stores do not keep. `shows_order` means that a later clause depends
-on it, as `first(v)` does. The rows then carry hidden columns: their sort keys, and *tiebreakers* (`ties`), such as the
-position in the input. These are *total* if no two rows agree in them. A *static* query, whose tables all end before it
-runs, needs no tiebreakers.
+    WITH big AS (SELECT k FROM t WHERE v > 9) SELECT k FROM big UNION SELECT k FROM u LIMIT 5
 
-To *lift* an aggregate or window call is to move it into an operator, and leave that operator's column in its place.
+it compiles the CTE and makes it available as a table, compiles both SELECTs, and applies the rules for UNION and LIMIT.
+Each SELECT goes to `from_clause.py`, which calls back for subqueries, and then to `select_clauses.py`.
+
+A relation has no order. So if a later clause depends on the order, as `first(v)` does, it asks with `shows_order` for
+hidden columns, which `Sorted` describes: the sort keys, and *tiebreakers* such as the row's position in the input.
+A *static* query, whose tables all end before it runs, is computed only once and needs no tiebreakers.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from ..duckdb.errors import UnreadablePlan
-from ..duckdb.syntax import (
-    Tree,
-    arguments,
-    column,
-    column_index,
-    columns_in,
-    replaced,
-    walk,
-)
+from ..duckdb.syntax import Tree, walk
 from ..duckdb.text import columns
 from ..plan import LEVEL_COST
-from . import rules, window_functions
-from .aggregates import aggregate
+from . import rules
 from .builder import Builder
-from .clock import filtered, with_outcomes
 from .clock_calls import has_marker
-from .frames import direction_of
 from .from_clause import FromReader, NamedRows
 from .join_order import is_lateral
 from .lookups import Lookups
-from .ordered_windows import first_of_each_key, ordered_window
 from .picks import is_pick
 from .relation import Relation, Step
-from .scopes import name_of, references, resolved, scope_of
-from .select_kinds import depends_on_order, has_window, is_aggregate, is_grouped, is_window, source_of_aggregate
-from .sessions import gap_of, sessions, without_marker_casts
-from .sliding import is_unnest
+from .scopes import references, scope_of
+from .select_clauses import SelectClauses, is_distinct_on
+from .select_kinds import depends_on_order, is_aggregate, is_grouped, is_window, source_of_aggregate
 from .sorted_rows import Sorted
 from .sources import with_view_time
-from .spelling_keys import spelling_calls, with_spelling_key
-from .ties import shows_ties, with_tiebreakers
+from .ties import shows_ties
 
 _MODIFIERS = {'DISTINCT_MODIFIER', 'ORDER_MODIFIER', 'LIMIT_MODIFIER'}
 
@@ -71,7 +58,8 @@ class PlanReader:
         self._syntax = builder.syntax
         self._from = FromReader(builder, tables, lookups, self.query)
         self._is_static = self._from.is_static
-        self._aggregated: set[int] = set()  # the ids of the nodes that `source_of_aggregate` has found
+        # The ids of the SELECTs with window functions whose rows only feed an aggregate. Sessions then store less.
+        self._aggregated: set[int] = set()
 
     def query(self, node: Tree, wanted: Tree | None = None, shows_order: bool = False) -> Sorted:
         """The rows of a query. Those that fail `wanted`, a condition on its columns, may be left out.
@@ -83,12 +71,14 @@ class PlanReader:
         for cte in node['cte_map']['map']:
             self._define(cte, node, shows_order)
         modifiers = {modifier['type']: modifier for modifier in node['modifiers']}
+        # A static LIMIT must keep the rows that DuckDB would keep, which are the first.
         shows_order = shows_order or (self._is_static and 'LIMIT_MODIFIER' in modifiers)
         is_set_operation = node['type'] == 'SET_OPERATION_NODE' and node['setop_type'] != 'UNION_BY_NAME'
         is_plain_select = node['type'] == 'SELECT_NODE' and not (node['sample'] or node['qualify'])
         if is_set_operation and modifiers.keys() <= {'LIMIT_MODIFIER'}:
             rows = self._set_operation(node, shows_order)
         elif is_plain_select and modifiers.keys() <= _MODIFIERS:
+            # Leaving rows out before a LIMIT or DISTINCT ON would change which rows these keep.
             rows = self._select(node, modifiers, None if modifiers else wanted, shows_order)
         else:
             raise UnreadablePlan('a recursive CTE' if node['type'] == 'RECURSIVE_CTE_NODE' else 'this kind of query')
@@ -118,7 +108,8 @@ class PlanReader:
 
     def _define(self, cte: Tree, owner: Tree, shows_order: bool) -> None:
         """Reads a CTE of the query `owner`, and makes it available as a table."""
-        is_ordered = not self._is_static and (shows_order or any(map(self._has_ties, walk(owner))))
+        # A CTE is compiled once for all its readers, so it gets tiebreakers if any of them might need some.
+        is_ordered = not self._is_static and (shows_order or any(map(self._needs_tiebreakers, walk(owner))))
         rows = self._cte(cte, is_ordered)
         timed = with_view_time(self._builder, cte['key'], rows.relation)
         shared = replace(rows, relation=self._builder.shared(timed))
@@ -127,7 +118,8 @@ class PlanReader:
     def _set_operation(self, node: Tree, shows_order: bool) -> Sorted:
         kind = node['setop_type']
         keeps_duplicates = node['setop_all']
-        if not (shows_order and kind == 'UNION' and keeps_duplicates):
+        is_union_all = kind == 'UNION' and keeps_duplicates
+        if not (shows_order and is_union_all):  # no other set operation keeps an order
             inputs = [self.query(child).unsorted() for child in node['children']]
             return Sorted(rules.set_operation(self._builder, kind, keeps_duplicates, inputs))
         parts = [self.query(child, shows_order=True) for child in node['children']]
@@ -142,6 +134,7 @@ class PlanReader:
         for part in parts:
             directions += part.directions
         relation = rules.concatenate_in_order(self._builder, [part.relation for part in parts], parts[0].width)
+        # A LIMIT must read these tables to their end, because their last row may sort first.
         tables: set[int | None] = set()
         for part in parts:
             has_own_order = part.directions and not part.is_stable
@@ -156,141 +149,59 @@ class PlanReader:
         is_number = self._builder.expression_types(rows.relation, first) == ['BIGINT']
         return rows.relation.then(Step((*columns(rows.width), first[0] if is_number else 'NULL::BIGINT')))
 
-    def _has_ties(self, node: Tree) -> bool:
+    def _needs_tiebreakers(self, node: Tree) -> bool:
         """Whether a node is a SELECT whose own result can depend on the order of its rows."""
         if node.get('type') != 'SELECT_NODE':
             return False
-        return any(map(shows_ties, walk([node['select_list'], node['having']]))) or self._is_distinct_on(node)
+        return bool(_order_sensitive_calls(node)) or is_distinct_on(self._syntax, node)
 
-    def _is_distinct_on(self, node: Tree) -> bool:
-        """Whether a SELECT has a DISTINCT ON that must choose a row, because it selects more than its targets."""
-        targets: list[Tree] = []
-        for modifier in node['modifiers']:
-            targets += modifier.get('distinct_on_targets', ())
-        if not targets:
+    def _groups_in_arrival_order(self, node: Tree) -> bool:
+        """Whether a SELECT is a plain GROUP BY that gets its rows in the order of their arrival, and stores them so."""
+        if not is_grouped(node) or len(node['group_sets']) > 1:
             return False
-        aliases: dict[tuple[str, ...], Tree] = {(selected['alias'],): selected for selected in node['select_list']}
-        key = {self._syntax.text(aliases.get(name_of(target), target)) for target in targets}
-        return any(self._syntax.text(selected) not in key for selected in node['select_list'])
+        if has_marker(node):  # a comparison with now() emits a row again when its outcome changes
+            return False
+        return not any(map(self._reorders, walk(node['from_table'])))
 
-    def _groups_batches(self, node: Tree) -> bool:
-        """Whether a SELECT only groups rows that come straight from their batches. Its store keeps their order."""
-
-        def reorders(part: Tree) -> bool:
-            if part.get('type') == 'BASE_TABLE':
-                return not self._from.is_append_only_input(part['table_name'])
-            if part.get('type') == 'SET_OPERATION_NODE' and not (part['setop_type'] == 'UNION' and part['setop_all']):
-                return True
-            is_join = part.get('type') == 'JOIN' and not is_lateral(part)
-            has_clause = bool(part.get('modifiers') or part.get('group_expressions'))
-            return is_join or has_clause or is_aggregate(part) or is_window(part)
-
-        is_plain = len(node['group_sets']) <= 1 and is_grouped(node)
-        return is_plain and not has_marker(node) and not any(map(reorders, walk(node['from_table'])))
+    def _reorders(self, part: Tree) -> bool:
+        """Whether a part of a FROM clause may give its rows in another order than that of their arrival."""
+        if part.get('type') == 'BASE_TABLE':
+            return not self._from.is_append_only_input(part['table_name'])
+        if part.get('type') == 'SET_OPERATION_NODE' and not (part['setop_type'] == 'UNION' and part['setop_all']):
+            return True
+        is_join = part.get('type') == 'JOIN' and not is_lateral(part)
+        has_clause = bool(part.get('modifiers') or part.get('group_expressions'))
+        return is_join or has_clause or is_aggregate(part) or is_window(part)
 
     def _input_shows_order(self, node: Tree, modifiers: dict[str, Tree], shows_order: bool) -> bool:
-        """Whether the order of the rows in the FROM clause can affect the result."""
-        selected = list(walk(node['select_list']))
+        """Whether the FROM clause must carry its order: for the SELECT's own calls, or to be passed on to a reader."""
         if self._is_static:
+            selected = list(walk(node['select_list']))
             is_reordered = modifiers.keys() - {'LIMIT_MODIFIER'} or is_grouped(node) or any(map(is_window, selected))
             return (shows_order and not is_reordered) or any(map(depends_on_order, selected))
-        if self._has_ties(node):
-            calls = filter(shows_ties, walk([node['select_list'], node['having']]))
-            # A pick, such as arg_max, stores only its winning row, so it cannot rely on the order of its store.
-            has_picks = self._builder.allows_final_rows and all(map(is_pick, calls))
-            return has_picks or not self._groups_batches(node)
-        return shows_order and not is_grouped(node) and 'DISTINCT_MODIFIER' not in modifiers
+        if self._needs_tiebreakers(node):
+            # A *pick*, such as arg_max, stores only its winning row, so it cannot rely on the order of stored rows.
+            has_only_picks = self._builder.allows_final_rows and all(map(is_pick, _order_sensitive_calls(node)))
+            return has_only_picks or not self._groups_in_arrival_order(node)
+        merges_rows = is_grouped(node) or 'DISTINCT_MODIFIER' in modifiers
+        return shows_order and not merges_rows
 
     def _select(self, node: Tree, modifiers: dict[str, Tree], wanted: Tree | None, shows_order: bool) -> Sorted:
-        """Applies the clauses in SQL's order: FROM, WHERE, GROUP BY, window functions, the select list, DISTINCT."""
-        is_ordered = self._input_shows_order(node, modifiers, shows_order)
+        """Applies the clauses of a SELECT in SQL's order, except for LIMIT."""
+        is_input_ordered = self._input_shows_order(node, modifiers, shows_order)
+        # A job that began with an earlier edition of the rules must keep the stores that it has.
         if self._builder.edition >= LEVEL_COST and (aggregated := source_of_aggregate(node)):
             self._aggregated.add(id(aggregated))
-        source, scope = self._from.read(node['from_table'], references(node), node['where_clause'], is_ordered)
-        orders = modifiers.get('ORDER_MODIFIER', {}).get('orders', [])
-        targets = modifiers.get('DISTINCT_MODIFIER', {}).get('distinct_on_targets', [])
-        is_distinct = 'DISTINCT_MODIFIER' in modifiers
-        shown = len(node['select_list'])
-        computed = _with_unselected(node['select_list'], orders, targets)
-        outputs, having, groups = resolved([computed, node['having'], node['group_expressions']], scope)
-        relation = filtered(self._builder, source.relation, resolved(node['where_clause'], scope))
-
-        directions = tuple(map(direction_of, orders))
-        is_stable = False
-        if source.directions and any(map(depends_on_order, walk(outputs))):
-            raise UnreadablePlan('a function that depends on the order of a subquery')
-        ties = list(source.tiebreakers)
-        is_total = source.is_total
-        if groups or any(map(is_aggregate, walk([outputs, having]))):
-            values = columns_in([part for part in walk([outputs, having]) if shows_ties(part)])
-            order = _total(relation, ties, is_total, values) if is_ordered and not self._is_static else []
-            relation, calls, outputs = self._aggregate(relation, groups, node['group_sets'], outputs, having, order)
-            if len(node['group_sets']) <= 1:
-                spellings = spelling_calls(self._syntax, node['from_table'], scope, groups, calls)
-                relation, outputs = with_spelling_key(relation, outputs, spellings)
-            # From here on the groups break ties, first those that follow the event time.
-            ties = sorted(range(len(groups)), key=lambda n: n not in relation.floors)
-            is_total = False
-        elif not orders:
-            # The order of the source survives, so its sort columns are passed on.
-            outputs[shown:shown] = map(column, range(source.width, source.tiebreakers.start))
-            directions = source.directions
-            is_stable = source.is_stable
-
-        if any(map(is_window, walk(outputs))):
-            order = [] if self._is_static else _total(relation, ties, is_total, range(relation.width))
-            relation, outputs = self._window(relation, outputs, wanted, order, id(node) in self._aggregated)
-
-        keeps_ties = self._is_distinct_on(node) if is_distinct else shows_order
-        tiebreakers = []
-        if keeps_ties and not self._is_static:
-            tiebreakers = [*map(column, ties), *self._item_numbers(outputs)]
-        # The columns are now the select list, the sort keys, the tiebreakers and the targets of DISTINCT ON.
-        first_target = len(outputs) - len(targets)
-        outputs[first_target:first_target] = tiebreakers
-        texts = [self._syntax.text(output) for output in outputs]
-        relation, key = self._project(relation, outputs, texts, len(targets))
-        is_total = bool(tiebreakers) and is_total and not any(map(is_unnest, walk(outputs)))
-        rows = Sorted(relation, directions, is_stable, len(tiebreakers), is_total, source.sorted_tables)
-        if is_distinct:
-            rows = self._distinct(rows, key or list(range(shown)), texts, shown)
-        return rows if shows_order else rows.without_tiebreakers()
-
-    def _project(
-        self, relation: Relation, outputs: list[Tree], texts: list[str], targets: int
-    ) -> tuple[Relation, list[int]]:
-        """Computes the outputs, and returns the positions of the last `targets`, which are those of DISTINCT ON.
-
-        A target that equals an earlier output reuses its column.
-        """
-        first_target = len(outputs) - targets
-        key = [texts.index(text) for text in texts[first_target:]]
-        width = max(first_target, max(key, default=-1) + 1)
-        relation, projected = with_outcomes(self._builder, relation, outputs[:width])
-        return self._builder.project(relation, projected), key
-
-    def _item_numbers(self, outputs: list[Tree]) -> list[Tree]:
-        """For each list that `outputs` unnest, the position of the item."""
-        lists = dict.fromkeys(self._syntax.text(arguments(part)[0]) for part in walk(outputs) if is_unnest(part))
-        return [self._syntax.expression(f'unnest(range(len({items})))') for items in lists]
-
-    def _distinct(self, rows: Sorted, key: list[int], texts: list[str], shown: int) -> Sorted:
-        """DISTINCT, or DISTINCT ON the columns `key`.
-
-        `texts` has the SQL of all columns, of which `shown` are selected.
-        """
-        relation = rows.relation
-        order = [f'c{shown + n} {direction}' for n, direction in enumerate(rows.directions)]
-        order += columns(rows.ties, shown + len(order))
-        key_texts = {texts[n] for n in key}
-        if key_texts.issuperset(texts):
-            relation = rules.distinct(self._builder, relation)
-            relation = replace(relation, keys=(*relation.keys, frozenset(key)))
+        source, scope = self._from.read(node['from_table'], references(node), node['where_clause'], is_input_ordered)
+        clauses = SelectClauses(self._builder, node, source, scope, self._is_static)
+        clauses.apply_where()
+        clauses.check_source_order()
+        if clauses.is_grouped():
+            clauses.apply_group_by(is_input_ordered)
         else:
-            sorting = [ordering for ordering, text in zip(rows.order, texts[shown:]) if text not in key_texts]
-            first = first_of_each_key(self._builder, relation, key, sorting, list(rows.tiebreakers))
-            relation = first or rules.distinct_on(self._builder, relation, key, order)
-        return replace(rows, relation=relation.pick(range(shown + len(order))))
+            clauses.inherit_order()
+        clauses.apply_windows(wanted, is_aggregated=id(node) in self._aggregated)
+        return clauses.result(shows_order)
 
     def _limit(self, rows: Sorted, modifier: Tree) -> Sorted:
         bounds = [modifier['limit'], modifier['offset']]
@@ -300,6 +211,7 @@ class PlanReader:
         most = int(limit_text) if limit_text else None
         offset = int(offset_text or 0)
         relation = rows.relation
+        # Stable rows come from a static UNION ALL. Each table can stop early, and ties keep the order of arrival.
         if most is not None and rows.is_stable:
             relation = rules.limit_each_table(self._builder, relation, most + offset, rows.sorted_tables)
         order = list(rows.order)
@@ -307,79 +219,7 @@ class PlanReader:
             order.append('row_number() OVER ()')
         return replace(rows, relation=rules.limit(self._builder, relation, order, most, offset))
 
-    def _aggregate(
-        self,
-        relation: Relation,
-        groups: list[Tree],
-        sets: list[list[int]],
-        outputs: list[Tree],
-        having: Tree | None,
-        ties: list[int],
-    ) -> tuple[Relation, list[Tree], list[Tree]]:
-        """Applies GROUP BY and HAVING.
 
-        Returns the grouped rows, the aggregate calls, and `outputs` as expressions of the grouped rows.
-        """
-        texts = [self._syntax.text(group) for group in groups]
-        calls: list[Tree] = []
-        lift_call = self._lifting(calls, len(groups))
-
-        def lifted(node: Tree) -> Tree | None:
-            if is_aggregate(node):
-                return lift_call(node)
-            may_be_group = texts and node.get('class') not in (None, 'CONSTANT', 'TYPE', 'LAMBDA')
-            if may_be_group and self._syntax.text(node) in texts:
-                return column(texts.index(self._syntax.text(node)))
-            if column_index(node) is not None:
-                raise UnreadablePlan('a column that is not grouped')
-            return None
-
-        outputs, having = replaced([outputs, having], lifted)
-        self._builder.needs_order |= any(map(depends_on_order, calls))
-        calls = [with_tiebreakers(call, ties) for call in calls]
-        relation, (groups, calls) = with_outcomes(self._builder, relation, [groups, calls])
-        grouped = aggregate(self._builder, relation, groups, sets, calls)
-        constants = self._builder.project(relation, groups).constants if len(sets) <= 1 else {}
-        return filtered(self._builder, replace(grouped, constants=constants), having), calls, outputs
-
-    def _window(
-        self, relation: Relation, outputs: list[Tree], wanted: Tree | None, ties: list[int], is_aggregated: bool
-    ) -> tuple[Relation, list[Tree]]:
-        """Adds a column for each window call. Also returns `outputs` as expressions of the new relation."""
-        relation, outputs = with_outcomes(self._builder, relation, outputs, lambda node: not has_window(node))
-        calls: list[Tree] = []
-        lift_call = self._lifting(calls, relation.width)
-        lifted = replaced(without_marker_casts(outputs), lambda node: lift_call(node) if is_window(node) else None)
-        if any(map(gap_of, calls)):
-            return sessions(self._builder, relation, calls, is_aggregated), lifted
-        condition = window_functions.window_condition(self._builder, relation, wanted, lifted, calls)
-        if final := ordered_window(self._builder, relation, calls, ties, condition):
-            return final, lifted
-        calls = [with_tiebreakers(call, ties) for call in calls]
-        return window_functions.window(self._builder, relation, calls, condition), lifted
-
-    def _lifting(self, calls: list[Tree], start: int) -> Callable[[Tree], Tree]:
-        """A function that adds a call to `calls`, unless it is there, and returns its column."""
-        indexes: dict[str, int] = {}
-
-        def lift(call: Tree) -> Tree:
-            index = indexes.setdefault(self._syntax.text(call), len(calls))
-            if index == len(calls):
-                calls.append({**call, 'alias': ''})
-            return column(start + index)
-
-        return lift
-
-
-def _total(relation: Relation, ties: list[int], is_total: bool, values: Sequence[int]) -> list[int]:
-    """The tiebreakers, followed by the columns `values` if the tiebreakers alone may leave ties."""
-    is_total = is_total or any(key <= set(ties) for key in relation.keys)
-    return ties if is_total else list(dict.fromkeys([*ties, *values]))
-
-
-def _with_unselected(select_list: list[Tree], orders: list[Tree], targets: list[Tree]) -> list[Tree]:
-    """ORDER BY and DISTINCT ON may use expressions that are not selected, so these become further columns."""
-    aliases: dict[tuple[str, ...], Tree] = {(selected['alias'],): selected for selected in select_list}
-    sort_keys = [order['expression'] for order in orders]
-    extra = [aliases.get(name_of(expression), expression) for expression in [*sort_keys, *targets]]
-    return select_list + extra
+def _order_sensitive_calls(node: Tree) -> list[Tree]:
+    """The calls of a SELECT, such as first(v), whose results depend on the order of tied rows."""
+    return list(filter(shows_ties, walk([node['select_list'], node['having']])))

@@ -4,8 +4,10 @@ A `Relation` is an intermediate result, such as the output of a join. It holds n
 which are rows with a weight `w` (1 inserts, -1 retracts), and facts that let later rules keep less state, such as its
 keys. Columns are known by position, and are called `c0, c1, ...` in the SQL.
 
-The changes are the union of several `Term`s, because they can have several causes. A filter or a projection is a
-`Step`, which wraps the query of each term:
+The changes are the union of several `Term`s, because they can have several *causes*: new rows in a store (a table of
+the query's state), or a rising watermark. A *flush* runs the terms whose causes have occurred.
+
+A filter or a projection is a `Step`, which wraps the query of each term:
 
     Step(('c1',), 'c0 > 0').applied_to('...')   gives   SELECT c1 AS c0, w FROM (...) WHERE c0 > 0
 """
@@ -23,6 +25,7 @@ from .event_time import Floor
 # More alternatives would only slow the compilation of large joins.
 KEYS_MAX = 16
 EVENT_TIME = 'event_time'
+_COLUMN_NAME = re.compile(r'\bc(\d+)\b')
 # The constants that the rules add, which cannot fail: the 1 of count(*), an output's number, and typed nulls.
 _SAFE_CONSTANT = re.compile(r'\d{1,9}(::INTEGER)?|NULL::(\w+(\([\d, ]+\))?|TIMESTAMP WITH TIME ZONE)')
 # DuckDB's plan spells out every cast, so this compares two integers.
@@ -65,6 +68,11 @@ class Step:
             if old is not None:
                 copies[new] = old
         return copies
+
+    def inputs_of(self, outputs: Iterable[int]) -> set[int]:
+        """The input columns that these output columns mention: {0, 2} for the expression `c0 + c2`."""
+        expressions = commas(self.expressions[position] for position in outputs)
+        return {int(number) for number in _COLUMN_NAME.findall(expressions)}
 
     def moved(self, column_sets: Iterable[frozenset[int]]) -> list[frozenset[int]]:
         """Where these sets of input columns are in the output. A set that loses a column is left out."""
@@ -196,6 +204,7 @@ class Relation:
     # Sets of columns in which no two rows agree. Nulls count as equal.
     keys: tuple[frozenset[int], ...] = ()
     not_null: frozenset[int] = frozenset()
+    # For a column that rises with event time, the lowest value that later rows can have, given the watermark.
     floors: Mapping[int, Floor] = field(default_factory=dict)
     # For a column that comes from constants, a query for all its possible values.
     domains: Mapping[int, str] = field(default_factory=dict)

@@ -4,7 +4,15 @@ UNION ALL needs no state. The others describe themselves as a `Recomputation` fo
 input and runs them again for the keys that changed (`general_rule.py`). Where they can, they tell it to store less,
 such as only the first rows of a LIMIT.
 
-../README.md defines the notation of the formulas.
+The examples show the SQL for the *changes* of a result: rows with a weight `w`, which is 1 to insert and -1 to retract.
+
+    T, U, O        the stored rows of the tables t and u, and the stored output
+    batch(t)       the rows of t that are arriving
+    T[changed]     the rows of T whose key occurs among the latest changes of the input
+    O += query     appends the rows of a query to O
+    net(query)     sums the weights of identical rows, so that a result that has not changed cancels out
+
+A *static* relation is complete before the first results are computed. An *append-only* one has no deletes.
 """
 
 from __future__ import annotations
@@ -31,15 +39,13 @@ TERMS_MAX = 4096
 def distinct(builder: Builder, relation: Relation) -> Relation:
     """The general rule, with the whole row as the key. The store keeps a count for each row.
 
-        new(out) = net(distinct(all(R)[new(R)]) - old(out)[new(R)])
-
     `SELECT DISTINCT k FROM t` generates:
 
-        O += net(SELECT k, 1 AS w FROM net(all(T)[new(T)])
+        O += net(SELECT k, 1 AS w FROM net(T[changed])
                  UNION ALL
-                 SELECT k, -w FROM all(O)[new(T)])
+                 SELECT k, -w FROM O[changed])
     """
-    if relation.keys:
+    if relation.keys:  # rows with a unique key are distinct already
         return relation
     output = recompute(builder, distinct_operator(builder, relation), relation)
     return replace(output, keys=(frozenset(range(relation.width)),), not_null=relation.not_null)
@@ -84,9 +90,7 @@ def with_types(builder: Builder, relation: Relation, types: Sequence[str]) -> Re
 
 
 def concatenate(inputs: Sequence[Relation]) -> Relation:
-    """UNION ALL of relations with equal types. It is linear, so each input keeps its own statement.
-
-        new(out) = new(A) + new(B)
+    """UNION ALL of relations with equal types. It needs no state, so each input keeps its own statement.
 
     `SELECT k FROM t UNION ALL SELECT k FROM u` generates:
 
@@ -143,31 +147,34 @@ def concatenate_in_order(builder: Builder, inputs: Sequence[Relation], width: in
 
 
 def set_operation(builder: Builder, kind: str, keeps_duplicates: bool, inputs: Sequence[Relation]) -> Relation:
-    """UNION is `distinct` of `concatenate`. EXCEPT and INTERSECT use the general rule, with the whole row as the key.
+    """UNION, EXCEPT or INTERSECT. `keeps_duplicates` stands for ALL."""
+    inputs = with_common_types(builder, inputs)
+    if kind != 'UNION':
+        return _except_or_intersect(builder, kind, keeps_duplicates, inputs)
+    rows = concatenate(inputs)
+    if not keeps_duplicates:
+        return distinct(builder, rows)
+    # In `SELECT 'a', id FROM t UNION ALL SELECT 'b', id FROM u`, the constant *tag* and the id together are a key.
+    tagged = tagged_keys(builder, inputs) if builder.allows_optional_keys else ()
+    builder.has_optional_keys |= bool(tagged)
+    return replace(rows, keys=tagged)
 
-        changed  = new(A) + new(B)
-        new(out) = net((all(A)[changed] except all(B)[changed]) - old(out)[changed])
+
+def _except_or_intersect(builder: Builder, kind: str, keeps_duplicates: bool, inputs: Sequence[Relation]) -> Relation:
+    """The general rule, with the whole row as the key.
 
     `SELECT k FROM t EXCEPT SELECT k FROM u` generates:
 
-        O += net(SELECT k, 1 AS w FROM (SELECT k FROM all(T)[changed] EXCEPT SELECT k FROM all(U)[changed])
+        O += net(SELECT k, 1 AS w FROM (SELECT k FROM T[changed] EXCEPT SELECT k FROM U[changed])
                  UNION ALL
-                 SELECT k, -w FROM all(O)[changed])
+                 SELECT k, -w FROM O[changed])
     """
-    inputs = with_common_types(builder, inputs)
-    if kind == 'UNION':
-        rows = concatenate(inputs)
-        if not keeps_duplicates:
-            return distinct(builder, rows)
-        tagged = tagged_keys(builder, inputs) if builder.allows_optional_keys else ()
-        builder.has_optional_keys |= bool(tagged)
-        return replace(rows, keys=tagged)
     first, *others = inputs
     word = f' {kind} ALL ' if keeps_duplicates else f' {kind} '
     if kind == 'INTERSECT':
         others_only_add = all(side.append_only for side in others)
     else:
-        # A new row on the right of EXCEPT retracts a result, unless the first flush has waited for it.
+        # A new row on the right of EXCEPT retracts a result, unless the first results have waited for it.
         others_only_add = all(side.is_static for side in others)
     builder.waits |= kind == 'EXCEPT' and any(side.is_static for side in others)
     operator = Recomputation(
@@ -178,6 +185,7 @@ def set_operation(builder: Builder, kind: str, keeps_duplicates: bool, inputs: S
         only_adds=first.append_only and others_only_add,
         is_orderless=True,
     )
+    # Counts only pay off if rows keep coming. A job that began with an earlier edition of the rules keeps its stores.
     if builder.edition >= LEVEL_COST and not all(side.is_static for side in inputs):
         operator = _counting_copies(builder, operator, inputs, keeps_duplicates)
     keys = first.keys
@@ -192,6 +200,7 @@ def _counting_copies(
     """Without ALL, only the presence of a row matters, so each side keeps a count, as for DISTINCT."""
     if keeps_duplicates:
         return replace(operator, grows='' if all(side.keys for side in inputs) else 'the copies of its row')
+    # All sides share one way to count, which must allow for deletes if any side has them.
     changing = next((side for side in inputs if not side.append_only), inputs[0])
     counting = distinct_operator(builder, changing)
     return replace(operator, merge=counting.merge, rule=counting.rule, grows='')
@@ -206,13 +215,11 @@ def _total_order(relation: Relation, order: Sequence[str]) -> str:
 def distinct_on(builder: Builder, relation: Relation, key: Sequence[int], order: Sequence[str]) -> Relation:
     """The first row of each key, by the general rule. Without deletes, the store keeps only that row.
 
-        new(out) = net(first(all(R)[new(R)]) - old(out)[new(R)])
-
     `SELECT DISTINCT ON (k) k, v FROM t ORDER BY k, v` generates:
 
-        O += net(SELECT k, v, 1 AS w FROM all(T)[new(T)] QUALIFY row_number() OVER (PARTITION BY k ORDER BY k, v) = 1
+        O += net(SELECT k, v, 1 AS w FROM T[changed] QUALIFY row_number() OVER (PARTITION BY k ORDER BY k, v) = 1
                  UNION ALL
-                 SELECT k, v, -w FROM all(O)[new(T)])
+                 SELECT k, v, -w FROM O[changed])
     """
     names = commas(relation.columns)
     by = commas(f'c{n}' for n in key)
@@ -256,13 +263,11 @@ def limit_each_table(builder: Builder, relation: Relation, count: int, excepted:
 def limit(builder: Builder, relation: Relation, order: Sequence[str], count: int | None, offset: int) -> Relation:
     """The general rule without a key. Without deletes, the store keeps only the first `count + offset` rows.
 
-        new(out) = net(limit(all(R)) - old(out))
-
     `SELECT v FROM t ORDER BY v LIMIT 3 OFFSET 1` generates:
 
-        O += net(SELECT v, 1 AS w FROM (all(T) ORDER BY v LIMIT 4) ORDER BY v LIMIT 3 OFFSET 1
+        O += net(SELECT v, 1 AS w FROM (T ORDER BY v LIMIT 4) ORDER BY v LIMIT 3 OFFSET 1
                  UNION ALL
-                 SELECT v, -w FROM all(O))
+                 SELECT v, -w FROM O)
     """
     # Without ORDER BY and deletes, the first rows to arrive are the result.
     takes_first = relation.append_only and not order
@@ -272,16 +277,26 @@ def limit(builder: Builder, relation: Relation, order: Sequence[str], count: int
     names = commas(relation.columns)
     operator = Recomputation('limit', lambda rows: f'SELECT {names} FROM ({rows}) {tail}', relation.labels)
     if relation.append_only and count is not None:
-
-        def leading(rows: str) -> str:
-            return f'SELECT * FROM ({rows}) {ordering} LIMIT {count + offset}'
-
-        operator = replace(operator, merge=leading, rule='keeps only the leading rows', is_small=True, grows='')
-        if not relation.is_static:  # a join may give far more rows in one flush than can be stored
-            terms = (replace(term, query=leading(term.query)) if term.is_costly else term for term in relation.terms)
-            relation = replace(relation, terms=tuple(terms))
+        operator, relation = _keeping_first_rows(operator, relation, ordering, count + offset)
     if count is not None:
+        # With deletes all rows are needed, but the first are stored apart, so that a change reads only those.
         operator = with_leaders(builder, operator, relation, Ranking((), order, count + offset))
     output = recompute(builder, replace(operator, only_adds=takes_first), relation)
-    keys = (frozenset[int](),) if count == 1 else relation.keys
+    keys = (frozenset[int](),) if count == 1 else relation.keys  # it takes no column to identify a single row
     return replace(output, keys=keys, not_null=relation.not_null)
+
+
+def _keeping_first_rows(
+    operator: Recomputation, relation: Relation, ordering: str, count: int
+) -> tuple[Recomputation, Relation]:
+    """Applies `ORDER BY ... LIMIT count` to the store of an operator, and to costly input before it is stored."""
+
+    def leading(rows: str) -> str:
+        return f'SELECT * FROM ({rows}) {ordering} LIMIT {count}'
+
+    operator = replace(operator, merge=leading, rule='keeps only the leading rows', is_small=True, grows='')
+    if relation.is_static:
+        return operator, relation
+    # A join may give far more rows at once than can be stored.
+    terms = (replace(term, query=leading(term.query)) if term.is_costly else term for term in relation.terms)
+    return operator, replace(relation, terms=tuple(terms))

@@ -1,20 +1,19 @@
 """Aggregates the rows of a session while it is open, so that it keeps partial results instead of rows.
 
-The bounds of a session are known only once it has closed. So each filter, group and argument is either *early*, if it
-reads no bound, or *late*, if it reads only the bounds and the key. Early ones are computed for each row, and stored
-with the *extents* X of `extents.py`, which are the time spans of the open sessions. Late ones are computed when a
-session closes, and complete its partial results P. ../README.md defines the rest of the notation.
+Take `SELECT k, window_end, sum(v) FROM session(e, ts, '1m', key := k) WHERE v > 0 GROUP BY ALL`. The *bounds*,
+window_start and window_end, are known only once a session has closed. So each expression must be of one of two kinds:
 
-    new(X) = extents(partial(new(R))) - closed
-    new(P) = late(closed)
+    early   reads no bound, and is computed for each row                            v > 0, sum(v)
+    late    reads only the bounds and the key, and is computed for each session     window_end
 
-`SELECT k, window_end, sum(v) FROM session(e, ts, '1m', key := k) WHERE v > 0 GROUP BY ALL` generates:
+The rows pass through three stores (tables of state). Only the second keeps anything for long:
 
-    E += SELECT k, ts, v > 0 AS passes, CASE WHEN v > 0 THEN v END AS v FROM batch(e)
-    X += SELECT k, passes, sum(v), count(v), min(ts), max(ts), sum(w) FROM new(E) GROUP BY k, passes, time_bucket(...)
-    P += SELECT k, last, sum, count, -w FROM new(X) WHERE w < 0 AND passes
+    inputs    SELECT k, ts, v > 0 AS passes, CASE WHEN v > 0 THEN v END AS v FROM e
+    extents   SELECT k, passes, sum(v), count(v), min(ts), max(ts) FROM inputs GROUP BY k, passes, time_bucket(...)
+    closed    the extents of the sessions that the watermark has passed, with the bounds of those sessions
 
-A row that fails the filter still extends its session. The rows of E die in their flush.
+An *extent* is a time span within an open session (`extents.py`). A row that fails the filter still extends its session,
+so the filter is applied last, when the aggregate reads `SELECT k, window_end, sum, count FROM closed WHERE passes`.
 """
 
 from __future__ import annotations
@@ -48,12 +47,15 @@ def session_partials(
 ) -> SessionPartials | None:
     """Builds the sessions for an aggregate, in place of the `stand_in` that `sessions.py` has given it.
 
+    The stand-in has no stores. It records the sessions, and the filters and projections on the way to the aggregate.
     Returns None, and builds nothing, if the aggregate needs the rows.
     """
     (term,) = stand_in.terms
     assert term.sessions is not None
     rule = _Rule(builder, term.sessions)
-    conditions, sources = _inlined(builder.syntax, term.steps, term.sessions.rows.width + 2)
+    width_with_bounds = term.sessions.rows.width + 2
+    conditions, sources = _inlined(builder.syntax, term.steps, width_with_bounds)
+    # A group has a single session if it includes the key and a bound.
     has_one_session = bool(builder.project(stand_in, groups).complete)
     kinds = builder.expression_types(stand_in, [builder.syntax.text(call) for call in calls])
     groups, calls = substituted([groups, calls], lambda position: sources[position])
@@ -75,7 +77,8 @@ def _inlined(syntax: Syntax, steps: Sequence[Step], width: int) -> tuple[list[Tr
     sources = [column(position) for position in range(width)]
     for step in steps:
         node = syntax.parse(step.applied_to('SELECT 1'))
-        selected, condition = substituted([node['select_list'][:-1], node['where_clause']], sources.__getitem__)
+        without_weight = node['select_list'][:-1]
+        selected, condition = substituted([without_weight, node['where_clause']], sources.__getitem__)
         conditions += conjuncts(condition)
         sources = [{**expression, 'alias': ''} for expression in selected]
     return conditions, sources
@@ -93,9 +96,10 @@ class _Rule:
         self._text = builder.syntax.text
         self._bounds = [spec.rows.width, spec.rows.width + 1]
         self.split = Partials(append_only=True)
-        # The expression of each column of E.
-        self._held = [*spec.key_names, f'c{spec.time}']
-        self._passes = ''  # the early conditions
+        # The expression of each column of the store `inputs`.
+        self._inputs = [*spec.key_names, f'c{spec.time}']
+        self._extent_groups: list[str] = []  # the columns of `inputs` by which extents are grouped, beside the key
+        self._passes = ''  # SQL that is true for a row that meets all early conditions
         self._late_conditions: list[Tree] = []
         self._late_values: dict[str, Tree] = {}  # by their names in `split.values`
 
@@ -119,21 +123,21 @@ class _Rule:
         """Evaluates an expression only for the rows that pass the filters, because it may fail for the others."""
         return f'CASE WHEN {self._passes} THEN {expression} END' if self._passes else expression
 
-    def _hold(self, expression: str) -> str:
-        """Adds an expression to the columns of E, unless it is there, and returns its column."""
-        if expression not in self._held:
-            self._held.append(expression)
-        return f'c{self._held.index(expression)}'
+    def _input_column(self, expression: str) -> str:
+        """Adds an expression to the store `inputs`, unless it is there, and returns its column."""
+        if expression not in self._inputs:
+            self._inputs.append(expression)
+        return f'c{self._inputs.index(expression)}'
 
     def early_final(self, call: Tree) -> str | None:
         """The final expression for a call that reads no bound, or None if it has no partial results."""
         builder = self._builder
-        pick = pick_of(builder.syntax, call) if builder.allows_final_rows else None
+        pick = pick_of(builder.syntax, call) if builder.allows_final_rows else None  # arg_max and the like
         unguarded = pick.operands if pick else operand_of(builder.syntax, call)
         operands = [self._guarded(operand) for operand in unguarded]
         if not operands:
             return None
-        names = [self._hold(operand) for operand in operands]
+        names = [self._input_column(operand) for operand in operands]
         if pick:
             return self.split.picked(pick, names)
         (kind,) = builder.expression_types(self._spec.rows, operands)
@@ -154,62 +158,77 @@ class _Rule:
         return f'{name}({self.split.value(value)})'
 
     def build(self, groups: Sequence[Tree]) -> Relation:
-        """Adds the operator, and returns the partial results of the sessions that close."""
-        spec = self._spec
-        stored: list[str] = []  # the columns of E by which X is grouped
+        """Adds the operator, and returns `SELECT groups, values, partial results FROM closed WHERE conditions`.
 
-        def early(name: str) -> Tree:
-            """Groups X by a column of E, and returns the column that has it in X."""
-            if name not in stored:
-                stored.append(name)
-            return column(len(spec.key) + stored.index(name))
+        The *values* are those that the calls keep whole, such as the x of count(DISTINCT x).
+        """
+        # All that is early must be known first, because it decides which columns the extents have.
+        conditions = [self._group_extents_by(self._input_column(self._passes))] if self._passes else []
+        early, late = self._grouping_columns(groups)
+        closed = self._closed()
 
-        conditions = [early(self._hold(self._passes))] if self._passes else []
-        by: list[
-            Tree | None
-        ] = []  # A late group is None for now, because the positions of the bounds are not known yet.
-        for group in groups:
-            if self._is_late(group):
-                by.append(None)
-            else:
-                name = self._hold(self._guarded(self._text(group)))
-                by.append(early(name))
-        for value in self.split.values:
-            by.append(None if value in self._late_values else early(value))
-        closed = self._closed(stored)
-
-        # In `closed`, the key comes first and the bounds come last.
-        positions = {position: place for place, position in enumerate(spec.key)}
-        positions.update(zip(self._bounds, (closed.width - 2, closed.width - 1)))
-        written = [*groups, *map(self._late_values.get, self.split.values)]
-
-        def late(expression: Tree | None) -> Tree:
-            moved: Tree = substituted(expression, lambda position: column(positions[position]))
-            return moved
-
-        for condition in [*conditions, *map(late, self._late_conditions)]:
+        conditions += [self._over_closed(condition, closed) for condition in self._late_conditions]
+        for condition in conditions:
             closed = self._builder.filter(closed, condition)
-        selected = [known or late(expression) for known, expression in zip(by, written)]
-        partials = range(len(spec.key) + len(stored), closed.width - 2)
-        return self._builder.project(closed, [*selected, *map(column, partials)])
 
-    def _closed(self, groups: Sequence[str]) -> Relation:
-        """The extents that close, with the number of their rows as the weight."""
+        positions = range(len(early) + len(late))
+        grouping = [early[n] if n in early else self._over_closed(late[n], closed) for n in positions]
+        first_partial = len(self._spec.key) + len(self._extent_groups)
+        partials = [column(first_partial + n) for n in range(len(self.split.partials))]
+        return self._builder.project(closed, [*grouping, *partials])
+
+    def _grouping_columns(self, groups: Sequence[Tree]) -> tuple[dict[int, Tree], dict[int, Tree]]:
+        """Numbers the groups and the values. Returns the early ones as columns of `closed`, and the late ones."""
+        early = {}
+        late = {}
+        for position, group in enumerate(groups):
+            if self._is_late(group):
+                late[position] = group
+            else:
+                name = self._input_column(self._guarded(self._text(group)))
+                early[position] = self._group_extents_by(name)
+        for position, value in enumerate(self.split.values, len(groups)):
+            if value in self._late_values:
+                late[position] = self._late_values[value]
+            else:
+                early[position] = self._group_extents_by(value)
+        return early, late
+
+    def _group_extents_by(self, name: str) -> Tree:
+        """Groups the extents by a column of `inputs`, and returns the column that has it in `closed`."""
+        if name not in self._extent_groups:
+            self._extent_groups.append(name)
+        return column(len(self._spec.key) + self._extent_groups.index(name))
+
+    def _over_closed(self, late: Tree, closed: Relation) -> Tree:
+        """Rewrites a late expression to read `closed`, where the key comes first and the bounds come last."""
+        new_positions = {old: new for new, old in enumerate(self._spec.key)}
+        start, end = self._bounds
+        new_positions[start] = closed.width - 2
+        new_positions[end] = closed.width - 1
+        rewritten: Tree = substituted(late, lambda old: column(new_positions[old]))
+        return rewritten
+
+    def _closed(self) -> Relation:
+        """Adds the three stores, and returns the last: the key, the extents' groups, the partial results, the bounds.
+
+        The weight `w` of an extent counts its rows. Closing retracts it, so the new rows with `w < 0` are the closed.
+        """
         builder = self._builder
         spec = self._spec
         key = range(len(spec.key))
         shown = [spec.rows.labels[position] for position in spec.key]
         state = 'distinct values of open sessions' if self.split.is_unlimited else 'bounded'
         builder.describe('session', f'keeps partial results, and {RULE}', shown, state)
-        rows = Sessions(spec.rows.then(Step(tuple(self._held))), key, len(key), spec.gap)
-        held = builder.store(rows.rows, rows.key_names, dead='true')
-        extents = store_extents(builder, rows, held, Contents(groups, self.split))
+        inputs = Sessions(spec.rows.then(Step(tuple(self._inputs))), key, time=len(key), gap=spec.gap)
+        input_store = builder.store(inputs.rows, inputs.key_names, dead='true')  # its rows are dropped once read
+        extents = store_extents(builder, inputs, input_store, Contents(self._extent_groups, self.split))
 
-        hidden = [''] * (len(groups) + len(self.split.partials))
-        labels = [*shown, *hidden, START, END]
+        unlabeled = [''] * (len(self._extent_groups) + len(self.split.partials))
+        labels = [*shown, *unlabeled, START, END]
         query = f'SELECT {commas(columns(len(labels)), "-w AS w")} FROM ({extents.new} AND w < 0)'
-        # It gets a store of its own, in which an edit can filter the sessions.
-        term = Term(query, frozenset({TIME, held.name}), is_costly=True)
-        output = closed_sessions(rows, term, labels, key)
-        output = builder.keyed([(rows.rows, rows.key_names)], output, [frozenset({position}) for position in key])
+        # `is_costly` makes `shared` store these rows, so that an edit of the query can filter the sessions there.
+        term = Term(query, causes=frozenset({TIME, input_store.name}), is_costly=True)
+        output = closed_sessions(inputs, term, labels, key)
+        output = builder.keyed([(inputs.rows, inputs.key_names)], output, [frozenset({position}) for position in key])
         return builder.shared(output)

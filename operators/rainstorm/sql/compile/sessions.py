@@ -1,11 +1,16 @@
 """The rule for `session()`, which gives each row the times of the first and the last row of its session.
 
-`script/window_bounds.py` writes that with window functions, which DuckDB can run. For planning they are replaced by
+With a gap of 5, the times 1, 3 and 10 form two sessions, whose *bounds* are (1, 3) and (10, 10). The first *closes*,
+and is emitted, when the watermark reaches 8. With deletes or without a watermark, sessions are recomputed instead.
+
+`script/window_bounds.py` writes it with window functions, which DuckDB can run. For planning they are replaced by
 
     min(ts) OVER (PARTITION BY key, 'tag'), max(ts) OVER (PARTITION BY key, 'tag')
 
 These two *markers* never run. DuckDB moves filters around them only as it may around sessions, and the tag, which has
-the gap, identifies them in its plan. ../README.md defines the notation of the formulas.
+the gap, identifies them in its plan.
+
+In the generated SQL, columns are called c0, c1, ... by position, and the weight `w` is negative for a retracted row.
 """
 
 from __future__ import annotations
@@ -72,7 +77,8 @@ def sessions(builder: Builder, relation: Relation, calls: list[Tree], is_aggrega
     """
     spec = _definition(builder, relation, calls)
     rows = spec.rows
-    if not (rows.append_only and spec.time in rows.floors):
+    has_watermark = spec.time in rows.floors
+    if not (rows.append_only and has_watermark):  # any session may still change
         output = _recomputed(builder, spec)
     elif is_aggregated:
         output = _stand_in(spec)
@@ -124,6 +130,7 @@ def closed_sessions(spec: Sessions, term: Term, labels: Sequence[str], key: Sequ
     """The relation of a term that emits whole sessions. Its last two columns are their bounds."""
     first = len(labels) - 2
     last = len(labels) - 1
+    # The key and either bound identify a session, so all rows that agree in them are emitted together.
     complete = frozenset([*key, first]), frozenset([*key, last])
     # A session that is still open ends less than a gap before the watermark, or later.
     floor = spec.rows.floors[spec.time].mapped(f'(c0 - to_microseconds({spec.gap - 1}))')
@@ -135,7 +142,7 @@ def _labels(spec: Sessions) -> tuple[str, ...]:
 
 
 def _recomputed(builder: Builder, spec: Sessions) -> Relation:
-    """The general rule, for rows that may change or come at any time."""
+    """Stores all rows, and computes the sessions of a key again whenever one of its rows changes."""
     edges, first, last = session_bounds(f'c{spec.time}', spec.key_names, spec.key_names, spec.gap)
 
     def body(rows: str) -> str:
@@ -145,17 +152,9 @@ def _recomputed(builder: Builder, spec: Sessions) -> Relation:
 
 
 def _when_closed(builder: Builder, spec: Sessions) -> Relation:
-    """Holds the rows R of each session until the watermark is a gap past the last, and then emits them together.
+    """Holds the rows of each session until the watermark is a gap past the last, and then emits them together.
 
-    The store X of `extents.py` finds the `closed` sessions, so a flush reads no row of an open one.
-
-        new(out) = rows of all(R) within closed, with its bounds
-        new(R)   = the input - new(out)
-
-    `SELECT k, window_start FROM session(e, ts, INTERVAL 1 MINUTE, key := k)` generates:
-
-        O += SELECT k, ts, first, last, e.w FROM all(E)[closed] ASOF JOIN closed USING (k) ON ts >= first AND ts <= last
-        E += SELECT k, ts, -w FROM new(O)
+    A second store has only the *extents*, the time spans of the open sessions, so finding the closed ones reads no row.
     """
     rows = spec.rows
     shown = [rows.labels[n] for n in spec.key]
@@ -163,18 +162,7 @@ def _when_closed(builder: Builder, spec: Sessions) -> Relation:
     held = builder.store(replace(rows, append_only=False), spec.key_names)
     extents = store_extents(builder, spec, held)
     builder.insert_only.append(held.name)  # it retracts only its own rows
-    closed = f'{extents.new} AND w < 0'
-    first, last = columns(2, rows.width)
-    theirs = [f'key{n}' for n in range(len(spec.key))]
-    matches = [f'{name} IS NOT DISTINCT FROM {other}' for name, other in zip(spec.key_names, theirs)]
-    matches.append(f'c{spec.time} >= {first}')
-    # Rows of earlier sessions, and their retractions, come before `first`.
-    joined = (
-        f'SELECT {commas(rows.columns, first, last, "w")} FROM ({with_keys_of(held.all, closed)}) '
-        f'ASOF JOIN ({closed}) AS closed({commas("closed_h", theirs, first, last, "size")}) '
-        f'ON {" AND ".join(matches)} WHERE c{spec.time} <= {last}'
-    )
-    term = Term(expanded(joined), frozenset({TIME, held.name}), is_costly=True)
+    term = Term(_rows_of_closed(spec, held, extents), causes=frozenset({TIME, held.name}), is_costly=True)
     output = closed_sessions(spec, term, _labels(spec), spec.key)
     output = builder.keyed([(rows, spec.key_names)], output, [frozenset({n}) for n in spec.key])
     output = builder.shared(output)
@@ -182,10 +170,29 @@ def _when_closed(builder: Builder, spec: Sessions) -> Relation:
     return output
 
 
+def _rows_of_closed(spec: Sessions, held: Store, extents: Store) -> str:
+    """The rows of the sessions that have just closed, each with its bounds:
+
+    SELECT held.*, first, last FROM held ASOF JOIN closed ON held.k = closed.k AND ts >= first WHERE ts <= last
+    """
+    closed = f'{extents.new} AND w < 0'  # closing a session retracts its extent
+    time = f'c{spec.time}'
+    first, last = columns(2, spec.rows.width)
+    closed_key = [f'key{n}' for n in range(len(spec.key))]
+    matches = [f'{name} IS NOT DISTINCT FROM {other}' for name, other in zip(spec.key_names, closed_key)]
+    # Rows of earlier sessions, and their retractions, may still be stored. They come before `first`.
+    matches.append(f'{time} >= {first}')
+    return expanded(
+        f'SELECT {commas(spec.rows.columns, first, last, "w")} FROM ({with_keys_of(held.all, closed)}) '
+        f'ASOF JOIN ({closed}) AS closed({commas("closed_h", closed_key, first, last, "size")}) '
+        f'ON {" AND ".join(matches)} WHERE {time} <= {last}'
+    )
+
+
 def _free(builder: Builder, spec: Sessions, held: Store, emitted: Term) -> None:
     """Retracts the emitted rows from `held`, so that compaction drops them.
 
-    A `dead` condition could not, because a row alone does not show that its session has closed.
+    Compaction could not find them by a condition, because a row alone does not show that its session has closed.
     """
     retracted = negated(emitted.query, spec.rows.columns)
     builder.insert(held, Term(retracted, emitted.causes), spec.rows.columns, spec.key_names)

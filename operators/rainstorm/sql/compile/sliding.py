@@ -12,11 +12,9 @@ The floor is that of the earliest window to which a later row can belong. A *dom
     floor(unnest(range(x, ...))) = floor(x), for a positive step
     floor(unnest([x, y]))        = min(floor(x), floor(y))
 
-For the first form with `FROM e, range(5) r(i)`, passed(start, now) is:
+With i from range(5) and the watermark at 10:07:30, the first form has the floor 10:07 - 4 minutes = 10:03.
 
-    $now.ended0 OR coalesce(
-        start < time_bucket(INTERVAL '1 min', make_timestamp($now.watermark0)) - INTERVAL '4 min',
-        false)
+A `Floor` also has *peaks*, the highest values so far. They are found in the same way, from a row's latest window.
 """
 
 from __future__ import annotations
@@ -37,7 +35,7 @@ def projected_bounds(
     """The floors and the domains of the columns that `expressions` compute, by position."""
     floors = {}
     domains = {}
-    # Several lists are unnested side by side, and the shorter ones are padded with null.
+    # Several lists are unnested side by side, and the shorter ones are padded with null, which no floor allows.
     is_padded = sum(map(is_unnest, walk(list(expressions)))) > 1
     for position, expression in enumerate(expressions):
         if is_padded and any(map(is_unnest, walk(expression))):
@@ -54,6 +52,7 @@ def is_unnest(node: Tree) -> bool:
 
 
 def _domain(syntax: Syntax, expression: Tree, domains: Mapping[int, str]) -> str | None:
+    """A query for all values of an expression of constants, as in `SELECT to_minutes(c2) FROM (range(5)) AS t(c2)`."""
     used = columns_in(expression)
     if not used and is_unnest(expression):
         return f'SELECT {syntax.text(expression)}'
@@ -66,24 +65,24 @@ def _floor(syntax: Syntax, expression: Tree, relation: Relation) -> Floor | None
     """The floor of an expression. Its bounds come from a row's earliest window, and its peaks from the latest."""
     if not relation.floors:
         return None
-    floor = _extreme(syntax, expression, relation, is_least=True)
-    has_choices = any(is_unnest(node) or column_index(node) in relation.domains for node in walk(expression))
-    if floor is None or not has_choices:
+    floor = _window_floor(syntax, expression, relation, is_least=True)
+    has_many_windows = any(is_unnest(node) or column_index(node) in relation.domains for node in walk(expression))
+    if floor is None or not has_many_windows:
         return floor
-    greatest = _extreme(syntax, expression, relation, is_least=False)
+    greatest = _window_floor(syntax, expression, relation, is_least=False)
     return replace(floor, peaks=greatest.peaks if greatest else ())
 
 
-def _extreme(syntax: Syntax, expression: Tree, relation: Relation, is_least: bool) -> Floor | None:
+def _window_floor(syntax: Syntax, expression: Tree, relation: Relation, is_least: bool) -> Floor | None:
     """The floor of the earliest window of a row, or of the latest."""
     if is_unnest(expression) and len(arguments(expression)) == 1:
         items = _extreme_items(syntax, arguments(expression)[0], is_least)
-        floors = [_extreme(syntax, item, relation, is_least) for item in items]
+        floors = [_window_floor(syntax, item, relation, is_least) for item in items]
         if not floors or not all(floors):
             return None
         return reduce(Floor.lowered_to, filter(None, floors))
     offset_count = sum(column_index(node) in relation.domains for node in walk(expression))
-    if offset_count == 1:
+    if offset_count == 1:  # two offsets need not be extreme in the same row
         expression = replaced(expression, lambda node: _at_extreme_offset(syntax, node, relation.domains, is_least))
     return floor_of(syntax, expression, relation.floors)
 
@@ -91,14 +90,14 @@ def _extreme(syntax: Syntax, expression: Tree, relation: Relation, is_least: boo
 def _extreme_items(syntax: Syntax, items: Tree, is_least: bool) -> list[Tree]:
     """The candidates for the least item of a list, or for an upper limit of its items. Empty if they are unknown."""
     if items['class'] == 'CAST':
-        target = syntax.text({**items, 'child': column(0)})
-        kind = target.removeprefix('CAST(c0 AS ').removesuffix(')').strip().removesuffix('[]')
+        kind = _item_type(syntax, items)
         inner = _extreme_items(syntax, items['child'], is_least)
         return [syntax.expression(f'CAST({syntax.text(item)} AS {kind})') for item in inner]
     name = function_name(items)
     given = arguments(items)
     if name == 'list_value':
         return given
+    # Only range(start, stop, step) with a constant, positive step is known to begin with its least item.
     if name not in ('range', 'generate_series') or len(given) < 2 or columns_in(given[2:]):
         return []
     step = syntax.text(given[2]) if given[2:] else '1'
@@ -107,6 +106,12 @@ def _extreme_items(syntax: Syntax, items: Tree, is_least: bool) -> list[Tree]:
         return []
     start, stop = given[:2]
     return [start if is_least else stop]
+
+
+def _item_type(syntax: Syntax, cast: Tree) -> str:
+    """`TIMESTAMP` for `CAST(... AS TIMESTAMP[])`."""
+    text = syntax.text({**cast, 'child': column(0)})
+    return text.removeprefix('CAST(c0 AS ').removesuffix(')').strip().removesuffix('[]')
 
 
 def _at_extreme_offset(syntax: Syntax, node: Tree, domains: Mapping[int, str], is_least: bool) -> Tree | None:
@@ -118,16 +123,23 @@ def _at_extreme_offset(syntax: Syntax, node: Tree, domains: Mapping[int, str], i
     domain = _domain(syntax, given[1], domains)
     if domain is None:
         return None
-    offsets = f'FROM ({domain}) AS t(x)'
-    is_uneven = "x IS NULL OR regexp_matches(x::VARCHAR, 'year|month')"  # months differ in length
     if name == '+':
-        function = 'min' if is_least else 'max'
+        aggregate = 'min' if is_least else 'max'
     else:
-        function = 'max' if is_least else 'min'
-    extreme = syntax.evaluate(f'SELECT {function}(x) {offsets} HAVING NOT bool_or({is_uneven})')
+        aggregate = 'max' if is_least else 'min'
+    constant = _extreme_constant(syntax, domain, aggregate)
+    if constant is None:
+        return None
+    time, offset = node['arguments']
+    return {**node, 'arguments': [time, {**offset, 'expression': constant}]}
+
+
+def _extreme_constant(syntax: Syntax, domain: str, aggregate: str) -> Tree | None:
+    """The min or max of a domain, such as `'00:04:00'::INTERVAL`. None if its values cannot all be compared."""
+    offsets = f'FROM ({domain}) AS t(x)'
+    is_incomparable = "x IS NULL OR regexp_matches(x::VARCHAR, 'year|month')"  # months differ in length
+    extreme = syntax.evaluate(f'SELECT {aggregate}(x) {offsets} HAVING NOT bool_or({is_incomparable})')
     if extreme is None:
         return None
     kind = syntax.evaluate(f'SELECT any_value(typeof(x)) {offsets}')
-    constant = syntax.expression(f'{literal(extreme)}::{kind}')
-    time, offset = node['arguments']
-    return {**node, 'arguments': [time, {**offset, 'expression': constant}]}
+    return syntax.expression(f'{literal(extreme)}::{kind}')

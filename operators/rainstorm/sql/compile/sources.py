@@ -7,7 +7,15 @@ An append-only table needs no state. The others store their current rows, to kno
     _versions   a table that is replaced as a whole, such as the file of a lookup
 
 Besides its columns `c0, c1, ...`, a batch has each row's number `n`, and `is_put`, which is false for a delete.
-../README.md defines the notation of the formulas.
+
+Changes wait in a store (a table of state) called `pending`. The next *flush* appends their effect to the store
+`current`, whose new rows are the relation. If key 7 has the value 'a', and is set to 'b' and then to 'c':
+
+    pending   (7, 'b') at position 1, (7, 'c') at position 3
+    current   gains (7, 'a') with the weight w = -1, and (7, 'c') with w = 1
+
+A truncation sets the parameter *cut* to the next position, which voids all earlier changes. Without one, the cut is -1.
+The pending changes at or after the cut are *waiting*.
 """
 
 from __future__ import annotations
@@ -17,7 +25,7 @@ from dataclasses import replace
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.text import columns, commas, consolidated, expanded, negated, parameter, union_all, with_keys_of
 from ..duckdb.types import from_duck, parse_duck, to_duck
-from ..plan import CLOCK, COMMIT, START
+from ..plan import CLOCK, COMMIT, START, Input
 from .builder import Builder, Store
 from .event_time import WATERMARK, Floor
 from .history import History
@@ -40,25 +48,9 @@ def truncation(table: int) -> str:
 
 
 def source(builder: Builder, table: int, is_static: bool) -> Relation:
-    """The relation of the input with the number `table`. Each row of an append-only table is an insert.
-
-        new(R) = the rows of the batch, each with the weight 1
-
-    `SELECT k, v FROM t` generates the statement below, whose subquery is batch(t):
-
-        result += SELECT k, v, w
-                  FROM (SELECT k, v, 1 AS w FROM $batch0)
-
-    The floor of a timed table's time column is its watermark.
-    """
+    """The relation of the input with the number `table`."""
     spec = builder.inputs[table]
-    types = [to_duck(parse_type(type_name)) for type_name in spec.columns.values()]
-    # This empty table stands in for a batch when the builder asks DuckDB for the types of a query.
-    shape = commas([f'c{n} {kind}' for n, kind in enumerate(types)], 'n BIGINT', 'is_put BOOLEAN', f'{COMMIT} BIGINT')
-    builder.database.run(f'CREATE OR REPLACE TABLE shape{table} ({shape})')
-    selected = commas(columns(len(types)), '1::BIGINT AS w')
-    term = Term(f'SELECT {selected} FROM {_batch(table)}', frozenset(), table)
-    relation = Relation((term,), tuple(spec.columns), append_only=True, is_static=is_static)
+    relation = _inserts(builder, table, is_static)
     if spec.changing:
         rule = _counted if spec.is_keyless else _upserts
         relation = rule(builder, table, relation)
@@ -66,13 +58,31 @@ def source(builder: Builder, table: int, is_static: bool) -> Relation:
             History(builder, table).stamp_changes(relation)
     elif spec.is_versioned:
         relation = _versions(builder, table, relation)
+    floors = _floors(spec, table, is_static)
+    keys = (frozenset(spec.key),) if spec.key else ()
+    return replace(relation, keys=keys, not_null=frozenset(() if spec.has_null_keys else spec.key), floors=floors)
+
+
+def _inserts(builder: Builder, table: int, is_static: bool) -> Relation:
+    """Each row of a batch as an insert: `SELECT c0, c1, 1 AS w FROM $batch0`."""
+    spec = builder.inputs[table]
+    types = [to_duck(parse_type(type_name)) for type_name in spec.columns.values()]
+    # This empty table stands in for a batch when the builder asks DuckDB for the types of a query.
+    shape = commas([f'c{n} {kind}' for n, kind in enumerate(types)], 'n BIGINT', 'is_put BOOLEAN', f'{COMMIT} BIGINT')
+    builder.database.run(f'CREATE OR REPLACE TABLE shape{table} ({shape})')
+    selected = commas(columns(len(types)), '1::BIGINT AS w')
+    term = Term(f'SELECT {selected} FROM {_batch(table)}', frozenset(), table)
+    return Relation((term,), tuple(spec.columns), append_only=True, is_static=is_static)
+
+
+def _floors(spec: Input, table: int, is_static: bool) -> dict[int, Floor]:
+    """The *floor* of a column is the lowest value that later rows can have. For the event time, it is the watermark."""
     floors = {}
     if spec.time is not None and not is_static:
         floors[spec.time] = _watermark(table, list(spec.columns.values())[spec.time])
-    for name, bounds in spec.floors.items():
+    for name, bounds in spec.floors.items():  # an earlier query has passed these on
         floors[list(spec.columns).index(name)] = Floor(tuple((table, bound) for bound in bounds))
-    keys = (frozenset(spec.key),) if spec.key else ()
-    return replace(relation, keys=keys, not_null=frozenset(() if spec.has_null_keys else spec.key), floors=floors)
+    return floors
 
 
 def _batch(table: int) -> str:
@@ -130,20 +140,11 @@ def numbered(rows: Relation) -> Relation:
 def _upserts(builder: Builder, table: int, batch: Relation) -> Relation:
     """Turns upserts and deletes by key into weighted changes, by comparing them with the stored current rows.
 
-    Until the flush they wait in a store P, with a position, and the weight -1 for a delete. A truncation sets the
-    parameter `cut` to the next position, which voids everything before it. Without one, the cut is -1. The current
-    rows C count as position -1, so only a truncation voids them.
+    A flush appends this to `current`, without the rows that cancel out:
 
-        waiting = rows of new(P) at or after the cut
-        new(C)  = net(upserts in latest(waiting) - old(C)[waiting])
-
-    Here latest() keeps the row with the highest position for each key. `SELECT k, v FROM c` generates:
-
-        C += net(SELECT k, v, w FROM latest(waiting) WHERE w > 0
-                 UNION ALL
-                 SELECT k, v, -w FROM all(C)[waiting])
-
-    After a truncation, an earlier statement has already retracted all of C.
+        SELECT k, v, w FROM the latest waiting change of each key WHERE w > 0
+        UNION ALL
+        SELECT k, v, -w FROM current WHERE k has a waiting change
     """
     spec = builder.inputs[table]
     names = batch.columns
@@ -159,8 +160,9 @@ def _upserts(builder: Builder, table: int, batch: Relation) -> Relation:
     pending = builder.store(_events(table, batch), key, merge=latest, dead='true')
     waiting = f'{pending.new} AND {position} >= {cut}'
     puts = f'SELECT {commas(names, "w")} FROM ({latest(waiting)}) WHERE w > 0'
+    # `Input.known` is a query for the earlier values of the keys in a table `wanted`.
     spec.known = with_keys_of(waiting, 'FROM wanted')
-    if batch.is_static:
+    if batch.is_static:  # the table ends before the first flush, so nothing is ever retracted
         builder.waits = True
         builder.describe(f'table {spec.name}', 'keeps the latest row of each key until the end', shown, 'bounded')
         return replace(batch, terms=(Term(puts, frozenset({START}), table),))
@@ -172,11 +174,10 @@ def _upserts(builder: Builder, table: int, batch: Relation) -> Relation:
     current = builder.replacing(Term(puts, frozenset({pending.name})), batch.width, key, stale)
     builder.notes.stores[current.name].labels = batch.labels
 
-    emptied = consolidated(negated(current.all, names), names, builder.variants(batch))
-    builder.insert(current, Term(emptied, frozenset({truncation(table)})), names, key)
+    _empty_on_truncation(builder, table, current, names, key, builder.variants(batch))
     builder.statements.insert(-1, builder.statements.pop())  # The truncation comes before the waiting rows.
 
-    # `Input.known` finds the earlier values of a key, among the waiting rows and also among the current ones.
+    # The current rows are known too. They count as position -1, so that only a truncation voids them.
     stored = current.merge(with_keys_of(current.all, 'FROM wanted'))
     spec.known = union_all([spec.known, f'SELECT {commas("h", names)}, -1, w FROM ({stored}) WHERE -1 >= {cut}'])
     return replace(batch, terms=(replace(current.changes()[0], table=table),), append_only=False)
@@ -185,16 +186,13 @@ def _upserts(builder: Builder, table: int, batch: Relation) -> Relation:
 def _counted(builder: Builder, table: int, batch: Relation) -> Relation:
     """The changes of a table without a key. An update is a delete of the old row and an insert of the new one.
 
-    The current rows C have the number of their copies as the weight. A row that was rejected is not among them, so
-    its delete must not make that number negative. P and the cut are as in `_upserts`.
+    The current rows have the number of their copies as the weight. A row that was rejected is not among them, so
+    its delete must not make that number negative. With `stored` for the current rows that have a waiting change, a
+    flush appends:
 
-        new(C) = net(rows of net(waiting + old(C)[waiting]) with w > 0 - old(C)[waiting])
-
-    `SELECT k, v FROM c` generates:
-
-        C += net(SELECT k, v, w FROM net(waiting UNION ALL all(C)[waiting]) WHERE w > 0
-                 UNION ALL
-                 SELECT k, v, -w FROM all(C)[waiting])
+        SELECT k, v, sum(w) FROM (waiting UNION ALL stored) GROUP BY k, v HAVING sum(w) > 0
+        UNION ALL
+        SELECT k, v, -w FROM stored
     """
     spec = builder.inputs[table]
     names = batch.columns
@@ -207,17 +205,16 @@ def _counted(builder: Builder, table: int, batch: Relation) -> Relation:
         rows = union_all(f'SELECT {commas(names, "w")} FROM ({part})' for part in parts)
         return f'SELECT * FROM ({consolidated(rows, names, variants)}) WHERE w > 0'
 
-    if batch.is_static:
+    if batch.is_static:  # the table ends before the first flush, so nothing is ever retracted
         builder.waits = True
         builder.describe(f'table {spec.name}', 'keeps its changes until the end', (), 'bounded')
         return replace(batch, terms=(Term(expanded(present(waiting)), frozenset({START}), table),))
     builder.describe(f'table {spec.name}', 'counts the copies of each current row', (), 'unbounded')
     # Both statements of the store read it. So a simpler one gives it its types, and is then replaced.
-    emptying = Term(present(waiting), frozenset({truncation(table)}))
-    current = builder.store(Relation((emptying,), batch.labels, append_only=False), names)
+    placeholder = Term(present(waiting), frozenset({truncation(table)}))
+    current = builder.store(Relation((placeholder,), batch.labels, append_only=False), names)
     builder.statements.pop()
-    emptied = consolidated(negated(current.all, names), names, variants)
-    builder.insert(current, replace(emptying, query=emptied), names, names)
+    _empty_on_truncation(builder, table, current, names, key=names, variants=variants)
 
     stored = with_keys_of(current.all, waiting)
     difference = consolidated(union_all([present(waiting, stored), negated(stored, names)]), names, variants)
@@ -225,19 +222,23 @@ def _counted(builder: Builder, table: int, batch: Relation) -> Relation:
     return replace(batch, terms=(replace(current.changes()[0], table=table),), append_only=False)
 
 
+def _empty_on_truncation(
+    builder: Builder, table: int, current: Store, names: list[str], key: list[str], variants: list[str]
+) -> None:
+    """Adds the statement that retracts all rows after a truncation: `SELECT k, v, -w FROM current`."""
+    retractions = consolidated(negated(current.all, names), names, variants)
+    builder.insert(current, Term(retractions, causes=frozenset({truncation(table)})), names, key)
+
+
 def _versions(builder: Builder, table: int, batch: Relation) -> Relation:
     """The changes of a table that arrives whole, one version after another.
 
-    The rows wait in a store P with the number of their version, which is the table's position. The end of a version
-    counts as a truncation, and makes its number the cut.
+    The rows wait in `pending` with the number of their version, which is the table's position. The end of a version
+    counts as a truncation, and makes its number the cut. A flush then appends this, without the rows that cancel out:
 
-        new(C) = net(rows of all(P) whose version is the cut - old(C))
-
-    `SELECT k, v FROM t JOIN lookup('products.csv') USING (k)` generates, before the join:
-
-        C += net(SELECT k, v, w FROM all(P) WHERE version = $cut
-                 UNION ALL
-                 SELECT k, v, -w FROM all(C))
+        SELECT k, v, w FROM pending WHERE version = $cut
+        UNION ALL
+        SELECT k, v, -w FROM current
     """
     version = f'c{batch.width}'
     arriving = parameter(f'position{table}')

@@ -1,13 +1,16 @@
 """Decides by the order of the input, and not by the timing of flushes, whether a change of a timed table is late.
 
-An update of a row from 10:30 is late for its hour if a row from 11:05 came before it, even if one flush has both.
+A *flush* processes all changes since the previous one. An update of a row from 10:30 is late for its hour if a row from
+11:05 came before it, even if one flush has both. The flush's own watermark cannot tell which came first.
 
-1. A change counts for the windows that were open before its transaction, or without transactions before its record.
-2. So `history.py` *stamps* each change with that watermark. The stamp travels in the place of the weight, which
-   stateless steps and joins with static tables pass on. Its lowest bit is set for an insert.
-3. The watermark never falls, so a row's deletion counts only if its insertion did.
-4. A change without a stamp has the watermark of the previous flush. That is never higher than its own, so it may count
-   although it is late, but is never dropped although it is on time.
+So `history.py` *stamps* each change with the watermark from before its transaction, or without transactions before its
+record. The stamp takes the place of the weight `w` (1 inserts, -1 deletes), because filters, projections and joins with
+static tables already pass that column on. At the watermark 500, an insert has w = 1001 and a delete has w = 1000.
+
+The watermark never falls, so a row's deletion is on time only if its insertion was.
+
+A change without a stamp is judged by the watermark of the previous flush. That is never higher than its own, so it may
+be applied although it is late, but is never dropped although it is on time.
 """
 
 from __future__ import annotations
@@ -28,7 +31,7 @@ _WEIGHT = '(2 * (w & 1) - 1)::BIGINT AS w'
 
 
 def stamp(watermark: str, weight: str) -> str:
-    """Packs a watermark and a weight of 1 or -1 into the column `w` (2)."""
+    """Packs a watermark and a weight of 1 or -1 into the column `w`."""
     return f'2 * least(greatest({watermark}, {-_TIME_MAX}), {_TIME_MAX}) + ({weight} > 0)::BIGINT AS w'
 
 
@@ -42,7 +45,7 @@ class Stamped:
 
 
 class Stamps:
-    """Knows which terms of a plan have a stamped twin, and adds the queries of `Plan.late_counts`."""
+    """Finds the stamped version of a `Term` (a query for changes), and adds the queries that count late changes."""
 
     def __init__(self, inputs: list[Input], late_counts: dict[str, str]) -> None:
         self._inputs = inputs
@@ -67,30 +70,29 @@ class Stamps:
         return None
 
     def on_time(self, relation: Relation, key: Iterable[int]) -> Relation:
-        """The input of an operator that emits each `key` once, without the changes that came after that (1).
-
-        new(out) = changes in stamped(R) whose key had not passed at their own watermark
-        """
-        passed = ' OR '.join(relation.floors[n].exceeds(f'c{n}', BEFORE) for n in key if n in relation.floors)
+        """The input of an operator that emits each `key` once, without the changes that came after that."""
+        # A key is closed once a column of it is below its *floor*, the least value that the watermark still allows.
+        was_closed = ' OR '.join(relation.floors[n].exceeds(f'c{n}', BEFORE) for n in key if n in relation.floors)
         may_have_late_changes = not relation.append_only and any(table.keeps_late for table in self._inputs)
-        if not passed or not may_have_late_changes:
+        if not was_closed or not may_have_late_changes:
             return relation
-        terms = tuple(self._without_late(passed, term, relation.columns) for term in relation.terms)
+        terms = tuple(self._without_late(was_closed, term, relation.columns) for term in relation.terms)
         return replace(relation, terms=terms)
 
-    def _without_late(self, passed: str, term: Term, names: list[str]) -> Term:
+    def _without_late(self, was_closed: str, term: Term, names: list[str]) -> Term:
         """Counts the late changes of a term, and drops them if they have stamps.
 
-        `passed` is a condition for the keys that were closed at the previous flush.
+        `was_closed` is a condition for the keys that were closed at the previous flush.
         """
         reads_one_store = len(term.causes) == 1 and TIME not in term.causes  # as the changes of a table do
-        if term.is_judged or not reads_one_store:
+        if term.is_judged or not reads_one_store:  # `is_judged` keeps a change from being counted twice
             return term
         stamped = self.of(term)
-        if stamped is None:  # The operator itself ignores the keys that it has emitted (4).
-            self._count(min(term.causes), f'FROM ({term.query}) WHERE {passed}', names)
+        if stamped is None:  # The operator itself ignores the keys that it has emitted.
+            self._count(min(term.causes), f'FROM ({term.query}) WHERE {was_closed}', names)
             return replace(term, is_judged=True)
-        is_late = passed.replace(parameter(f'{BEFORE}.watermark{stamped.table}'), _WATERMARK)
+        # The same condition, with each row's own watermark in place of that of the previous flush.
+        is_late = was_closed.replace(parameter(f'{BEFORE}.watermark{stamped.table}'), _WATERMARK)
         selected = commas(names, _WEIGHT)
         late = f'SELECT {selected} FROM (FROM ({stamped.query}) WHERE {is_late})'
         kept = f'SELECT {selected} FROM (FROM ({stamped.query}) WHERE NOT ({is_late}))'

@@ -2,29 +2,28 @@
 
 Top-N, `min`, `max` and `arg_max` need all rows, because any may come first once those before it are deleted. So a large
 partition is divided by rank into *tiers*, each much larger than the one before. A *pivot* is a copy of the row at which
-a tier begins. The *head* H has the first tier, the pivots and the *recent* changes, and the *tail* T the other tiers.
+a tier begins. Two stores (tables of state) hold them. For the lowest 3 of the values 1 to 10,000:
 
-1. A partition without pivots is whole in the head, and all its rows count as recent.
-2. Otherwise the head has all earlier rows before the first pivot. Those are at least N + SLACK.
-3. It also has at most SLACK recent changes. They cannot delete enough of those rows to let one of the tail come first.
+    head   tier 0: 1 to 131        the pivots 132 and 4,100     the *recent* changes, which have no tier yet
+    tail   tier 1: 132 to 4,099    tier 2: 4,100 to 10,000
 
-So the operator reads only the head. Most flushes just add their changes P to it:
+Tier 0 has at least N + SLACK rows, and at most SLACK changes are recent. These cannot delete enough rows to let one of
+the tail into the first N, so the operator reads only the head. A small partition has no tiers: all its rows are recent.
 
-    U += the keys of P whose heads would have too many recent changes
-    H += P[not U]
+A *flush*, which processes the changes since the previous one, usually just appends them to the head. A key that would
+get too many recent changes is *rebalanced* instead, through three temporary stores:
 
-The keys in U are *rebalanced*. Their pool is net(P[U] + H[U] + the opened tiers of T), in order:
+    overfull   the keys to rebalance
+    opened     the tiers of the tail that must be read, to refill tier 0 or because they have grown too large
+    pool       the changes, the head and the opened tiers of those keys, sorted and with a new tier for each row
 
-    V += the first tier of T, if too few rows precede its pivot or it has outgrown its size; once for each tier
-    Z += the pool with new tiers: that of the preceding pivot, and before the first pivot by rank
-    T += the rows of Z beyond the first tier - T[V]
-    H += the first tier and the pivots of Z - H[U]
+If 1 to 70 are deleted above, only 61 rows precede the first pivot. So tier 1 is opened, and tier 0 becomes 71 to 201.
+If 70 values over 5,000 are inserted instead, they sort after the last pivot and move to tier 2, which is not read.
+A tier is opened only after about as many changes as the one before it has rows, so the average cost is constant.
 
-A change far from the top moves to its tier without reading it. A tier is opened only after about as many changes as
-the tier before it has rows, so the average change reads a constant number of rows.
-
-U, V and Z are emptied by each flush. The code calls them `due`, `opened` and `pool`. A row's *place* is its rank in the
-pool of its partition. A[B] means the rows of A whose key is in B; ../README.md defines the rest of the notation.
+In the SQL, columns are called c0, c1, ... by position, `h` is the hash of the key, and the weight `w` is 1 for an
+insert and -1 for a delete. Stores are append-only, so a row is removed by appending it with its weight negated.
+`store.new` is a query for the rows of this flush. It ends in a WHERE clause, which `AND ...` extends.
 """
 
 from __future__ import annotations
@@ -39,10 +38,10 @@ from .relation import Relation, Term
 
 # The recent changes that a head may have. Each flush reads up to three times as many rows for a changed partition.
 SLACK = 64
-# How much larger each tier is than the one before. The last has no limit, and is opened after 130,000 deleted leaders.
+# How much larger each tier is than the one before. The last has no limit, and is opened after 130,000 deleted rows.
 GROWTH = 32
 LAST_TIER = 3
-# Far more rows than any store has. Places beyond it would overflow.
+# Far more rows than any store has. Ranks beyond it would overflow.
 COUNT_MAX = 1 << 40
 RULE = 'keeps the rows in tiers by rank'
 # The tier column of a row in the head. A pivot has the number of the tier that it begins, from 1 on, and its weight
@@ -70,7 +69,7 @@ def tiered(builder: Builder, relation: Relation, ranking: Ranking, title: str = 
     Its `merge` gives the wanted rows, and some later ones whose weights may be wrong. No weight exceeds
     `ranking.count`.
     """
-    return _Tiers(builder, relation, ranking, title).head()
+    return _Tiers(builder, relation, ranking, title).build()
 
 
 def has_tiers(plan: Plan) -> bool:
@@ -82,127 +81,136 @@ class _Tiers:
         self._builder = builder
         self._ranking = ranking
         self._names = relation.columns
+        # The names of the columns that follow those of the input. Only the pool has the last two.
         self._tier, self._place, self._is_pivot = columns(3, relation.width)
+        self._names_and_tier = [*self._names, self._tier]
         self._key = [f'c{n}' for n in ranking.key]
         self._partition = [f'c{n}' for n in (*ranking.key, *ranking.parts)]
+        self._partition_and_tier = [*self._partition, self._tier]
+        # These expressions tell apart values that compare equal, such as 30 days and a month.
         self._variants = builder.variants(relation)
 
         # An update of other columns cancels out here, so that no further statement runs.
         terms = tuple(replace(term, query=self._net(term.query)) for term in relation.terms)
-        self._changes = self._scratch(replace(relation, terms=terms), self._key)
-        self._head = self._kept(title, self._key)
-        self._tail = self._kept(f'lower-ranked {title}', self._key, [*self._partition, self._tier])
-        builder.notes.stores[self._head.name].condition = f'{self._tier} <= {_FIRST_TIER}'
+        self._changes = self._temporary(replace(relation, terms=terms), self._key)
+        self._head = self._permanent(title, self._key)
+        self._tail = self._permanent(f'lower-ranked {title}', self._key, found_by=self._partition_and_tier)
+        builder.notes.stores[self._head.name].condition = f'{self._tier} <= {_FIRST_TIER}'  # users see no pivots
 
-    def head(self) -> Store:
-        """Adds the statements in the order in which a flush runs them."""
-        due = self._find_due()
-        opened = self._open_tiers(due)
-        pool = self._assign_tiers(due, opened)
+    def build(self) -> Store:
+        """Adds the statements in the order in which a flush runs them, and returns the head."""
+        overfull = self._find_overfull()
+        opened = self._open_tiers(overfull)
+        pool = self._fill_pool(overfull, opened)
         self._move_to_tail(pool, opened)
-        self._replace_head(pool, due)
-        recent = with_keys_of(self._changes.new, due.new, 'ANTI')
-        self._add(self._head, self._with_tier(recent, _RECENT), self._key, self._changes)
+        self._replace_head(pool, overfull)
+        other_changes = with_keys_of(self._changes.new, overfull.new, 'ANTI')
+        self._append(self._head, self._as_recent(other_changes), self._key, causes=[self._changes])
+        return Store(self._head.name, merge=self._candidates)
 
-        def candidates(rows: str) -> str:
-            without_pivots = f'FROM ({rows}) WHERE {self._tier} <= {_FIRST_TIER}'
-            present = consolidated(without_pivots, ['h', *self._names], self._variants)
-            return f'SELECT * REPLACE (least(w, {self._ranking.count})::BIGINT AS w) FROM ({present}) WHERE w > 0'
+    def _candidates(self, head_rows: str) -> str:
+        """Tier 0 with the recent changes applied. A negative weight is the delete of a tail row, and is left out."""
+        present = consolidated(self._without_pivots(head_rows), ['h', *self._names], self._variants)
+        return f'SELECT * REPLACE (least(w, {self._ranking.count})::BIGINT AS w) FROM ({present}) WHERE w > 0'
 
-        return Store(self._head.name, candidates)
+    def _find_overfull(self) -> Store:
+        """Stores the keys with too many recent changes, each with the number of its last tier:
 
-    def _find_due(self) -> Store:
-        """Adds U: the keys with too many recent changes (3), each with the number of its last tier."""
+        SELECT key, max(tier) FROM (head UNION ALL changes) GROUP BY partition HAVING count(recent rows) > SLACK
+        """
         changes = f'SELECT {commas("h", self._names, str(_RECENT), "w")} FROM ({self._changes.new})'
         heads = self._head.merge(with_keys_of(self._head.all, self._changes.new))
-        has_pivots = f'max({self._tier}) > {_FIRST_TIER}'
-        most = f'CASE WHEN {has_pivots} THEN {SLACK} ELSE {self._last_place(0) + SLACK} END'
-        selected = commas(self._key, f'max({self._tier})', '1::BIGINT')
+        last_tier = f'max({self._tier})'
+        # In a partition without tiers all rows count as recent, so it also gets the room of tier 0.
+        recent_max = f'CASE WHEN {last_tier} > {_FIRST_TIER} THEN {SLACK} ELSE {self._end_of(_FIRST_TIER) + SLACK} END'
         query = (
-            f'SELECT {selected} FROM ({union_all([heads, changes])}) GROUP BY {commas("h", self._partition)} '
-            f'HAVING count(*) FILTER ({self._tier} = {_RECENT}) > {most}'
+            f'SELECT {commas(self._key, last_tier, "1::BIGINT")} FROM ({union_all([heads, changes])}) '
+            f'GROUP BY {commas("h", self._partition)} HAVING count(*) FILTER ({self._tier} = {_RECENT}) > {recent_max}'
         )
-        return self._scratch(self._relation(query, len(self._key) + 1, self._changes), columns(len(self._key)))
+        keys = _relation(query, width=len(self._key) + 1, causes=[self._changes])
+        return self._temporary(keys, columns(len(self._key)))
 
-    def _open_tiers(self, due: Store) -> Store:
-        """Adds V: the partition and number of each tier that must be read, to refill the head (2) or to be split."""
-        width = len(self._partition) + 1
-        key = columns(len(self._key))
-        shape = f'SELECT {commas(self._partition, self._tier, "w")} FROM ({self._head.all})'
-        opened = self._scratch(self._relation(shape, width), key, columns(width))
-        with_pivots = f'{due.new} AND c{len(self._key)} > {_FIRST_TIER}'
-        is_short = f'place <= {self._ranking.count + SLACK}'
-        sizes = ' '.join(f'WHEN {tier} THEN {2 * self._last_place(tier)}' for tier in range(1, LAST_TIER))
-        is_overgrown = f'w > CASE pivot_tier {sizes} END'
-        first_pivots = f'FROM ({self._pool(with_pivots, opened)}) WHERE pivot_tier = first_tier'
-        query = (
-            f'SELECT {commas(self._partition, "pivot_tier", "1::BIGINT")} FROM ({first_pivots}) '
-            f'WHERE {is_short} OR {is_overgrown}'
-        )
+    def _open_tiers(self, overfull: Store) -> Store:
+        """Stores the partition and the number of each tier that must be read."""
+        width = len(self._partition_and_tier)
+        names = columns(width)
+        # The store starts without a statement, because its query reads the store itself.
+        shape = f'SELECT {commas(self._partition_and_tier, "w")} FROM ({self._head.all})'
+        opened = self._temporary(_relation(shape, width), columns(len(self._key)), found_by=names)
+        query = self._next_tier_to_open(overfull, opened)
         # Each run opens one more tier of a partition. The later runs happen only if the first has opened any.
-        for cause in [due] + [opened] * (LAST_TIER - 1):
-            (term,) = self._relation(query, width, cause).terms
-            self._builder.insert(opened, term, columns(width), columns(width))
+        for cause in [overfull] + [opened] * (LAST_TIER - 1):
+            (term,) = _relation(query, width, causes=[cause]).terms
+            self._builder.insert(opened, term, names, key=names)
         return opened
 
-    def _assign_tiers(self, due: Store, opened: Store) -> Store:
-        """Adds Z: the rows to rebalance, each with its new tier, its place, and whether it is a pivot."""
-        places = ' '.join(f'WHEN place <= {self._last_place(tier)} THEN {tier}' for tier in range(LAST_TIER))
+    def _next_tier_to_open(self, overfull: Store, opened: Store) -> str:
+        """`SELECT partition, tier FROM first closed pivots WHERE too few rows precede it OR its tier has doubled`"""
+        last_tier = f'c{len(self._key)}'
+        keys_with_pivots = f'{overfull.new} AND {last_tier} > {_FIRST_TIER}'
+        first_pivots = f'FROM ({self._ranked(keys_with_pivots, opened)}) WHERE pivot_tier = first_tier'
+        too_few_precede = f'place <= {self._ranking.count + SLACK}'
+        size_limits = ' '.join(f'WHEN {tier} THEN {2 * self._end_of(tier)}' for tier in range(1, LAST_TIER))
+        return (
+            f'SELECT {commas(self._partition, "pivot_tier", "1::BIGINT")} FROM ({first_pivots}) '
+            f'WHERE {too_few_precede} OR w > CASE pivot_tier {size_limits} END'
+        )
+
+    def _fill_pool(self, overfull: Store, opened: Store) -> Store:
+        """Stores the rows to rebalance, each with its new tier, its place, and whether it is a pivot."""
+        selected = [*self._names, self._new_tier(), 'place', 'pivot_tier IS NOT NULL']
+        query = f'SELECT {commas(selected, "w")} FROM ({self._ranked(overfull.new, opened)})'
+        # The tail never triggers this statement. It is listed so that an edit of the query sees that it is read.
+        return self._temporary(_relation(query, len(selected), causes=[overfull, opened, self._tail]), self._key)
+
+    def _new_tier(self) -> str:
+        """The tier for a row of `_ranked`: that of the pivot before it, or else the one in which its place falls."""
+        tier_ends = ' '.join(f'WHEN place <= {self._end_of(tier)} THEN {tier}' for tier in range(LAST_TIER))
         # A row before the first pivot also precedes all rows of that pivot's tier, so it cannot move beyond them.
-        by_rank = f'least(CASE {places} ELSE {LAST_TIER} END, first_tier)'
-        is_divided = f'first_tier IS NOT NULL OR last_place > {self._last_place(0)}'
-        # A small partition stays whole in the head, where its rows count as recent (1).
-        tier = f'CASE WHEN {is_divided} THEN coalesce(preceding_tier, {by_rank}) ELSE {_RECENT} END'
-        selected = commas(self._names, tier, 'place', 'pivot_tier IS NOT NULL', 'w')
-        query = f'SELECT {selected} FROM ({self._pool(due.new, opened)})'
-        # The tail never triggers this statement. It is listed as a cause so that an edit sees that its rows are read.
-        return self._scratch(self._relation(query, len(self._names) + 3, due, opened, self._tail), self._key)
+        by_place = f'least(CASE {tier_ends} ELSE {LAST_TIER} END, first_tier)'
+        needs_tiers = f'first_tier IS NOT NULL OR last_place > {self._end_of(_FIRST_TIER)}'
+        return f'CASE WHEN {needs_tiers} THEN coalesce(preceding_tier, {by_place}) ELSE {_RECENT} END'
 
     def _move_to_tail(self, pool: Store, opened: Store) -> None:
-        """Replaces the opened tiers with the rows of the pool that are beyond the first tier."""
-        names = [*self._names, self._tier]
+        """Replaces the opened tiers with the rows of the pool that are beyond tier 0."""
+        names = self._names_and_tier
         moved = f'SELECT {commas(names, "w")} FROM ({self._beyond_head(pool)} AND NOT {self._is_pivot})'
-        removed = negated(self._in_tiers(self._tail.all, opened, 'SEMI'), names)
+        removed = negated(self._opened_rows(opened), names)
         difference = consolidated(union_all([moved, removed]), names, self._variants)
-        self._add(self._tail, difference, [*self._partition, self._tier], pool, opened)
+        self._append(self._tail, difference, self._partition_and_tier, causes=[pool, opened])
 
-    def _replace_head(self, pool: Store, due: Store) -> None:
-        """Replaces the heads of the due keys with their new first tier, and a pivot for each further tier."""
-        names = [*self._names, self._tier]
-        tiers = [*self._partition, self._tier]
-        leaders = f'SELECT {commas(names, "w")} FROM ({pool.new} AND {self._tier} <= {_FIRST_TIER})'
+    def _replace_head(self, pool: Store, overfull: Store) -> None:
+        """Replaces the heads of the overfull keys with their new tier 0 and their new pivots."""
+        names = self._names_and_tier
+        leading = f'SELECT {commas(names, "w")} FROM ({pool.new} AND {self._tier} <= {_FIRST_TIER})'
+        removed = negated(with_keys_of(self._head.all, overfull.new), names)
+        difference = consolidated(union_all([leading, self._new_pivots(pool), removed]), names, self._variants)
+        self._append(self._head, difference, self._key, causes=[pool, overfull])
 
-        # The first row of a tier becomes its pivot. An earlier pivot stands for all rows of a tier that stays closed.
-        beyond = self._beyond_head(pool)
+    def _new_pivots(self, pool: Store) -> str:
+        """The first row of each tier of the tail, with the tier's size as its weight:
+
+        SELECT row, tier, size FROM pool JOIN (SELECT tier, min(place) AS place, size FROM pool) USING (tier, place)
+        """
+        rows = self._beyond_head(pool)
+        # The rows of a closed tier are not in the pool, but its old pivot has their number.
         size = f'sum(CASE WHEN {self._is_pivot} THEN w ELSE 1 END)::BIGINT AS size'
         first_place = f'min({self._place}) AS {self._place}'
-        starts = f'SELECT {commas(tiers, first_place, size)} FROM ({beyond}) GROUP BY ALL'
-        is_start = _matching([*tiers, self._place], [*tiers, self._place])
-        selected = commas([f'ours.{name}' for name in names], 'size')
-        pivots = f'SELECT {selected} FROM ({beyond}) ours JOIN ({starts}) theirs ON {is_start}'
+        starts = f'SELECT {commas(self._partition_and_tier, first_place, size)} FROM ({rows}) GROUP BY ALL'
+        join_key = [*self._partition_and_tier, self._place]
+        selected = commas([f'ours.{name}' for name in self._names_and_tier], 'size')
+        return f'SELECT {selected} FROM ({rows}) ours JOIN ({starts}) theirs ON {_matching(join_key, join_key)}'
 
-        removed = negated(with_keys_of(self._head.all, due.new), names)
-        difference = consolidated(union_all([leaders, pivots, removed]), names, self._variants)
-        self._add(self._head, difference, self._key, pool, due)
-
-    def _pool(self, keys: str, opened: Store) -> str:
-        """The rows to rebalance for the query `keys`, and the pivots of their closed tiers, with these columns:
+    def _ranked(self, keys: str, opened: Store) -> str:
+        """Sorts the rows to rebalance for the query `keys` among the pivots of their closed tiers, and adds:
 
         pivot_tier          the tier that a pivot begins; null for a row
-        place, last_place   its rank in the partition, and the highest rank there
+        place, last_place   its rank among these rows and pivots of its partition, and the highest such rank
         preceding_tier      the tier of the nearest pivot at or before it, if any
-        first_tier          the tier of the partition's first pivot, if any
+        first_tier          the tier of the partition's first closed pivot, if any
         """
-        heads = with_keys_of(self._head.all, keys)
-        listed = commas(self._names, 'w')
-        sources = [
-            with_keys_of(self._changes.new, keys),
-            f'FROM ({heads}) WHERE {self._tier} <= {_FIRST_TIER}',
-            self._in_tiers(self._tail.all, opened, 'SEMI'),
-        ]
-        rows = self._net(union_all(f'SELECT {listed} FROM ({source})' for source in sources))
-        all_pivots = self._head.merge(f'FROM ({heads}) WHERE {self._tier} > {_FIRST_TIER}')
-        pivots = f'SELECT {listed}, {self._tier} AS pivot_tier FROM ({self._in_tiers(all_pivots, opened, "ANTI")})'
+        pivots = self._closed_pivots(keys, opened)
+        rows = self._rows_to_rebalance(keys, opened)
         # The order is total, so that the deletion of a row finds the tier that has the row.
         order = commas(self._ranking.order, self._names, self._variants, 'pivot_tier NULLS LAST')
         partition = f'PARTITION BY {commas(self._partition)} ' if self._partition else ''
@@ -215,51 +223,77 @@ class _Tiers:
             f'FROM ({both})'
         )
 
-    def _in_tiers(self, rows: str, opened: Store, join: str) -> str:
-        """With 'SEMI', the rows of the tail in the opened tiers. With 'ANTI', the pivots of the other tiers."""
-        tiers = [*self._partition, self._tier]
-        found = with_keys_of(rows, opened.new) if join == 'SEMI' else rows
-        return f'FROM ({found}) ours {join} JOIN ({opened.new}) theirs ON {_matching(tiers, columns(len(tiers)))}'
+    def _rows_to_rebalance(self, keys: str, opened: Store) -> str:
+        """`changes UNION ALL head without pivots UNION ALL opened tiers`, for the query `keys`."""
+        sources = [
+            with_keys_of(self._changes.new, keys),
+            self._without_pivots(with_keys_of(self._head.all, keys)),
+            self._opened_rows(opened),
+        ]
+        return self._net(union_all(f'SELECT {commas(self._names, "w")} FROM ({source})' for source in sources))
+
+    def _closed_pivots(self, keys: str, opened: Store) -> str:
+        """`SELECT row, w, tier AS pivot_tier FROM pivots ANTI JOIN opened`, for the query `keys`."""
+        pivots = self._head.merge(f'FROM ({with_keys_of(self._head.all, keys)}) WHERE {self._tier} > {_FIRST_TIER}')
+        closed = self._joined_by_tier(pivots, 'ANTI', opened)
+        return f'SELECT {commas(self._names, "w")}, {self._tier} AS pivot_tier FROM ({closed})'
+
+    def _opened_rows(self, opened: Store) -> str:
+        """`FROM tail SEMI JOIN opened`. The rows are first looked up by hash, which alone could match other tiers."""
+        return self._joined_by_tier(with_keys_of(self._tail.all, opened.new), 'SEMI', opened)
+
+    def _joined_by_tier(self, rows: str, join_type: str, opened: Store) -> str:
+        is_same_tier = _matching(self._partition_and_tier, columns(len(self._partition_and_tier)))
+        return f'FROM ({rows}) ours {join_type} JOIN ({opened.new}) theirs ON {is_same_tier}'
+
+    def _without_pivots(self, head_rows: str) -> str:
+        return f'FROM ({head_rows}) WHERE {self._tier} <= {_FIRST_TIER}'
 
     def _beyond_head(self, pool: Store) -> str:
         return f'{pool.new} AND {self._tier} > {_FIRST_TIER}'
 
-    def _last_place(self, tier: int) -> int:
-        """Where a tier ends after it has been filled. The first has SLACK rows to spare (2)."""
+    def _end_of(self, tier: int) -> int:
+        """The rank at which a freshly filled tier ends. Tier 0 gets SLACK rows more than it must have."""
         return int(self._ranking.count + 2 * SLACK * GROWTH**tier)
 
     def _net(self, rows: str) -> str:
+        """Sums the weights of identical rows, so that a delete cancels its insert."""
         return consolidated(rows, self._names, self._variants)
 
-    def _with_tier(self, rows: str, tier: int) -> str:
-        return f'SELECT {commas(self._names, f"{tier} AS {self._tier}", "w")} FROM ({rows})'
+    def _as_recent(self, rows: str) -> str:
+        return f'SELECT {commas(self._names, f"{_RECENT} AS {self._tier}", "w")} FROM ({rows})'
 
-    def _relation(self, query: str, width: int, *causes: Store) -> Relation:
-        """A relation for a query that ends with the weight. Without causes it never runs, and only gives the types."""
-        named = f'FROM ({query}) AS t({commas(columns(width), "w")})'
-        term = Term(named, frozenset(store.name for store in causes))
-        return Relation((term,), ('',) * width, append_only=False)
-
-    def _scratch(self, relation: Relation, key: Sequence[str], found_by: Sequence[str] = ()) -> Store:
+    def _temporary(self, relation: Relation, key: Sequence[str], found_by: Sequence[str] = ()) -> Store:
         """A store that each flush empties.
 
-        Tasks share it by `key`, and it is looked up by `found_by` if that is set.
+        Parallel tasks divide it by `key`, and it is looked up by `found_by` if that is set.
         """
         store = self._builder.store(relation, found_by or key, dead='true', shared_key=key)
         self._builder.scratch.append(store.name)
         return store
 
-    def _kept(self, title: str, key: Sequence[str], found_by: Sequence[str] = ()) -> Store:
+    def _permanent(self, title: str, key: Sequence[str], found_by: Sequence[str] = ()) -> Store:
         """An empty store for rows with their tiers."""
-        shape = self._relation(self._with_tier(self._changes.new, _RECENT), len(self._names) + 1)
+        shape = _relation(self._as_recent(self._changes.new), len(self._names_and_tier))
         store = self._builder.store(shape, found_by or key, shared_key=key)
         notes = self._builder.notes.stores
         notes[store.name] = replace(notes[self._changes.name], title=title)
         return store
 
-    def _add(self, store: Store, query: str, key: Sequence[str], *causes: Store) -> None:
+    def _append(self, store: Store, query: str, key: Sequence[str], causes: Sequence[Store]) -> None:
+        """Appends the rows of a query to the head or the tail, in each flush in which one of `causes` has new rows."""
         term = Term(query, frozenset(cause.name for cause in causes))
-        self._builder.insert(store, term, [*self._names, self._tier], key)
+        self._builder.insert(store, term, self._names_and_tier, key)
+
+
+def _relation(query: str, width: int, causes: Sequence[Store] = ()) -> Relation:
+    """The relation for a query with `width` columns and a weight, which runs when one of `causes` has new rows.
+
+    Without causes it never runs, and only gives a store its types.
+    """
+    named = f'FROM ({query}) AS t({commas(columns(width), "w")})'
+    term = Term(named, frozenset(store.name for store in causes))
+    return Relation((term,), ('',) * width, append_only=False)
 
 
 def _matching(ours: Sequence[str], theirs: Sequence[str]) -> str:

@@ -3,8 +3,13 @@
 A stored plan does not have the names of views or columns. So the query is compiled again, and the compiler's notes
 (`notes.py`) supply them. They apply only if that gives the same plan, which it may not after an upgrade.
 
-DuckDB inlines a view that has one reader. A third run keeps all views apart, and an operator goes to an inlined view
-if that is the only one in which the run has found such an operator. Otherwise it stays with the reader.
+DuckDB inlines a view that has one reader. In
+
+    CREATE VIEW totals AS SELECT city, sum(price) AS total FROM sales GROUP BY city;
+    SELECT * FROM totals ORDER BY total LIMIT 3
+
+the aggregate runs in the output, its *host*, but the user expects it under `totals`, its *owner*. So the query is also
+compiled with all views kept apart. If only one view has such an operator there, it is the owner. Otherwise the host is.
 """
 
 from __future__ import annotations

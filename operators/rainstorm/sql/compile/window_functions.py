@@ -4,7 +4,7 @@ In general, a change makes its whole partition be computed again. *Top-N* is a w
 `QUALIFY rank() OVER (...) <= 3`. The rows that pass are its *winners*. Without deletes, the losers are dropped. With
 deletes they are kept, but apart from the winners, so that most changes do not read them (`leaders.py`).
 
-../README.md defines the notation of the formulas.
+Columns are called c0, c1, ... by position. The results of the calls follow the `width` columns of the input.
 """
 
 from __future__ import annotations
@@ -29,53 +29,66 @@ _DEFAULT_FRAME = ('UNBOUNDED_PRECEDING', 'CURRENT_ROW_RANGE', 'NO_OTHER')
 def window(builder: Builder, relation: Relation, calls: list[Tree], condition: Tree | None) -> Relation:
     """Appends a column for each call. Rows that fail `condition`, which may read these columns, are left out.
 
-    This is the general rule. Its key is the PARTITION BY expressions that all calls share.
+    The input and the output are stored by a key: the PARTITION BY expressions that all calls share. The changes of
+    `SELECT k, v, sum(v) OVER (PARTITION BY k) FROM t` are the difference between these two queries:
 
-        new(out) = net(window(all(R)[new(R)]) - old(out)[new(R)])
-
-    `SELECT k, v, sum(v) OVER (PARTITION BY k) FROM t` generates:
-
-        O += net(SELECT k, v, sum(v) OVER (PARTITION BY k), 1 AS w FROM all(T)[new(T)]
-                 UNION ALL
-                 SELECT k, v, sum, -w FROM all(O)[new(T)])
+        SELECT k, v, sum(v) OVER (PARTITION BY k) FROM the stored input WHERE k has changed
+        SELECT k, v, sum FROM the stored output WHERE k has changed
     """
-    text = builder.syntax.text
     width = relation.width
-    shared = shared_partitions(builder.syntax, calls)
-    # A key consists of columns, so its other expressions are stored after those of the input.
-    computed = [partition for partition in shared if column_index(partition) is None]
-    stored = builder.project(relation, [*map(column, range(width)), *computed])
-    key = []
-    for partition in shared:
-        index = column_index(partition)
-        key.append(width + computed.index(partition) if index is None else index)
-
+    stored, key = _with_key_columns(builder, relation, calls)
+    selected = commas(as_columns([*stored.columns, *map(builder.syntax.text, calls)]))
     # Filtering before the output is stored keeps a change of rank among the losers out of the changelog.
-    qualify = ''
-    if condition:
-        sources = [*map(column, range(width)), *calls]
-        qualify = text(substituted(condition, lambda n: sources[n]))
-    winners, is_first = winning_rows(builder, calls, condition, width)
+    qualify = _qualify_clause(builder.syntax, condition, calls, width)
+    operator = Recomputation(
+        'window',
+        body=lambda rows: f'SELECT {selected} FROM ({rows}){qualify}',
+        labels=[*stored.labels, *(builder.label(relation, call) for call in calls)],
+        key=key,
+        is_orderless=all(map(_treats_ties_alike, calls)),
+    )
 
-    def body(rows: str) -> str:
-        selected = commas(as_columns([*stored.columns, *map(text, calls)]))
-        query = f'SELECT {selected} FROM ({rows})'
-        return f'{query} QUALIFY {qualify}' if qualify else query
-
-    labels = [*stored.labels, *(builder.label(relation, call) for call in calls)]
-    operator = Recomputation('window', body, labels, key, is_orderless=all(map(_treats_ties_alike, calls)))
+    winners, only_first_wins = winning_rows(builder, calls, condition, width)
     if winners and relation.append_only:
         operator = without_losers(operator, winners)
     elif winners:
         last_rank = _last_rank(builder, calls[0], condition, width)
         operator = _changing_top(builder, operator, stored, calls[0], last_rank)
 
-    keys = list(stored.keys)
-    for n, call in enumerate(calls):
+    unique_keys = _unique_keys(stored, key, calls, only_first_wins)
+    output = replace(recompute(builder, operator, stored), keys=unique_keys, not_null=stored.not_null)
+    return output.pick([*range(width), *range(stored.width, output.width)])  # without the computed key columns
+
+
+def _with_key_columns(builder: Builder, relation: Relation, calls: list[Tree]) -> tuple[Relation, list[int]]:
+    """Appends the computed parts of the key, as in `SELECT *, k % 10`. Also returns the positions of all its parts."""
+    shared = shared_partitions(builder.syntax, calls)
+    computed = [partition for partition in shared if column_index(partition) is None]
+    key = []
+    for partition in shared:
+        index = column_index(partition)
+        key.append(relation.width + computed.index(partition) if index is None else index)
+    return builder.project(relation, [*map(column, range(relation.width)), *computed]), key
+
+
+def _qualify_clause(syntax: Syntax, condition: Tree | None, calls: list[Tree], width: int) -> str:
+    """Turns `c2 <= 3` into ` QUALIFY rank() OVER (...) <= 3`, if c2 is the result of that call."""
+    if not condition:
+        return ''
+    sources = [*map(column, range(width)), *calls]
+    return f' QUALIFY {syntax.text(substituted(condition, lambda n: sources[n]))}'
+
+
+def _unique_keys(
+    stored: Relation, key: list[int], calls: list[Tree], only_first_wins: bool
+) -> tuple[frozenset[int], ...]:
+    """The sets of columns that identify an output row: those of the input, and a partition with its row number."""
+    unique = list(stored.keys)
+    for position, call in enumerate(calls, stored.width):
+        # A call with further partition keys repeats its numbers within `key`.
         if call['function_name'] == 'row_number' and len(call['partitions']) == len(key):
-            keys.append(frozenset(key if is_first else [*key, stored.width + n]))
-    output = replace(recompute(builder, operator, stored), keys=smallest_keys(keys), not_null=stored.not_null)
-    return output.pick([*range(width), *range(stored.width, output.width)])
+            unique.append(frozenset(key if only_first_wins else [*key, position]))
+    return smallest_keys(unique)
 
 
 def shared_partitions(syntax: Syntax, calls: Sequence[Tree]) -> list[Tree]:
@@ -94,28 +107,30 @@ def window_condition(
 
     Returns None if any output is computed from those.
     """
-
-    def without_own_cast(output: Tree) -> Tree:
-        """DuckDB's plan casts `min` and `max` to their own type."""
-        index = column_index(output['child']) if output['class'] == 'CAST' else None
-        if index is None or index < relation.width:
-            return output
-        call = calls[index - relation.width]
-        if call['function_name'] not in ('min', 'max'):
-            return output
-        texts = [builder.syntax.text(call), builder.syntax.text({**output, 'child': call, 'alias': ''})]
-        own_type, cast_type = builder.expression_types(relation, texts)
-        return output['child'] if own_type == cast_type else output
-
+    # A job that began with an earlier edition of the rules must keep its plan, in which the cast hid the condition.
     if wanted and builder.edition >= LEVEL_COST:
-        outputs = [without_own_cast(output) for output in outputs]
+        outputs = [_without_redundant_cast(builder, relation, calls, output) for output in outputs]
     if any(column_index(output) is None for output in outputs):
         return None
     condition: Tree | None = substituted(wanted, lambda n: outputs[n])
     return condition
 
 
+def _without_redundant_cast(builder: Builder, relation: Relation, calls: list[Tree], output: Tree) -> Tree:
+    """Removes the cast of `min` or `max` to its own type, which DuckDB's plan adds, from an output."""
+    index = column_index(output['child']) if output['class'] == 'CAST' else None
+    if index is None or index < relation.width:
+        return output
+    call = calls[index - relation.width]
+    if call['function_name'] not in ('min', 'max'):
+        return output
+    texts = [builder.syntax.text(call), builder.syntax.text({**output, 'child': call, 'alias': ''})]
+    own_type, cast_type = builder.expression_types(relation, texts)
+    return output['child'] if own_type == cast_type else output
+
+
 def _treats_ties_alike(call: Tree) -> bool:
+    """Whether a call gives the same results in whatever order it gets the rows that sort equal."""
     is_by_rows = any('ROWS' in call[edge] for edge in ('start', 'end')) or call['exclude_clause'] != 'NO_OTHER'
     return call['function_name'] in _ORDERLESS and not is_by_rows
 
@@ -134,7 +149,7 @@ def winning_rows(builder: Builder, calls: list[Tree], condition: Tree | None, wi
         if column_index(left) != width:
             continue
         if is_rank and _is_upper_bound(operator, right):
-            first_bound = 2 if operator == '<' else 1
+            first_bound = 2 if operator == '<' else 1  # `rank < 2` means `rank <= 1`
             is_first = builder.syntax.evaluate(f'{text(right)} <= {first_bound}') == 'true'
             return f'{text(call)} <= {text(right)}', is_first
         if operator == '=' and _is_extreme_of_partition(call):
@@ -157,9 +172,7 @@ def _is_extreme_of_partition(call: Tree) -> bool:
 def without_losers(operator: Recomputation, winners: str) -> Recomputation:
     """Without deletes, a row that has lost its place can never regain it, so compaction drops the losers.
 
-        top(old(R) + new(R)) = top(top(old(R)) + new(R))
-
-    `SELECT k, v FROM t QUALIFY rank() OVER (PARTITION BY k ORDER BY v) <= 3` compacts T with:
+    `SELECT k, v FROM t QUALIFY rank() OVER (PARTITION BY k ORDER BY v) <= 3` compacts its stored input with:
 
         SELECT *
         FROM $rows
@@ -190,14 +203,15 @@ def _changing_top(builder: Builder, operator: Recomputation, rows: Relation, cal
         top = with_leaders(builder, operator, rows, ranking)
     elif orders:
         top = with_tied_leaders(builder, operator, rows, orders, name, count)
-    else:
-        top = operator
+    else:  # without ORDER BY, all rows have the first rank
+        return operator
+    # Both rules may decline. One that applies sets `read`, its own way to read the stored rows.
     return replace(top, name='top-N') if top.read else operator
 
 
 def _last_rank(builder: Builder, call: Tree, condition: Tree | None, width: int) -> int:
     """The last rank that can meet the condition of a top-N, or 0 if its bound is not a number."""
-    if call['function_name'] not in RANKS:
+    if call['function_name'] not in RANKS:  # it is min or max
         return 1
     bounds = []
     for left, operator, right in comparisons(condition):
