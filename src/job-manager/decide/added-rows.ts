@@ -39,8 +39,8 @@ import type { History, Role } from './facts.ts';
 interface Earlier {
   readonly role: Role;
   readonly history: History;
-  /** The URLs that have results of earlier runs of the job's name. */
-  readonly delivered: readonly string[];
+  /** The URLs that keep results of earlier runs of the job's name. */
+  readonly kept: readonly string[];
 }
 
 type Verdict =
@@ -63,7 +63,7 @@ export function judgeAddedRows(
     else if (verdict.warning !== undefined) warnings.push(`warning: ${verdict.warning}`);
     return verdict.kind === 'replace' ? { ...output.sink, replacesRows: ALL_ROWS } : output.sink;
   });
-  obstacles.push(...refusedRedelivery(spec, earlier.delivered));
+  obstacles.push(...refusedRedelivery(spec, earlier.kept));
   return { spec: withSinks(spec, sinks), obstacles, warnings };
 }
 
@@ -104,11 +104,8 @@ function judgeTable(output: JobSink, earlier: Earlier, overwrite: boolean): Verd
 }
 
 /** The name of the job whose load `output` repeats, if any. */
-function repeatedLoad(
-  { spec, sink }: JobSink,
-  { role, history, delivered }: Earlier,
-): string | null {
-  if (delivered.includes(sink.file)) return spec.name;
+function repeatedLoad({ spec, sink }: JobSink, { role, history, kept }: Earlier): string | null {
+  if (kept.includes(sink.file)) return spec.name;
   if (role.rebuilt !== null || !findingsOf(sink).hasRows) return null;
   const load = history.loads.find(
     (earlier) =>
@@ -134,14 +131,14 @@ function isAggregation(output: JobSink): boolean {
  * Refuses each sink that already has results of an earlier run and would get them a second time. The
  * tables of queries are exempt, because `judgeTable` decides about them.
  */
-export function refusedRedelivery(spec: JobSpec, delivered: readonly string[]): Fault[] {
+export function refusedRedelivery(spec: JobSpec, kept: readonly string[]): Fault[] {
   const obstacles: Fault[] = [];
   for (const output of sinksOf({ id: '', spec })) {
     const { sink } = output;
     const isIntended =
       isAppendedTo(sink) || isUpsert(sink) || ownsRows(sink) || isQueryTable(output);
     // The check of a folder has looked for the results themselves, so deleting them permits a new run.
-    if (delivered.includes(sink.file) && !isIntended && !isFolderSink(sink))
+    if (kept.includes(sink.file) && !isIntended && !isFolderSink(sink))
       obstacles.push(fault('DESTINATION_DELIVERED', { name: spec.name, url: sink.file }));
   }
   return obstacles;

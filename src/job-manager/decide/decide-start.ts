@@ -37,28 +37,52 @@ export function decideStart(
     return startPlan(accepted, role, []);
   }
   if (facts.emptiedLoad !== undefined) return { kind: 'nothing', ...facts.emptiedLoad };
+
   const rivals = opened?.rivals ?? facts.rivals;
   const mayDiscard = role.kind === 'run' && permissions.overwrite === true;
   const rivalObstacles = obstaclesInRivals(rivals, facts, { overwrite: mayDiscard });
   const obstacles = [...found, ...rivalObstacles];
-  if (opened === undefined) return { kind: 'inspect', topic: 'opened', role, obstacles };
 
+  if (opened === undefined) return { kind: 'inspect', topic: 'opened', role, obstacles };
   // If a rival writes the output file, "the file exists" would only repeat that obstacle.
   if (rivalObstacles.length === 0) obstacles.push(...opened.refusals);
-  // Whether a query replaces its earlier results is known only once it is compiled.
-  const hasQuerySinks =
-    isQueried(opened.job) && sinkSpecs(opened.job.spec).some((sink) => sink.connector);
-  if (!hasQuerySinks && !isRestore(permissions, role))
-    obstacles.push(...refusedRedelivery(opened.job.spec, keptUrls(opened, role)));
-  if (obstacles.length > 0 && !hasQuerySinks) return refuse(...obstacles);
-  if (accepted === undefined) return { kind: 'inspect', topic: 'accepted', role, obstacles };
+  if (canJudgeUncompiled(opened)) {
+    obstacles.push(...obstaclesToResending(opened, permissions, role));
+    if (obstacles.length > 0) return refuse(...obstacles);
+  }
 
+  if (accepted === undefined) return { kind: 'inspect', topic: 'accepted', role, obstacles };
   const plan = startPlan(accepted, role, rivals);
   const decided = accepted.restore
     ? decideRestore(facts, permissions, plan)
     : decideSinks({ opened, accepted }, permissions, plan);
+  return withObstacles(obstacles, decided);
+}
+
+/**
+ * Whether the job can be refused before it is compiled. If a query writes to an external system, only its plan
+ * tells whether it replaces its earlier results, so an early refusal could be wrong or incomplete.
+ */
+function canJudgeUncompiled({ job }: OpenedFacts): boolean {
+  const hasExternalSink = sinkSpecs(job.spec).some((sink) => sink.connector);
+  return !(isQueried(job) && hasExternalSink);
+}
+
+/** A new run would send the results of earlier runs again. A job that starts from a savepoint has its own rules. */
+function obstaclesToResending(
+  opened: OpenedFacts,
+  permissions: Permissions,
+  role: Role,
+): readonly Fault[] {
+  if (isRestore(permissions, role)) return [];
+  return refusedRedelivery(opened.job.spec, keptUrls(opened, role));
+}
+
+/** Turns a final decision into a refusal if any obstacles were found before it. */
+function withObstacles(obstacles: readonly Fault[], decided: Decision): Decision {
   if (obstacles.length === 0 || decided.kind === 'inspect') return decided;
-  return refuse(...obstacles, ...(decided.kind === 'refuse' ? decided.obstacles : []));
+  const later = decided.kind === 'refuse' ? decided.obstacles : [];
+  return refuse(...obstacles, ...later);
 }
 
 function startPlan(
@@ -90,7 +114,10 @@ export function obstaclesInRivals(
   return overwrite ? [] : rivals.map(destinationTaken);
 }
 
-/** The URLs that keep results of earlier runs. A version replaces all of them, or is refused for that reason. */
+/**
+ * Of the URLs to which earlier runs have delivered results, those that keep them. A rebuild replaces the results in
+ * the sinks of the job that it rebuilds. A new version replaces all results, or is refused because it cannot.
+ */
 function keptUrls({ delivered }: OpenedFacts, { kind, rebuilt }: Role): string[] {
   if (kind === 'version') return [];
   return delivered.filter((url) => !rebuilt?.sinks.some(({ file }) => file === url));
@@ -105,15 +132,16 @@ function decideSinks(
   const { role } = plan;
   const { history } = accepted;
   const replacing = replacingSinks(accepted.spec, role, permissions);
-  const delivered = keptUrls(opened, role);
-  const added = judgeAddedRows(replacing, { role, history, delivered }, permissions);
+  const kept = keptUrls(opened, role);
+  const added = judgeAddedRows(replacing, { role, history, kept }, permissions);
   const fitted = fitTables(added.spec);
   const spec = withHeldQueries(fitted.spec);
   const previous = judgePreviousRun({ ...plan, spec }, history.previous, {
     ...permissions,
     delivered: opened.delivered,
   });
-  const own = [...opened.delivered, ...(role.rebuilt?.sinks.map(({ file }) => file) ?? [])];
+  const rebuiltUrls = role.rebuilt?.sinks.map(({ file }) => file) ?? [];
+  const own = [...opened.delivered, ...rebuiltUrls];
   const obstacles = [
     ...sharedTargets({ id: '', spec }),
     ...added.obstacles,

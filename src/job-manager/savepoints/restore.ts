@@ -1,7 +1,12 @@
 /**
- * Starts a new job from the savepoint that the command has stored among its files. `inspect/new-job.ts` calls the methods in
- * their order here, and so reads the file once. Everything is written to the new job's own files before it is
- * submitted, so its tasks recover as after any crash, and nothing is ever restored twice.
+ * Starts a new job from a savepoint. Everything is copied to the new job's own files before it is submitted, so its
+ * tasks recover as after any crash, and nothing is ever restored twice.
+ *
+ * After its header, a savepoint has three sections: sources, state and results. The file is read only once, so
+ * `inspect/new-job.ts` calls the public methods in the order in which they appear here.
+ *
+ * A source's *origin* is the saved source that it continues. Tables of one database may be read by one task. The
+ * savepoint then has a single position for them, under the source that is their *reader*.
  */
 
 import type { SubmitRequest } from '../../api/index.ts';
@@ -19,6 +24,7 @@ import {
   earlierTableFileName,
   isPipe,
   type JobPlan,
+  type JobSink,
   type JobSpec,
   matchesKeysByValue,
   namesTable,
@@ -26,6 +32,7 @@ import {
   planJob,
   readerOfSource,
   readsNewFiles,
+  type SinkSpec,
   type SourceSpec,
   savepointFileName,
   separatedLookups,
@@ -57,7 +64,12 @@ import {
 import { StateRestore } from './restore-state.ts';
 import { editedSince, inheritLoaded } from './saved-code.ts';
 import { SOURCE_FILES } from './saved-frames.ts';
-import { decodeSavepoint, type SavepointFrame, type SavepointHeader } from './savepoint-file.ts';
+import {
+  decodeSavepoint,
+  type SavepointFrame,
+  type SavepointHeader,
+  SectionReader,
+} from './savepoint-file.ts';
 import type { StateProcessOptions } from './state-process.ts';
 
 export interface RestoreOptions extends StateProcessOptions {
@@ -70,7 +82,7 @@ export interface RestoreFacts {
   readonly plan: JobPlan;
   readonly saved: JobSpec;
   readonly differences: readonly Difference[];
-  /** As `editedSince`. */
+  /** What has been edited since the savepoint. Null if an earlier release did not record enough to tell. */
   readonly edited: readonly string[] | null;
   /** Why it cannot take over what the saved sources have kept for it, such as a replication slot. */
   readonly handoverProblem: string | null;
@@ -100,10 +112,10 @@ export class Restore {
   readonly #options: RestoreOptions;
   readonly #job: Job;
   readonly #header: SavepointHeader;
-  readonly #frames: AsyncGenerator<SavepointFrame>;
+  readonly #sections: SectionReader;
+  /** The saved positions that the new job continues, by the number of their reader in the saved job. */
   readonly #positions = new Map<number, SourcePosition>();
-  #next: SavepointFrame | null = null;
-  /** By source, the number of the saved one that it continues, or -1. */
+  /** For each source of the new job, the number of its origin, or -1 if it has none. */
   #origins: readonly number[] = [];
   #sinks: readonly RestoredSink[] = [];
 
@@ -116,7 +128,7 @@ export class Restore {
     this.#options = options;
     this.#job = job;
     this.#header = header;
-    this.#frames = frames;
+    this.#sections = new SectionReader(frames);
     this.saved = planJob(header.job, decodeJobSpec(header.spec));
   }
 
@@ -145,76 +157,36 @@ export class Restore {
   async storeSourceFiles(): Promise<JobSpec> {
     const { fs } = this.#options;
     const { id, spec } = this.#job;
-    const sources = this.#sources(spec, (pair) => withReload(pair, spec.sources[pair.index]));
-    const positions = new Map<number, SourcePosition>();
-    // A submission that is repeated after a lost answer may find part of them.
+    const sources = this.#mapContinued(spec, (pair) => withReload(pair, spec.sources[pair.index]));
+    // A submission that is repeated after a lost answer may find files from its first attempt.
     for (const source of spec.sources.keys()) {
       for (const nameOf of Object.values(SOURCE_FILES)) await removeFile(fs, nameOf(id, source));
     }
-    for (
-      await this.#advance();
-      this.#next !== null && 'source' in this.#next.head;
-      await this.#advance()
-    ) {
-      const { kind, source } = this.#next.head;
-      const index = this.#origins.findIndex(
-        (origin) => origin >= 0 && readerOfSource(this.saved.spec, origin) === source,
-      );
+    for await (const { head, data } of this.#sections.read('position', 'inputs', 'request-keys')) {
+      const index = this.#successorOf(head.source);
       if (index < 0) continue;
-      if (kind === 'position') {
-        const position = decodeCbor(this.#next.data) as SourcePosition;
-        this.#positions.set(index, position);
-        positions.set(source, position);
-      } else if (sources[index].reload === undefined)
-        await append(fs, id, SOURCE_FILES[kind](id, index), this.#next.data);
+      const startsOver = sources[index].reload !== undefined;
+      if (head.kind === 'position') {
+        this.#positions.set(head.source, decodeCbor(data) as SourcePosition);
+      } else if (!startsOver) {
+        await append(fs, id, SOURCE_FILES[head.kind](id, index), data);
+      }
     }
-    const owned = this.#sources({ ...spec, sources }, (pair) => withOwner(pair, positions));
+    const owned = this.#mapContinued({ ...spec, sources }, (pair) =>
+      withOwner(pair, this.#positions),
+    );
     return { ...spec, sources: owned };
   }
 
   /** The job as it is stored: it reads its sources as the saved job did. @throws SAVEPOINT_MISMATCH */
   adapt(resolved: JobSpec): JobSpec {
     const { saved } = this;
-    for (const [i, output] of sinksOf({ id: '', spec: resolved }).entries()) {
-      const { continues } = this.#sinks[i];
-      const isContinued =
-        this.#sinks[i].destination.earlier.kind === 'append' ||
-        this.#sinks[i].createdBy !== undefined;
-      if (continues < 0 || !(isContinued || isCarried(this.#header.sinks[continues]))) continue;
-      const problem = formChange(sinksOf(saved)[continues], output);
-      if (problem !== null) throw this.#refused(problem);
-    }
-    const sinks = sinkSpecs(resolved).map((sink, i) => {
-      const { createdBy, continues } = this.#sinks[i];
-      const hasTextKeys =
-        continues >= 0 &&
-        matchesKeysByValue({ spec: resolved, sink }) &&
-        !matchesKeysByValue(sinksOf(saved)[continues]);
-      const before = sinkSpecs(saved.spec).find(({ file }) => file === sink.file);
-      const owner = before &&
-        namesTable(sink.file) &&
-        ownsRows(sink) && { ownedBy: before.ownedBy ?? saved.id };
-      return {
-        ...sink,
-        ...owner,
-        ...(createdBy && { createdBy }),
-        ...(hasTextKeys && { hasTextKeys }),
-      };
-    });
-    const continued = this.#sources(resolved, (pair) => {
-      const change = sourceChange(pair);
-      if (change === null) return continuedSource(pair, this.#header);
-      const [before, now] = [saved.spec.sources[pair.origin], resolved.sources[pair.index]];
-      throw this.#refused(`its position in ${before.file} does not fit ${now.file}, ${change}`);
-    });
-    const sources = withSavedGroups(continued, this.#origins, saved.spec);
-    const [apart] = separatedLookups(resolved, sources);
-    if (apart !== undefined) {
-      const problem = `${apart} would not be read together with the other tables of its database`;
-      throw this.#refused(
-        `${problem}, so lookup() could not show a row the table as of its commit`,
-      );
-    }
+    for (const [i, output] of sinksOf({ id: '', spec: resolved }).entries())
+      this.#checkSinkForm(output, this.#sinks[i]);
+    const sinks = sinkSpecs(resolved).map((sink, i) =>
+      this.#continuedSink(resolved, sink, this.#sinks[i]),
+    );
+    const sources = this.#continuedSources(resolved);
     const savepoint = {
       id: this.#header.id,
       generation: (saved.spec.savepoint?.generation ?? 0) + 1,
@@ -241,8 +213,8 @@ export class Restore {
     await closingAfter(
       () => state.close(),
       async () => {
-        for (; this.#next?.head.kind === 'state'; await this.#advance())
-          await state.add(this.#next.head, this.#next.data);
+        for await (const { head, data } of this.#sections.read('state'))
+          await state.add(head, data);
         await state.finish();
       },
     );
@@ -262,11 +234,7 @@ export class Restore {
   }
 
   async close(): Promise<void> {
-    await this.#frames.return(null);
-  }
-
-  async #advance(): Promise<void> {
-    this.#next = (await this.#frames.next()).value ?? null;
+    await this.#sections.close();
   }
 
   #refused(problem: string): Error {
@@ -290,27 +258,85 @@ export class Restore {
     );
   }
 
+  /** The number of the new job's source that takes over the position of a saved reader, or -1. */
+  #successorOf(reader: number): number {
+    return this.#origins.findIndex(
+      (origin) => origin >= 0 && readerOfSource(this.saved.spec, origin) === reader,
+    );
+  }
+
   /** The sources of `spec`, with those that continue a saved one changed by `change`. */
-  #sources(spec: JobSpec, change: (pair: SourcePair) => SourceSpec): SourceSpec[] {
+  #mapContinued(spec: JobSpec, change: (pair: SourcePair) => SourceSpec): SourceSpec[] {
     const job = { id: this.#job.id, spec };
     return this.#origins.map((origin, index) =>
       origin < 0 ? spec.sources[index] : change({ saved: this.saved, origin, job, index }),
     );
   }
 
+  /** The sources with what they inherit from their origins. Refuses one that its saved position does not fit. */
+  #continuedSources(resolved: JobSpec): SourceSpec[] {
+    const { saved } = this;
+    const continued = this.#mapContinued(resolved, (pair) => {
+      const change = sourceChange(pair);
+      if (change === null) return continuedSource(pair, this.#header);
+      const before = saved.spec.sources[pair.origin];
+      const now = resolved.sources[pair.index];
+      throw this.#refused(`its position in ${before.file} does not fit ${now.file}, ${change}`);
+    });
+    const sources = withSavedGroups(continued, this.#origins, saved.spec);
+    const [apart] = separatedLookups(resolved, sources);
+    if (apart !== undefined) {
+      const problem = `${apart} would not be read together with the other tables of its database`;
+      throw this.#refused(
+        `${problem}, so lookup() could not show a row the table as of its commit`,
+      );
+    }
+    return sources;
+  }
+
+  /** A sink that will hold both earlier and new results must keep its format and its key. */
+  #checkSinkForm(output: JobSink, { continues, destination, createdBy }: RestoredSink): void {
+    if (continues < 0) return;
+    const appendsToFile = destination.earlier.kind === 'append' || createdBy !== undefined;
+    const keepsResults = appendsToFile || isCarried(this.#header.sinks[continues]);
+    if (!keepsResults) return;
+    const problem = formChange(sinksOf(this.saved)[continues], output);
+    if (problem !== null) throw this.#refused(problem);
+  }
+
+  /** The sink with what it inherits from the saved job. */
+  #continuedSink(spec: JobSpec, sink: SinkSpec, { createdBy, continues }: RestoredSink): SinkSpec {
+    const { saved } = this;
+    let continued = sink;
+
+    // A table or a HyDFS file is marked with the job that made it, so the new job has to know that job.
+    const before = sinkSpecs(saved.spec).find(({ file }) => file === sink.file);
+    const continuesTable = before !== undefined && namesTable(sink.file) && ownsRows(sink);
+    if (continuesTable) continued = { ...continued, ownedBy: before.ownedBy ?? saved.id };
+    if (createdBy) continued = { ...continued, createdBy };
+
+    // An earlier release compared keys by their spelling. New results must do so too, to replace the saved ones.
+    const hadTextKeys = continues >= 0 && !matchesKeysByValue(sinksOf(saved)[continues]);
+    if (hadTextKeys && matchesKeysByValue({ spec, sink }))
+      continued = { ...continued, hasTextKeys: true };
+    return continued;
+  }
+
   async #seedSources(plan: JobPlan): Promise<void> {
     const { fs } = this.#options;
     const kernels = new KernelPool({ threads: 0, log: silentLog });
     try {
-      for (const [index, saved] of this.#positions) {
-        const origin = readerOfSource(this.saved.spec, this.#origins[index]);
-        const { records, isExhausted } = this.#header.sources[origin];
+      for (const [reader, saved] of this.#positions) {
+        const index = this.#successorOf(reader);
+        const { records, isExhausted } = this.#header.sources[reader];
         const { routes } = new SourceRoutes(plan, index, []);
-        const position = plan.spec.sources[index].reload
-          ? UNREAD_TABLE
-          : isExhausted
-            ? saved
-            : await restoredPosition({ plan, index, fs, kernels, routes }, saved);
+        let position = saved;
+        if (plan.spec.sources[index].reload) {
+          position = UNREAD_TABLE;
+        } else if (!isExhausted) {
+          // The source will be read on, so the position has to be found in its data as it is now.
+          position = await restoredPosition({ plan, index, fs, kernels, routes }, saved);
+        }
         await seedSource(fs, plan, { index, position, records });
       }
     } finally {
@@ -318,30 +344,29 @@ export class Restore {
     }
   }
 
+  /** Copies the results that the savepoint carries to the new job's own files. */
   async #seedResults(plan: JobPlan): Promise<void> {
     const { fs } = this.#options;
-    const files = new Map<number, string>();
+    const fileBySavedSink = new Map<number, string>();
     for (const [i, output] of sinksOf(plan).entries()) {
       const { continues } = this.#sinks[i];
       const saved = this.#header.sinks[continues];
       if (continues < 0 || !isCarried(saved)) continue;
       const name =
         saved.kind === 'log' ? destinationFileName(output) : earlierTableFileName(output);
-      if (
-        !name.startsWith(`jobs/${plan.id}/`) ||
-        (saved.kind === 'table' && output.sink.connector)
-      ) {
+      const isOwnFile = name.startsWith(`jobs/${plan.id}/`);
+      const isExternalTable = saved.kind === 'table' && output.sink.connector !== undefined;
+      if (!isOwnFile || isExternalTable) {
         throw this.#refused(
           `it holds earlier results, which cannot be written to ${output.sink.file}; use a local file, or \`again: replace\` for one in HyDFS`,
         );
       }
       await removeFile(fs, name);
-      files.set(continues, name);
+      fileBySavedSink.set(continues, name);
     }
-    while (this.#next?.head.kind === 'results') {
-      const name = files.get(this.#next.head.sink);
-      if (name !== undefined) await append(fs, plan.id, name, this.#next.data);
-      await this.#advance();
+    for await (const { head, data } of this.#sections.read('results')) {
+      const name = fileBySavedSink.get(head.sink);
+      if (name !== undefined) await append(fs, plan.id, name, data);
     }
   }
 

@@ -176,6 +176,37 @@ class ChunkReader {
   }
 }
 
+type FrameKind = SavepointFrame['head']['kind'];
+type FrameOf<Kind extends FrameKind> = SavepointFrame & { readonly head: { readonly kind: Kind } };
+
+/** Reads frames one section at a time. A section is a run of frames of related kinds. */
+export class SectionReader {
+  readonly #frames: AsyncGenerator<SavepointFrame>;
+  /** The frame that ended the previous section, and so begins the next one. */
+  #unread: SavepointFrame | undefined;
+
+  constructor(frames: AsyncGenerator<SavepointFrame>) {
+    this.#frames = frames;
+  }
+
+  /** Yields the next frames for as long as they have one of these kinds. */
+  async *read<Kind extends FrameKind>(...kinds: Kind[]): AsyncGenerator<FrameOf<Kind>> {
+    const belongs = (frame: SavepointFrame): frame is FrameOf<Kind> =>
+      kinds.some((kind) => kind === frame.head.kind);
+    for (;;) {
+      this.#unread ??= (await this.#frames.next()).value;
+      const frame = this.#unread;
+      if (frame === undefined || !belongs(frame)) return;
+      this.#unread = undefined;
+      yield frame;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#frames.return(null);
+  }
+}
+
 /** Reads only the beginning of a file. @throws SAVEPOINT_UNREADABLE */
 export async function savepointHeader(
   chunks: AsyncIterable<Uint8Array>,
