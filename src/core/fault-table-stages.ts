@@ -1,7 +1,15 @@
-/** Rows of the table of faults that are about the tasks of a stage; see `fault-table.ts`. */
+/**
+ * The rows of the table of faults (`fault-table.ts`) for planning a job, editing it, building a new version of it,
+ * and scaling its stages.
+ *
+ * {name} is the name of the job. A placeholder with no space on one side brings its own spacing and punctuation.
+ * {needs} is empty, or says what else a restart takes, as in " (that also needs a new sink instead of URL)".
+ */
 import type { FaultRow } from './fault-row.ts';
 
 export const stageFaults = {
+  // Planning a job.
+
   GRAPH_UNSUPPORTED: {
     domain: 'user',
     exit: 2,
@@ -12,16 +20,25 @@ export const stageFaults = {
     exit: 2,
     says: 'cannot crash-test {script}: {problem}',
   },
+
+  // Editing a job. {change} is a clause that says what the edit changes.
+
+  /**
+   * Two remedies are empty unless they apply. {orFromNow} offers `rainstorm update --from-now`. {orMove} offers
+   * to move the state with a savepoint, or to build a new version.
+   */
   UPDATE_UNSUPPORTED: {
     domain: 'user',
     exit: 2,
     says: 'the job {name} cannot continue with this change, because {change}; {orFromNow}undo it,{orMove} or start over with `rainstorm run --restart`{needs}',
   },
+  /** {obstacles} has a line of the form "- problem; remedy" for each obstacle. */
   FROM_NOW_REFUSED: {
     domain: 'user',
     exit: 2,
     says: 'the job {name} cannot be edited from now on; resolve the following, and run the command again:{obstacles}',
   },
+  /** Here and in the next row, "those rows" are the ones that the old steps made, which {change} mentions. */
   EDIT_NEEDS_REBUILD: {
     domain: 'user',
     exit: 2,
@@ -37,11 +54,17 @@ export const stageFaults = {
     exit: 1,
     says: 'a new process found an edit of {scripts}, and would mix its rows with those that the old steps made; run the job again to apply the edit, or undo it first',
   },
+
+  // Building a new version, which runs beside the job until it takes over. {how} says how it ended, such as
+  // "failed" or "was cancelled". {why} is empty, or a colon and the reason.
+
+  /** {again} is "`rainstorm update`" or "the job's command". */
   VERSION_ENDED: {
     domain: 'user',
     exit: 1,
     says: 'the new version of {name} {how} before it took over{why}; run {again} again to retry',
   },
+  /** {tables} reads like "switched: URL; not switched: URL". */
   VERSION_HALF_SWITCHED: {
     domain: 'user',
     exit: 1,
@@ -52,6 +75,9 @@ export const stageFaults = {
     exit: 2,
     says: 'a new version cannot be built, as {obstacle}; start over with `rainstorm run --restart`{needs}',
   },
+
+  // Scaling a stage.
+
   STAGE_UNKNOWN: {
     domain: 'user',
     exit: 2,
@@ -62,6 +88,7 @@ export const stageFaults = {
     exit: 2,
     says: 'cannot scale {stage} while it runs, because the state of this aggregate cannot move between tasks; set the number of tasks before the job starts (`tasks:` in a job file, --tasks for a Python or SQL file), or let a Python aggregate or a query scale with `tasksMax:` in a job file, and run it with --restart',
   },
+  /** {behind} is the name of the later stage that can be scaled instead. */
   STAGE_HAS_TIMES: {
     domain: 'user',
     exit: 2,
@@ -72,6 +99,7 @@ export const stageFaults = {
     exit: 2,
     says: 'cannot scale {stage}, because it only passes records to a sink and always has one task; run the command for a stage that feeds it',
   },
+  /** {tasks} is the requested number of tasks, and {most} is a limit that would allow it. */
   STAGE_FULL: {
     domain: 'user',
     exit: 2,
