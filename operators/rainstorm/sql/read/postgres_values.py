@@ -5,7 +5,15 @@ A column's `Meaning` says which of these it has. A 'numeric' is kept as text in 
 values are thus equal exactly if their texts are, so grouping and joining work on the text.
 
 To compute with a numeric, the query casts it to a decimal type, its `arithmetic`. If a value does not fit that type,
-the job makes a *request* for a decimal with fewer or more places, and plans the query again.
+the job makes a *request* for a decimal with fewer or more places, and plans the query again. A `numeric` without a
+declared scale goes through these steps, and the job fails if a value has no step left:
+
+    step           whole digits   places   a value with more digits   a value with more places
+    at first       15             20       requests FEWER_PLACES      is rounded
+    FEWER_PLACES   29             9        fails                      requests ALL_PLACES
+    ALL_PLACES     18             20       fails                      is rounded
+
+`Meaning.is_widened` is true after the first request.
 """
 
 from __future__ import annotations
@@ -64,12 +72,19 @@ def number_json(value: str, size: int) -> str:
     return f"""CASE WHEN {_is_not_finite(text)} THEN '"' || {text} || '"' ELSE {as_numeric(text, size)} END"""
 
 
+def _money_amount(text: str, places: int) -> str:
+    """Parses money in any locale, such as ($1,234.50) or -1.234,50 €, by reading only its digits and its sign."""
+    cents = f"TRY_CAST(regexp_replace({text}, '\\D', '', 'g') AS DECIMAL({DECIMAL_DIGITS_MAX},0))"
+    sign = f"CASE WHEN regexp_matches({text}, '[-(\N{MINUS SIGN}]') THEN -1 ELSE 1 END"
+    # DuckDB would divide in floating point, so this multiplies by a decimal literal such as 0.01.
+    cent = format(10**-places, f'.{places}f')
+    return f'{cents} * {sign} * {cent}'
+
+
 def typed_value(raw: str, data_type: DataType, meaning: Meaning) -> str | None:
     """An expression for a raw value. None if the usual conversion applies."""
-    if meaning.kind == 'money':  # in the server's locale, as in ($1,234.50) or -1.234,50 €
-        cents = f"TRY_CAST(regexp_replace({raw}, '\\D', '', 'g') AS DECIMAL({DECIMAL_DIGITS_MAX},0))"
-        sign = f"CASE WHEN regexp_matches({raw}, '[-(\u2212]') THEN -1 ELSE 1 END"
-        return f'({cents} * {sign} * {10**-meaning.size:.{meaning.size}f})::{to_duck(data_type)}'
+    if meaning.kind == 'money':
+        return f'({_money_amount(raw, meaning.size)})::{to_duck(data_type)}'
     if meaning.is_json and data_type[0] == 'json':
         return verbatim_json(raw, converted(raw, data_type))
     if meaning.kind != 'numeric':
@@ -110,15 +125,31 @@ def misfit_of(value: str, meaning: Meaning) -> MisfitCheck | None:
 
 
 def _exceeds_arithmetic(text: str, meaning: Meaning) -> str:
-    scale = _scale(meaning)
-    whole_digits_max = DECIMAL_DIGITS_MAX - scale
-    if scale == SCALE_MAX and not meaning.is_widened:
-        whole_digits_max -= _SPARE_DIGITS
     whole_digits = f"strlen(ltrim(split_part({text}, '.', 1), '-'))"
-    conditions = [_is_not_finite(text), f'{whole_digits} > {whole_digits_max}']
-    if meaning.is_widened and scale < SCALE_MAX:
-        conditions.append(f'strlen({_fraction(text)}) > {scale}')
+    conditions = [_is_not_finite(text), f'{whole_digits} > {_whole_digits_max(meaning)}']
+    # Rounding to SCALE_MAX places is documented, but a request must not cause more rounding than that.
+    # Before any request, a smaller scale is the column's declared one, which no value exceeds.
+    if _has_given_up_places(meaning):
+        conditions.append(f'strlen({_fraction(text)}) > {_scale(meaning)}')
     return ' OR '.join(conditions)
+
+
+def _whole_digits_max(meaning: Meaning) -> int:
+    digits = DECIMAL_DIGITS_MAX - _scale(meaning)
+    reserves_digits = not meaning.is_widened and _scale(meaning) == SCALE_MAX
+    return digits - _SPARE_DIGITS if reserves_digits else digits
+
+
+def _can_give_up_places(meaning: Meaning) -> bool:
+    return not meaning.is_widened and _scale(meaning) > DEFAULT_SCALE
+
+
+def _has_given_up_places(meaning: Meaning) -> bool:
+    return meaning.is_widened and _scale(meaning) < SCALE_MAX
+
+
+def _can_take_back_places(meaning: Meaning) -> bool:
+    return meaning.is_widened and _scale(meaning) == DEFAULT_SCALE
 
 
 def _scale(meaning: Meaning) -> int:
@@ -134,10 +165,18 @@ def request_for(meaning: Meaning, misfit: str) -> str | None:
         return f'{REQUEST}decimal({DECIMAL_DIGITS_MAX},{min(meaning.size, SCALE_MAX)})'
     if 'NaN' in misfit or 'Infinity' in misfit:
         return None
-    if not meaning.is_widened:
-        return FEWER_PLACES if _scale(meaning) > DEFAULT_SCALE else None
-    has_more_places = bool(meaning.depth) or len(misfit.partition('.')[2].rstrip('0')) > DEFAULT_SCALE
-    return ALL_PLACES if _scale(meaning) == DEFAULT_SCALE and has_more_places else None
+    if _can_give_up_places(meaning):
+        return FEWER_PLACES
+    if _can_take_back_places(meaning) and _may_need_all_places(meaning, misfit):
+        return ALL_PLACES
+    return None
+
+
+def _may_need_all_places(meaning: Meaning, misfit: str) -> bool:
+    if meaning.depth > 0:
+        return True  # the misfit is a whole array, and any of its elements may need them
+    _, _, fraction = misfit.partition('.')
+    return len(fraction.rstrip('0')) > DEFAULT_SCALE
 
 
 def requests_after_overflow(meanings: Mapping[str, Meaning]) -> dict[str, str]:
@@ -145,6 +184,6 @@ def requests_after_overflow(meanings: Mapping[str, Meaning]) -> dict[str, str]:
     requests = {}
     for name, meaning in meanings.items():
         is_computed = meaning.kind == 'numeric' and meaning.arithmetic
-        if is_computed and not meaning.is_widened and _scale(meaning) > DEFAULT_SCALE:
+        if is_computed and _can_give_up_places(meaning):
             requests[name] = FEWER_PLACES
     return requests

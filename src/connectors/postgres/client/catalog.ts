@@ -46,42 +46,93 @@ export interface TableDefinition extends TableName {
   readonly columns: readonly TableColumn[];
 }
 
+// The codes that the catalogs use, as SQL literals.
+/** `pg_class.relkind` */
+const RELATION = {
+  table: "'r'",
+  partitioned: "'p'",
+  view: "'v'",
+  materializedView: "'m'",
+  foreignTable: "'f'",
+};
+/** `pg_constraint.contype` */
+const CONSTRAINT = { primaryKey: "'p'", unique: "'u'" };
+/** `pg_type.typtype`. Arrays count as base types. */
+const TYPE = { base: "'b'", domain: "'d'" };
+/** `pg_type.typcategory`, which a domain inherits. `other` has `bytea`, `json` and most types of extensions. */
+const CATEGORY = { array: "'A'", string: "'S'", other: "'U'", bits: "'V'", internal: "'Z'" };
+/** `pg_attribute.attidentity` */
+const IDENTITY = { none: "''", always: "'a'" };
+/** `pg_rewrite.ev_type` */
+const ON_INSERT = "'3'";
+
+/** System columns have negative numbers, and dropped columns stay in the catalog. */
+const IS_USER_COLUMN = 'attnum > 0 AND NOT attisdropped';
+
+// In the parts of `DESCRIBE_TABLE`, `c` is the table and `t` is the type of a column.
+// If that is a domain, `base` is its base type.
+const TYPE_NAME = 'coalesce(base.typname, t.typname)';
+
+const HOLDS_EMPTY = `
+  t.typcategory IN (${CATEGORY.string}, ${CATEGORY.other}, ${CATEGORY.bits}, ${CATEGORY.internal})
+    AND ${TYPE_NAME} !~ '^(uuid|macaddr)'
+  OR EXISTS (SELECT FROM pg_enum WHERE enumtypid IN (t.oid, t.typbasetype) AND enumlabel = '')`;
+
+const ARRAY_TYPE = `
+  SELECT format_type(a.oid, -1) FROM pg_type a
+  WHERE a.oid = coalesce(base.oid, t.oid)
+    AND a.typcategory = ${CATEGORY.array} AND a.typtype = ${TYPE.base}
+    AND has_schema_privilege(a.typnamespace, 'USAGE')`;
+
+const COLUMNS = `
+  SELECT json_build_object(
+    'name', attname,
+    'type', atttypid::bigint,
+    'typeName', ${TYPE_NAME},
+    'comment', col_description(c.oid, attnum),
+    'sqlType', format_type(atttypid, atttypmod),
+    'holdsEmpty', ${HOLDS_EMPTY},
+    'isArray', t.typcategory = ${CATEGORY.array},
+    'isGenerated', attgenerated <> '',
+    'isElement', t.typcategory <> ${CATEGORY.array} AND t.typarray <> 0 AND t.typdelim = ',',
+    'arrayType', (${ARRAY_TYPE}),
+    'isAlwaysIdentity', attidentity = ${IDENTITY.always},
+    'isNotNull', attnotnull OR t.typnotnull,
+    'hasDefault', atthasdef OR attidentity <> ${IDENTITY.none} OR t.typdefault IS NOT NULL)
+  FROM pg_attribute
+    JOIN pg_type t ON t.oid = atttypid
+    LEFT JOIN pg_type base ON base.oid = t.typbasetype
+  WHERE attrelid = c.oid AND ${IS_USER_COLUMN}
+  ORDER BY attnum`;
+
+const UNIQUE_KEYS = `
+  SELECT json_build_object(
+    'isPrimary', contype = ${CONSTRAINT.primaryKey},
+    'columns', ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (conkey)))
+  FROM pg_constraint
+  WHERE conrelid = c.oid AND contype IN (${CONSTRAINT.primaryKey}, ${CONSTRAINT.unique})`;
+
+const DESCRIBE_TABLE = `SELECT json_build_object(
+    'oid', c.oid::bigint,
+    'schema', n.nspname,
+    'table', c.relname,
+    'kind', c.relkind,
+    'comment', obj_description(c.oid, 'pg_class'),
+    'hasRowSecurity', row_security_active(c.oid),
+    'hasInsertRules', EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = ${ON_INSERT}),
+    'hasChildren', c.relkind = ${RELATION.table} AND c.relhassubclass,
+    'uniqueKeys', ARRAY(${UNIQUE_KEYS}),
+    'columns', ARRAY(${COLUMNS})
+  ) AS json
+  FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+  WHERE c.oid = to_regclass($1) AND c.relkind IN (${Object.values(RELATION).join(', ')})`;
+
 /** Null if there is no such table or view. */
 export async function describeTable(
   connection: Connection,
   name: TableName,
 ): Promise<TableDefinition | null> {
-  const [found] = await connection.query(
-    `SELECT json_build_object(
-       'oid', c.oid::bigint, 'schema', n.nspname, 'table', c.relname, 'kind', c.relkind,
-       'comment', obj_description(c.oid, 'pg_class'), 'hasRowSecurity', row_security_active(c.oid),
-       'hasInsertRules', EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = '3'),
-       'hasChildren', c.relkind = 'r' AND c.relhassubclass,
-       'uniqueKeys', ARRAY(
-         SELECT json_build_object('isPrimary', contype = 'p', 'columns',
-           ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (conkey)))
-         FROM pg_constraint WHERE conrelid = c.oid AND contype IN ('p', 'u')),
-       'columns', ARRAY(
-         SELECT json_build_object(
-           'name', attname, 'type', atttypid::bigint, 'typeName', coalesce(base.typname, t.typname),
-           'comment', col_description(c.oid, attnum),
-           'sqlType', format_type(atttypid, atttypmod),
-           'holdsEmpty', t.typcategory IN ('S', 'U', 'V', 'Z') AND coalesce(base.typname, t.typname) !~ '^(uuid|macaddr)'
-             OR EXISTS (SELECT FROM pg_enum WHERE enumtypid IN (t.oid, t.typbasetype) AND enumlabel = ''),
-           'isArray', t.typcategory = 'A', 'isGenerated', attgenerated <> '',
-           'isElement', t.typcategory <> 'A' AND t.typarray <> 0 AND t.typdelim = ',',
-           'arrayType', (SELECT format_type(a.oid, -1) FROM pg_type a WHERE a.oid = coalesce(base.oid, t.oid)
-             AND a.typcategory = 'A' AND a.typtype = 'b' AND has_schema_privilege(a.typnamespace, 'USAGE')),
-           'isAlwaysIdentity', attidentity = 'a', 'isNotNull', attnotnull OR t.typnotnull,
-           'hasDefault', atthasdef OR attidentity <> '' OR t.typdefault IS NOT NULL)
-         FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
-           LEFT JOIN pg_type base ON base.oid = t.typbasetype
-         WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum)
-     ) AS json
-     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-     WHERE c.oid = to_regclass($1) AND c.relkind IN ('r', 'p', 'v', 'm', 'f')`,
-    [quoteTable(name)],
-  );
+  const [found] = await connection.query(DESCRIBE_TABLE, [quoteTable(name)]);
   return found === undefined ? null : JSON.parse(found.json);
 }
 
@@ -95,13 +146,14 @@ export function portableTypes(
   { oid }: Pick<TableDefinition, 'oid'>,
 ): Promise<[string, string][]> {
   const columns = `SELECT attnum, attname, atttypid, atttypmod, false FROM pg_attribute
-    WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped`;
+    WHERE attrelid = $1 AND ${IS_USER_COLUMN}`;
   return resolveTypes(connection, columns, oid);
 }
 
 /**
  * Like `portableTypes`, for the columns of a replicated change, which may be older than the
- * catalog.
+ * catalog. A column whose type has since been dropped is left out: that may have been a domain over
+ * any type, so calling it text could report a conversion that never happened.
  */
 export function portableTypesOf(
   connection: Connection,
@@ -113,9 +165,27 @@ export function portableTypesOf(
   return resolveTypes(connection, columns, JSON.stringify(given));
 }
 
+/** Only true arrays have this input function. Types such as `point` have an element type too. */
+const ARRAY_INPUT = "'array_in'::regproc";
+
+/** Goes from a domain to its base type, or from an array to its element type. A missing modifier is -1. */
+const UNWRAP_ONCE = `
+  SELECT number, name,
+    CASE typtype WHEN ${TYPE.domain} THEN typbasetype ELSE typelem END,
+    greatest(modifier, typtypmod),
+    is_array OR typtype <> ${TYPE.domain}
+  FROM resolved JOIN pg_type ON oid = type
+  WHERE typtype = ${TYPE.domain} OR typinput = ${ARRAY_INPUT}`;
+
+const IS_UNWRAPPED = `typtype <> ${TYPE.domain} AND typinput <> ${ARRAY_INPUT}`;
+
+/** Types such as `regclass` are built in, but their values name objects of one database. */
+const IS_PORTABLE = "typnamespace = 'pg_catalog'::regnamespace AND typname NOT LIKE 'reg%'";
+
 /**
- * Unwraps the domains and arrays around each column's type. `select` lists the columns, in the
- * shape of `resolved`, and takes `parameter` as $1.
+ * Unwraps the domains and arrays around each column's type, so that an array of a domain over
+ * `varchar(2)` becomes `character varying(2)[]`.
+ * @param select lists the columns in the shape of `resolved`, and takes `parameter` as $1
  */
 async function resolveTypes(
   connection: Connection,
@@ -124,14 +194,12 @@ async function resolveTypes(
 ): Promise<[string, string][]> {
   const columns = await connection.query(
     `WITH RECURSIVE resolved (number, name, type, modifier, is_array) AS (
-       ${select}
-       UNION ALL
-       SELECT number, name, CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END,
-         greatest(modifier, typtypmod), is_array OR typtype <> 'd'
-       FROM resolved JOIN pg_type ON oid = type WHERE typtype = 'd' OR typinput = 'array_in'::regproc)
-     SELECT name, CASE WHEN typnamespace = 'pg_catalog'::regnamespace AND typname NOT LIKE 'reg%'
-         THEN format_type(type, modifier) ELSE 'text' END || CASE WHEN is_array THEN '[]' ELSE '' END AS type
-     FROM resolved JOIN pg_type ON oid = type WHERE typtype <> 'd' AND typinput <> 'array_in'::regproc
+       ${select} UNION ALL ${UNWRAP_ONCE})
+     SELECT name,
+       CASE WHEN ${IS_PORTABLE} THEN format_type(type, modifier) ELSE 'text' END
+         || CASE WHEN is_array THEN '[]' ELSE '' END AS type
+     FROM resolved JOIN pg_type ON oid = type
+     WHERE ${IS_UNWRAPPED}
      ORDER BY number`,
     [parameter],
   );

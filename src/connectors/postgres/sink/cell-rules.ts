@@ -20,8 +20,11 @@ interface Form {
   /** If the table takes these values unchanged, it takes all values of the form. */
   readonly samples: readonly Field[];
   /** The most decimal places of a time, unless the column has its own precision. */
-  readonly limit?: number;
+  readonly defaultPlaces?: number;
 }
+
+/** PostgreSQL stores times to the microsecond. */
+const MICROSECOND_PLACES = 6;
 
 const string = (text: string): Field => ({ kind: 'string', text });
 const nested = (text: string): Field => ({ kind: 'nested', text });
@@ -49,19 +52,29 @@ const FORMS: ReadonlyMap<string, Form> = new Map(
     float4: NUMBER,
     float8: NUMBER,
     date: { form: CELL.date, kinds: /^(?:string|date)$/, samples: [string('2000-01-01')] },
-    timestamp: { form: CELL.timestamp, kinds: TIMES, samples: [string(TIME)], limit: 6 },
-    timestamptz: { form: CELL.instant, kinds: TIMES, samples: [string(`${TIME}Z`)], limit: 6 },
+    timestamp: {
+      form: CELL.timestamp,
+      kinds: TIMES,
+      samples: [string(TIME)],
+      defaultPlaces: MICROSECOND_PLACES,
+    },
+    timestamptz: {
+      form: CELL.instant,
+      kinds: TIMES,
+      samples: [string(`${TIME}Z`)],
+      defaultPlaces: MICROSECOND_PLACES,
+    },
     time: {
       form: CELL.time,
       kinds: /^(?:string|time|time_ns)$/,
       samples: [string('00:00:00')],
-      limit: 6,
+      defaultPlaces: MICROSECOND_PLACES,
     },
     interval: {
       form: CELL.interval,
       kinds: /^(?:string|interval)$/,
       samples: [string('P1D')],
-      limit: 6,
+      defaultPlaces: MICROSECOND_PLACES,
     },
     uuid: {
       form: CELL.uuid,
@@ -110,13 +123,14 @@ export function cellRule(cells: Cells): CellRule {
   const { column, isKey } = cells;
   const type = valueType(cells);
   const found = formOf(cells);
-  // A length, a precision of seconds, or a scale, which may be negative.
-  const modifier = /(-?\d+)\)/.exec(column.sqlType)?.[1];
-  const limit = modifier === undefined ? (found?.limit ?? NO_LIMIT) : Number(modifier);
+  const { maxLength, maxPlaces = found?.defaultPlaces } = declaredBounds(column);
+  // A negative scale, as in numeric(5,-2), rounds even integers.
+  const roundsIntegers = maxPlaces !== undefined && maxPlaces < 0;
   return {
     label: Buffer.from(`${JSON.stringify(column.name)}:`),
-    form: found === undefined || limit < 0 ? CELL.null : found.form,
-    limit,
+    form: found === undefined || roundsIntegers ? CELL.null : found.form,
+    // The kernel has one field for both bounds, since no form needs more than one.
+    limit: maxLength ?? maxPlaces ?? NO_LIMIT,
     places: type?.kind === 'decimal' ? (type.scale ?? 0) : 0,
     mayBeNull: !isKey,
     mayBeEmpty: column.holdsEmpty,
@@ -125,40 +139,62 @@ export function cellRule(cells: Cells): CellRule {
   };
 }
 
+/** What the last number in a column's type bounds: the length in `varchar(3)`, the places in `numeric(8,2)` or `time(3)`. */
+function declaredBounds(column: TableColumn): { maxLength?: number; maxPlaces?: number } {
+  const modifier = /(-?\d+)\)/.exec(column.sqlType)?.[1];
+  if (modifier === undefined) return {};
+  const hasPlaces = /^(?:numeric|time|interval)/.test(column.sqlType);
+  return hasPlaces ? { maxPlaces: Number(modifier) } : { maxLength: Number(modifier) };
+}
+
 /**
  * For results that were logged in the text of COPY: patterns that find the "doubtful" cells, which must
  * take the route through JSON after all. The list is empty if all cells are safe, and null if none is.
  * @param declared the column's type in the log
  */
 export function doubtfulCells(cells: Cells, rule: CellRule, declared: string): string[] | null {
-  const { column, typing, isKey, isAdapted } = cells;
+  const { column, typing, isKey } = cells;
   const type = typing?.type;
+  // The rule was made for `type`, and says nothing about cells that were logged as another type.
   if (type === undefined || formatType(type) !== declared) return null;
   // The server rejects a null key only if the column is NOT NULL.
-  const doubts = isKey && !column.isNotNull ? [NULL_CELL] : [];
-  if (type.kind === 'string') {
-    const ofStrings = doubtfulStrings(column, rule);
-    return ofStrings === null ? null : [...doubts, ...ofStrings];
-  }
+  const ofNulls = isKey && !column.isNotNull ? [NULL_CELL] : [];
+  const ofValues =
+    type.kind === 'string' ? doubtfulStrings(column, rule) : doubtfulValues(cells, rule, type);
+  return ofValues === null ? null : [...ofNulls, ...ofValues];
+}
+
+/** Like `doubtfulCells`, for values other than strings. */
+function doubtfulValues(
+  { column, isAdapted }: Cells,
+  rule: CellRule,
+  type: DataType,
+): string[] | null {
   if (rule.form === CELL.null) return null;
-  const isSameType = sqlType(type) === column.sqlType;
-  const mayWiden = isAdapted && column.sqlType !== 'numeric';
-  if (isSameType || (NUMBERS.test(type.kind) && !mayWiden)) return doubts;
+  if (sqlType(type) === column.sqlType) return [];
+  if (NUMBERS.test(type.kind)) {
+    // Only the general route can widen a column for a number. Nothing is wider than `numeric`.
+    const mayWiden = isAdapted && column.sqlType !== 'numeric';
+    return mayWiden ? null : [];
+  }
   // A column such as timestamp(3) would round a value with more places.
   const differsOnlyInPrecision = sqlType(type) === column.sqlType.replace(/\(\d\)/, '');
   if (!differsOnlyInPrecision || !type.kind.startsWith('time')) return null;
-  return [...doubts, morePlacesThan(rule.limit)];
+  const { maxPlaces = MICROSECOND_PLACES } = declaredBounds(column);
+  return [morePlacesThan(maxPlaces)];
 }
 
 function doubtfulStrings(column: TableColumn, rule: CellRule): string[] | null {
   // An empty string becomes null in a column that cannot hold it.
   const doubts = rule.mayBeEmpty ? [] : [EMPTY_CELL];
-  if (rule.strings === 'times') doubts.push(`${YEAR_BEFORE_ONE}|${morePlacesThan(6)}`);
+  // The general route respells a year before 1 with BC, and may reject nanoseconds.
+  if (rule.strings === 'times')
+    doubts.push(`${YEAR_BEFORE_ONE}|${morePlacesThan(MICROSECOND_PLACES)}`);
   const isParsedByServer = rule.strings !== undefined;
   if (isParsedByServer) return doubts;
   if (rule.form !== CELL.text || column.isArray) return null;
-  const hasMaxLength = column.sqlType.includes('(');
-  return hasMaxLength ? [...doubts, longerThan(rule.limit)] : doubts;
+  const { maxLength } = declaredBounds(column);
+  return maxLength === undefined ? doubts : [...doubts, longerThan(maxLength)];
 }
 
 /**
@@ -169,6 +205,7 @@ function otherStrings({ column, typing, isAdapted }: Cells): CellRule['strings']
   const isString = [typing?.type, typing?.hint].every((type) =>
     /^(?:string|date|time|uuid)$/.test(type?.kind ?? 'string'),
   );
+  // The general route quotes a string for JSON, and adds the unit for a column such as `interval minute`.
   const isRespelled = /^jsonb?$/.test(column.typeName) || column.sqlType.startsWith('interval ');
   const mayDropOffset = column.typeName === 'timestamp'; // `value-warnings.ts` must see such a value
   if (isAdapted || !isString || isRespelled || mayDropOffset) return undefined;
@@ -187,13 +224,23 @@ function formOf(cells: Cells): Form | undefined {
   const name = column.isArray ? column.typeName.slice(1) : column.typeName;
   const type = valueType(cells);
   const found = formByName(name, type);
-  if (found === undefined || typing?.encoded !== undefined) return undefined;
+  if (found === undefined) return undefined;
+  // Only the general route respells the bytes inside a nested value.
+  if (typing?.encoded !== undefined) return undefined;
   if (type !== undefined && !found.kinds.test(type.kind)) return undefined;
-  const mayBeList = (typing?.type?.kind ?? 'list') === 'list';
-  if (column.isArray && (found === NESTED || !mayBeList)) return undefined;
+  if (column.isArray && !suitsArray(found, typing)) return undefined;
   if (!takesSamples(cells, found)) return undefined;
-  if (found !== NUMBER || !checksFloats) return found;
-  return { ...found, form: name === 'float8' ? CELL.double : CELL.float };
+  if (found === NUMBER && checksFloats) {
+    // These stricter forms accept only numbers that the column does not round.
+    return { ...found, form: name === 'float8' ? CELL.double : CELL.float };
+  }
+  return found;
+}
+
+/** The kernel makes an array only from a list of scalars. A value without a declared type may be one. */
+function suitsArray(elementForm: Form, typing: Typing | undefined): boolean {
+  const mayBeList = typing?.type === undefined || typing.type.kind === 'list';
+  return mayBeList && elementForm !== NESTED;
 }
 
 /** Asks the general route about the form's samples, so that its rules need not be repeated here. */
