@@ -315,3 +315,21 @@ testSink('a timestamp column warns once when it drops an offset', async (t, db) 
   t.regex(warnings[0], /stores 2025-06-01T08:00:00-04:00 without its offset/);
   t.deepEqual(await db.sql('SELECT DISTINCT at FROM local_times'), ['2025-06-01 08:00:00']);
 });
+
+testSink('a domain over a domain takes values as its base type does', async (t, db) => {
+  await db.sql("CREATE TYPE blank AS ENUM ('')");
+  for (const type of ['blank', 'uuid', 'jsonb', 'int4', '_int4']) {
+    await db.sql(
+      `CREATE DOMAIN inner_${type} AS ${type}; CREATE DOMAIN outer_${type} AS inner_${type}`,
+    );
+  }
+  await db.sql(
+    'CREATE TABLE layered (b outer_blank, u outer_uuid, j outer_jsonb, n outer_int4, a outer__int4)',
+  );
+  const writer = await (await db.submit('layered'))();
+  await writer.deliver('{"b":"","j":"12","n":1}', '{"u":"","n":2.0,"a":[3.0]}');
+  t.deepEqual(await db.sql('SELECT * FROM layered ORDER BY n'), [
+    '|NULL|"12"|1|NULL',
+    'NULL|NULL|NULL|2|{3}',
+  ]);
+});

@@ -70,17 +70,28 @@ const ON_INSERT = "'3'";
 const IS_USER_COLUMN = 'attnum > 0 AND NOT attisdropped';
 
 // In the parts of `DESCRIBE_TABLE`, `c` is the table and `t` is the type of a column.
-// If that is a domain, `base` is its base type.
-const TYPE_NAME = 'coalesce(base.typname, t.typname)';
+// `base` is that type without the domains around it.
+
+/**
+ * A domain may be defined over another domain. The innermost type has no `typbasetype`. The LIMIT only
+ * lowers the planner's estimate, which could otherwise turn on JIT compilation for wide tables.
+ */
+const BASE_TYPE_OID = `
+  WITH RECURSIVE layers (type, inner_type) AS (
+    SELECT t.oid, t.typbasetype
+    UNION ALL
+    (SELECT inner_type, (SELECT typbasetype FROM pg_type WHERE oid = inner_type)
+     FROM layers WHERE inner_type <> 0 LIMIT 1))
+  SELECT type FROM layers WHERE inner_type = 0`;
 
 const HOLDS_EMPTY = `
   t.typcategory IN (${CATEGORY.string}, ${CATEGORY.other}, ${CATEGORY.bits}, ${CATEGORY.internal})
-    AND ${TYPE_NAME} !~ '^(uuid|macaddr)'
-  OR EXISTS (SELECT FROM pg_enum WHERE enumtypid IN (t.oid, t.typbasetype) AND enumlabel = '')`;
+    AND base.typname !~ '^(uuid|macaddr)'
+  OR EXISTS (SELECT FROM pg_enum WHERE enumtypid = base.oid AND enumlabel = '')`;
 
 const ARRAY_TYPE = `
   SELECT format_type(a.oid, -1) FROM pg_type a
-  WHERE a.oid = coalesce(base.oid, t.oid)
+  WHERE a.oid = base.oid
     AND a.typcategory = ${CATEGORY.array} AND a.typtype = ${TYPE.base}
     AND has_schema_privilege(a.typnamespace, 'USAGE')`;
 
@@ -88,7 +99,7 @@ const COLUMNS = `
   SELECT json_build_object(
     'name', attname,
     'type', atttypid::bigint,
-    'typeName', ${TYPE_NAME},
+    'typeName', base.typname,
     'comment', col_description(c.oid, attnum),
     'sqlType', format_type(atttypid, atttypmod),
     'holdsEmpty', ${HOLDS_EMPTY},
@@ -101,7 +112,8 @@ const COLUMNS = `
     'hasDefault', atthasdef OR attidentity <> ${IDENTITY.none} OR t.typdefault IS NOT NULL)
   FROM pg_attribute
     JOIN pg_type t ON t.oid = atttypid
-    LEFT JOIN pg_type base ON base.oid = t.typbasetype
+    JOIN LATERAL (${BASE_TYPE_OID}) innermost ON true
+    JOIN pg_type base ON base.oid = innermost.type
   WHERE attrelid = c.oid AND ${IS_USER_COLUMN}
   ORDER BY attnum`;
 
