@@ -333,3 +333,16 @@ testSink('a domain over a domain takes values as its base type does', async (t, 
     'NULL|NULL|NULL|2|{3}',
   ]);
 });
+
+testSink('an empty string is null in a built-in type that has no empty value', async (t, db) => {
+  const without =
+    'uuid macaddr macaddr8 pg_lsn tid xid xid8 cid aclitem jsonpath pg_snapshot txid_snapshot'.split(
+      ' ',
+    );
+  const types = [...without, 'bytea', 'jsonb', 'tsvector'];
+  await db.sql(`CREATE TABLE blanks (${types.map((type) => `${type} ${type}`)})`);
+  const writer = await (await db.submit('blanks'))();
+  await writer.deliver(JSON.stringify(Object.fromEntries(types.map((type) => [type, '']))));
+  const expected = [...without.map(() => 'NULL'), '\\x', '""', ''];
+  t.deepEqual(await db.sql('SELECT * FROM blanks'), [expected.join('|')]);
+});

@@ -84,9 +84,16 @@ const BASE_TYPE_OID = `
      FROM layers WHERE inner_type <> 0 LIMIT 1))
   SELECT type FROM layers WHERE inner_type = 0`;
 
+/**
+ * The built-in types of `CATEGORY.other` that have no empty value. Older servers read an empty `xid`
+ * as 0. JSON is not listed, because a sink writes the empty string as `""`.
+ */
+const NEVER_EMPTY = `'uuid', 'macaddr', 'macaddr8', 'jsonpath', 'aclitem',
+  'pg_lsn', 'tid', 'cid', 'xid', 'xid8', 'pg_snapshot', 'txid_snapshot'`;
+
 const HOLDS_EMPTY = `
   t.typcategory IN (${CATEGORY.string}, ${CATEGORY.other}, ${CATEGORY.bits}, ${CATEGORY.internal})
-    AND base.typname !~ '^(uuid|macaddr)'
+    AND base.typname NOT IN (${NEVER_EMPTY})
   OR EXISTS (SELECT FROM pg_enum WHERE enumtypid = base.oid AND enumlabel = '')`;
 
 const ARRAY_TYPE = `
