@@ -137,7 +137,12 @@ export class Restore {
     const name = savepointFileName(job.id, 'from');
     const frames = decodeSavepoint(options.fs.read(name), name);
     const { value: first } = await frames.next();
-    return new Restore(options, job, first.head as SavepointHeader, frames);
+    try {
+      return new Restore(options, job, first.head as SavepointHeader, frames);
+    } catch (error) {
+      await frames.return(null);
+      throw error;
+    }
   }
 
   /** @throws SAVEPOINT_MISMATCH, and what `acceptRestoredSinks` throws */

@@ -1,6 +1,8 @@
 import { Readable } from 'node:stream';
 import test from 'ava';
 import { isFault } from '../../../src/core/index.ts';
+import type { JobSpec } from '../../../src/job/index.ts';
+import { Restore, type RestoreOptions } from '../../../src/job-manager/savepoints/restore.ts';
 import {
   checkSavepoint,
   decodeSavepoint,
@@ -47,4 +49,12 @@ test('a file that lacks a whole frame is refused', async (t) => {
   t.true(
     await isRefused(Buffer.concat([shorter.subarray(0, -endBytes), whole.subarray(-endBytes)])),
   );
+});
+
+test('a restore closes the file if the saved job cannot be decoded', async (t) => {
+  const file = Readable.from([await fileOf(frames)], { autoDestroy: false });
+  const fs: Pick<RestoreOptions['fs'], 'read'> = { read: () => file };
+  const options = { fs } as RestoreOptions;
+  await t.throwsAsync(Restore.open(options, { id: 'new', spec: {} as JobSpec }));
+  t.true(file.destroyed);
 });
