@@ -9,7 +9,7 @@ from unittest import mock
 
 from halves import long
 from rainstorm.sql.api import JSON_LINES, ColumnBlocks, Csv, Table, View, compile_query
-from rainstorm.sql.compile import aggregates
+from rainstorm.sql.compile import aggregate_totals
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.read import input_formats
 from rainstorm.sql.read.results import json_text
@@ -169,7 +169,7 @@ class Speedups(unittest.TestCase):
         ):
             query = f'SELECT {selected} FROM t, {offsets} r(i) GROUP BY 1, 2 ORDER BY 1, 2'
             plan = compile_query(query, {'t': table})
-            with mock.patch.object(aggregates, 'panes_of', lambda *_: None):
+            with mock.patch.object(aggregate_totals, 'panes_of', lambda *_: None):
                 plain = compile_query(query, {'t': table})
             self.assertEqual(plan.fingerprint != plain.fingerprint, has_panes, query)
             self.assertEqual(*(outcome(one, data, Csv(list(table.columns))) for one in (plan, plain)), query)

@@ -10,7 +10,9 @@ rule for a stateful operator uses the builder in this order:
 
 The rules for filters and projections need no store, and are here too.
 
-../README.md defines the notation of the formulas and examples in this folder.
+A *flush* is one round of updating the results. A stored row has its key's hash `h`, the columns `c0, c1, ...` and a
+weight `w`, which is negative for a delete. A relation is the union of its *terms*: queries that each run when one of
+their *causes*, such as a store, has changed. It is *static* if all its rows are there in the first flush.
 """
 
 from __future__ import annotations
@@ -160,16 +162,7 @@ class Builder:
         return label_of(self.syntax, relation, expression)
 
     def filter(self, relation: Relation, condition: Tree | None) -> Relation:
-        """Filtering is linear, so it needs no store.
-
-            new(out) = filter(new(R))
-
-        `SELECT k, v FROM t WHERE v > 0` generates:
-
-            result += SELECT k, v, w
-                      FROM batch(t)
-                      WHERE v > 0
-        """
+        """Wraps each term in `SELECT c0, c1, w FROM (...) WHERE condition`."""
         if condition is None:
             return relation
         # After `WHERE a = 1`, the key (a, b) shrinks to (b).
@@ -181,15 +174,7 @@ class Builder:
         return replace(filtered, keys=smallest_keys(key.difference(fixed) for key in relation.keys))
 
     def project(self, relation: Relation, expressions: Sequence[Tree]) -> Relation:
-        """Projection is linear, so it needs no store.
-
-            new(out) = project(new(R))
-
-        `SELECT v + 1 FROM t` generates:
-
-            result += SELECT v + 1, w
-                      FROM batch(t)
-        """
+        """Wraps each term in a query such as `SELECT c1 + 1 AS c0, w FROM (...)`, and keeps the facts that survive."""
         step = Step(tuple(map(self.syntax.text, expressions)))
         projected = relation.then(step, [self.label(relation, expression) for expression in expressions])
         projected = self.with_cast_keys(relation, projected, self._cast_sources(relation, expressions))
@@ -316,16 +301,7 @@ class Builder:
         return store.merge(store.all) if needs_merge else store.all
 
     def static(self, query: str, labels: Sequence[str], *inputs: Relation) -> Relation:
-        """The relation for a query, without weights, over static relations. It runs once, in the first flush.
-
-            new(out) = f(all(R))
-
-        `SELECT k, median(v) FROM s GROUP BY k` generates:
-
-            S += SELECT k, v, w FROM batch(s)
-            result += SELECT k, median(v), 1 AS w
-                      FROM all(S) GROUP BY k
-        """
+        """The relation for a query, without weights, over static relations. It runs once, in the first flush."""
         term = Term(f'SELECT *, 1::BIGINT AS w FROM ({query})', frozenset({START}), is_costly=True)
         is_constant = all(relation.is_constant for relation in inputs)
         return Relation((term,), tuple(labels), append_only=True, is_static=True, is_constant=is_constant)

@@ -2,12 +2,14 @@
 
 `clock_calls.py` has replaced each comparison with a call, its *marker*. One side is a *value* of the row, here `ts`,
 and is stored with the row. The other side, the *bound*, rises with the clock. So a tick changes the outcome only for
-the stored rows whose value is between the previous and the present bound:
-
-    crossing = rows of old(R) with bound(before) <= value <= bound(now)
+the stored rows whose value is between the previous and the present bound. These are the *crossing* rows. When the clock
+goes from 12:00 to 12:01, they are those with a `ts` from 11:00 to 11:01.
 
 A row can be dropped once all bounds have passed its values. If it is deleted later, the deletion gets the same outcome,
-because that is final. ../README.md defines the notation of the formulas.
+because that is final.
+
+A *flush* is one round of updating the results: `NOW` is the running one, and `BEFORE` the previous one. Its output is
+rows with a weight `w`, which is negative for a retraction. Columns are named by position: `c0, c1, ...`.
 """
 
 from __future__ import annotations
@@ -48,7 +50,7 @@ class _Test:
 
     @property
     def only_begins(self) -> bool:
-        """Whether it stays true once it is."""
+        """Whether it stays true once it is. A bound with a margin is in local time, which can go back."""
         return self.test.operator in ('<', '<=') and not self.test.margin
 
     def is_final(self, when: str) -> str:
@@ -63,69 +65,72 @@ class _Test:
 
 
 def filtered(builder: Builder, relation: Relation, condition: Tree | None) -> Relation:
-    """Any filter. With a marker, a stored row enters or leaves when the clock changes its outcome p.
+    """Applies any WHERE condition. With a marker, a stored row enters or leaves when the clock changes its outcome.
 
-        new(out) = new(R) where p(now) + crossing * (p(now) - p(before))
+    `SELECT k FROM t WHERE ts > now() - INTERVAL 1 HOUR` stores the rows that have not expired on arrival, and emits:
 
-    `SELECT k FROM t WHERE ts > now() - INTERVAL 1 HOUR` generates, with bound(x) = $x.clock - INTERVAL 1 HOUR:
-
-        T += SELECT k, ts, w FROM batch(t) WHERE ts >= bound(now)
-        result += SELECT k, w FROM new(T) WHERE ts > bound(now)
-        result += SELECT k, -w FROM crossing WHERE ts > bound(before) AND NOT ts > bound(now)
+        for new rows   SELECT k, w FROM (new rows) WHERE ts > present bound
+        for a tick     SELECT k, -w FROM (crossing rows) WHERE ts > previous bound AND NOT ts > present bound
 
     If rows only enter, as with `ts < now()`, an append-only input stays so.
     """
     if not has_marker(condition):
         return builder.filter(relation, condition)
-    marked = []
+    clock_conditions = []
     for part in conjuncts(condition):
         if has_marker(part):
-            marked.append(part)
+            clock_conditions.append(part)
         else:
             relation = builder.filter(relation, part)
-    rows, markers, tests = _with_values(builder, relation, marked, lambda _: True)
+    rows, markers, tests = _with_values(builder, relation, clock_conditions, lambda _: True)
     # A marker that is not under an OR or a NOT must hold by itself, so a row is gone for good once that has expired.
-    required = [tests[markers.index(builder.syntax.text(part))] for part in marked if is_marker(part)]
+    required = [tests[markers.index(builder.syntax.text(part))] for part in clock_conditions if is_marker(part)]
     expiring = [test for test in required if test.expires]
     if expiring:
         is_live = ' AND '.join(f'NOT {test.is_final(NOW)}' for test in expiring)
         rows = rows.pick(range(rows.width), is_live)
     store = _store(builder, rows, tests, expiring)
 
-    def passes(first_outcome: int) -> str:
-        return ' AND '.join(map(builder.syntax.text, _lifted(builder, marked, markers, first_outcome)))
-
-    own_columns = tuple(relation.columns)
+    # Append the present outcome of each test as a column, and then the previous ones. The condition reads either set.
+    input_columns = tuple(relation.columns)
     outcomes_now = [test.outcome(NOW) for test in tests]
     outcomes_before = [test.outcome(BEFORE) for test in tests]
-    outcomes = Step((*own_columns, *outcomes_now, *outcomes_before))
-    passes_now = passes(relation.width)
-    passed_before = passes(relation.width + len(tests))
-    change = f'(({passes_now}) IS TRUE)::BIGINT - (({passed_before}) IS TRUE)::BIGINT'
+    add_outcomes = Step((*input_columns, *outcomes_now, *outcomes_before))
+    passes_now = _condition_on_outcomes(builder, clock_conditions, markers, first=relation.width)
+    passed_before = _condition_on_outcomes(builder, clock_conditions, markers, first=relation.width + len(tests))
 
-    arriving = Step(own_columns, passes_now).applied_to(outcomes.applied_to(store.new))
-    crossing = outcomes.applied_to(_crossing(store, tests))
-    moving = Step(own_columns, f'{change} <> 0').applied_to(crossing, f'w * ({change}) AS w')
+    new_rows = add_outcomes.applied_to(store.new)
+    crossing_rows = add_outcomes.applied_to(_crossing(store, tests))
+    on_arrival = Step(input_columns, passes_now).applied_to(new_rows)
+    on_tick = _entering_and_leaving(crossing_rows, input_columns, passes_now, passed_before)
     terms = (
-        _checked(Term(arriving, frozenset({store.name})), rows, Step(own_columns)),
-        Term(moving, frozenset({CLOCK}), is_costly=True),
+        _checked(Term(on_arrival, causes=frozenset({store.name})), rows, Step(input_columns)),
+        Term(on_tick, causes=frozenset({CLOCK}), is_costly=True),
     )
-    only_adds = len(required) == len(marked) and all(test.only_begins for test in required)
+    # Under a NOT, even a test that stays true could remove a row, so each marker must stand by itself.
+    only_adds = len(required) == len(clock_conditions) and all(test.only_begins for test in required)
     return _output(relation, terms, relation.append_only and only_adds)
+
+
+def _condition_on_outcomes(builder: Builder, conditions: list[Tree], markers: Sequence[str], first: int) -> str:
+    """SQL for all `conditions`, with the columns from `first` on for the markers: `(c3 OR c0 = 1) AND c4`."""
+    rewritten = _markers_as_columns(builder, conditions, markers, first)
+    return ' AND '.join(map(builder.syntax.text, rewritten))
+
+
+def _entering_and_leaving(rows: str, selected: tuple[str, ...], passes_now: str, passed_before: str) -> str:
+    """SQL: `SELECT selected, w * change FROM (rows) WHERE change <> 0`. The change is 1 to enter, and -1 to leave."""
+    change = f'(({passes_now}) IS TRUE)::BIGINT - (({passed_before}) IS TRUE)::BIGINT'
+    return Step(selected, f'{change} <> 0').applied_to(rows, f'w * ({change}) AS w')
 
 
 def with_outcomes(
     builder: Builder, relation: Relation, trees: Any, is_wanted: Callable[[Tree], bool] = lambda _: True
 ) -> tuple[Relation, Any]:
-    """Adds a boolean column b for each wanted marker in `trees`, and returns the trees with these columns instead.
+    """Adds a boolean column for each wanted marker in `trees`, and returns the trees with these columns instead.
 
-        new(out) = new(R) with b(now) + crossing with b(now) - crossing with b(before)
-
-    `SELECT k, ts < now() AS is_due FROM t` generates:
-
-        T += SELECT k, ts, w FROM batch(t)
-        result += SELECT k, ts < $now.clock, w FROM new(T)
-        result += SELECT k, ts < $now.clock, w FROM crossing UNION ALL SELECT k, ts < $before.clock, -w FROM crossing
+    `SELECT k, ts < now() AS is_due FROM t` emits (k, false) when a row with a future time arrives. Once the clock has
+    passed that time, it retracts (k, false) and inserts (k, true).
     """
     if not any(is_marker(node) and is_wanted(node) for node in walk(trees)):
         return relation, trees
@@ -134,19 +139,23 @@ def with_outcomes(
     present = Step((*relation.columns, *(test.outcome(NOW) for test in tests)))
     final = Step((*relation.columns, *(test.final_outcome for test in tests)))
 
-    # A crossing row is emitted twice: it is retracted with its old outcomes, and inserted with its new ones.
-    differs = ' OR '.join(f'{test.outcome(NOW)} <> {test.outcome(BEFORE)}' for test in tests)
-    signed = f'SELECT *, unnest([-1, 1]) AS sign FROM ({_crossing(store, tests)}) WHERE {differs}'
-    outcomes = [f'CASE WHEN sign > 0 THEN {test.outcome(NOW)} ELSE {test.outcome(BEFORE)} END' for test in tests]
-    selected = commas(as_columns([*relation.columns, *outcomes]), 'w * sign AS w')
-    moving = f'SELECT {selected} FROM ({signed})'
+    on_tick = _updated_outcomes(_crossing(store, tests), relation.columns, tests)
     terms = (
         _checked(Term(present.applied_to(store.new), frozenset({store.name})), rows, present),
-        _checked(Term(moving, frozenset({CLOCK}), is_costly=True), rows, final),
+        _checked(Term(on_tick, frozenset({CLOCK}), is_costly=True), rows, final),
     )
     labels = (*relation.labels, *(f'{label} by now()' for label in rows.labels[-len(tests) :]))
     output = replace(_output(relation, terms, append_only=False), labels=labels)
-    return output, _lifted(builder, trees, markers, relation.width)
+    return output, _markers_as_columns(builder, trees, markers, relation.width)
+
+
+def _updated_outcomes(rows: str, input_columns: Sequence[str], tests: Sequence[_Test]) -> str:
+    """SQL that emits a row twice if an outcome has changed: to retract its old outcomes, and to insert its new ones."""
+    differs = ' OR '.join(f'{test.outcome(NOW)} <> {test.outcome(BEFORE)}' for test in tests)
+    doubled = f'SELECT *, unnest([-1, 1]) AS sign FROM ({rows}) WHERE {differs}'
+    outcomes = [f'CASE WHEN sign > 0 THEN {test.outcome(NOW)} ELSE {test.outcome(BEFORE)} END' for test in tests]
+    selected = commas(as_columns([*input_columns, *outcomes]), 'w * sign AS w')
+    return f'SELECT {selected} FROM ({doubled})'
 
 
 def check_no_marker(builder: Builder) -> None:
@@ -191,14 +200,14 @@ def _with_values(
     return rows, list(markers), stored_tests
 
 
-def _lifted(builder: Builder, trees: Any, markers: Sequence[str], first: int) -> Any:
+def _markers_as_columns(builder: Builder, trees: Any, markers: Sequence[str], first: int) -> Any:
     """`trees` with the columns from `first` on in place of these markers."""
 
-    def lift(node: Tree) -> Tree | None:
+    def as_column(node: Tree) -> Tree | None:
         text = builder.syntax.text(node) if is_marker(node) else ''
         return column(first + markers.index(text)) if text in markers else None
 
-    return replaced(trees, lift)
+    return replaced(trees, as_column)
 
 
 def _store(builder: Builder, rows: Relation, tests: Sequence[_Test], expiring: Sequence[_Test]) -> Store:

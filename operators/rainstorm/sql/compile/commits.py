@@ -3,6 +3,9 @@
 In `orders JOIN lookup(prices)`, `orders` is the *stream*, and each order must get the price that was valid when the
 order was committed.
 
+A *flush* is one round of updating the results, and a *store* is a table of state. Its rows have the hash `h` of their
+key, and a weight `w` that is -1 for a delete. A *term* is one of the queries whose union gives a relation.
+
 A flush may cover any number of transactions, and their changes arrive by table. So the source gives each change the
 position of its commit in the server's log, and the flush joins each row with the versions that were valid there.
 
@@ -138,42 +141,53 @@ class Commits:
         rows = f'SELECT {commas(output.columns, _WEIGHT.format(store.name))} WHERE step > {parameter("flushed")}'
         return replace(output, terms=(Term(rows, frozenset({store.name})),))
 
-    def versions(self, table: Relation, key: Sequence[str], rows: Store, stream: Store) -> str:
-        """The rows that a table has had since the previous flush, with the commits between which each was valid.
+    def versions(self, view: Relation, key: Sequence[str], view_store: Store, stream_store: Store) -> str:
+        """SQL for the rows that `view` has had since the previous flush, and the commits between which each was valid.
 
-        R is `rows`, which stores the table by the join's `key`, and L is `stream`. C has the current rows of the
-        table's source, and H their new changes in order. f is the filters and projections between C and R. ../README.md
-        defines the rest of the notation.
+        `view` is what the query looks up, and `view_store` has its rows by the join's `key`. If the commit 20 has
+        changed only the price of tea, the result is:
 
-            touched  = old(C)[H]
-            versions = net(old(R)[new(L)] - f(touched)), each valid until the first truncation
-                     + f(upserts in touched + H), each valid until the next change of its key or truncation
+            item    price   valid_from   valid_until
+            milk    1       -1           for ever       untouched, so it comes from `view_store`
+            tea     2       -1           20             touched, so both come from the history of the view's table
+            tea     3       20           for ever
         """
-        term, *others = table.terms
-        inputs = self._builder.inputs
-        is_keyed = term.table is not None and inputs[term.table].changing and inputs[term.table].key
-        current = Store(min(term.causes, default=''), lambda rows: rows)
-        only_filters_and_projects = not others and _applied(term.steps, current.new, 'w') == term.query
-        if term.table is None or not is_keyed or not only_filters_and_projects:
-            raise lookup_error(
-                'lookup() can show a row its own database as of its commit only through a view that filters and '
-                'projects one table with a primary key. Use one lookup() for each table.'
-            )
-        inputs[term.table].has_commits = True
-        history = History(self._builder, term.table)
-        touched = history.touched(current)
-        changed = history.versions(history.by_commit)
+        input_number, table_store = self._table_behind(view)
+        self._builder.inputs[input_number].has_commits = True
+        history = History(self._builder, input_number)
+        changed_versions = _through_view(view, key, history.versions(history.by_commit), _VALIDITY)
 
-        def converted(source: str, kept: str) -> str:
-            """f: turns rows of C into rows of R, and passes on the columns `kept`."""
-            selected = commas(f'{hashed(key)} AS h', table.columns, kept)
-            return f'SELECT {selected} FROM ({_applied(term.steps, source, kept)})'
-
-        replaced_rows = f'SELECT * REPLACE (-w AS w) FROM ({converted("FROM touched", "w")})'
-        untouched = rows.merge(union_all([with_keys_of(rows.old, stream.new), replaced_rows]))
+        # The untouched rows are the old rows that the stream asks for, minus the touched ones.
+        old_rows = with_keys_of(view_store.old, stream_store.new)
+        touched_rows = _through_view(view, key, 'FROM touched', 'w')
+        minus_touched = f'SELECT * REPLACE (-w AS w) FROM ({touched_rows})'
+        untouched_rows = view_store.merge(union_all([old_rows, minus_touched]))
         validity = f'-1::BIGINT AS valid_from, {history.first_truncation} AS valid_until, w'
-        parts = [f'SELECT {commas("h", table.columns, validity)} FROM ({untouched})', converted(changed, _VALIDITY)]
-        return f'WITH touched AS MATERIALIZED ({touched}) {union_all(parts)}'
+        untouched_versions = f'SELECT {commas("h", view.columns, validity)} FROM ({untouched_rows})'
+
+        all_versions = union_all([untouched_versions, changed_versions])
+        return f'WITH touched AS MATERIALIZED ({history.touched(table_store)}) {all_versions}'
+
+    def _table_behind(self, view: Relation) -> tuple[int, Store]:
+        """The input number and the store of the keyed table that a view reads. No other view has a history."""
+        term, *others = view.terms
+        if term.table is not None and not others:
+            table = self._builder.inputs[term.table]
+            table_store = Store(min(term.causes, default=''), lambda rows: rows)
+            only_filters_and_projects = _applied(term.steps, table_store.new, 'w') == term.query
+            if table.changing and table.key and only_filters_and_projects:
+                return term.table, table_store
+        raise lookup_error(
+            'lookup() can show a row its own database as of its commit only through a view that filters and '
+            'projects one table with a primary key. Use one lookup() for each table.'
+        )
+
+
+def _through_view(view: Relation, key: Sequence[str], table_rows: str, kept: str) -> str:
+    """SQL: `SELECT hash(key) AS h, c0, ..., kept FROM (the view's filters and projections of table_rows)`."""
+    view_rows = _applied(view.terms[0].steps, table_rows, kept)
+    selected = commas(f'{hashed(key)} AS h', view.columns, kept)
+    return f'SELECT {selected} FROM ({view_rows})'
 
 
 def _with_commit_column(relation: Relation, rows: str) -> str:

@@ -1,17 +1,15 @@
-"""Finds the sessions that a flush closes, without reading their rows.
+"""Finds the session windows that have closed, without reading their rows.
 
-The store X has *extents*: the first and last time of some rows of a session, with their number as the weight. join()
-merges the extents of a key that are less than a gap apart.
+An *extent* summarizes some rows of one session: it has their key, their first and last time, and their number as its
+weight `w`. Extents are appended to a table, or *store*, in each round of processing, or *flush*. With a 5-minute gap:
 
-    new(X) = extents(new(R)) - closed,  with closed = the extents in join(all(X)) that no later row can join
+    Event                           Appended to the store        The store, once merged
+    rows at 10:00 and 10:02         (10:00, 10:02, w = 2)        (10:00, 10:02, w = 2)
+    a row at 10:06                  (10:06, 10:06, w = 1)        (10:00, 10:06, w = 3)
+    the watermark reaches 10:11     (10:00, 10:06, w = -3)       nothing
 
-`session(e, ts, INTERVAL 1 MINUTE, key := k)` generates:
-
-    X += SELECT k, min(ts), max(ts), sum(w) FROM new(E) GROUP BY k, time_bucket(INTERVAL 1 MINUTE, ts)
-    X += SELECT k, first, last, -w FROM join(all(X)[due]) WHERE last + INTERVAL 1 MINUTE <= floor(ts)
-
-Here `due` are the extents that the watermark has left behind in this flush. The weights of a closed session add up to
-zero, so compaction drops it. `edit/store_graph.py` recognizes these statements, and ../README.md defines the notation.
+So a negative weight both announces that a session has closed, and frees its state.
+`edit/store_graph.py` recognizes the text of the statements that are written here.
 """
 
 from __future__ import annotations
@@ -19,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ..duckdb.text import as_columns, columns, commas, parameter, with_keys_of
+from ..duckdb.text import as_columns, columns, commas, negated, parameter, with_keys_of
 from ..plan import TIME
 from ..script.window_bounds import END, START, in_order
 from .builder import FLUSHED, Builder, Store
@@ -30,9 +28,10 @@ from .relation import Relation, Sessions, Term
 
 @dataclass(frozen=True)
 class Contents:
-    """What an extent has between its key and its bounds: `groups`, and the partial results of `split`.
+    """What extents carry for a GROUP BY over the sessions, so that it need not keep the rows.
 
-    Both are expressions of the rows. A session has one extent for each of its groups.
+    `groups` are its further grouping expressions, and a session has one extent for each of their values. `split` has
+    its partial results, such as the sum and the count for an average.
     """
 
     groups: Sequence[str] = ()
@@ -40,57 +39,93 @@ class Contents:
 
 
 def store_extents(builder: Builder, spec: Sessions, held: Store, contents: Contents | None = None) -> Store:
-    """The store X for the rows in `held`. Its new rows with a negative weight are the sessions that a flush closes."""
-    contents = contents or Contents()
-    floor = spec.rows.floors[spec.time]
-    time = f'c{spec.time}'
-    gap = f'to_microseconds({spec.gap})'
-    # The columns of X.
-    key = columns(len(spec.key))
-    groups = columns(len(contents.groups), len(key))
-    partials = columns(len(contents.split.partials), len(key + groups))
-    first, last = columns(2, len(key + groups + partials))
-    names = [*key, *groups, *partials, first, last]
-
-    # The first statement. Rows in one bucket are less than a gap apart, so they belong to one session.
-    of_rows = [partial.aggregate for partial in contents.split.partials]
-    summary = commas(spec.key_names, contents.groups, of_rows, f'min({time})', f'max({time})', 'sum(w)::BIGINT')
-    buckets = commas(spec.key_names, contents.groups, f'time_bucket({gap}, {time})')
-    grouped = f'SELECT {summary} FROM ({held.new}) GROUP BY {buckets}'
-    fresh = Term(f'FROM ({grouped}) AS t({commas(names, "w")})', frozenset({held.name}))
-    hidden = [''] * len(groups + partials)
+    """Adds the store of extents for the rows in `held`. Its new rows with a negative weight are the closed sessions."""
+    sql = _ExtentQueries(spec, contents or Contents())
     key_labels = [spec.rows.labels[position] for position in spec.key]
-    extents = Relation((fresh,), (*key_labels, *hidden, START, END), append_only=False)
-    types = builder.expression_types(extents, partials)
-    totals = zip(contents.split.combined(partials), types, partials)
-    combined = [f'{total}::{kind} AS {name}' for total, kind, name in totals]
+    content_labels = [''] * len(sql.groups + sql.partials)
 
-    def joined(rows: str) -> str:
-        """join(): an extent opens a session if it begins at least a gap after all earlier ones have ended."""
-        earlier = f'{in_order(key, first)} ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING'
-        opens = f'coalesce(max({last}) OVER ({earlier}) + {gap} <= {first}, true)'
-        start = f'max(CASE WHEN opens THEN {first} END) OVER ({in_order(key, first)})'
-        numbered = f'SELECT *, {start} AS start FROM (SELECT *, {opens} AS opens FROM ({rows}))'
-        end = f'max({last})'
-        if groups:  # each gets the end of the whole session
-            end = f'max({end}) OVER (PARTITION BY {commas(key, "start")})'
-        selected = commas('h', key, groups, combined, f'start AS {first}', f'{end} AS {last}', 'sum(w)::BIGINT AS w')
-        return f'SELECT {selected} FROM ({numbered}) GROUP BY {commas("h", key, groups, "start")} HAVING sum(w) <> 0'
+    # The first statement appends extents whenever `held` has new rows.
+    arriving = Term(sql.extents_of(held.new), causes=frozenset({held.name}))
+    extents = Relation((arriving,), (*key_labels, *content_labels, START, END), append_only=False)
+    partial_types = builder.expression_types(extents, sql.partials)
+    store = builder.store(extents, sql.key, merge=lambda stored: sql.merged(stored, partial_types))
 
-    def is_closed(when: str) -> str:
-        return floor.exceeds(f'{last} + to_microseconds({spec.gap - 1})', when)
+    # The second retracts the closed sessions. It also runs when only the watermark has moved.
+    closing = Term(sql.closed_sessions(store), causes=frozenset({TIME, held.name}))
+    builder.insert(store, closing, sql.all_columns, sql.key)
+    builder.closings[store.name] = [sql.floor.closing]
 
-    store = builder.store(extents, key, merge=joined)
-    builder.closings[store.name] = [floor.closing]
-    # The second statement retracts the sessions that have closed.
-    due = f'{store.all} WHERE {is_closed(NOW)} AND (step > {FLUSHED} OR NOT {is_closed(BEFORE)})'
-    closing = f'SELECT {commas(names, "-w AS w")} FROM ({joined(with_keys_of(store.all, due))})'
-    builder.insert(store, Term(f'{closing} WHERE {is_closed(NOW)}', frozenset({TIME, held.name})), names, key)
-
-    # How the stores are shown to the user.
+    # A user who inspects the state sees only the key and the bounds of each session.
     builder.notes.stores[held.name].title = 'waiting rows'
     note = builder.notes.stores[store.name]
     note.title = 'open sessions'
     note.labels = (*key_labels, START, END)
-    note.finals = f'SELECT DISTINCT {commas(as_columns([*key, first, last]))} FROM ({parameter("rows")})'
+    shown = as_columns([*sql.key, sql.first, sql.last])
+    note.finals = f'SELECT DISTINCT {commas(shown)} FROM ({parameter("rows")})'
     return store
+
+
+class _ExtentQueries:
+    """Writes the SQL over extents. The examples have the key `k` and the time `ts`, and `h` is the hash of the key."""
+
+    def __init__(self, spec: Sessions, contents: Contents) -> None:
+        self._spec = spec
+        self._contents = contents
+        self._gap = f'to_microseconds({spec.gap})'
+        # The lowest time that a later row can have, which follows from the watermark.
+        self.floor = spec.rows.floors[spec.time]
+        # The columns of an extent, which are named c0, c1, ... in this order.
+        self.key = columns(len(spec.key))
+        self.groups = columns(len(contents.groups), start=len(self.key))
+        self.partials = columns(len(contents.split.partials), start=len(self.key + self.groups))
+        self.first, self.last = columns(2, start=len(self.key + self.groups + self.partials))
+        self.all_columns = [*self.key, *self.groups, *self.partials, self.first, self.last]
+
+    def extents_of(self, rows: str) -> str:
+        """SQL: `SELECT k, min(ts), max(ts), sum(w) FROM (rows) GROUP BY k, time_bucket(gap, ts)`.
+
+        The rows of one bucket are less than a gap apart, so they belong to one session.
+        """
+        time = f'c{self._spec.time}'
+        grouping = [*self._spec.key_names, *self._contents.groups]
+        aggregates = [partial.aggregate for partial in self._contents.split.partials]
+        selected = commas(grouping, aggregates, f'min({time})', f'max({time})', 'sum(w)::BIGINT')
+        bucket = f'time_bucket({self._gap}, {time})'
+        grouped = f'SELECT {selected} FROM ({rows}) GROUP BY {commas(grouping, bucket)}'
+        return f'FROM ({grouped}) AS t({commas(self.all_columns, "w")})'
+
+    def merged(self, extents: str, partial_types: Sequence[str]) -> str:
+        """SQL that merges each session: `SELECT h, k, start, max(last), sum(w) FROM ... GROUP BY h, k, start`."""
+        aggregates = self._contents.split.combined(self.partials)
+        totals = [f'{total}::{kind} AS {name}' for total, kind, name in zip(aggregates, partial_types, self.partials)]
+        end = f'max({self.last})'
+        if self.groups:  # Each group gets the end of the whole session, so that all close together.
+            end = f'max({end}) OVER (PARTITION BY {commas(self.key, "start")})'
+        grouping = commas('h', self.key, self.groups)
+        selected = commas(grouping, totals, f'start AS {self.first}', f'{end} AS {self.last}', 'sum(w)::BIGINT AS w')
+        with_start = self._with_session_start(extents)
+        return f'SELECT {selected} FROM ({with_start}) GROUP BY {grouping}, start HAVING sum(w) <> 0'
+
+    def _with_session_start(self, extents: str) -> str:
+        """SQL that adds the column `start`: the first time of the latest extent so far that opens a session.
+
+        An extent opens a session if it is the first of its key, or begins at least a gap after all earlier ones end.
+        """
+        by_time = in_order(self.key, self.first)  # PARTITION BY k ORDER BY first
+        earlier_end = f'max({self.last}) OVER ({by_time} ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING)'
+        opens = f'coalesce({earlier_end} + {self._gap} <= {self.first}, true)'
+        start = f'max(CASE WHEN opens THEN {self.first} END) OVER ({by_time})'
+        return f'SELECT *, {start} AS start FROM (SELECT *, {opens} AS opens FROM ({extents}))'
+
+    def closed_sessions(self, store: Store) -> str:
+        """SQL: `SELECT k, first, last, -w FROM (merged extents) WHERE last + gap <= watermark`."""
+        # A session can only close when one of its extents expires, so the other keys need not be merged.
+        is_new = f'step > {FLUSHED}'
+        just_expired = f'{store.all} WHERE {self._has_expired(NOW)} AND ({is_new} OR NOT {self._has_expired(BEFORE)})'
+        sessions = store.merge(with_keys_of(store.all, just_expired))
+        return f'{negated(sessions, self.all_columns)} WHERE {self._has_expired(NOW)}'
+
+    def _has_expired(self, when: str) -> str:
+        """SQL for whether no later row can extend an extent, as of this flush (`NOW`) or the last one (`BEFORE`)."""
+        latest_extending_time = f'{self.last} + to_microseconds({self._spec.gap - 1})'
+        return self.floor.exceeds(latest_extending_time, when)

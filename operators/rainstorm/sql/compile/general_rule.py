@@ -1,13 +1,18 @@
 """The general rule, which maintains any operator by running it again on the stored rows of the keys that changed.
 
-It has four forms, depending on how long a key can get further rows:
+A *key* is a value of the GROUP BY or PARTITION BY columns. If the key 'a' has the values 1 and 3 and then gets an 8,
+`median` runs on all three. The output retracts ('a', 2) and inserts ('a', 3).
+
+The rule has four forms, depending on how long a key can get further rows:
 
     Builder.static    All input has ended before the first flush, so the operator runs once.
     _at_once          All rows of a key come in one flush, as those of a session do.
     _when_closed      The watermark closes each key, as it does a window.
     _on_each_change   A key can always change, so its earlier output must be retracted.
 
-../README.md defines the notation of the formulas.
+A *flush* is one round of updating the results. A *store* is a table of changes with the key's hash `h`, the columns
+`c0, c1, ...` and a weight `w`, which is negative for a retraction. Its `new` rows came after the last flush, and its
+*dead* rows may be dropped. The *floor* of a column is the lowest value that a later row can have in it.
 """
 
 from __future__ import annotations
@@ -79,86 +84,101 @@ class Recomputation:
 
 
 def recompute(builder: Builder, operator: Recomputation, *inputs: Relation) -> Relation:
-    """The general rule: run the operator on the rows of the keys that changed, and subtract its earlier output.
-
-        new(out) = net(f(all(R)[new(R)]) - old(out)[new(R)])
-
-    `SELECT k, median(v) FROM t GROUP BY k` generates:
-
-        O += net(SELECT k, median(v), 1 AS w FROM all(T)[new(T)] GROUP BY k
-                 UNION ALL
-                 SELECT k, median, -w FROM all(O)[new(T)])
-
-    The statement runs before O has new rows, so all(O) is old(O). Without a key, every row is recomputed.
-    """
+    """Adds an operator to the plan, and returns its output. Without a key, each change recomputes every row."""
     key = [f'c{n}' for n in operator.key]
     builder.needs_order |= not operator.is_orderless
-    first = len(builder.stores)
+    first_store = len(builder.stores)
     output = _recomputed(builder, operator, key, inputs)
-    _note_results(operator, [builder.notes.stores[store.name] for store in builder.stores[first:]])
+    _note_results(operator, [builder.notes.stores[store.name] for store in builder.stores[first_store:]])
+    # Reporting the key lets several tasks divide the state among them.
     return builder.keyed([(relation, key) for relation in inputs], output, [frozenset({n}) for n in operator.key])
 
 
 def _recomputed(builder: Builder, operator: Recomputation, key: list[str], inputs: Sequence[Relation]) -> Relation:
     """Chooses the form of the rule by how long a key can get further rows."""
-    shown = [operator.labels[n] for n in operator.key]
+    key_labels = [operator.labels[n] for n in operator.key]
     if all(relation.is_static for relation in inputs):
-        builder.describe(operator.name, ONCE, shown, 'bounded')
+        builder.describe(operator.name, ONCE, key_labels, 'bounded')
         rows = [builder.once(relation, key, operator.merge, operator.needs_merge) for relation in inputs]
         return builder.static(operator.body(*rows), operator.labels, *inputs)
     if len(inputs) == 1 and any(whole_key.issubset(operator.key) for whole_key in inputs[0].complete):
-        builder.describe(operator.name, 'emits each key once, with its session', shown, 'none')
+        builder.describe(operator.name, 'emits each key once, with its session', key_labels, 'none')
         return _at_once(builder, operator, key, inputs[0])
     if len(inputs) == 1 and any(n in inputs[0].floors for n in operator.key):
-        builder.describe(operator.name, 'emits each key once, when the watermark has passed it', shown, 'bounded')
+        builder.describe(operator.name, 'emits each key once, when the watermark has passed it', key_labels, 'bounded')
         return _when_closed(builder, operator, key, builder.stamps.on_time(inputs[0], operator.key))
     reads_everything = not (operator.key or operator.merge or operator.read)
     rule = 'recomputes everything' if reads_everything else operator.rule
-    state = 'bounded' if operator.is_small and not shown else 'unbounded'
+    state = 'bounded' if operator.is_small and not key else 'unbounded'
     all_rows = 'the rows of its key' if key else 'all its rows'
-    builder.describe(operator.name, rule, shown, state, all_rows if operator.grows is None else operator.grows)
+    builder.describe(operator.name, rule, key_labels, state, all_rows if operator.grows is None else operator.grows)
     return _on_each_change(builder, operator, key, inputs)
 
 
 def _on_each_change(builder: Builder, operator: Recomputation, key: list[str], inputs: Sequence[Relation]) -> Relation:
-    """The formula of `recompute`, for keys that can always get further rows."""
+    """Stores the inputs, and updates the output of each key that has new rows."""
     if operator.read:
         reading = operator.read()
-        rows = reading.rows
     else:
-        reading = Reading.of([builder.store(relation, key, merge=operator.merge) for relation in inputs], key)
-        rows = [_body_rows(operator, *stored) for stored in zip(inputs, reading.stores, reading.rows)]
-    stores = reading.stores
-    changed = reading.changed
-
-    def affected(store: Store) -> str:
-        return with_keys_of(store.all, changed) if key else store.all
-
+        reading = _store_inputs(builder, operator, key, inputs)
     if operator.difference and key:
-        aged = f'SELECT *, step <= {FLUSHED} AS is_old FROM {stores[0].name}'
-        term = Term(operator.difference(with_keys_of(aged, changed)), frozenset({stores[0].name}), is_costly=True)
-        return Relation((term,), tuple(operator.labels), operator.only_adds)
-    causes = frozenset(store.name for store in stores)
+        changes = _computed_difference(operator.difference, reading)
+    else:
+        changes = _difference_from_stored_output(builder, operator, key, reading)
+    return Relation((changes,), tuple(operator.labels), append_only=operator.only_adds)
+
+
+def _store_inputs(builder: Builder, operator: Recomputation, key: list[str], inputs: Sequence[Relation]) -> Reading:
+    stores = [builder.store(relation, key, merge=operator.merge) for relation in inputs]
+    reading = Reading.of(stores, key)
+    prepared = []
+    for relation, store, changes in zip(inputs, stores, reading.rows):
+        prepared.append(_body_rows(operator, relation, store, changes))
+    return Reading(stores, reading.changed, prepared)
+
+
+def _computed_difference(difference: Callable[[str], str], reading: Reading) -> Term:
+    """Applies `difference` to `SELECT *, ... AS is_old FROM store SEMI JOIN (changed keys)`."""
+    store = reading.stores[0]
+    with_is_old = f'SELECT *, step <= {FLUSHED} AS is_old FROM {store.name}'
+    of_changed_keys = with_keys_of(with_is_old, reading.changed)
+    return Term(difference(of_changed_keys), causes=frozenset({store.name}), is_costly=True)
+
+
+def _difference_from_stored_output(builder: Builder, operator: Recomputation, key: list[str], reading: Reading) -> Term:
+    """Stores the output too, so that it can be retracted. A result that has not changed cancels out.
+
+    `SELECT k, median(v) FROM t GROUP BY k` emits:
+
+        SELECT k, median(v), 1 AS w FROM (stored input of the changed keys) GROUP BY k
+        UNION ALL
+        SELECT k, median, -w FROM (stored output of the changed keys)
+    """
+
+    def outdated(output_store: Store) -> str:
+        return with_keys_of(output_store.all, reading.changed) if key else output_store.all
+
+    causes = frozenset(store.name for store in reading.stores)
     if not key:  # count(*) has a result even before the first row
         causes |= {START}
-    fresh = Term(f'SELECT *, 1::BIGINT AS w FROM ({operator.body(*rows)})', causes)
-    output = builder.replacing(fresh, len(operator.labels), key, affected, operator.only_adds)
-    term = Term(expanded(output.new) if operator.only_adds else output.new, frozenset({output.name}))
-    return Relation((term,), tuple(operator.labels), operator.only_adds)
+    fresh = Term(f'SELECT *, 1::BIGINT AS w FROM ({operator.body(*reading.rows)})', causes)
+    output = builder.replacing(fresh, len(operator.labels), key, outdated, operator.only_adds)
+    # Readers of an append-only relation expect the weight 1, so a row with a higher weight is repeated.
+    changes = expanded(output.new) if operator.only_adds else output.new
+    return Term(changes, causes=frozenset({output.name}))
 
 
 def _at_once(builder: Builder, operator: Recomputation, key: list[str], relation: Relation) -> Relation:
     """All rows of a key come in one flush, so no row is needed after it.
 
-        new(out) = f(new(R))
-
     `SELECT k, window_start, median(v) FROM session(e, ts, '1m', key := k) GROUP BY ALL` generates:
 
-        result += SELECT k, window_start, median(v), 1 AS w
-                  FROM new(R) GROUP BY k, window_start
+        SELECT k, window_start, median(v), 1 AS w FROM (new rows) GROUP BY k, window_start
     """
     store = builder.store(relation, key, merge=operator.merge, dead='true', is_hashed=False)
-    query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(_body_rows(operator, relation, store, store.new))})'
+    rows = _body_rows(operator, relation, store, store.new)
+    query = f'SELECT *, 1::BIGINT AS w FROM ({operator.body(rows)})'
+    # The key passes through unchanged, so what is known about its columns also holds for the output.
     complete = tuple(whole_key for whole_key in relation.complete if whole_key.issubset(operator.key))
     floors = {n: relation.floors[n] for n in operator.key if n in relation.floors}
     term = Term(query, frozenset({store.name}), is_costly=True, complete=complete)
@@ -168,16 +188,14 @@ def _at_once(builder: Builder, operator: Recomputation, key: list[str], relation
 def _when_closed(builder: Builder, operator: Recomputation, key: list[str], relation: Relation) -> Relation:
     """Runs the operator once for each key, in the flush after which the key can get no more rows.
 
-        new(out) = f(rows of all(R) whose key closed in this flush)
-
     `SELECT ts, median(v) FROM e GROUP BY ts` generates:
 
-        result += SELECT ts, median(v), 1 AS w FROM all(E)
-                  WHERE passed(ts, now) AND NOT passed(ts, before)
-                  GROUP BY ts
+        SELECT ts, median(v), 1 AS w FROM (stored rows)
+        WHERE ts < present watermark AND NOT ts < previous watermark
+        GROUP BY ts
 
-    The output is final, so it is not stored, and a row of E is dead once passed(ts, before). A changing table
-    may still add such rows, which count as late.
+    The output is final, so it is not stored, and the rows of a closed key are dead. A changing table may still add
+    such rows, which count as late.
     """
     floors = {n: relation.floors[n] for n in operator.key if n in relation.floors}
 
@@ -198,7 +216,8 @@ def _note_results(operator: Recomputation, notes: Sequence[StoreNote]) -> None:
     is_aggregate = operator.name == 'aggregate'
     for note in notes:
         if note.is_output:
-            keeps_columns = (len(notes) == 2 or bool(operator.read)) and not is_aggregate
+            has_one_input = len(notes) == 2 or bool(operator.read)  # `read` may spread its input over several stores
+            keeps_columns = has_one_input and not is_aggregate
             note.labels = operator.labels
             note.repeated = notes[0].repeated if keeps_columns else frozenset()
         elif is_aggregate and operator.merge and not operator.read:

@@ -1,8 +1,16 @@
-"""Keeps every change of a keyed table until the next flush.
+"""Keeps every change of a keyed table until the next *flush*, the round in which a query updates its results.
 
-If a price goes from 1 to 2 to 3 between two flushes, most rules only see that 3 has replaced 1. Two need each *version*
-of the row, with the span in which it was valid: a lookup as of a commit (`commits.py`), and the test whether a change
-came too late for its window (`stamps.py`).
+If a price goes from 1 to 2 to 3 between two flushes, most operators only see that 3 has replaced 1. Two need each
+*version* of the row: a lookup as of a commit (`commits.py`), and the test whether a change came too late for its window
+(`stamps.py`). If the updates have the commits 10 and 20, the versions are:
+
+    price   valid_from   valid_until
+    1       -1           10             -1 means before the previous flush
+    2       10           20
+    3       20           _END
+
+A *store* is a table of state. Its rows have the columns `c0, c1, ...` and a weight `w`, which is -1 for a delete.
+Its `new` rows came after the previous flush, and its `old` rows before.
 """
 
 from __future__ import annotations
@@ -29,20 +37,21 @@ class History:
         self._builder = builder
         self._table = table
         self._spec = spec
-        self._names = columns(len(spec.columns))
+        self._columns = columns(len(spec.columns))
         self._position, self._commit = columns(2, len(spec.columns))
-        if not spec.history:
-            spec.history = builder.store(self._changes(), [f'c{n}' for n in spec.key], dead='true').name
+        if not spec.history:  # All rows of this store are dropped after each flush.
+            spec.history = builder.store(self._batch_changes(), [f'c{n}' for n in spec.key], dead='true').name
             builder.scratch.append(spec.history)
-        self._new = Store(spec.history, lambda rows: rows).new
-        self._variants = builder.variants(self._changes().pick(range(len(spec.columns))))
+        self._new_changes = Store(spec.history, lambda rows: rows).new
+        # Expressions that keep equal values such as 0.0 and -0.0 apart when deletes cancel inserts.
+        self._variants = builder.variants(self._batch_changes().pick(range(len(spec.columns))))
 
-    def _changes(self) -> Relation:
+    def _batch_changes(self) -> Relation:
         """The changes of a batch. A delete keeps only its key, because it may be a rejected row with bad values."""
         spec = self._spec
         table = self._table
         values = []
-        for position, name in enumerate(self._names):
+        for position, name in enumerate(self._columns):
             values.append(name if position in spec.key else f'CASE WHEN is_put THEN {name} END AS {name}')
         # The change n has two positions, so that the delete of an update comes before its insert.
         batch_start = parameter(f'position{table}')
@@ -54,8 +63,8 @@ class History:
         return Relation((Term(query, frozenset(), table),), (*spec.columns, '', 'commit'), append_only=True)
 
     def touched(self, current: Store) -> str:
-        """The rows that the changed keys had at the previous flush."""
-        return consolidated(with_keys_of(current.old, self._new), self._names, self._variants)
+        """The rows that the changed keys had at the previous flush. `current` is the store of the table itself."""
+        return consolidated(with_keys_of(current.old, self._new_changes), self._columns, self._variants)
 
     @property
     def by_commit(self) -> str:
@@ -64,58 +73,76 @@ class History:
         When a table is copied again, its rows have no commit, and take that of the truncation before them.
         """
         since = f'max({self._commit}) OVER (ORDER BY {self._position}) AS valid_from'
-        return f'SELECT {commas(self._names, f"{self._position} AS place", since, "w")} FROM ({self._new})'
+        return f'SELECT {commas(self._columns, f"{self._position} AS place", since, "w")} FROM ({self._new_changes})'
 
     @property
     def first_truncation(self) -> str:
         """The commit of the first truncation, or one that is later than any."""
-        return f'(SELECT coalesce(min({self._commit}), {_END}) FROM ({self._new}) WHERE w = 0)'
+        return f'(SELECT coalesce(min({self._commit}), {_END}) FROM ({self._new_changes}) WHERE w = 0)'
 
     def versions(self, changes: str) -> str:
         """Each version of the changed rows, with `valid_until`: the next change of its key, or the next truncation.
 
         `changes` has the columns of `by_commit`. The caller defines the CTE `touched`, whose rows come before all.
         """
-        events = union_all([changes, f'SELECT {commas(self._names, "-1", "-1", "w")} FROM touched'])
+        events = union_all([changes, f'SELECT {commas(self._columns, "-1", "-1", "w")} FROM touched'])
         key = commas(f'c{n}' for n in self._spec.key)
         replaced = f'lead(valid_from, 1, {_END}) OVER (PARTITION BY {key} ORDER BY place)'
         truncated = 'min(CASE WHEN w = 0 THEN valid_from END) OVER (ORDER BY place DESC)'
         return f'SELECT *, least({replaced}, {truncated}) AS valid_until FROM ({events}) QUALIFY w > 0'
 
     def stamp_changes(self, rows: Relation) -> None:
-        """Stores the changes of the table's `rows` with their watermarks (`stamps.py`).
-
-        A store M has each position at which the watermark has risen. A change counts from the start of its transaction,
-        or else from its own position.
-
-            stamped = net(versions, at M(valid_from) - versions, at M(valid_until))
-        """
+        """Stores each change of the table's `rows` with the watermark at its arrival, which decides if it is late."""
         builder = self._builder
         (term,) = rows.terms
-        current = Store(min(term.causes), lambda rows: rows)
-        # This term only gives M its columns. The running query fills it.
-        shape = Term('SELECT 0::BIGINT AS c0, 0::BIGINT AS c1, 1::BIGINT AS w', frozenset())
-        rises = builder.store(Relation((shape,), ('', ''), append_only=True), dead='true')
-        self._spec.rises = rises.name
-        stamped = Term(self._stamped_query(current, rises), frozenset({self._spec.history}))
-        store = builder.store(Relation((stamped,), rows.labels, append_only=True), dead='true')
-        builder.scratch += [rises.name, store.name]
-        builder.stamps.add(term, Stamped(self._table, store.new, store.name))
+        current = Store(min(term.causes), lambda stored: stored)  # `rows` reads only the store of the table itself.
+        rises = self._add_watermark_store()
+        stamped = Term(self._stamped_changes(current, rises), causes=frozenset({self._spec.history}))
+        stamped_store = builder.store(Relation((stamped,), rows.labels, append_only=True), dead='true')
+        builder.scratch += [rises.name, stamped_store.name]
+        builder.stamps.add(term, Stamped(self._table, stamped_store.new, stamped_store.name))
 
-    def _stamped_query(self, current: Store, rises: Store) -> str:
-        names = self._names
+    def _add_watermark_store(self) -> Store:
+        """Adds a store with the position (c0) and the value (c1) of each rise of the watermark."""
+        # This query never runs, and only gives the store its types. `run/history.py` fills it.
+        shape = Term('SELECT 0::BIGINT AS c0, 0::BIGINT AS c1, 1::BIGINT AS w', causes=frozenset())
+        rises = self._builder.store(Relation((shape,), ('', ''), append_only=True), dead='true')
+        self._spec.rises = rises.name
+        return rises
+
+    def _stamped_changes(self, current: Store, rises: Store) -> str:
+        """SQL for the inserts and deletes since the previous flush, each with its watermark packed into `w`."""
+        versions = self.versions(self._by_position())
+        events = self._inserts_and_deletes(versions)
+        with_watermarks = self._with_watermarks(events, rises)
+        # A version that came and went under one watermark cancels out.
+        remaining = consolidated(with_watermarks, [*self._columns, 'watermark'], self._variants)
+        selected = commas(self._columns, stamp('watermark', 'w'))
+        return f'WITH touched AS ({self._replaced_rows(current)}) SELECT {selected} FROM ({remaining})'
+
+    def _by_position(self) -> str:
+        """Like `by_commit`, but `valid_from` is the position at which the change, or its transaction, begins."""
         start = 'min(place) OVER (PARTITION BY valid_from)' if self._spec.has_commits else 'place'
-        changes = f'SELECT * REPLACE ({start} AS valid_from) FROM ({self.by_commit})'
-        # A truncation ends all earlier rows, and not only those of the changed keys.
-        truncated = f'{parameter(f"cut{self._table}")} >= 0'
-        all_old = consolidated(f'{current.old} AND {truncated}', names, self._variants)
-        touched = union_all([f'FROM ({all_old})', f'FROM ({self.touched(current)}) WHERE NOT {truncated}'])
-        # Each version is an insert at its start and a delete at its end.
-        bounds = commas(names, 'unnest([valid_from, valid_until]) AS place', 'unnest([1, -1]) AS w')
-        marks = f'SELECT c0 AS since, max(c1) OVER (ORDER BY c0) AS watermark FROM ({rises.new})'
-        marked = (
-            f'SELECT {commas(names, "watermark", "w")} FROM (SELECT {bounds} FROM ({self.versions(changes)})) '
-            f'ASOF LEFT JOIN ({marks}) ON place >= since WHERE place >= 0 AND place < {_END}'
+        return f'SELECT * REPLACE ({start} AS valid_from) FROM ({self.by_commit})'
+
+    def _replaced_rows(self, current: Store) -> str:
+        """SQL for the earlier rows that have ended: all after a truncation, and otherwise those of the changed keys."""
+        truncation_position = parameter(f'cut{self._table}')  # negative if there was none
+        was_truncated = f'{truncation_position} >= 0'
+        all_old = consolidated(f'{current.old} AND {was_truncated}', self._columns, self._variants)
+        return union_all([f'FROM ({all_old})', f'FROM ({self.touched(current)}) WHERE NOT {was_truncated}'])
+
+    def _inserts_and_deletes(self, versions: str) -> str:
+        """SQL that turns each version into an insert at its start and a delete at its end."""
+        selected = commas(self._columns, 'unnest([valid_from, valid_until]) AS place', 'unnest([1, -1]) AS w')
+        return f'SELECT {selected} FROM ({versions})'
+
+    def _with_watermarks(self, events: str, rises: Store) -> str:
+        """SQL: `SELECT c0, ..., watermark, w FROM (events) ASOF LEFT JOIN (watermarks) ON place >= since`."""
+        watermarks = f'SELECT c0 AS since, max(c1) OVER (ORDER BY c0) AS watermark FROM ({rises.new})'
+        # An insert at -1 belongs to an earlier flush, and a delete at _END has not happened.
+        is_in_this_flush = f'place >= 0 AND place < {_END}'
+        return (
+            f'SELECT {commas(self._columns, "watermark", "w")} FROM ({events}) '
+            f'ASOF LEFT JOIN ({watermarks}) ON place >= since WHERE {is_in_this_flush}'
         )
-        net = consolidated(marked, [*names, 'watermark'], self._variants)
-        return f'WITH touched AS ({touched}) SELECT {commas(names, stamp("watermark", "w"))} FROM ({net})'

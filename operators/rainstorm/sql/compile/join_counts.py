@@ -1,14 +1,19 @@
 """The rules for joins that ask whether a match exists: IN, EXISTS, their negations, and outer joins.
 
-They keep the number of matches for each key in a store N. A key *flips* when that number leaves zero or returns to it,
-and only then are its left rows read. So one more order of a customer reads neither her other orders, nor her own row.
+They keep the number of matches for each key. A key *flips* when that number leaves zero or returns to it, and only then
+are its left rows read. For the customers (left) for whom an order (right) EXISTS:
 
-    flips = sign(all(N)[new(N)]) - sign(old(N)[new(N)])
+    Change                   Count   Flip   Output
+    Ann's first order        1       +1     Ann is inserted
+    her second order         2              nothing, and no customer or order is read
+    both are deleted         0       -1     Ann is retracted
 
 A SEMI join keeps the left rows that have a match, and an ANTI join the others. A MARK join keeps all, and adds a
 boolean column, the *mark*. To *judge* a left row is to look up which of these outcomes it has.
 
-L is the store of the left rows, F that of the flips, and * a join. ../README.md defines the rest of the notation.
+State is kept in *stores*: tables of changes with the key's hash `h`, the columns `c0, c1, ...` and a weight `w`, which
+is negative for a delete. A *flush* processes their `new` rows; the `old` ones came earlier. To *net* changes is to let
+inserts and deletes of equal rows cancel out. A side is *static* if all its rows are there in the first flush.
 """
 
 from __future__ import annotations
@@ -37,13 +42,14 @@ def counting_rule(rule: JoinRule) -> CountingRule | None:
     if builder.edition < LEVEL_COST or spec.is_asof or spec.kind not in (*EXISTENCE, 'LEFT'):
         return None
     if spec.kind == 'MARK' and len(rule.equalities) != len(conjuncts(spec.condition)):
-        return _in_rule(rule)
-    # With at most one right row for each key, there is nothing to count.
-    if not rule.equalities or rule.is_right_unique or (spec.kind == 'LEFT' and spec.right.is_static):
-        return None
+        return _in_rule(rule)  # The `=` of an IN is not among the equalities, because its result may be null.
+    if not rule.equalities or rule.is_right_unique:
+        return None  # There is no key to count by, or no count would exceed 1.
     counting = CountingRule(builder, spec, rule.equalities)
-    if counting.counts_pairs and (spec.right.is_static or not rule.is_left_unique):
-        return None
+    if counting.needs_pairs and spec.right.is_static:
+        return None  # Each left row must read its matches once anyway, and they never change.
+    if counting.counts_pairs and not rule.is_left_unique:
+        return None  # Two left rows with the same key could have different counts.
     return counting
 
 
@@ -73,7 +79,7 @@ def _in_rule(rule: JoinRule) -> CountingRule | None:
 
 
 class CountingRule(JoinRule):
-    """A join that counts its matches. Rows are looked up by the equalities `matched`, and N has a column for each."""
+    """A join that counts its matches. Rows are looked up by the equalities `matched`."""
 
     def __init__(self, builder: Builder, spec: Join, matched: Sequence[Comparison]) -> None:
         super().__init__(builder, spec)
@@ -81,39 +87,37 @@ class CountingRule(JoinRule):
         self.left_values = [builder.syntax.text(equality.left) for equality in matched]
         self.key = columns(len(matched))
         self.count_columns = self.key
-        self._left_conditions = []
-        # Whether the condition asks more of a right row than its key. N then counts the pairs that meet it.
+        self._left_conditions = []  # the parts of the condition that read no right column
+        # Whether the condition asks more of a right row than its key. The pairs that meet it are then counted.
         self.counts_pairs = False
         for condition in conjuncts(spec.condition):
             if all(n < spec.left.width for n in columns_in(condition)):
                 self._left_conditions.append(builder.syntax.text(condition))
             elif not any(found in matched for found in cross_comparisons(condition, spec.left.width)):
                 self.counts_pairs = True
+        self.needs_pairs = self.counts_pairs or spec.kind == 'LEFT'  # A left join emits them.
 
     def changes(self) -> Relation:
         """Judges the new left rows by the present counts, and corrects the old ones whose key has flipped.
 
-            semi:  new(out) = net(new(L) semi join all(N) + old(L) * flips)
-            anti:  new(out) = net(new(L) anti join all(N) - old(L) * flips)
-            left:  new(out) = the changes of the inner join + those of the anti join, with nulls
+        `SELECT v FROM t WHERE EXISTS (FROM c WHERE c.v = t.k)` appends these rows in each flush:
 
-        `SELECT v FROM t WHERE EXISTS (FROM c WHERE c.v = t.k)` generates:
+            to counts:   SELECT v, sum(w) FROM (new rows of c) GROUP BY v
+            to flips:    SELECT v, sign(present count) - sign(previous count) AS w FROM (changed counts)
+            to result:   SELECT t.v, t.w FROM (new rows of t) SEMI JOIN counts ON t.k = counts.v
+                         UNION ALL
+                         SELECT t.v, t.w * flips.w FROM (old rows of t) JOIN flips ON t.k = flips.v
 
-            N += net(SELECT v, w FROM new(C))
-            F += SELECT v, sign(sum(w)) - sign(sum(old weights)) AS w FROM all(N)[new(N)] GROUP BY v
-            result += net(SELECT t.v, t.w FROM new(T) SEMI JOIN net(all(N)[new(T)]) ON t.k = n.v
-                          UNION ALL
-                          SELECT t.v, t.w * f.w FROM old(T) JOIN new(F) ON t.h = f.h AND t.k = f.v)
-
-        The last statement runs only if T has changed or a key has flipped.
+        The last statement runs only if t has changed or a key has flipped.
         """
         spec = self.spec
         self._describe('counts the matches of each key', 'unbounded', grows=self._growth())
-        if spec.kind == 'LEFT' or self.counts_pairs:
-            return self._beside_pairs()
+        if self.needs_pairs:
+            return self._changes_with_pairs()
         left = self._store_left(spec.left)
         counts = self._store_right()
         flips = self._store_flips(counts)
+        # Without deletes a match is never lost, so a semi join never retracts a row.
         append_only = spec.kind == 'SEMI' and spec.left.append_only and spec.right.append_only
         rows = self._judged_changes(left, counts, flips.new)
         return self._relation(rows if append_only else self._net(rows), [left.name, flips.name], append_only, {})
@@ -121,7 +125,7 @@ class CountingRule(JoinRule):
     def _growth(self) -> str:
         return super()._growth() if self.counts_pairs else ''
 
-    def _beside_pairs(self) -> Relation:
+    def _changes_with_pairs(self) -> Relation:
         """`changes` for a join that also needs the matching pairs: to emit them, or to test the rest of its condition.
 
         With `counts_pairs`, a key has only one left row, so the count of a key is that of its row.
@@ -146,10 +150,15 @@ class CountingRule(JoinRule):
             return self._relation(rows, causes, append_only=True, floors={})
         if spec.kind != 'LEFT':
             return self._relation(self._net(rows), causes, append_only=False, floors={})
-        unmatched = consolidated(rows, spec.left.columns, builder.variants(spec.left))
-        nulls = [f'NULL::{kind}' for kind in builder.expression_types(spec.right, spec.right.columns)]
-        padded = f'SELECT {commas(spec.left.columns, nulls, "w")} FROM ({unmatched})'
-        return self._relation(union_all([pairs, padded]), causes, append_only=False, floors={})
+        return self._relation(union_all([pairs, self._padded(rows)]), causes, append_only=False, floors={})
+
+    def _padded(self, unmatched: str) -> str:
+        """SQL for the unmatched rows of a left join: `SELECT c0, c1, NULL::DATE, w FROM (netted unmatched)`."""
+        left = self.spec.left
+        right = self.spec.right
+        netted = consolidated(unmatched, left.columns, self.builder.variants(left))
+        nulls = [f'NULL::{kind}' for kind in self.builder.expression_types(right, right.columns)]
+        return f'SELECT {commas(left.columns, nulls, "w")} FROM ({netted})'
 
     def _store_left(self, rows: Relation, dead: str | None = None) -> Store:
         return self.builder.store(rows, self.left_values, dead=dead, shared_key=self.left_key)
@@ -159,7 +168,7 @@ class CountingRule(JoinRule):
         return self._store_counts(self.spec.right, values)
 
     def _store_counts(self, matches: Relation, values: Sequence[str]) -> Store:
-        """Adds the store N, whose weights are the counts. Equal values, such as 0.0 and -0.0, share a count."""
+        """Adds a store of keys whose weights are the counts. Equal values, such as 0.0 and -0.0, share a count."""
         labels = [self.builder.label(self.spec.right, equality.right) for equality in self.matched]
         labels += [''] * (len(values) - len(labels))
         keys = matches.then(Step(tuple(values)), labels)
@@ -177,7 +186,7 @@ class CountingRule(JoinRule):
         return consolidated(rows, self.key)
 
     def _flips(self, counts: Store) -> str:
-        """Rows like those of N, with the weight 1 for a key that has appeared, and -1 for one that has gone."""
+        """SQL for the flipped keys, with the weight 1 for one that has appeared, and -1 for one that has gone."""
         names = commas('h', self.count_columns)
         changed = with_keys_of(f'FROM {counts.name}', counts.new)
         weight = f'(sign(sum(w)) - sign(sum({_OLD_WEIGHT})))::BIGINT'
@@ -196,7 +205,7 @@ class CountingRule(JoinRule):
         return flips
 
     def _with_counts(self, left_rows: str, join_words: str, counts: str, selected: Sequence[str]) -> str:
-        """Joins left rows with rows of N on the key, and on what the condition asks of the left row alone."""
+        """Joins left rows with counts or flips on the key, and on what the condition asks of the left row alone."""
         names = columns(len(self.key), self.spec.left.width)
         conditions = ['left_h = right_h'] if join_words == 'JOIN' else []
         for value, equality, name in zip(self.left_values, self.matched, names):
@@ -234,9 +243,14 @@ class _NullAwareRule(CountingRule):
         null   if the group has a null, or if x is null and the group has any row
         false  otherwise
 
-    N counts the nulls of a group like any other value. If x may be null, N also has the *total* of each group. A
-    further column then tells the two apart: it is null in a total, and 1 otherwise. Both have a null as their value,
-    and so the same hash as the left rows whose x is null.
+    The nulls of a group are counted like any other value. If x may be null, the group's *total* is stored too, and a
+    further column tells the two apart. A group g with the values 7, 7 and NULL has these counts:
+
+        (g, 7, 1)         w = 2
+        (g, NULL, 1)      w = 1    the nulls
+        (g, NULL, NULL)   w = 3    the total
+
+    The last two have the same hash as the left rows whose x is null, so a flip of either finds those.
     """
 
     def __init__(self, builder: Builder, spec: Join, matched: Sequence[Comparison]) -> None:
@@ -250,43 +264,37 @@ class _NullAwareRule(CountingRule):
             self._is_total = f'{self.count_columns[-1]} IS NULL'
 
     def changes(self) -> Relation:
-        """Judges the new left rows, and judges again the old ones that a flip can affect.
-
-            affected = old(L)[flips] + the old rows of each group whose null has flipped
-            new(out) = net((new(L) + affected) with their marks by all(N) - affected with their marks by old(N))
-
-        `SELECT k FROM t WHERE v NOT IN (SELECT v FROM c)` generates N and F as for EXISTS, and:
-
-            result += SELECT k, w FROM net(WITH judged AS (new(T) UNION ALL affected), counts AS (all(N)[judged]) ...)
-                      WHERE NOT mark
-        """
-        builder = self.builder
-        spec = self.spec
+        """Inserts each affected left row with its present mark, and retracts an old one with its previous mark."""
         self._describe('counts the matches of each key, and the nulls', 'unbounded')
-        left = self._store_left(spec.left)
+        left = self._store_left(self.spec.left)
         counts = self._store_right()
         flips = self._store_flips(counts)
-        names = commas('h', spec.left.columns, 'w')
-        judged = [
-            f'SELECT {names}, false AS is_old FROM ({left.new})',
-            f'SELECT {names}, true FROM ({with_keys_of(left.old, flips.new)})',
-        ]
-        if not is_never_null(builder, spec.right, self.matched[-1].right):
-            others = with_keys_of(self._rows_beside_nulls(left, flips), flips.new, 'ANTI')
-            judged.append(f'SELECT {names}, true FROM ({others})')
-        # Each row is inserted with its present mark, and an old one is also retracted with its previous mark.
-        marks = f'unnest([{self._mark("has")}, {self._mark("had")}]) AS c{spec.left.width}'
+        marks = f'unnest([{self._mark("has")}, {self._mark("had")}]) AS c{self.spec.left.width}'
         weights = 'unnest([w, CASE WHEN is_old THEN -w ELSE 0 END]) AS w'
-        rows = self._marked(union_all(judged), counts, [marks, weights])
-        changes = self._net(f'FROM ({rows}) WHERE w <> 0')
+        rows = self._marked(self._affected_rows(left, flips), counts, [marks, weights])
+        changes = self._net(f'FROM ({rows}) WHERE w <> 0')  # A row whose mark has not changed cancels out.
         return self._relation(changes, [left.name, flips.name], append_only=False, floors={})
 
-    def _rows_beside_nulls(self, left: Store, flips: Store) -> str:
+    def _affected_rows(self, left: Store, flips: Store) -> str:
+        """SQL for the new left rows, and the old ones whose mark a flip may change. It adds the column `is_old`."""
+        names = commas('h', self.spec.left.columns, 'w')
+        with_flipped_key = with_keys_of(left.old, flips.new)
+        parts = [
+            f'SELECT {names}, false AS is_old FROM ({left.new})',
+            f'SELECT {names}, true FROM ({with_flipped_key})',
+        ]
+        if not is_never_null(self.builder, self.spec.right, self.matched[-1].right):
+            whole_groups = self._rows_of_groups_with_null_flip(left, flips)
+            not_yet_included = with_keys_of(whole_groups, flips.new, 'ANTI')
+            parts.append(f'SELECT {names}, true FROM ({not_yet_included})')
+        return union_all(parts)
+
+    def _rows_of_groups_with_null_flip(self, left: Store, flips: Store) -> str:
         """The old left rows of the groups that have got their first null, or lost their last one."""
         builder = self.builder
         side = self.spec.left
         null_flips = f'{flips.new} AND {self._value} IS NULL AND NOT ({self._is_total})'
-        if not self._group:
+        if not self._group:  # Without a correlation, all rows are one group.
             return f'FROM ({left.old}) SEMI JOIN (SELECT true AS flipped FROM ({null_flips})) ON flipped'
         # The hash of a left row includes its value, so a second store finds those of a group.
         by_group = builder.store(Relation(left.changes(), side.labels, side.append_only), self.left_key)
@@ -316,25 +324,36 @@ class _NullAwareRule(CountingRule):
         return f'CASE WHEN own.{tense}_value THEN true WHEN {is_unknown} THEN NULL ELSE false END'
 
     def _marked(self, left_rows: str, counts: Store, selected: Sequence[str]) -> str:
-        """Joins left rows with the counts of their `own` value, and those of their `whole` group."""
-        keys = [f'key{n}' for n in range(len(self.key))]
-        facts = []
-        for tense, weight in (('has', 'w'), ('had', _OLD_WEIGHT)):
-            facts.append(f'sum({weight}) FILTER (NOT ({self._is_total})) > 0 AS {tense}_value')
-            if self._has_totals:
-                facts.append(f'sum({weight}) FILTER ({self._is_total}) > 0 AS {tense}_rows')
-        wanted = f'SELECT unnest([h, {hashed([*self.left_key, "NULL"])}]) AS h FROM judged'
-        found = with_keys_of(f'FROM {counts.name}', wanted)
-        named = [f'{name} AS {key}' for name, key in zip(self.key, keys)]
-        grouped = f'SELECT {commas(named, facts)} FROM ({found}) GROUP BY {commas(self.key)}'
+        """SQL that joins left rows with two rows of `_presence`: for their `own` value, and for their `whole` group."""
+        aliases = [f'key{n}' for n in range(len(self.key))]
+        *group_aliases, value_alias = aliases
 
-        def same_group(alias: str) -> list[str]:
-            return [f'({value}) IS NOT DISTINCT FROM {alias}.{key}' for value, key in zip(self.left_key, keys)]
+        def same_group(table: str) -> list[str]:
+            pairs = zip(self.left_key, group_aliases)
+            return [f'({expression}) IS NOT DISTINCT FROM {table}.{alias}' for expression, alias in pairs]
 
-        is_own = ' AND '.join([*same_group('own'), f'({self.left_values[-1]}) = own.{keys[-1]}'])
+        is_own = ' AND '.join([*same_group('own'), f'({self.left_values[-1]}) = own.{value_alias}'])
         is_whole = ' AND '.join(same_group('whole')) or 'true'
         return (
-            f'WITH judged AS MATERIALIZED ({left_rows}), counts AS MATERIALIZED ({grouped}) '
+            f'WITH judged AS MATERIALIZED ({left_rows}), counts AS MATERIALIZED ({self._presence(counts, aliases)}) '
             f'SELECT {commas(self.spec.left.columns, selected)} FROM judged LEFT JOIN counts AS own ON {is_own} '
-            f'LEFT JOIN (FROM counts WHERE {keys[-1]} IS NULL) AS whole ON {is_whole}'
+            f'LEFT JOIN (FROM counts WHERE {value_alias} IS NULL) AS whole ON {is_whole}'
         )
+
+    def _presence(self, counts: Store, aliases: Sequence[str]) -> str:
+        """SQL for whether the keys that the CTE `judged` needs have right rows now, and had any at the previous flush.
+
+            SELECT c0 AS key0, sum(w) > 0 AS has_value, sum(old weights) > 0 AS had_value FROM counts GROUP BY c0
+
+        The totals give `has_rows` and `had_rows` in the same way.
+        """
+        flags = []
+        for tense, weight in (('has', 'w'), ('had', _OLD_WEIGHT)):
+            flags.append(f'sum({weight}) FILTER (NOT ({self._is_total})) > 0 AS {tense}_value')
+            if self._has_totals:
+                flags.append(f'sum({weight}) FILTER ({self._is_total}) > 0 AS {tense}_rows')
+        hash_of_nulls = hashed([*self.left_key, 'NULL'])
+        needed_hashes = f'SELECT unnest([h, {hash_of_nulls}]) AS h FROM judged'
+        needed_counts = with_keys_of(f'FROM {counts.name}', needed_hashes)
+        renamed_key = [f'{name} AS {alias}' for name, alias in zip(self.key, aliases)]
+        return f'SELECT {commas(renamed_key, flags)} FROM ({needed_counts}) GROUP BY {commas(self.key)}'

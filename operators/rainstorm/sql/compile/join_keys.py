@@ -3,13 +3,17 @@
 A key is a set of column positions in which no two rows agree. In `orders JOIN users ON orders.user = users.id`, where
 `id` is a key of `users`, an order has at most one match. So each key of `orders` is also a key of the join. A sink
 needs such a key to update rows in place.
+
+Each side numbers its columns from 0. In the condition and the output, the right columns follow the left ones.
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import product
+from typing import NamedTuple
 
 from ..duckdb.syntax import Tree, column, column_index, columns_in, comparisons, conjuncts, substituted
 from ..duckdb.types import INTEGERS
@@ -34,15 +38,22 @@ class Comparison:
         return Comparison(self.right, _MIRRORED.get(self.operator, self.operator), self.left)
 
 
+class _Equated(NamedTuple):
+    """The two columns of an equality, each numbered within its side. None stands for an expression such as `x % 2`."""
+
+    left: int | None
+    right: int | None
+
+
 def cross_comparisons(condition: Tree | None, left_width: int) -> list[Comparison]:
     """The comparisons in a join's condition that have one side's columns on the left, and the other's on the right."""
     found = []
     for left, operator, right in comparisons(condition):
-        ours = columns_in(left)
-        theirs = columns_in(right)
-        if not (ours and theirs):  # a comparison with a constant does not link the sides
+        read_by_left = columns_in(left)
+        read_by_right = columns_in(right)
+        if not (read_by_left and read_by_right):  # a comparison with a constant does not link the sides
             continue
-        if max(ours) < left_width <= min(theirs):
+        if max(read_by_left) < left_width <= min(read_by_right):
             renumbered = substituted(right, lambda n: column(n - left_width))
             found.append(Comparison(left, operator, renumbered))
     return found
@@ -53,71 +64,84 @@ def joined_keys(
 ) -> tuple[frozenset[int], ...]:
     """The sets of columns that identify a row of the join."""
     if kind in ('SEMI', 'ANTI', 'MARK', 'SINGLE') or is_asof:
-        return left.keys
-    pairs = []
-    for comparison in compared:
-        if comparison.operator in ('=', 'is'):
-            ours = _distinct_column(builder, left, comparison.left)
-            theirs = _distinct_column(builder, right, comparison.right)
-            pairs.append((ours, theirs))
-    right_keys = []
-    for key in right.keys:
-        right_keys.append(frozenset(left.width + n for n in key))
+        return left.keys  # These joins emit each left row at most once.
+    equalities = [comparison for comparison in compared if comparison.operator in ('=', 'is')]
+    equated = [_equated_columns(builder, left, right, equality) for equality in equalities]
+    right_keys = [_shifted(key, left.width) for key in right.keys]
     # Two rows are paired at most once, so a key of each side together identify the result.
     keys = [left_key | right_key for left_key, right_key in product(left.keys, right_keys)]
     if kind == 'FULL':
-        # An unmatched row of each side would both be all nulls, unless one of the keys cannot be.
-        required = left.not_null | {left.width + n for n in right.not_null}
-        return smallest_keys(key for key in keys if key & required)
-    left_columns = {ours for ours, _ in pairs}
-    right_columns = {theirs for _, theirs in pairs}
-    if any(key <= right_columns for key in right.keys):  # a left row has at most one match
+        # An unmatched left row and an unmatched right row could both have a key of only nulls.
+        never_null = left.not_null | _shifted(right.not_null, left.width)
+        return smallest_keys(key for key in keys if key & never_null)
+    if _covers_key(right, [pair.right for pair in equated]):  # A left row has at most one match.
         keys += left.keys
-    if kind == 'INNER':
-        if any(key <= left_columns for key in left.keys):
+    if kind == 'INNER':  # The rest does not hold for a left join, whose unmatched rows are all null on the right.
+        if _covers_key(left, [pair.left for pair in equated]):  # A right row has at most one match.
             keys += right_keys
-        for ours, theirs in pairs:
-            if ours is None or theirs is None:
-                continue
-            # These columns agree in every row, so either can replace the other in a key.
-            equal = frozenset({ours, left.width + theirs})
-            for key in smallest_keys(keys):
-                if key & equal:
-                    keys += [key - equal | {n} for n in equal]
+        for pair in equated:
+            if pair.left is not None and pair.right is not None:
+                keys += _with_either_column(keys, frozenset({pair.left, left.width + pair.right}))
     return smallest_keys(keys)
+
+
+def _equated_columns(builder: Builder, left: Relation, right: Relation, equality: Comparison) -> _Equated:
+    return _Equated(_distinct_column(builder, left, equality.left), _distinct_column(builder, right, equality.right))
+
+
+def _shifted(right_columns: frozenset[int], left_width: int) -> frozenset[int]:
+    """The positions that columns of the right side have in the output."""
+    return frozenset(left_width + position for position in right_columns)
+
+
+def _covers_key(side: Relation, positions: Sequence[int | None]) -> bool:
+    return any(key.issubset(positions) for key in side.keys)
+
+
+def _with_either_column(keys: list[frozenset[int]], equal_columns: frozenset[int]) -> list[frozenset[int]]:
+    """Columns that always agree can replace each other: if 1 equals 4, the key {0, 1} gives {0, 1} and {0, 4}."""
+    alternatives = []
+    for key in smallest_keys(keys):
+        if key & equal_columns:
+            alternatives += [(key - equal_columns) | {position} for position in equal_columns]
+    return alternatives
 
 
 def full_join_key(builder: Builder, left: Relation, right: Relation, condition: Tree | None) -> JoinedKey | None:
     """The key of a full join whose condition only equates the keys of both sides, and otherwise None.
 
+    For `a FULL JOIN b ON a.id = b.id`, it is `coalesce(a.id, b.id)`.
     Under any further condition, two rows with the same key might not match, and would both be in the output.
     """
     compared = cross_comparisons(condition, left.width)
-    pairs = []
+    left_columns = []
+    right_columns = []
     may_repeat_nulls = False
     for comparison in compared:
-        ours = _distinct_column(builder, left, comparison.left)
-        theirs = _distinct_column(builder, right, comparison.right)
-        if comparison.operator not in ('=', 'is') or ours is None or theirs is None:
+        pair = _equated_columns(builder, left, right, comparison)
+        if comparison.operator not in ('=', 'is') or pair.left is None or pair.right is None:
             return None
         if _is_cast_twice(comparison.left) or _is_cast_twice(comparison.right):
-            return None  # the result could convert two values that do not match to the same one
-        pairs.append((ours, theirs))
-        are_both_nullable = ours not in left.not_null and theirs not in right.not_null
+            return None  # coalesce() could convert two values that do not match to the same one
+        left_columns.append(pair.left)
+        right_columns.append(pair.right)
+        are_both_nullable = pair.left not in left.not_null and pair.right not in right.not_null
         if comparison.operator == '=' and are_both_nullable:  # nulls do not match, so each side keeps its own
             may_repeat_nulls = True
-    if not pairs or len(pairs) != len(conjuncts(condition)):
+    has_further_condition = len(compared) != len(conjuncts(condition))
+    if not compared or has_further_condition:
         return None
-    sides = (left, {ours for ours, _ in pairs}), (right, {theirs for _, theirs in pairs})
-    for side, joined in sides:
-        if not any(key <= joined for key in side.keys):
-            return None
-    types: set[str] = set()
-    for side, joined in sides:
-        types.update(builder.expression_types(side, [f'c{n}' for n in joined]))
-    parts = tuple((ours, left.width + theirs) for ours, theirs in pairs)
-    compared_as = tuple(_compared_type(builder, comparison) for comparison in compared)
-    return JoinedKey(parts, may_repeat_nulls, types <= INTEGERS, compared_as)
+    if not (_covers_key(left, left_columns) and _covers_key(right, right_columns)):
+        return None
+    types = builder.expression_types(left, [f'c{n}' for n in left_columns])
+    types += builder.expression_types(right, [f'c{n}' for n in right_columns])
+    right_in_output = [left.width + position for position in right_columns]
+    return JoinedKey(
+        parts=tuple(zip(left_columns, right_in_output)),
+        may_repeat_nulls=may_repeat_nulls,
+        are_integers=set(types) <= INTEGERS,
+        compared_as=tuple(_compared_type(builder, comparison) for comparison in compared),
+    )
 
 
 def _is_cast_twice(expression: Tree) -> bool:
@@ -134,31 +158,33 @@ def _compared_type(builder: Builder, comparison: Comparison) -> str:
 
 def is_on_key(builder: Builder, left: Relation, right: Relation, equalities: list[Comparison]) -> bool:
     """Whether the equalities cover a key of one side, so that the join has no more rows than the other side."""
-    ours = [equality.left for equality in equalities]
-    theirs = [equality.right for equality in equalities]
-    return is_unique_on(builder, left, ours) or is_unique_on(builder, right, theirs)
+    left_operands = [equality.left for equality in equalities]
+    right_operands = [equality.right for equality in equalities]
+    return is_unique_on(builder, left, left_operands) or is_unique_on(builder, right, right_operands)
 
 
 def is_unique_on(builder: Builder, side: Relation, expressions: list[Tree]) -> bool:
     """Whether no two rows of a side agree in all these expressions."""
-    covered = {_whole_column(builder, side, expression) for expression in expressions}
-    return any(key <= covered for key in side.keys)
+    return _covers_key(side, [_same_value_column(builder, side, expression) for expression in expressions])
 
 
 def is_never_null(builder: Builder, side: Relation, expression: Tree) -> bool:
-    return _whole_column(builder, side, expression) in side.not_null
+    return _same_value_column(builder, side, expression) in side.not_null
 
 
 def _distinct_column(builder: Builder, side: Relation, expression: Tree) -> int | None:
-    """Like `_whole_column`, but accepts any cast that keeps values distinct. Such keys are optional ones."""
-    index = _whole_column(builder, side, expression)
+    """Like `_same_value_column`, but accepts any cast that keeps values distinct.
+
+    The builder is told if that happens, because the query may be compiled again without such keys (`optional_keys.py`).
+    """
+    index = _same_value_column(builder, side, expression)
     if index is None:
         index = builder.distinct_column(side, expression)
         builder.has_optional_keys |= index is not None
     return index
 
 
-def _whole_column(builder: Builder, side: Relation, expression: Tree) -> int | None:
+def _same_value_column(builder: Builder, side: Relation, expression: Tree) -> int | None:
     """The column that an expression equals, perhaps as another integer type."""
     if expression['class'] == 'CAST' and not expression['try_cast'] and column_index(expression['child']) is not None:
         texts = [builder.syntax.text(part) for part in (expression, expression['child'])]

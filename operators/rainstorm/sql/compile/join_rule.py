@@ -1,7 +1,15 @@
 """The rules for a single join. A condition numbers the right side's columns after the left side's.
 
-In the formulas, L and R are the two sides, and `*` is the join. Its key is the equalities of its condition.
-../README.md defines the rest of the notation.
+A *flush* is one round of updating the results. Each side is kept in a *store*: a table of changes with the columns
+`h, c0, c1, ..., w`. `h` is the hash of the *key*, the equalities of the condition. The weight `w` is negative for
+a delete. The *floor* of a column is the lowest value that a later row can have, and a *dead* row may be dropped.
+
+In the formulas, L and R are the stores of the two sides, T is that of the table t, and `out` is the output:
+
+    new(L), old(L), all(L)   the changes since the previous flush, those before it, and both
+    A * B, A + B, A - B      the join, UNION ALL, and UNION ALL with the weights of B negated
+    A[B], A[not B]           the rows of A whose key occurs in B, or does not
+    net(A)                   A after inserts and deletes of equal rows have cancelled out
 
 Besides SQL's kinds of join, DuckDB's plans have two for subqueries. MARK adds a boolean column that says whether a left
 row has a match, and SINGLE is a left join that allows at most one match.
@@ -49,6 +57,18 @@ class Join:
             return self.left.labels
         return self.left.labels + self.right.labels
 
+    @property
+    def right_columns(self) -> list[str]:
+        return columns(self.right.width, start=self.left.width)
+
+    @property
+    def output_columns(self) -> list[str]:
+        if self.kind == 'MARK':
+            return [*self.left.columns, MARKER]
+        if self.kind in EXISTENCE:
+            return self.left.columns
+        return self.left.columns + self.right_columns
+
     def swapped(self, kind: str) -> Join:
         total = self.left.width + self.right.width
         condition = substituted(self.condition, lambda n: column((n + self.right.width) % total))
@@ -62,7 +82,7 @@ class JoinRule:
         self.builder = builder
         self.spec = spec
         self.comparisons = cross_comparisons(spec.condition, spec.left.width)
-        # For IN, a null on the right changes the mark of every left row.
+        # 'is' means IS NOT DISTINCT FROM. The `=` of an IN is no key, as a null on the right affects every left row.
         key_operators = ('is',) if spec.kind == 'MARK' else ('is', '=')
         self.equalities = [comparison for comparison in self.comparisons if comparison.operator in key_operators]
         self.left_key = [builder.syntax.text(equality.left) for equality in self.equalities]
@@ -70,14 +90,11 @@ class JoinRule:
         if builder.expression_types(spec.left, self.left_key) != builder.expression_types(spec.right, self.right_key):
             raise UnreadablePlan('a join of different types')
         self.on = builder.syntax.text(spec.condition) if spec.condition else 'true'
-        right_columns = columns(spec.right.width, spec.left.width)
+        # The column aliases of the two sides in the generated join, and its select list.
         self.left_names = commas('left_h', spec.left.columns, 'w')
-        self.right_names = commas('right_h', right_columns, 'right_w')
-        self.outputs = list(spec.left.columns)
-        if spec.kind == 'MARK':
-            self.outputs.append(MARKER)
-        elif spec.kind not in EXISTENCE:
-            self.outputs += right_columns
+        self.right_names = commas('right_h', spec.right_columns, 'right_w')
+        self.outputs = spec.output_columns
+        # Whether that side has at most one row for each key.
         self.is_left_unique = is_unique_on(builder, spec.left, [equality.left for equality in self.equalities])
         self.is_right_unique = is_unique_on(builder, spec.right, [equality.right for equality in self.equalities])
         # Whether a change of that side may meet many rows of the other, so that a needless one is costly.
@@ -157,7 +174,11 @@ class JoinRule:
         return f'SELECT * FROM ({rows}) QUALIFY row_number() OVER (PARTITION BY {compared} ORDER BY {order}) = 1'
 
     def _joined(self, left_rows: str, right_rows: str, weight: str = 'w') -> str:
-        selected = commas(as_columns(self.outputs), [f'{weight} AS w'] if weight else []) or 'true AS no_column'
+        """SQL: `SELECT c0, ..., weight AS w FROM (left_rows) JOIN (right_rows) ON ...`. An empty weight omits `w`."""
+        items = as_columns(self.outputs)
+        if weight:
+            items.append(f'{weight} AS w')
+        selected = commas(items) or 'true AS no_column'  # A select list cannot be empty.
         return f'SELECT {selected} FROM ({left_rows}) AS l({self.left_names}){self._clause(right_rows)}'
 
     def _probe(self, large: str, small: str, is_left_large: bool) -> str:
@@ -180,7 +201,7 @@ class JoinRule:
         `SELECT k, i FROM t, range(3) r(i)` generates:
 
             result += SELECT k, i, w
-                      FROM batch(t)
+                      FROM (the arriving rows of t)
                       INNER JOIN (SELECT i FROM range(3) r(i)) ON true
         """
         right = self.spec.right
@@ -307,16 +328,16 @@ class JoinRule:
                 left_rows = left.merge(with_keys_of(left_rows, right.new))
             return self._probe(left_rows, right.new, is_left_large=True)
 
-        if left_only_adds and not right_only_adds:
-            parts = [with_new_right(left.old), with_new_left(right.all)]
-        else:
-            parts = [with_new_left(right.old), with_new_right(left.all)]
         if left_only_adds and right_only_adds:
-            return union_all(parts)
-        if left_only_adds or right_only_adds:
-            return union_all([parts[0], self._net(parts[1])])
+            return union_all([with_new_left(right.old), with_new_right(left.all)])
+        # If only one side has deletes, only the part that reads all of that side needs netting.
+        if left_only_adds:
+            return union_all([with_new_right(left.old), self._net(with_new_left(right.all))])
+        if right_only_adds:
+            return union_all([with_new_left(right.old), self._net(with_new_right(left.all))])
+        pairs = union_all([with_new_left(right.old), with_new_right(left.all)])
         # A side that fans out has been netted, so merging equal pairs would save little.
-        return self._net(union_all(parts), only_cancels=self.builder.edition >= LEVEL_COST)
+        return self._net(pairs, only_cancels=self.builder.edition >= LEVEL_COST)
 
     def when_closed(self) -> Relation | None:
         """Joins each left row once, when no later right row can match it. Returns None if that time is not known.
@@ -330,32 +351,39 @@ class JoinRule:
                       FROM (all(E) WHERE expired(now) AND (step > $flushed OR NOT expired(before))) AS closing
                       LEFT JOIN all(F)[closing] ON e.ts = f.ts
 
-        Here expired(now) is `e.ts IS NULL OR passed(e.ts, now)`, by the watermark of f.
+        Here expired(now) is `e.ts IS NULL OR e.ts < the watermark of f`, and expired(before) uses the previous one.
         """
         spec = self.spec
         left_expiry = self._expiry(spec.left, spec.right.floors, self.comparisons)
+        # The mark of an IN is never final, because a null may still come on the right.
         has_null_marks = spec.kind == 'MARK' and len(self.equalities) != len(conjuncts(spec.condition))
         if not left_expiry.limits or not spec.left.floors or has_null_marks:
             return None
         mirrored = [comparison.mirrored() for comparison in self.comparisons]
         right_expiry = self._expiry(spec.right, left_expiry.floors, mirrored)
-        may_drop = spec.is_asof and self.builder.allows_final_rows
-        versions = versions_of(self.builder, spec.left.floors, spec.right, self.comparisons) if may_drop else None
-        rule = 'emits each left row once, when the watermark has passed it'
-        if versions:
-            rule += ', and drops old versions'
-        is_bounded = right_expiry.limits or (versions and not self.equalities)
-        grows = '' if is_bounded or versions else self._growth()
-        self._describe(rule, 'bounded' if is_bounded else 'unbounded', is_orderless=bool(versions), grows=grows)
+        versions = None
+        if spec.is_asof and self.builder.allows_final_rows:
+            # The right rows of a key are versions, and an old one can be dropped once no left row can choose it.
+            versions = versions_of(self.builder, spec.left.floors, spec.right, self.comparisons)
+        self._describe_closing(right_expires=bool(right_expiry.limits), drops_versions=bool(versions))
         left = self.builder.store(spec.left, self.left_key, dead=left_expiry.dead)
         if versions:
-            right = versions.stored(self.builder, self.right_key, right_expiry.dead)
+            right_rows = versions.stored(self.builder, self.right_key, right_expiry.dead)
         else:
-            right = self.builder.store(spec.right, self.right_key, dead=right_expiry.dead).all
+            right_rows = self.builder.store(spec.right, self.right_key, dead=right_expiry.dead).all
         is_pending = f'(step > {FLUSHED} OR NOT {left_expiry.condition(BEFORE)})'
         closing = f'{left.all} WHERE {left_expiry.condition(NOW)} AND {is_pending}'
-        query = self._joined(closing, with_keys_of(right, closing))
+        query = self._joined(closing, with_keys_of(right_rows, closing))
         return self._relation(query, [TIME, left.name], append_only=True, floors=left_expiry.floors)
+
+    def _describe_closing(self, right_expires: bool, drops_versions: bool) -> None:
+        rule = 'emits each left row once, when the watermark has passed it'
+        if drops_versions:
+            rule += ', and drops old versions'
+        # The last version of each key stays for ever, so versions are only bounded if there is no key.
+        is_bounded = right_expires or (drops_versions and not self.equalities)
+        grows = '' if is_bounded or drops_versions else self._growth()
+        self._describe(rule, 'bounded' if is_bounded else 'unbounded', is_orderless=drops_versions, grows=grows)
 
     def redoing(self) -> Relation:
         """Each left row has results of its own: join the new ones, and redo all whose key changed on the right.

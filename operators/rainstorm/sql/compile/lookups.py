@@ -8,6 +8,8 @@ later price changes no result, so the orders need not be kept.
    declared with `inserts := true` that it does not count.
 3. If the stream and the table come from one database, `commits.py` has the rule instead.
 4. Only this rule gives a lookup its meaning, so a query that it does not cover is refused, not recomputed whole.
+
+Comments refer to these points by number. A table is *followed* if it never ends, and otherwise *bounded*.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ from ..duckdb.syntax import Tree
 from ..duckdb.text import commas, default_alias, expanded, with_keys_of
 from ..plan import FAIL, Plan, Table
 from ..script.lookups import count_lookups, lookup_error
-from .builder import Builder
+from .builder import Builder, Store
 from .commits import Commits, visible_versions
 from .join_keys import joined_keys
 from .join_rule import Join, JoinRule
@@ -73,6 +75,7 @@ class Lookups:
                 'Put the lookup before the other joins and aggregates, or use an ordinary JOIN.'
             )
         for name in changing:
+            # Only a database table can stand for its inserts, and not if a lookup needs its updates too.
             if not self._tables[name].has_commits or name in self._query.looked_up:
                 raise lookup_error(
                     f'lookup() enriches each row once, but the rows of {name} can be replaced. Remove its key, take '
@@ -105,47 +108,63 @@ class Lookups:
 
 class _LookupRule(JoinRule):
     def enrich(self, commits: Commits) -> Relation:
-        """Joins each new left row with the table as it is in that flush. A change of the table causes nothing.
+        """Joins each new left row with the table as it is then. A change of the table causes no output.
 
-            new(out) = new(L) * all(R)[new(L)]
+        Whenever t has new rows, `SELECT t.k, c.v FROM t JOIN lookup(c) USING (k)` runs:
 
-        `SELECT t.k, c.v FROM t JOIN lookup(c) USING (k)` generates:
-
-            result += SELECT t.k, c.v, t.w
-                      FROM new(T)
-                      INNER JOIN net(all(C)[new(T)]) ON t.k = c.k
-
-        A row of L dies in its flush, so the floors of L hold for the output.
+            SELECT t.k, c.v FROM (new rows of t) JOIN (current rows of c with their keys) ON t.k = c.k
         """
-        builder = self.builder
         spec = self.spec
         database = commits.database_of(spec.left)
+        # Rows from a database carry their commit even if this lookup ignores it, because a later one may need it.
+        has_commits = database is not None
         is_by_commit = commits.are_shared(spec.left, spec.right)
-        when = 'at its commit' if is_by_commit else 'then'
-        key = [builder.label(spec.left, equality.left) for equality in self.equalities]
-        rule = f'joins each new row once, with the table as it is {when}'
-        builder.describe('lookup join', rule, key, 'bounded', '' if self.is_right_unique else self._growth())
+        self._describe_lookup(is_by_commit)
 
-        stream = spec.left if database is None else commits.appended(spec.left)
-        left = builder.store(stream, self.left_key, dead='true')
-        right = builder.store(spec.right, self.right_key)
+        stream = commits.appended(spec.left) if has_commits else spec.left
+        stream_store = self.builder.store(stream, self.left_key, dead='true')  # A row is dropped once it is joined.
+        table_store = self.builder.store(spec.right, self.right_key)
 
-        # The commit of a row passes through the join in the place of its weight.
-        weight = 'w' if database is None else f'c{spec.left.width} AS w'
-        rows = f'SELECT {commas("h", spec.left.columns, weight)} FROM ({left.new})'
+        stream_rows = self._new_rows(stream_store, has_commits)
         if is_by_commit:
-            rows, matches = visible_versions(rows, commits.versions(spec.right, self.right_key, right, left))
+            versions = commits.versions(spec.right, self.right_key, table_store, stream_store)
+            # This renumbers the column `h` of both sides, so that a row shares it with the versions that it may see.
+            stream_rows, table_rows = visible_versions(stream_rows, versions)
             self.on = f'left_h = right_h AND {self.on}'
         else:
-            matches = right.merge(with_keys_of(right.all, left.new))
-        query = self._joined(rows, matches if spec.right.append_only else expanded(matches))
-        term = Term(query, frozenset({left.name}), is_costly=True, complete=spec.left.complete)
-        output = Relation((term,), spec.labels, append_only=True)
+            table_changes = with_keys_of(table_store.all, stream_store.new)
+            table_rows = table_store.merge(table_changes)  # Deletes cancel inserts.
+        if not spec.right.append_only:
+            table_rows = expanded(table_rows)  # Merging has made one row of equal ones, but each must match.
 
-        # Two rows may have met different versions of a table row, so the table's keys are no keys of the output. That
-        # is also true of a left join.
-        kind = 'LEFT' if spec.kind == 'INNER' else spec.kind
-        keys = joined_keys(builder, spec.left, spec.right, kind, is_asof=False, compared=self.comparisons)
+        query = self._joined(stream_rows, table_rows)
+        term = Term(query, causes=frozenset({stream_store.name}), is_costly=True, complete=spec.left.complete)
+        output = Relation((term,), spec.labels, append_only=True)
         if database is not None:
             output = commits.stored(output, database)
-        return replace(output, keys=keys, not_null=spec.left.not_null, floors=spec.left.floors)
+        # No row is held back, so the stream's lower bounds on future event times (`floors`) hold for the output.
+        return replace(output, keys=self._unique_keys(), not_null=spec.left.not_null, floors=spec.left.floors)
+
+    def _describe_lookup(self, is_by_commit: bool) -> None:
+        """Registers the operator, with the text that `rainstorm plan` prints."""
+        when = 'at its commit' if is_by_commit else 'then'
+        rule = f'joins each new row once, with the table as it is {when}'
+        key_labels = [self.builder.label(self.spec.left, equality.left) for equality in self.equalities]
+        cost_grows_with = '' if self.is_right_unique else self._growth()
+        self.builder.describe('lookup join', rule, key_labels, 'bounded', cost_grows_with)
+
+    def _new_rows(self, stream_store: Store, has_commits: bool) -> str:
+        """SQL: `SELECT h, c0, c1, w FROM (new rows)`, where `h` is the hash of the join key.
+
+        The join passes on the weight `w`. That is always 1 in a stream, so the commit can travel in its place.
+        """
+        commit_column = f'c{self.spec.left.width}'
+        weight = f'{commit_column} AS w' if has_commits else 'w'
+        return f'SELECT {commas("h", self.spec.left.columns, weight)} FROM ({stream_store.new})'
+
+    def _unique_keys(self) -> tuple[frozenset[int], ...]:
+        # Two rows may have met different versions of a table row, so the table's keys are not unique in the output.
+        # A left join does not keep them either, so its rule gives the right answer.
+        spec = self.spec
+        kind = 'LEFT' if spec.kind == 'INNER' else spec.kind
+        return joined_keys(self.builder, spec.left, spec.right, kind, is_asof=False, compared=self.comparisons)
