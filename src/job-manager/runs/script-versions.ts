@@ -6,10 +6,11 @@
  *   jobs/<id>/loaded  = *( version LF )     ; further modules that processes have loaded
  *
  * V1  A version is added when a job resumes with scripts that differ from the last version.
- * V2  Scripts without any output are not kept, because users often fix a script that did not even start.
+ * V2  While the job has no output, a new version replaces the old one: users often fix a script that did not start.
  * V3  Jobs of older releases have no such file, and get no warning.
- * V4  A job that has taken an edit and awaits its rebuild has a last version that no scripts match.
- * V5  A module that no `import` line shows belongs to each version that does not name it, as it was first loaded.
+ * V4  While an edited job awaits its rebuild, its last version matches no scripts, so it always counts as edited.
+ * V5  A module that is imported dynamically is recorded in `loaded` when a process first loads it. That digest
+ *     applies to every version that has none of its own for the module.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';

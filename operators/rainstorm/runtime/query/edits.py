@@ -3,7 +3,11 @@
 A *binding* is a query's plan with the schemas of its tables. `report` tells the user what an edit would do, and
 `apply` switches to the edited binding, following a *transition* that says which state carries over. Windows that are
 open at the switch may be finished by an earlier *version* of the plan. The *handover* lists such remains of earlier
-plans, until `retire` removes them.
+plans, until `retire` removes them. So that two versions never emit the same window, it also has *skips*, the windows
+that a version must leave out, and *spans*, the range of start times of the sessions that it may emit.
+
+A `side` is the number of an input of the query, and a `table` is a position in `Plan.inputs`. They can differ, because
+`late(t)` is a table of its own on the side of `t`.
 
 1. The job stores the edited query, and the binding with which its log began. The task restores its state with the
    bindings in its log, and switches before it takes the next batch. The switch is part of that batch's commit.
@@ -251,9 +255,10 @@ class Edits:
         state.view.fill_constants(transition.origins)
         self._query.forget_results()
         self._is_postponed = False
+        # Probes are recorded calls, which show whether a Python function still gives the same results.
         if 'probes' in task.data and running.functions != transition.handover.plan.functions:
             task.delete('probes')
-        if transition.reloads:
+        if transition.reloads:  # the files in lookup() are read again, so none counts as loaded
             task.put('complete versions', {})
         for side in range(len(binding.schemas)):  # their first values will be stored as text (4)
             state.note_absorbed(side, state.empty_paths(side, self.fixed_columns(side)), has_values=True)
@@ -291,6 +296,7 @@ class Edits:
         if (handover := binding.handover) is None:
             return
         assert binding.plan is not None
+        # `spans`, `versions` and `skips` collect only those that have finished.
         due = [span for span in handover.spans if view.has_reached(span.tables, span.due, is_flushed=True)]
         spans = [span for span in due if not view.has_rows(span.awaited_query(binding.plan))]
         finished_sessions = {span.emitted for span in spans}
@@ -330,6 +336,7 @@ def _lateness(binding: Binding) -> list[int | None]:
 
 
 def _same_stores(plan: Plan | None) -> dict[str, str]:
+    """Maps each store to itself. The last one holds only the results of a flush, which have left."""
     assert plan is not None
     return {store.name: store.name for store in plan.stores[:-1]}
 
