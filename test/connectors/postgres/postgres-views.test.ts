@@ -372,7 +372,12 @@ serialTest('a view survives a reattached partition and a swapped table', async (
   await shop.sql(`ALTER TABLE hits DETACH PARTITION low; UPDATE low SET n = 100;
     ALTER TABLE hits ATTACH PARTITION low FOR VALUES FROM (0) TO (10)`);
   await shop.untilEqual(running, 'live_total', 'SELECT 100');
-  await shop.sql(`CREATE TABLE fresh (LIKE hits INCLUDING ALL); INSERT INTO fresh VALUES (1, 7);
+  // Only the job's check of a table reads this catalog, so the swap commits just after its check of the view.
+  const untilTableCheck = `LOCK pg_publication_rel; DO $$ BEGIN
+    WHILE NOT EXISTS (SELECT FROM pg_locks WHERE relation = 'pg_publication_rel'::regclass AND NOT granted)
+    LOOP PERFORM pg_sleep(0.02); END LOOP; END $$`;
+  await shop.sql(`${untilTableCheck};
+    CREATE TABLE fresh (LIKE hits INCLUDING ALL); INSERT INTO fresh VALUES (1, 7);
     ALTER TABLE hits RENAME TO old; ALTER TABLE fresh RENAME TO hits;
     CREATE OR REPLACE VIEW total AS SELECT sum(n) AS n FROM hits`);
   await shop.untilEqual(running, 'live_total', 'SELECT 7');

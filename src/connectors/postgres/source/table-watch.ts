@@ -5,8 +5,7 @@
  * 1. If the stream has a gap or has gone silent, the job fails. It keeps its slot, so it resumes if
  *    the cause can be undone.
  * 2. Rows may change in a way that PostgreSQL never reports. If only queries and mirrors (sinks
- * that
- *    keep a copy) read the table, it is marked as *stale* and copied again. Otherwise the job fails
+ *    that keep a copy) read the table, it is marked as *stale* and copied again. Otherwise the job fails
  *    if a query would keep wrong rows, and warns if not.
  * 3. Publishing a table without a replica identity makes the application's updates fail. If the
  *    job's own publication keeps doing that, it is dropped, and so is the slot, which needs it. A
@@ -14,6 +13,7 @@
  *    nothing.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { isFault } from '../../../core/index.ts';
 import type { JobWarning } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
 import type { Connection } from '../client/connection.ts';
@@ -82,7 +82,21 @@ export class DatabaseWatch {
   async check(connection: Connection, before: CatalogMarks): Promise<CatalogMarks> {
     // The views come first: a rebuild for a new definition also covers what the migration has done
     // to their tables.
+    await this.#checkViews(connection);
+    try {
+      return await this.#checkTables(connection, before);
+    } catch (error) {
+      // The migration may have committed between the two checks.
+      if (isFault(error, 'CONNECTOR_FAILED')) await this.#checkViews(connection);
+      throw error;
+    }
+  }
+
+  async #checkViews(connection: Connection): Promise<void> {
     if (this.#views.isNeeded) await this.#views.check(await this.version(connection));
+  }
+
+  async #checkTables(connection: Connection, before: CatalogMarks): Promise<CatalogMarks> {
     const tables = new Map<number, TableMarks>();
     for (const [oid, watch] of this.#watches) {
       const marks = await watch.check(connection, marksOfTable(before, oid));

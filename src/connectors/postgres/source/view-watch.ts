@@ -4,8 +4,7 @@
  * 1. Whenever the catalog has changed, the view is translated again. So an inner view or a function
  *    counts too, and a statement that leaves the meaning as it was does not.
  * 2. A new definition asks for a rebuild, in which the query starts again from a new snapshot. If
- * it
- *    cannot be translated, the job fails until the user has corrected it.
+ *    it cannot be translated, the job fails until the user has corrected it.
  * 3. A missing view keeps its last definition, because a materialized view is changed by dropping
  *    and creating it.
  */
