@@ -65,9 +65,9 @@ class RandomQueries(unittest.TestCase):
     def test_planted_bug_never_opening_a_tier(self):
         insert = tiers.Builder.insert
 
-        def never_opening(builder, store, term, *others):
+        def never_opening(builder, store, term, *others, **options):
             if 'pivot_tier = first_tier' not in term.query:
-                insert(builder, store, term, *others)
+                insert(builder, store, term, *others, **options)
 
         with mock.patch.object(tiers.Builder, 'insert', never_opening), self.assertRaises(AssertionError):
             for seed in range(8):
