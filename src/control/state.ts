@@ -392,7 +392,7 @@ function forget(state: ControlState, { job: id }: CommandOf<'job-forget'>): Step
 }
 
 function decideHydfs(state: ControlState, command: HydfsCommand): Step {
-  // Ignore the claim of a node that has been replaced, because its successor may fill the store anew.
+  // Ignore the claim of a node that has been replaced, because its successor may refill the store.
   if (command.kind === 'hydfs-caught-up' && command.by !== undefined) {
     if (!state.nodes.has(command.by)) return refuse(state, 'no-such-node', command.by);
   }
