@@ -9,7 +9,10 @@ const SPAN_LENGTH_MAX = 36;
 /** A code span, bold text or a link. Code spans match first, so that nothing inside them changes. */
 const INLINE = /`[^`]*`|\*\*(.+?)\*\*|\[([^\]]+)\]\(([^)]+)\)/g;
 
-/** Wraps prose and tables at `width` columns. Code is never wrapped or indented, so it can be pasted. */
+/**
+ * Wraps headings, prose and tables at `width` columns. So that they can be pasted, code is never
+ * wrapped or indented, and a word that is longer than a line is not split.
+ */
 export function renderPage(markdown: string, width: number): string {
   const blocks = parseBlocks(markdown).map((block) => renderBlock(block, width).join('\n'));
   return `${blocks.join('\n\n')}\n`;
@@ -18,17 +21,13 @@ export function renderPage(markdown: string, width: number): string {
 function renderBlock(block: Block, width: number): string[] {
   switch (block.kind) {
     case 'heading': {
-      const title = plain(block.text);
-      return [title, ('=-'[block.level - 1] ?? '~').repeat(title.length)];
+      const title = wrap(plain(block.text), width);
+      return [...title, ('=-'[block.level - 1] ?? '~').repeat(longest(title))];
     }
     case 'paragraph':
       return wrap(plain(block.text), width);
     case 'list':
-      return block.items.flatMap(({ marker, text }) =>
-        wrap(plain(text), width - marker.length - 1).map(
-          (line, i) => `${i === 0 ? marker : ' '.repeat(marker.length)} ${line}`,
-        ),
-      );
+      return block.items.flatMap(({ marker, text }) => renderItem(marker, plain(text), width));
     case 'table':
       return renderTable(block.rows, width);
     case 'code':
@@ -71,9 +70,20 @@ function wrap(text: string, width: number): string[] {
   return [...lines, line];
 }
 
+function longest(strings: readonly string[]): number {
+  return Math.max(0, ...strings.map(({ length }) => length));
+}
+
+function renderItem(marker: string, text: string, width: number): string[] {
+  const indent = ' '.repeat(marker.length);
+  const lines = wrap(text, width - marker.length - 1);
+  return lines.map((line, i) => `${i === 0 ? marker : indent} ${line}`);
+}
+
 function renderTable(source: readonly (readonly string[])[], width: number): string[] {
   const [header, ...body] = source.map((row) => row.map(plain));
   const widths = columnWidths([header, ...body], width);
+  if (widths === null) return body.flatMap((row) => renderRowAsItem(header, row, width));
   const rule = widths.map((each) => '-'.repeat(each));
   return [header, rule, ...body].flatMap((row) => {
     const cells = row.map((cell, column) => wrap(cell, widths[column]));
@@ -87,9 +97,24 @@ function renderTable(source: readonly (readonly string[])[], width: number): str
   });
 }
 
-/** Narrows the widest column until the table fits, but never below the column's longest word. */
-function columnWidths(rows: readonly (readonly string[])[], width: number): number[] {
-  const longest = (strings: readonly string[]) => Math.max(...strings.map(({ length }) => length));
+/** Prints the cells of a row below each other, each after the title of its column. */
+function renderRowAsItem(
+  header: readonly string[],
+  row: readonly string[],
+  width: number,
+): string[] {
+  return row.flatMap((cell, column) => {
+    const title = header[column];
+    const text = title === '' ? cell : `${title}: ${cell}`;
+    return renderItem(column === 0 ? '-' : ' ', text, width);
+  });
+}
+
+/**
+ * Narrows the widest column until the table fits, but never below the column's longest word.
+ * Returns null if those words do not fit side by side.
+ */
+function columnWidths(rows: readonly (readonly string[])[], width: number): number[] | null {
   const columns = rows[0].map((_, column) => rows.map((row) => row[column]));
   const least = columns.map((cells) => longest(cells.flatMap(wordsOf)));
   const widths = columns.map(longest);
@@ -97,7 +122,7 @@ function columnWidths(rows: readonly (readonly string[])[], width: number): numb
   for (let excess = total - width; excess > 0; excess--) {
     const shrinkable = widths.map((each, column) => (each > least[column] ? each : 0));
     const widest = Math.max(...shrinkable);
-    if (widest === 0) break;
+    if (widest === 0) return null;
     widths[shrinkable.indexOf(widest)] -= 1;
   }
   return widths;
