@@ -21,8 +21,8 @@ from ..plan import Input
 from ..script.lookups import is_lookup
 from .builder import Builder
 from .clock_pins import is_pin
+from .join_base import MARKER, Join
 from .join_order import Side, is_inner, is_lateral, join_chain
-from .join_rule import MARKER, Join
 from .joins import join
 from .lookups import Lookups
 from .relation import Relation, Step

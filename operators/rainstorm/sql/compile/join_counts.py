@@ -26,8 +26,9 @@ from ..duckdb.text import columns, commas, consolidated, hashed, union_all, with
 from ..duckdb.types import parse_duck
 from ..plan import LEVEL_COST
 from .builder import FLUSHED, Builder, Store
+from .join_base import EXISTENCE, MARKER, Join
 from .join_keys import Comparison, cross_comparisons, is_never_null
-from .join_rule import EXISTENCE, MARKER, Join, JoinRule
+from .join_rule import JoinRule
 from .relation import Relation, Step, Term
 
 _OPERATORS = {'=': '=', 'is': 'IS NOT DISTINCT FROM'}

@@ -23,8 +23,8 @@ from ..script.lookups import is_lookup
 from .builder import Builder
 from .clock import filtered
 from .clock_calls import has_marker
+from .join_base import MARKER, Join
 from .join_keys import cross_comparisons, is_on_key
-from .join_rule import MARKER, Join
 from .joins import join
 from .relation import Relation
 from .scopes import Name, Scope, name_of, references, resolved, scope_of

@@ -10,9 +10,10 @@ from dataclasses import replace
 
 from ..duckdb.errors import UnreadablePlan
 from .builder import Builder
+from .join_base import Join
 from .join_counts import counting_rule
 from .join_keys import full_join_key, joined_keys
-from .join_rule import Join, JoinRule
+from .join_rule import JoinRule
 from .relation import Relation, Step
 from .rules import concatenate, distinct, set_operation
 

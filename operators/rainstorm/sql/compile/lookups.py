@@ -22,8 +22,9 @@ from ..plan import FAIL, Plan, Table
 from ..script.lookups import count_lookups, lookup_error
 from .builder import Builder, Store
 from .commits import Commits, visible_versions
+from .join_base import Join
 from .join_keys import joined_keys
-from .join_rule import Join, JoinRule
+from .join_rule import JoinRule
 from .joins import join
 from .references import Query
 from .relation import Relation, Term
