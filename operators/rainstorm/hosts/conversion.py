@@ -19,8 +19,8 @@ from ..runtime.context import NO_FILE
 from ..runtime.exchange import have_keys, inlet_name
 from ..runtime.latest_join import LatestJoin
 from ..runtime.operator import StatefulOperator
+from ..runtime.pending import PENDING
 from ..runtime.portable import Portable
-from ..runtime.runner import PENDING
 from ..runtime.split_tracker import WHOLE_STREAM
 from ..state.store import IncompatibleStateError
 from ..state.table import TASK

@@ -11,7 +11,7 @@ from .._steps import undecorated
 from .._unfinished import finished
 from .._warnings import warn
 from ..runtime.operator import StatefulOperator
-from ..runtime.runner import PENDING
+from ..runtime.pending import PENDING
 from ..state.store import IncompatibleJobError, IncompatibleStateError
 from ..state.table import MISSING, TASK, Operation
 

@@ -12,13 +12,14 @@ from operator import length_hint
 
 from .._bytecode import kept_bytecode
 from .._pieces import Piece, SourceValueError
-from ..state.store import IncompatibleStateError
-from .chunk import ALONE, FOREVER, Chunk, SourceChunk, chunks_of
+from .chunk import ALONE, FOREVER, Chunk, SourceChunk
+from .notices import Notices
 from .operator import StatefulOperator
+from .pending import PENDING, inject_pending
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from ..formats.decimal_check import DecimalCheck
@@ -31,8 +32,6 @@ if TYPE_CHECKING:
 
 # From this many records on, inlining functions and importing orjson cost less than a tenth of the work.
 MANY_RECORDS = 20_000
-# The records of a savepoint that were waiting between two parts. Each has its step's name in place of an origin.
-PENDING = ' pending'
 # Takes the place of an input's number for dead letters that are tried again.
 _RETRIED_INPUT = -1
 
@@ -66,6 +65,7 @@ class Runner:
             from .commits import commit_groups
 
             self._groups = commit_groups(builder)
+        self._notices = Notices(builder, self._groups)
 
     def refresh(self) -> None:
         """Bring the operators up to date after the store has been restored, has lost keys or has followed a replica."""
@@ -102,7 +102,7 @@ class Runner:
         context.taken = None
         self.refresh()
         if self._pending is not None and self._pending.data:
-            self._take_pending(self._pending.clear().values())
+            inject_pending(self.built, self._pending.clear().values())
         context.is_retried = index < 0
         self._taken += records
         if self._taken >= MANY_RECORDS and context.inliner is None and not _is_traced():
@@ -110,20 +110,6 @@ class Runner:
                 from .._inlined import Inliner
 
             context.inliner = Inliner()
-
-    def _take_pending(self, entries: Iterable[tuple[Any, ...]]) -> None:
-        """Later steps go first, because what waits for them is older than the results of earlier steps."""
-        graph = self.context.graph
-        by_step: dict[tuple[str, int], list[tuple[Any, ...]]] = {}
-        for time, side, rank, key, record, name, event in entries:
-            by_step.setdefault((name, side), []).append((time, side, rank, key, record, None, event))
-        for node in reversed(self.built.part.nodes):
-            for side in range(len(node.inputs)):
-                waiting = by_step.pop((graph.state_names.get(node, graph.names[node]), side), [])
-                for chunk, _ in chunks_of(sorted(waiting)):
-                    self.built.inject(node, side, chunk)
-        for name in {name for name, _ in by_step} - self.context.dropped.keys():
-            raise IncompatibleStateError(name, 'records of the savepoint are waiting for this step, which is gone')
 
     def _watch_decimals(self, sources: Sequence[Source], piece: Piece) -> None:
         """Lets the check for decimal commas see the piece, if one of the sources is CSV."""
@@ -285,35 +271,7 @@ class Runner:
     def notify(self, index: int, notice: dict[str, Any], is_after: bool) -> None:
         """Apply a source's notice about its splits, once before its records and once after them."""
         self._prepare(index)
-        if 'clock' in notice:  # such a marker says nothing else
-            if is_after:
-                for query in self.built.queries:
-                    query.clock.report(self.context.inputs[index], notice['clock'])
-                    query.backlogs.report(self.context.inputs[index], notice['clock'])
-            return
-        self.context.split = notice.get('split')
-        self.context.is_unordered = notice.get('unordered', False)
-        self.context.now = None if 'now' not in notice else notice['now'] * 1000
-        if 'transaction' in notice and not is_after:
-            self._notify_transaction(index, notice)
-        if 'table' in notice:
-            for query in self.built.queries:
-                query.notify_version(self.context.inputs[index], notice['table'], is_after)
-        for table in self.built.tables:
-            table.notify(index, notice, is_after)
-        is_about_splits = notice.get('transaction', 'open') == 'open' and 'complete' not in notice
-        for clock in self.built.clocks:
-            if is_about_splits and index in clock.tracked:
-                notify_clock = clock.after_records if is_after else clock.before_records
-                notify_clock(index, notice)
-
-    def _notify_transaction(self, index: int, notice: dict[str, Any]) -> None:
-        for sink in self.built.transactions:
-            sink.notify(index, notice)
-        for query in self.built.queries:
-            query.notify(self.context.inputs[index], notice['transaction'])
-        for group in self._groups:
-            group.notify(index, notice['transaction'])
+        self._notices.deliver(index, notice, is_after)
 
     def end_input(self, index: int) -> None:
         self._prepare(index)
@@ -322,23 +280,7 @@ class Runner:
         self.ended |= {index}
         if self._state is not None:
             self._state.put('ended', self.ended)
-        origin = self.context.inputs[index]
-        if not origin.is_relayed:  # otherwise further tasks of that stage may be behind
-            for query in self.built.queries:
-                query.notify(origin, 'end')
-        for query in self.built.queries:
-            query.clock.end(origin)
-        for group in self._groups:
-            group.notify(index, 'end')
-        for entry in self.built.entries.values():
-            if index in entry.producers and self.ended.issuperset(entry.producers):
-                entry.forward(FOREVER)
-        for clock in self.built.clocks:
-            if index in clock.tracked:
-                clock.input_ended(index)
-        for inlet in self.built.inlets.values():
-            if index in inlet.producers:
-                inlet.advance(inlet.producers.index(index), FOREVER)
+        self._notices.deliver_end(index, self.ended)
 
     def apply_edits(self) -> None:
         """Let the queries that were edited from now on switch to their new plans."""
