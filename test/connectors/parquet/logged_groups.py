@@ -10,6 +10,7 @@ from pathlib import Path
 
 from rainstorm.sql import api as sql
 from rainstorm.sql.read import parquet_results
+from rainstorm.sql.run import result_reader
 from rainstorm.sql.run import view as views
 
 ROWS = 700
@@ -87,7 +88,7 @@ def log_of(plan: sql.Plan, encoding: str, partition_by: tuple[str, ...] = ()) ->
     return b''.join(b'\xffT%s\n%s' % ((lines.encoding + types).encode(), lines.data) for lines in pieces)
 
 
-views.GROUP_ROWS_MIN = parquet_results.GROUP_ROWS_MIN = 1
+result_reader.GROUP_ROWS_MIN = parquet_results.GROUP_ROWS_MIN = 1
 parquet_results.LINE_BYTES_MAX = 192 << 10
 for name, query in QUERIES.items():
     views.PART_BYTES = 4 << 10 if name == 'sorted' else 96 << 10

@@ -11,6 +11,7 @@ from unittest import mock
 from rainstorm.sql import api as sql
 from rainstorm.sql.duckdb.text import literal
 from rainstorm.sql.read import parquet_results
+from rainstorm.sql.run import result_reader
 from rainstorm.sql.run import view as views
 
 ROWS = 3000
@@ -28,7 +29,8 @@ def numbers_in(lines: sql.Lines, view: sql.View) -> list[int]:
 
 
 @mock.patch.object(parquet_results, 'GROUP_ROWS_MIN', 10)
-@mock.patch.multiple(views, PART_BYTES=16 << 10, GROUP_ROWS_MIN=1, ROWS_MAX=1)
+@mock.patch.object(views, 'PART_BYTES', 16 << 10)
+@mock.patch.multiple(result_reader, GROUP_ROWS_MIN=1, ROWS_MAX=1)
 class ChangingOffers(unittest.TestCase):
     def check(self, query: str, form: str, encoding: str, partition_by: tuple[str, ...] = ()) -> None:
         """The offer changes after each part, and a restored view takes over after every third."""

@@ -79,7 +79,7 @@ class PartView(SwitchingView):
         """The rows of `changed_keys_query` for the next results. It may be called while those are being read."""
         if not self._has_results:
             return []
-        rows = f'FROM {self._plan.rows_of_output(output)} WHERE {self._next_results}'
+        rows = f'FROM {self._plan.rows_of_output(output)} WHERE {self._reader.next_results}'
         with reported():
             return self._database.rows(changed_keys_query(self._outputs[output], rows, key, jsons, texts))
 

@@ -10,7 +10,7 @@ A *large flush* adds too many rows for one commit. It is logged and then handed 
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 
@@ -19,22 +19,10 @@ from ..duckdb.errors import SqlError
 from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.optimizers import FOR_CHANGES, allow_optimizers
 from ..duckdb.python_calls import Probes, PythonCalls, PythonFunction
-from ..duckdb.text import bind, variable
+from ..duckdb.text import bind
 from ..plan import RESULT, START, Plan, Statement
-from ..read.few_results import ROWS_MAX, are_few, read_few
-from ..read.parquet_results import GROUP_ROWS_MIN, PARQUET, NumberedRows, for_one_commit, stored_columns
-from ..read.results import (
-    ROWS_AT_ONCE,
-    Lines,
-    NumberedLines,
-    ResultForm,
-    check_form,
-    copy_row,
-    lines_query,
-    null_keys_query,
-    order_clause,
-    read_lines,
-)
+from ..read.parquet_results import PARQUET
+from ..read.results import Lines, ResultForm, check_form
 from .failures import reported
 from .first_rows import first_query
 from .growth import GrowthLimit
@@ -43,6 +31,7 @@ from .large_flushes import added_rows, divided
 from .progress import LargeFlush, Progress
 from .recasting import copy_state, is_lossless
 from .recomputing import can_recompute, computes_alike, needs_recomputing, recompute
+from .result_reader import ResultReader
 from .state import State
 from .view_input import ViewInput
 
@@ -83,10 +72,8 @@ class View(ViewInput):
                 'Resume it with the release that started it, or start it again as a new job.'
             )
         self._outputs = plan.each_output()
-        self._numbered: list[NumberedLines | NumberedRows] = []  # by output, the results that are leaving in parts
         self.result_forms: Sequence[ResultForm] = ()  # what `results_in` will be asked directly after each flush
         self._encoded: list[Lines] = []  # the results of the last flush, if it has read them already
-        self._small_flush = 0  # the last one whose results were measured, and need no parts
         self._has_unlogged_flush = False
         self._late_changes = 0
         with reported():
@@ -98,6 +85,7 @@ class View(ViewInput):
             # A statement that compiled within DuckDB's 1,000 levels gets deeper once it reads a batch.
             database.run('SET max_expression_depth = 2000')
         self._growth = GrowthLimit(database, plan)
+        self._reader = ResultReader(database, state, plan, self._outputs)
         super().__init__(database, state, plan)
 
     def close(self) -> None:
@@ -218,12 +206,7 @@ class View(ViewInput):
         has_only_results = self._has_results and set(added_rows(state, counts)) <= {RESULT}
         if has_only_results and all(form.encoding == PARQUET for form in self.result_forms):
             # Row groups are compressed, so many more fit in one commit, and need not be logged as state first.
-            candidates = [self._numbered_rows(output, form) for output, form in enumerate(self.result_forms)]
-            outputs = [rows for rows in candidates if rows is not None]
-            if len(outputs) == len(self._outputs):
-                self._encoded = for_one_commit(outputs, PART_BYTES)
-            for numbered in outputs:
-                numbered.close()
+            self._encoded = self._reader.row_groups_for_one_commit(self.result_forms, PART_BYTES)
             if self._encoded:
                 return
         label_bytes = sum(map(len, self._plan.columns)) if self._has_results else None
@@ -231,7 +214,7 @@ class View(ViewInput):
             state.large_flush = LargeFlush(before, rows)
             progress.sent = 0
         else:
-            self._small_flush = progress.flushed
+            self._reader.small_flush = progress.flushed
 
     @property
     def _has_results(self) -> bool:
@@ -252,18 +235,12 @@ class View(ViewInput):
         """For a caller that will store no more of the changelog."""
         self._state.large_flush = None
 
-    @property
-    def _next_results(self) -> str:
-        progress = self._state.progress
-        return f'step > {variable(progress.released)} AND step <= {variable(progress.flushed)}'
-
     def null_keys(self, output: int) -> dict[str, int]:
         """For each key with a null, as JSON, how many rows the next results add. Ask before they have begun."""
         if not self._has_results:
             return {}
-        query = null_keys_query(self._outputs[output], self._next_results, self._plan.rows_of_output(output))
         with reported():
-            return {key.decode(): count for key, count in self._database.rows(query)}
+            return self._reader.null_keys(output)
 
     def results(self, form: str, times: Sequence[str] = (), previews: bool = False) -> Iterator[Lines]:
         """Hands out what the flushes have produced since the last call. Read it to the end before any other call.
@@ -291,101 +268,16 @@ class View(ViewInput):
                 while self._encoded:
                     yield self._encoded.pop(0)
             elif progress.sent is None:
-                for output in self._changed_outputs():
-                    yield from self._lines_of(output, forms[output])
+                for output in self._reader.changed_outputs():
+                    yield from self._reader.lines_of(output, forms[output], PART_BYTES)
             else:
-                is_complete = yield from self._next_part(forms, previews)
+                is_complete = yield from self._reader.next_part(forms, previews, PART_BYTES)
                 if not is_complete:
                     return
             progress.released = progress.flushed
             if RESULT not in progress.causes:
                 progress.unreleased = 0
                 self._state.compact()
-
-    def _next_part(self, forms: Sequence[ResultForm], previews: bool) -> Generator[Lines, None, bool]:
-        """Yields one part of the results of a large flush, and returns whether it was the last."""
-        progress = self._state.progress
-        assert progress.sent is not None
-        if not self._numbered:
-            for output, form in enumerate(forms):
-                self._numbered.append(self._numbered_rows(output, form) or self._numbered_lines(output, form))
-        total = sum(numbered.count for numbered in self._numbered)
-        if previews and progress.previewed < total:
-            for lines in self._part_at(progress.previewed):
-                progress.previewed += lines.count
-                yield replace(lines, kind='preview')
-            return False
-        for lines in self._part_at(progress.sent):
-            progress.sent += lines.count
-            yield lines
-        if progress.sent < total:
-            return False
-        while self._numbered:
-            self._numbered.pop().close()
-        progress.sent = None
-        progress.previewed = 0
-        return True
-
-    def _part_at(self, start: int) -> Iterable[Lines]:
-        """The part that begins with this result, counted through all outputs."""
-        for numbered in self._numbered:
-            if start < numbered.count:
-                return numbered.part(start, PART_BYTES)
-            start -= numbered.count
-        return ()
-
-    def _lines_of(self, output: int, form: ResultForm) -> Iterator[Lines]:
-        """All the next results of an output."""
-        if rows := self._numbered_rows(output, form):
-            yield from rows.parts(PART_BYTES)
-            rows.close()
-            return
-        progress = self._state.progress
-        plan = self._outputs[output]
-        row = self._copy_row(output, form.encoding)
-        if progress.released and are_few(plan, form.kind, progress.unreleased):
-            with self._state.keeping_plans():
-                found = read_few(self._database, plan, form.kind, self._next_results, self._plan.rows_of_output(output))
-        else:
-            is_small = progress.unreleased <= ROWS_AT_ONCE or self._small_flush == progress.flushed
-            found = read_lines(self._database, self._lines_query(output, form, row), is_small)
-        for lines in found:
-            yield lines.of(output, bool(row))
-
-    def _numbered_lines(self, output: int, form: ResultForm) -> NumberedLines:
-        row = self._copy_row(output, form.encoding)
-        return NumberedLines(self._database, self._lines_query(output, form, row), output, bool(row))
-
-    def _copy_row(self, output: int, encoding: str) -> str | None:
-        """An expression for a result as COPY's text. None if it goes as JSON."""
-        are_many = self._state.progress.unreleased > ROWS_MAX  # a table parses a few rows anyway
-        return copy_row(self._outputs[output]) if encoding == 'copy' and are_many else None
-
-    def _lines_query(self, output: int, form: ResultForm, row: str | None) -> str:
-        is_repeatable = self._state.progress.sent is not None
-        table = self._plan.rows_of_output(output)
-        return lines_query(self._outputs[output], form.kind, self._next_results, form.times, is_repeatable, table, row)
-
-    def _numbered_rows(self, output: int, form: ResultForm) -> NumberedRows | None:
-        """The next results of an output, for reading as row groups. None if they go as lines."""
-        progress = self._state.progress
-        plan = self._outputs[output]
-        if form.encoding != PARQUET or form.kind != 'rows' or progress.unreleased < GROUP_ROWS_MIN:
-            return None
-        rows = f'FROM {self._plan.rows_of_output(output)} WHERE {self._next_results}'
-        if (columns := stored_columns(self._database, plan, rows, form.partition_by)) is None:
-            return None
-        order = order_clause(plan, form.times, progress.sent is not None)
-        return NumberedRows(self._database, plan, output, columns, rows, order, form.partition_by)
-
-    def _changed_outputs(self) -> list[int]:
-        """The outputs that may have results. With two outputs or many rows, asking costs more than it could save."""
-        if len(self._outputs) <= 2 or self._state.progress.unreleased > ROWS_MAX:
-            return list(range(len(self._outputs)))
-        tag = f'c{len(self._plan.stores[-1].types) - 1}'  # the last column has the number of the output
-        with self._state.keeping_plans():
-            rows = self._database.rows(f'SELECT {tag}::BIGINT FROM {RESULT} WHERE {self._next_results}')
-        return sorted({output for (output,) in rows})
 
     def checkpoint(self) -> bytes:
         """The next entry of the changelog, which is empty if nothing has changed."""
