@@ -1,4 +1,4 @@
-/** How a query continues after `update --from-now`, as the Python package reports it (`runtime/query/edits.py`). */
+/** How a query continues after `update --from-now`, as `runtime/query/edit_report.py` reports it. */
 import { z } from 'zod';
 
 const names = z.array(z.string()).readonly();

@@ -13,8 +13,8 @@ from itertools import zip_longest
 from ..graph.description import visible
 from ..graph.fusion import FusedQuery
 from ..graph.nodes import Source
+from ..runtime.query.consumers import output_names, output_operators
 from ..runtime.query.planning import tables_of
-from ..runtime.query.results import output_names, output_operators
 from ..sql.api import MERGE, RESULT, describe_views, uncompiled_views
 
 TYPE_CHECKING = False

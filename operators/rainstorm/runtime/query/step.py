@@ -25,9 +25,10 @@ from ...graph.query import Query
 from ...sql.api import MERGE, DataError, read_marks
 from ..chunk import FOREVER
 from ..sinks import LineSink
+from .consumers import keeps_arrays, output_operators
 from .job_clock import JobClock
 from .passed_time import relies_on_passed_time, take_watermarks
-from .results import Results, keeps_arrays, output_operators
+from .results import Results
 from .table_backlogs import TableBacklogs
 from .tables import QueryTables
 from .typed_tables import refusing

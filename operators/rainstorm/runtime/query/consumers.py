@@ -1,0 +1,97 @@
+"""Finds the steps and sinks that consume the results of a query, in the graph of its job.
+
+A script has one *output* for each COPY statement. With several, a `QueryOutput` node follows the query for each:
+
+    query -> sink            query -> output 0 -> sink
+                                   -> output 1 -> step -> sink
+"""
+
+from __future__ import annotations
+
+from ...graph.graph import reachable
+from ...graph.nodes import Node, Sink
+from ...graph.query import Query, QueryOutput
+from ...graph.time import Timed
+from ...sql.api import find_tables
+from ..operator import Operator, StatefulOperator
+from ..sinks import LineSink
+from .planning import TIME_TYPES
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+    from ...sql.api import Plan
+    from .step import QueryOperator
+
+
+def output_operators(query: Operator) -> dict[int, Operator]:
+    """By the number of each output, the operator whose consumers get its results."""
+    operators: dict[int, Operator] = {}
+    for consumer, _ in query.outputs:
+        if isinstance(consumer.node, QueryOutput):
+            operators[consumer.node.position] = consumer
+    return operators or {0: query}
+
+
+def output_names(query: QueryOperator) -> list[str]:
+    """The name of each output, which is that of its first sink with a path, or else that of the query."""
+    graph = query.context.graph
+    operators = output_operators(query)
+    names = []
+    for number in sorted(operators):
+        consumers = graph.consumers[operators[number].node]
+        sinks = [node for node, _ in consumers if isinstance(node, Sink) and node.path]
+        names.append(graph.names[sinks[0]] if sinks else query.name)
+    return names
+
+
+def _downstream(operator: Operator) -> list[Node]:
+    """The operator's own node, and all nodes that its records can reach."""
+    consumers = operator.context.graph.consumers
+    return reachable([operator.node], lambda node: [consumer for consumer, _ in consumers[node]])
+
+
+def queries_after(operator: Operator, query: Node) -> list[Query]:
+    """The queries other than `query` that the records of an operator can reach."""
+    return [node for node in _downstream(operator) if isinstance(node, Query) and node is not query]
+
+
+def keeps_arrays(query: Operator) -> bool:
+    """Whether the results reach PostgreSQL or another query, where an array is more than a list."""
+    if queries_after(query, query.node):
+        return True
+    return any('postgres' in sink.connectors for sink in transactional_sinks(query))
+
+
+def event_times(operator: Operator, plan: Plan) -> list[str]:
+    """The columns from which later steps take event time. Unsorted, the rows of a join or aggregate would be late."""
+    if not plan.statements:  # the rows keep the order of the input
+        return []
+    times: list[Any] = []
+    for node in _downstream(operator):
+        if isinstance(node, Timed):
+            times.append(node.time)
+        elif isinstance(node, Query) and node is not operator.node:
+            times += [table.time for table in find_tables(node.text) if table.time]
+    named = [time for time in times if isinstance(time, str) and time in plan.columns]
+    if named or not times:
+        return named
+    # A function or an earlier step computes the time, so any column with a time may be its source.
+    return [name for name, kind in plan.columns.items() if kind in TIME_TYPES]
+
+
+def is_query(operator: Operator) -> bool:
+    """Whether an operator runs a query. One that computes keys or times from its results has the same node."""
+    return isinstance(operator, StatefulOperator) and operator.node.kind == 'sql'
+
+
+def transactional_sinks(operator: Operator) -> list[LineSink]:
+    """The downstream sinks that take transactions. The search stops at another query, which begins its own."""
+    found: dict[LineSink, None] = {}
+    for consumer, _ in operator.outputs:
+        if isinstance(consumer, LineSink) and consumer.has_controls:
+            found[consumer] = None
+        elif not is_query(consumer):
+            found.update(dict.fromkeys(transactional_sinks(consumer)))
+    return list(found)

@@ -1,0 +1,301 @@
+"""Writes one output of a query to its consumers. For each flush, `results.py` calls `begin`, `take` and `end`.
+
+A consumer is a later step, or one of three kinds of sink:
+
+    appending   gets each row, or each change, as a new record
+    upserting   replaces and deletes rows by their key
+    bag         is a table without a key, and deletes one copy of each old row
+
+The query gives its results in one *form*, the cheapest that serves all consumers:
+
+    rows      {"k": 1, "n": 2}, if no result ever changes
+    upserts   the keys of the deleted rows, and then the new rows
+    changes   {"op": "update", "before": {"k": 1, "n": 1}, "after": {"k": 1, "n": 2}}
+
+An upserting sink is *rekeyed* if its key is not the query's, so that one row may take over the key of another. All
+deletions must then come first. If a large flush comes in several *parts*, the query therefore gives them twice: first
+as a *preview*, from which only the deletions are written.
+"""
+
+from __future__ import annotations
+
+import json
+
+from ..._changes import BEGIN, END, TRUNCATE
+from ...formats.data_types import format_type, parse_type
+from ...formats.exact_json import JSON_NULL
+from ...formats.typed_results import TypedResults, UnrepresentableError
+from ...formats.values import Digits, JsonWriter
+from ...graph.query import OPTIONS
+from ..chunk import CHUNK_RECORDS, Chunk
+from ..context import UnsupportedError
+from ..operator import Operator
+from ..sinks import LineSink
+from .consumers import event_times, is_query, transactional_sinks
+from .followed_views import rows_of_changes
+from .sink_keys import SinkKeys, is_proven
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from typing import Any
+
+    from ...sql.api import Lines, Plan, View
+    from .applied import AppliedResults
+    from .state import ViewState
+
+# Begins a line that tells a sink to delete a row.
+_DELETE = b'\xffD'
+_DECODER = json.JSONDecoder(parse_float=Digits, parse_int=Digits, parse_constant=lambda _: Digits(JSON_NULL))
+
+
+class OutputWriter:
+    def __init__(self, operator: Operator, plan: Plan, is_followed: bool, state: ViewState) -> None:
+        self._operator = operator
+        self._plan = plan
+        self._steps: list[tuple[Operator, int]] = []
+        self._bags: list[LineSink] = []
+        self._upserting: list[LineSink] = []
+        self._appending: list[LineSink] = []
+        for consumer, side in operator.outputs:
+            if isinstance(consumer, LineSink):
+                self._add_sink(consumer)
+            else:
+                self._steps.append((consumer, side))
+        sinks = [*self._upserting, *self._appending]
+        self._transactional = transactional_sinks(operator) if is_followed else []
+        self.times = event_times(operator, plan)
+
+        self._types = json.dumps(plan.columns)
+        row = format_type(('struct', {name: parse_type(kind) for name, kind in plan.columns.items()}))
+        self._change_types = json.dumps({'op': 'string', 'before': row, 'after': row})
+        self._has_marks = any(meaning.is_marked for meaning in plan.meanings.values())
+        self._typed = TypedResults(plan.columns)
+        self._refuse_changes_in_tables()
+
+        self.rekeyed: list[LineSink] = []
+        self._keys: dict[LineSink, SinkKeys] = {}  # checks the keys that the plan does not prove to be unique
+        self._find_rekeyed(state)
+        keys = [set(sink.key) for sink in (*sinks, *transactional_sinks(operator)) if not isinstance(sink.key, str)]
+        self.needs_unique_nulls = plan.may_repeat_nulls and set(plan.key or ()) in keys
+
+        self.form = self._choose_form()
+        self._encoding = self._shared_encoding(sinks)
+        self.partition_by = [name for sink in sinks for name in sink.partition_by]
+
+        self.applied: list[AppliedResults] = []
+        self._open: dict[LineSink, None] = {}  # the sinks that are in a transaction
+        self._changes: list[bytes] = []  # held for the upserting sinks until `end`
+        self._is_in_parts = False
+
+    def _add_sink(self, sink: LineSink) -> None:
+        plan = self._plan
+        sink.fields = list(plan.columns)
+        if sink.is_bag:
+            self._bags.append(sink)
+            return
+        if isinstance(sink.key, list) and not sink.key:  # an empty key asks for the plan's
+            if plan.key is None:
+                raise UnsupportedError(
+                    'a sink needs a key, but no columns of the query identify its rows; name unique columns '
+                    'with (key (a, b)) after COPY ... TO, or with key= in Python'
+                )
+            sink.key.extend(plan.key)
+        if plan.append_only:
+            self._appending.append(sink)
+        elif isinstance(sink.key, str):
+            sink.fields = ['op', 'before', 'after']
+            self._appending.append(sink)
+        else:
+            self._upserting.append(sink)
+
+    def _refuse_changes_in_tables(self) -> None:
+        if not self._plan.append_only and any(self._terms(sink).get('isTable') for sink in self._appending):
+            raise UnsupportedError(
+                f'the results of {self._operator.name} change, and their key was unknown when the job started; '
+                f'declare the columns that the query reads with {OPTIONS["types"]}, or give the table a key'
+            )
+
+    def _find_rekeyed(self, state: ViewState) -> None:
+        names = self._operator.context.graph.names
+        for sink in self._upserting:
+            if not is_proven(sink.key, self._plan):
+                self._keys[sink] = SinkKeys(state, names[sink.node], sink.key)
+            if sink in self._keys or set(sink.key) != set(self._plan.key or ()):
+                self.rekeyed.append(sink)
+
+    def _shared_encoding(self, sinks: Sequence[LineSink]) -> str:
+        encodings = {sink.encoding for sink in sinks}
+        has_other_consumers = len(sinks) != len(self._operator.outputs)
+        if len(encodings) != 1 or has_other_consumers or self.form == 'changes':
+            return ''
+        return encodings.pop()
+
+    def _choose_form(self) -> str:
+        """Upserts lack the old rows, so they suffice only if every consumer upserts by the plan's key."""
+        if self._plan.append_only:
+            return 'rows'
+        is_keyed = self._plan.key is not None and not self.rekeyed
+        all_upsert = len(self._upserting) == len(self._operator.outputs)
+        return 'upserts' if is_keyed and all_upsert else 'changes'
+
+    def add_applied(self, applied: AppliedResults) -> None:
+        """Registers a sink that gets the changes through Python steps. If it has no key, it takes the plan's."""
+        self.applied.append(applied)
+        plan_key = self._plan.key or ()
+        if self._plan.may_repeat_nulls and set(applied.sink.key) <= set(plan_key):
+            self.needs_unique_nulls = True
+        applied.sink.key = applied.sink.key or list(plan_key)
+
+    @property
+    def encoding(self) -> str:
+        """'parquet' or 'copy' if all consumers take it, or '' for JSON. A tap, which shows live records, needs JSON."""
+        return self._encoding if self._operator.context.tap is None else ''
+
+    def _terms(self, sink: LineSink) -> Mapping[str, bool]:
+        """What the engine has said about a sink.
+
+        `isMaintained` means that it holds only these results, `replaces` that the job begins by emptying it, and
+        `isOverwritten` that its first transaction deletes the earlier rows.
+        """
+        context = self._operator.context
+        return context.transactions.get(context.graph.names[sink.node], {})
+
+    def begin(self, view: View, is_first: bool) -> None:
+        """Prepares for a flush, or a part of one. The first flush empties the tables that hold only these results."""
+        sinks = *self._upserting, *self._appending, *self._bags
+        tables = [sink for sink in sinks if self._terms(sink).get('isMaintained')]
+        emptied = [sink for sink in tables if is_first and self._terms(sink)['replaces']]
+        for sink in emptied:
+            sink.push(0, Chunk([BEGIN] if view.has_begun_results else [BEGIN, TRUNCATE]))
+        self._open = dict.fromkeys(emptied)
+        self._is_in_parts = view.has_parts
+        overwrites = is_first and any(self._terms(sink).get('isOverwritten') for sink in self._transactional)
+        if view.has_parts or overwrites:  # the transaction must end, even if it has no result of this output
+            self._open_transaction()
+
+    def _open_transaction(self) -> None:
+        for sink in self._transactional:
+            if sink not in self._open:
+                sink.push(0, Chunk([BEGIN]))
+                self._open[sink] = None
+
+    def take(self, lines: Lines) -> None:
+        self._open_transaction()
+        tap = self._operator.context.tap
+        if tap and lines.kind not in ('preview', 'delete') and not lines.encoding:
+            tap.results(self._operator.node, lines.data)
+        if lines.kind == 'preview':
+            if self.rekeyed:
+                self._upsert_changes(self.rekeyed, [lines.data], puts=False)
+        elif lines.encoding:
+            for sink in (*self._upserting, *self._appending):
+                # A pass-through stage numbers lines, and a piece of Parquet is a single line.
+                count = 1 if sink.is_forwarded and lines.encoding == 'parquet' else lines.count
+                sink.write_lines(count, lines.data, lines.encoding + self._types)
+        elif self.form == 'upserts':
+            self._write(self._upserting, lines.count, lines.data, lines.kind == 'delete')
+        else:
+            for sink in self._appending:
+                types = self._types if self.form == 'rows' else self._change_types
+                sink.write_lines(lines.count, self._for_sink(sink, lines.data), types)
+            self._push_to_steps(lines)
+            self._write_to_bags(lines)
+            if self._upserting:
+                self._changes.append(lines.data)
+
+    def end(self, view: View) -> None:
+        """Writes the held changes, and ends the transactions unless further parts follow."""
+        changes = self._changes
+        self._changes = []
+        if changes:
+            self._upsert_changes(self._upserting, changes, previewed=self.rekeyed if self._is_in_parts else ())
+        if not view.has_parts:
+            for sink in self._open:
+                sink.push(0, Chunk([END]))
+
+    def _write(self, sinks: Sequence[LineSink], count: int, data: bytes, is_delete: bool) -> None:
+        if is_delete:
+            data = _DELETE + data[:-1].replace(b'\n', b'\n' + _DELETE) + b'\n'
+        for sink in sinks:
+            sink.write_lines(count, self._for_sink(sink, data), self._types)
+
+    def _write_to_bags(self, changes: Lines) -> None:
+        if not self._bags:
+            return
+        old_rows, new_rows = rows_of_changes(changes.data)
+        for rows, is_delete in ((old_rows, True), (new_rows, False)):
+            if rows:
+                self._write(self._bags, len(rows), b'\n'.join([*rows, b'']), is_delete)
+
+    def _for_sink(self, sink: LineSink, data: bytes) -> bytes:
+        """Removes the tabs that mark JSON's null, unless the sink has typed columns that distinguish it from NULL."""
+        if not self._has_marks or sink.keeps_infinity or self._terms(sink).get('isTable'):
+            return data
+        return data.replace(b'\t', b'')
+
+    def _upsert_changes(
+        self, sinks: Sequence[LineSink], blocks: list[bytes], puts: bool = True, previewed: Sequence[LineSink] = ()
+    ) -> None:
+        """Turns lines of changes into the deletions of the keys that are gone, followed by the new rows.
+
+        Without `puts`, only the deletions are written. The sinks in `previewed` have had theirs already.
+        """
+        text = JsonWriter().text
+
+        def key_text(row: Mapping[str | int, Any], key: Iterable[str | int]) -> str:
+            return text({name: row[name] for name in key})
+
+        changes = [_decode_digits(line) for line in _lines_in(blocks)]
+        old_rows = [change['before'] for change in changes if change['before'] is not None]
+        new_rows = [change['after'] for change in changes if change['after'] is not None]
+        for sink in sinks:
+            missing = [name for name in sink.key if name not in self._plan.columns]
+            if missing:
+                raise UnsupportedError(f'the key of a sink is {missing[0]!r}, which is no column of the query')
+            before = [] if sink in previewed else [key_text(row, sink.key) for row in old_rows]
+            after = [key_text(row, sink.key) for row in new_rows]
+            if held := self._keys.get(sink):
+                held.remove(before)
+                held.add(after if puts else ())
+                held.check()
+            kept = set(after)
+            gone = [key for key in before if key not in kept]
+            written = list(map(text, new_rows)) if puts else []
+            for lines, is_delete in ((gone, True), (written, False)):
+                if lines:
+                    self._write([sink], len(lines), '\n'.join([*lines, '']).encode(), is_delete)
+
+    def _push_to_steps(self, lines: Lines) -> None:
+        """Parses the results once for each Python step, which may mutate them. Another query gets the text."""
+        texts = list(_lines_in([lines.data])) if self._steps else []
+        for start in range(0, len(texts), CHUNK_RECORDS):
+            batch = texts[start : start + CHUNK_RECORDS]
+            for step, side in self._steps:
+                if is_query(step):
+                    step.push(side, Chunk(batch))
+                    continue
+                records = self._records(batch)
+                for applied in self.applied:
+                    applied.expect(records)
+                step.push(side, Chunk(records))
+
+    def _records(self, lines: Sequence[str]) -> list[Any]:
+        try:
+            return self._typed.records(lines) if self.form == 'rows' else self._typed.changes(lines)
+        except UnrepresentableError as error:
+            raise UnsupportedError(f'{error}; cast the column to VARCHAR in the query') from None
+
+
+def _lines_in(blocks: Iterable[bytes]) -> Iterator[str]:
+    for data in blocks:
+        yield from data.decode().split('\n')[:-1]
+
+
+def _decode_digits(line: str) -> Any:
+    """Parses a result so that it can be written again with the same digits.
+
+    A tab after `null` marks JSON's null, as opposed to SQL's NULL. It passes the parser as NaN, which results never
+    have outside strings.
+    """
+    return _DECODER.decode(line.replace('null\t', 'NaN'))

@@ -1,0 +1,184 @@
+"""Compiles an edit of a running query, and gathers the facts from which `plan_transition` decides how to switch.
+
+The facts are which state the user has given up with --drop-state, and how far the event time of each table has come.
+Nothing here changes the query, so the report (`edit_report.py`) and the switch (`edits.py`) decide in the same way.
+
+A *binding* is a query's plan with the schemas of its tables, and a *store* is a table of its state. A `ShownView`
+describes one view, output or table of the user's script, with the stores that belong to it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...graph.query import Query
+from ...graph.refusals import locating
+from ...sql.api import Edit, Handover, Obstacle, describe_views, plan_transition
+from ..chunk import END, NEVER
+from ..clock import Clock
+from ..split_times import newest_of_all
+from ..stamps import shown_time
+from ..wrong_clocks import highest_outlier
+from .consumers import output_names
+from .planning import compile_final, tables_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from ...sql.api import Plan, ShownView, Transition
+    from .binding import Binding
+    from .step import QueryOperator
+
+# `--drop-state future-rows` gives up the windows that rows from wrong clocks have opened.
+FUTURE_ROWS = 'future-rows'
+WAITING_FOR_TABLE = Obstacle(
+    'a file in lookup() would be read again with other columns, while rows may be waiting for a lookup table',
+    'keep the columns of that file, or wait for the first results if the job has just started',
+)
+
+
+class PendingEdit:
+    """`edited` is the binding that the job has stored, and to which the query has yet to switch."""
+
+    def __init__(self, query: QueryOperator, edited: Binding) -> None:
+        self._query = query
+        self._state = query.state
+        self._edited = edited
+
+    def revised_binding(self) -> Binding:
+        """The running binding with the edit's columns and revision. It keeps the types that the task has widened."""
+        running = self._state.binding
+        schemas = [own.extended_by(edited) for own, edited in zip(running.schemas, self._edited.schemas)]
+        return replace(
+            running,
+            schemas=schemas,
+            untyped=self._edited.untyped,
+            revision=self._edited.revision,
+            lateness=self._edited.lateness,
+            generation=running.generation + 1,
+            handover=None,
+        )
+
+    def compiled_binding(self) -> Binding:
+        """The revised binding with a plan for the edited query."""
+        revised = self.revised_binding()
+        # The sinks were prepared for the job's plan, so the compiler must choose the same rules.
+        like = self._edited.plan or revised.plan
+        with locating(self._query.node):
+            return replace(revised, plan=compile_final(self._query.node, revised.schemas, like))
+
+    @property
+    def dropped_names(self) -> list[str]:
+        """The names after --drop-state, in all edits that have not been applied."""
+        assert self._edited.origin is not None
+        applied = self._state.binding.revision
+        return [name for name, revision in self._edited.origin.dropped.items() if revision > applied]
+
+    def views(self, binding: Binding) -> list[ShownView]:
+        assert binding.plan is not None
+        node = self._query.node
+        tables = tables_of(node, binding.schemas)
+        return describe_views(node.text, tables, node.python_functions, binding.plan, output_names(self._query))
+
+    def decide(self, binding: Binding, views: Sequence[ShownView]) -> Transition:
+        """How each output would continue under `binding`. The `views` are needed only if state is dropped."""
+        running = self._state.binding
+        assert running.plan is not None and binding.plan is not None
+        dropped = self.dropped_names
+        dropped_views = [view for view in views if view.kind == 'view' and view.name in dropped]
+        dropped_stores = []
+        for view in dropped_views:
+            dropped_stores += stores_of(view)
+
+        names = output_names(self._query)
+        outputs = [view for view in views if view.kind == 'output']
+        sides = input_sides(self._query.node, binding.plan)
+        edit = Edit(
+            running=running.handover or Handover(running.plan),
+            plan=binding.plan,
+            outputs=names,
+            followed=[binding.schemas[side].followed for side in sides],
+            newest=[self._highest_time(table, side) for table, side in enumerate(sides)],
+            lateness=list(zip(_lateness(running), _lateness(binding))),
+            named=[number for number, name in enumerate(names) if name in dropped],
+            covered=[number for number, output in enumerate(outputs) if reads_any(output, dropped_views, views)],
+            named_stores=dropped_stores,
+        )
+        return plan_transition(edit)
+
+    def lost_future_rows(self, binding: Binding, transition: Transition) -> str | None:
+        """A phrase for the rows from wrong clocks that the switch would lose without the user's consent, or None.
+
+        A row that is dated 2099 opens a window without moving the watermark. Only the old plan has that window, and
+        it cannot keep running until the window closes.
+        """
+        assert binding.plan is not None
+        if FUTURE_ROWS in self.dropped_names:
+            return None
+        for table, side in enumerate(input_sides(self._query.node, binding.plan)):
+            if table not in transition.rewindowed or not binding.plan.inputs[table].is_timed:
+                continue
+            outlier = highest_outlier(self._state)
+            for clock in self._clocks_before(side):
+                outlier = max(outlier, highest_outlier(clock.state))
+            if outlier > (self._highest_time(table, side) or NEVER):
+                return f'the rows from wrong clocks that the job has read so far, up to {shown_time(outlier)}'
+        return None
+
+    def _highest_time(self, table: int, side: int) -> int | None:
+        """The highest event time that has reached a table or a clock before it, or None if none has."""
+        in_query = self._state.view.newest_time(table)
+        highest = NEVER if in_query is None else in_query
+        for clock in self._clocks_before(side):
+            highest = max(highest, newest_of_all(clock))
+        # NEVER may have been shifted by the allowed lateness, so a test for equality would miss it.
+        is_real_time = highest > -END // 2
+        return highest if is_real_time else None
+
+    def _clocks_before(self, side: int) -> list[Clock]:
+        """The operators that assign event time to an input. The search stops at a query, which has times of its own."""
+        last = self._query.upstream.get(side)
+        operators = [last] if last else []
+        clocks = []
+        for operator in operators:  # the list grows during the loop
+            if isinstance(operator, Clock):
+                clocks.append(operator)
+            elif not isinstance(operator.node, Query):
+                operators += [earlier for earlier in operator.upstream.values() if earlier not in operators]
+        return clocks
+
+
+def input_sides(query: Query, plan: Plan) -> list[int]:
+    """For each table in `plan.inputs`, its *side*: the number of the query's input that feeds it.
+
+    The numbers can differ, because `late(t)` is a table of its own on the side of `t`.
+    """
+    names = [table.name for table in query.tables]
+    return [names.index(spec.late_of or spec.name) for spec in plan.inputs]
+
+
+def _lateness(binding: Binding) -> list[int | None]:
+    """The allowed lateness of each table. The plan has it, unless a clock before the query keeps the watermark."""
+    assert binding.plan is not None
+    return [binding.lateness.get(spec.name) if spec.late is None else spec.late for spec in binding.plan.inputs]
+
+
+def stores_of(view: ShownView) -> list[str]:
+    """The names of the stores that hold a view's own state, without those of the tables that it reads."""
+    stores = []
+    for operator in view.operators:
+        if not operator.name.startswith(('table ', 'lookup ')):
+            stores += [store.name for store in operator.stores]
+    return stores
+
+
+def reads_any(reader: ShownView, wanted: Sequence[ShownView], views: Sequence[ShownView]) -> bool:
+    """Whether `reader` reads one of the `wanted` views, directly or through others."""
+    for view in views:
+        is_read = view.kind == 'view' and view.name in reader.reads and view is not reader
+        if is_read and (view in wanted or reads_any(view, wanted, views)):
+            return True
+    return False
+
+
