@@ -33,7 +33,6 @@ import { importedModules, namedEntries } from '../../operator/index.ts';
 import { scriptOf } from '../package/package-files.ts';
 import { ARCHIVE } from '../package/project-archive.ts';
 import { hasResults } from '../results/markers.ts';
-import { removeFile } from '../stored/job-disk.ts';
 import { goneInput } from './gone-input.ts';
 
 /** A larger file that a script names is taken for data, and is not hashed. */
@@ -42,6 +41,8 @@ const DATABASE_FILE = /\.(?:db|sqlite3?)$/;
 
 /** Stands in for a digest, and matches no file (V4). */
 const OUTDATED = 'outdated';
+/** A key that is no path. It marks a version that replaces all earlier ones, in one atomic append (V2). */
+const REPLACES_EARLIER = '';
 
 export type Version = Readonly<Record<string, string>>;
 
@@ -56,8 +57,7 @@ interface JobFiles {
 /** Records the scripts with which the new job `job` starts. This is idempotent. */
 export async function storeScripts(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
   const version = await versionOf(files);
-  if (Object.keys(version).length > 0)
-    await appendVersion(fs, scriptsFileName(job), { version, number: 1 });
+  if (Object.keys(version).length > 0) await writeVersion(fs, scriptsFileName(job), version, 1);
 }
 
 /**
@@ -69,14 +69,12 @@ export async function noteOnScripts(
   plan: JobPlan,
   files: JobFiles,
 ): Promise<string | null> {
-  const name = scriptsFileName(plan.id);
   const before = await readVersions(fs, plan.id);
   const version = await currentVersion(fs, plan.id, files);
   const changed = changedScripts(before, version);
   if (changed.length === 0) return null;
   if (await hasMadeNothing(fs, plan)) {
-    await removeFile(fs, name); // scripts without output are not recorded (V2)
-    await appendVersion(fs, scriptsFileName(plan.id), { version, number: 1 });
+    await appendVersion(fs, scriptsFileName(plan.id), { ...version, [REPLACES_EARLIER]: 'first' });
     return null;
   }
   await recordScripts(fs, plan.id, files);
@@ -108,16 +106,13 @@ export async function recordScripts(fs: FileSystem, job: string, files: JobFiles
   const before = await readVersions(fs, job);
   const version = await currentVersion(fs, job, files);
   if (before.length === 0 || canonicalJson(before.at(-1)) === canonicalJson(version)) return;
-  await appendVersion(fs, scriptsFileName(job), { version, number: before.length + 1 });
+  await appendVersion(fs, scriptsFileName(job), version);
 }
 
 /** Makes any scripts count as edited, so that the job is rebuilt when it resumes (V4). */
 export async function markOutdated(fs: FileSystem, { id, spec }: JobPlan): Promise<void> {
   const version = Object.fromEntries(spec.stages.map(({ run }) => [run, OUTDATED]));
-  await appendVersion(fs, scriptsFileName(id), {
-    version,
-    number: (await readVersions(fs, id)).length + 1,
-  });
+  await appendVersion(fs, scriptsFileName(id), version);
 }
 
 export async function isOutdated(fs: FileSystem, job: string): Promise<boolean> {
@@ -130,9 +125,14 @@ export async function lastScripts(fs: FileSystem, job: string): Promise<Version 
 
 async function readVersions(fs: FileSystem, job: string): Promise<Version[]> {
   const loaded = await readLoaded(fs, job);
-  const versions = await readVersionsIn(fs, scriptsFileName(job));
-  // A loaded module belongs to each version that does not name it (V5).
-  return versions.map((version) => ({ ...loaded, ...version }));
+  let versions: Version[] = [];
+  for (const line of await readVersionsIn(fs, scriptsFileName(job))) {
+    const { [REPLACES_EARLIER]: replacesEarlier, ...version } = line;
+    if (replacesEarlier !== undefined) versions = [];
+    // A loaded module belongs to each version that does not name it (V5).
+    versions.push({ ...loaded, ...version });
+  }
+  return versions;
 }
 
 /** Records modules that no `import` line shows. Each counts as it was first loaded (V5). */
@@ -265,11 +265,19 @@ export async function hasMadeNothing(fs: FileSystem, plan: JobPlan): Promise<boo
   return true;
 }
 
-export async function appendVersion(
+/** Adds a line to the file `name`, which is created if necessary. */
+export async function appendVersion(fs: FileSystem, name: string, version: Version): Promise<void> {
+  const earlier = await readVersionsIn(fs, name);
+  await writeVersion(fs, name, version, earlier.length + 1);
+}
+
+/** Does nothing if the file already has a line with this number. */
+async function writeVersion(
   fs: FileSystem,
   name: string,
-  { version, number }: { readonly version: Version; readonly number: number },
+  version: Version,
+  lineNumber: number,
 ): Promise<void> {
   const writer = await fs.openWriter(name, 'submit', 1, { create: true });
-  await writer.append({ seq: number, parts: [Buffer.from(`${JSON.stringify(version)}\n`)] });
+  await writer.append({ seq: lineNumber, parts: [Buffer.from(`${JSON.stringify(version)}\n`)] });
 }

@@ -46,12 +46,7 @@ export async function admitCode(
   judged: Version | undefined,
 ): Promise<void> {
   if (!isGuarded(spec)) return;
-  const name = admittedFileName(id);
-  const number = (await readVersionsIn(fs, name)).length + 1;
-  await appendVersion(fs, name, {
-    version: await currentVersion(fs, id, { spec, judged }),
-    number,
-  });
+  await appendVersion(fs, admittedFileName(id), await currentVersion(fs, id, { spec, judged }));
 }
 
 /** The digests of what a new local job with queries has loaded (2); undefined for other jobs. */

@@ -4,7 +4,11 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { FileSystem } from '../../../src/hydfs/index.ts';
 import { type JobPlan, outputFileName, planJob } from '../../../src/job/index.ts';
-import { noteOnScripts, storeScripts } from '../../../src/job-manager/runs/script-versions.ts';
+import {
+  editedScripts,
+  noteOnScripts,
+  storeScripts,
+} from '../../../src/job-manager/runs/script-versions.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 import { openFiles, simDisk } from '../../hydfs/helpers.ts';
 import { specOf } from '../../leader/helpers/specs.ts';
@@ -82,6 +86,26 @@ test('a script that was fixed before it had any output counts as the first versi
   t.is(await note(), null);
   write('newer');
   t.truthy(await note());
+});
+
+test('edits are still detected after a crash while the first version was being replaced', async (t) => {
+  const { fs, plan, write, note } = await begin(t);
+  write('old');
+  await storeScripts(fs, id, plan);
+  write('new');
+  const { openWriter } = fs;
+  fs.openWriter = () => Promise.reject(new Error('crash'));
+  await t.throwsAsync(note(), { message: 'crash' });
+  fs.openWriter = openWriter;
+
+  t.is(await note(), null);
+  await fs.create(outputFileName({ id, name: null }));
+  await fs.append(outputFileName({ id, name: null }), Buffer.from('1\n'));
+  t.is(await note(), null);
+  write('newer');
+  t.deepEqual(await editedScripts(fs, id, plan), ['filter.py']);
+  t.regex((await note()) ?? '', /^filter\.py has changed/);
+  t.deepEqual(await editedScripts(fs, id, plan), []);
 });
 
 test('a job that an older release started gets no warning about its scripts', async (t) => {
