@@ -57,9 +57,12 @@ export class TaskLog implements TaskLogSink {
 
   close(): void {
     this.#reportDropped();
-    if (this.#fd !== null) closeSync(this.#fd);
-    this.#fd = null;
     this.#broken = true;
+    try {
+      this.#closeFile();
+    } catch (error) {
+      this.#giveUp(error); // NFS reports a failed write only now
+    }
   }
 
   #reportDropped(): void {
@@ -73,12 +76,16 @@ export class TaskLog implements TaskLogSink {
     try {
       const fd = this.#open();
       this.#size += writeSync(fd, bytes);
-      if (this.#size >= (this.#options.bytesMax ?? LOG_BYTES_MAX)) this.#rotate(fd);
+      if (this.#size >= (this.#options.bytesMax ?? LOG_BYTES_MAX)) this.#rotate();
     } catch (error) {
-      this.#broken = true;
-      const { logger, path } = this.#options;
-      logger.warn('cannot write to the task log', { path, reason: reasonOf(error) });
+      this.#giveUp(error);
     }
+  }
+
+  #giveUp(error: unknown): void {
+    this.#broken = true;
+    const { logger, path } = this.#options;
+    logger.warn('cannot write to the task log', { path, reason: reasonOf(error) });
   }
 
   #open(): number {
@@ -89,9 +96,14 @@ export class TaskLog implements TaskLogSink {
     return this.#fd;
   }
 
-  #rotate(fd: number): void {
-    closeSync(fd);
-    this.#fd = null;
+  #closeFile(): void {
+    const fd = this.#fd;
+    this.#fd = null; // even a failed close frees the descriptor, which another file may then get
+    if (fd !== null) closeSync(fd);
+  }
+
+  #rotate(): void {
+    this.#closeFile();
     renameSync(this.#options.path, `${this.#options.path}.1`);
   }
 }
