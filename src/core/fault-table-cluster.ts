@@ -2,6 +2,11 @@
 import type { FaultRow } from './fault-row.ts';
 
 export const clusterFaults = {
+  NOT_A_CLUSTER: {
+    domain: 'user',
+    exit: 3,
+    says: 'this command needs a cluster, but the data directory {dir} is in use for local jobs; list those with `rainstorm jobs`, or name a cluster node with --cluster or --data',
+  },
   SOURCE_NOT_STORED: {
     domain: 'user',
     exit: 2,

@@ -59,6 +59,12 @@ test.serial(
     const table = (await ask('tasks', 'copy')).stdout;
     t.regex(table, /^VM +PID +TASK +STATE +EPOCH +IN +OUT +RATE +BUSY +OPERATOR +LOG FILE\n/);
 
+    for (const clusterCommand of ['members', 'voters', 'points', 'leave']) {
+      const refused = await ask(clusterCommand);
+      t.is(refused.code, 3);
+      t.regex(refused.stderr, /this command needs a cluster, .* `rainstorm jobs`/);
+    }
+
     const verdict = await ask('verify', 'copy');
     t.is(verdict.code, 0, verdict.stdout);
     t.regex(verdict.stdout, /PROVED: job copy \(\w{8}, running\): .*exactly once, so far/);

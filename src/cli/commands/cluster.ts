@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import type { ClusterService, MemberRow, StoreRow } from '../../api/index.ts';
 import { fault, isFault } from '../../core/index.ts';
-import { reachCluster, reachNode } from '../../node/index.ts';
+import { ownerOf, reachCluster, reachNode } from '../../node/index.ts';
 import { makeKeyFile } from '../../transport/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
@@ -21,6 +21,12 @@ async function askNode<T>(
     target.kind === 'cluster' ? await reachNode(target) : await reachCluster(target.dir);
   try {
     return await body(cluster);
+  } catch (error) {
+    // A local run serves no cluster requests at all, whereas a node of an older release lacks only some.
+    const mayBeLocal = target.kind === 'data' && isFault(error, 'REQUEST_UNKNOWN');
+    if (mayBeLocal && (await ownerOf(target.dir)) === null)
+      throw fault('NOT_A_CLUSTER', { dir: target.dir }, error);
+    throw error;
   } finally {
     close();
   }
