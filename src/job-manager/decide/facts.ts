@@ -15,7 +15,7 @@ import type { OpenedJob } from '../resolve/resolve-job.ts';
 import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { Rival } from '../runs/known-jobs.ts';
 import type { InputFacts } from '../runs/obstacles.ts';
-import type { Version } from '../runs/script-versions.ts';
+import type { Version } from '../runs/script-digests.ts';
 import type { RestoreFacts } from '../savepoints/restore.ts';
 import type { CheckedCode, PlannedCode } from '../update/code-update.ts';
 import type { FromNowEdit } from '../update/from-now.ts';

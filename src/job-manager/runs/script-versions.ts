@@ -1,58 +1,39 @@
 /**
- * Records the code that a job has run with, so that a later command can tell which files have been edited.
- * Here a *version* is a set of digests: of the scripts, the modules that they import and the files that they name.
+ * Keeps the history of the code that a job has run, so that a later command can name the files that
+ * the user has edited. A *version* maps each file of that code to its digest (`script-digests.ts`).
  *
- *   jobs/<id>/scripts = *( version LF )     ; JSON: the SHA-256 of each script by its `run:`, and of modules and files by their path
- *   jobs/<id>/loaded  = *( version LF )     ; further modules that processes have loaded
+ * Two files hold the history. Each line is a version, such as `{"job.py":"9f86...","util.py":"60e3..."}`.
+ *
+ *   jobs/<id>/scripts   the versions with which the job has started or resumed, oldest first
+ *   jobs/<id>/loaded    modules that no `import` line shows, as reported by the job's processes
  *
  * V1  A version is added when a job resumes with scripts that differ from the last version.
- * V2  While the job has no output, a new version replaces the old one: users often fix a script that did not start.
- * V3  Jobs of older releases have no such file, and get no warning.
- * V4  While an edited job awaits its rebuild, its last version matches no scripts, so it always counts as edited.
- * V5  A module that is imported dynamically is recorded in `loaded` when a process first loads it. That digest
- *     applies to every version that has none of its own for the module.
+ * V2  While the job has no output, a new version replaces the earlier ones. Users often fix a script
+ *     that did not start, and that needs no warning.
+ * V3  Jobs of older releases have no history, and get no warning.
+ * V4  While an edited job awaits its rebuild, its last version matches no scripts, so the job always
+ *     counts as edited.
+ * V5  The first digest of a module in `loaded` counts as part of every version that lacks that module.
  */
-import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
-import { normalize, relative, resolve } from 'node:path';
-import type { PackageManifest } from '../../api/index.ts';
+import { normalize } from 'node:path';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   canonicalJson,
   isUpsert,
   type JobPlan,
-  type JobSpec,
   jsonLines,
   scriptsFileName,
   sinkSpecs,
   walFileName,
-  writtenStage,
 } from '../../job/index.ts';
-import { importedModules, namedEntries } from '../../operator/index.ts';
-import { scriptOf } from '../package/package-files.ts';
-import { ARCHIVE } from '../package/project-archive.ts';
 import { hasResults } from '../results/markers.ts';
 import { goneInput } from './gone-input.ts';
-
-/** A larger file that a script names is taken for data, and is not hashed. */
-const LOOKED_UP_BYTES_MAX = 16 * 1024 * 1024;
-const DATABASE_FILE = /\.(?:db|sqlite3?)$/;
+import { digestsOf, type JobFiles, type Version, versionOf } from './script-digests.ts';
 
 /** Stands in for a digest, and matches no file (V4). */
 const OUTDATED = 'outdated';
 /** A key that is no path. It marks a version that replaces all earlier ones, in one atomic append (V2). */
 const REPLACES_EARLIER = '';
-
-export type Version = Readonly<Record<string, string>>;
-
-interface JobFiles {
-  readonly spec: JobSpec;
-  /** The uploaded files of a cluster job. A local job has none, and its files are hashed where they are. */
-  readonly manifest?: PackageManifest | undefined;
-  /** Digests taken earlier in this command. They take precedence, so a file saved since counts as another edit. */
-  readonly judged?: Version | undefined;
-}
 
 /** Records the scripts with which the new job `job` starts. This is idempotent. */
 export async function storeScripts(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
@@ -79,12 +60,15 @@ export async function noteOnScripts(
   }
   await recordScripts(fs, plan.id, files);
   const have = changed.length === 1 ? 'has' : 'have';
-  return `${changed.map(normalize).join(', ')} ${have} changed since this job started, so the results so far come from the old version${await restartAdvice(fs, plan)}`;
+  const names = changed.map(normalize).join(', ');
+  const advice = await restartAdvice(fs, plan);
+  return `${names} ${have} changed since this job started, so the results so far come from the old version${advice}`;
 }
 
-/** Recommends `--restart` only where it gives the same results again, once. */
+/** Recommends `--restart`, unless that would duplicate results or lose them. */
 async function restartAdvice(fs: FileSystem, plan: JobPlan): Promise<string> {
-  if (sinkSpecs(plan.spec).some((sink) => sink.connector && !isUpsert(sink))) return '';
+  const appendsExternally = sinkSpecs(plan.spec).some((sink) => sink.connector && !isUpsert(sink));
+  if (appendsExternally) return '';
   const gone = await goneInput(fs, plan);
   return gone === null
     ? '; use --restart to recompute them'
@@ -105,7 +89,8 @@ export async function editedScripts(
 export async function recordScripts(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
   const before = await readVersions(fs, job);
   const version = await currentVersion(fs, job, files);
-  if (before.length === 0 || canonicalJson(before.at(-1)) === canonicalJson(version)) return;
+  if (before.length === 0) return; // a job of an older release gets no history (V3)
+  if (canonicalJson(before.at(-1)) === canonicalJson(version)) return;
   await appendVersion(fs, scriptsFileName(job), version);
 }
 
@@ -115,6 +100,7 @@ export async function markOutdated(fs: FileSystem, { id, spec }: JobPlan): Promi
   await appendVersion(fs, scriptsFileName(id), version);
 }
 
+/** Whether `markOutdated` wrote the last version. */
 export async function isOutdated(fs: FileSystem, job: string): Promise<boolean> {
   return Object.values((await lastScripts(fs, job)) ?? {}).includes(OUTDATED);
 }
@@ -123,6 +109,7 @@ export async function lastScripts(fs: FileSystem, job: string): Promise<Version 
   return (await readVersions(fs, job)).at(-1);
 }
 
+/** The job's history, oldest first, without the versions that were replaced (V2). */
 async function readVersions(fs: FileSystem, job: string): Promise<Version[]> {
   const loaded = await readLoaded(fs, job);
   let versions: Version[] = [];
@@ -161,22 +148,8 @@ export async function currentVersion(
   return { ...loaded, ...(await versionOf(files)) };
 }
 
-/** The digests of the local files `names`. Files that cannot be read are left out. */
-export async function digestsOf(
-  { spec, judged }: JobFiles,
-  names: readonly string[],
-): Promise<Version> {
-  const version: Record<string, string> = {};
-  for (const name of names) {
-    const sha =
-      judged?.[name] ?? (await digestOfFile(resolve(spec.baseDir, name)).catch(() => null));
-    if (sha !== null) version[name] = sha;
-  }
-  return version;
-}
-
+/** The lines of the file `name`; none if it does not exist (V3). */
 export async function readVersionsIn(fs: FileSystem, name: string): Promise<Version[]> {
-  // jobs of older releases have no such file (V3)
   if ((await lengthOf(fs, name)) === null) return [];
   const versions: Version[] = [];
   for await (const version of jsonLines<Version>(fs.read(name))) versions.push(version);
@@ -185,78 +158,12 @@ export async function readVersionsIn(fs: FileSystem, name: string): Promise<Vers
 
 /** The files of `version` that had another digest in any of the versions `before`. */
 export function changedScripts(before: readonly Version[], version: Version): string[] {
-  return Object.keys(version).filter((run) =>
-    before.some((earlier) => earlier[run] !== undefined && earlier[run] !== version[run]),
+  return Object.keys(version).filter((file) =>
+    before.some((earlier) => earlier[file] !== undefined && earlier[file] !== version[file]),
   );
 }
 
-/** The present digests of the scripts, and of the files that they import or name. */
-export async function versionOf({ spec, manifest, judged }: JobFiles): Promise<Version> {
-  const version: Record<string, string> = {};
-  for (const [i, { run }] of spec.stages.entries()) {
-    const sha =
-      manifest === undefined
-        ? await digestOfLocalScript(spec, run)
-        : digestOfUploadedScript(manifest, writtenStage(spec.stages, i + 1));
-    if (sha !== null) version[run] = sha;
-  }
-  const now = { ...(await digestsOfDependencies({ spec, manifest })), ...version };
-  if (judged === undefined || manifest !== undefined) return now;
-  return Object.fromEntries(Object.entries(now).map(([path, sha]) => [path, judged[path] ?? sha]));
-}
-
-/** The SHA-256 of what the scripts import from beside them, and of files that they name, by their path. */
-async function digestsOfDependencies({ spec, manifest }: JobFiles): Promise<Version> {
-  const data = [...spec.sources, ...sinkSpecs(spec)].map(({ file }) => resolve(spec.baseDir, file));
-  if (manifest !== undefined) {
-    const scripts = new Set(Object.values(manifest.scripts));
-    const others = manifest.files.filter(
-      ({ path }) => !scripts.has(path) && !data.includes(resolve(spec.baseDir, path)),
-    );
-    return Object.fromEntries(
-      others.map(({ path, sha256 }) => [path === ARCHIVE ? 'the project' : path, sha256]),
-    );
-  }
-  if (spec.names !== 'local') return {};
-  const version: Record<string, string> = {};
-  for (const { run, args } of spec.stages) {
-    const script = await scriptOf(spec, run);
-    if (script === null) continue;
-    const named = await namedEntries({ script, args, home: spec.baseDir });
-    const paths = new Set([...(await importedModules(script)), ...named.map(({ path }) => path)]);
-    for (const path of paths) {
-      if (path === script || data.includes(path)) continue;
-      const sha = await digestOfLookedUp(path).catch(() => null); // it may be named without being opened
-      if (sha !== null) version[relative(spec.baseDir, path)] = sha;
-    }
-  }
-  return version;
-}
-
-/** The digest of a small file that a script names. Databases are skipped, since the script may write to them. */
-async function digestOfLookedUp(path: string): Promise<string | null> {
-  if (DATABASE_FILE.test(path)) return null;
-  const found = await stat(path);
-  return found.isFile() && found.size <= LOOKED_UP_BYTES_MAX ? digestOfFile(path) : null;
-}
-
-function digestOfUploadedScript({ files, scripts }: PackageManifest, stage: number): string | null {
-  const path = scripts[String(stage)];
-  return files.find((file) => file.path === path)?.sha256 ?? null;
-}
-
-async function digestOfLocalScript(spec: JobSpec, run: string): Promise<string | null> {
-  const script = spec.names === 'local' ? await scriptOf(spec, run) : null;
-  return script === null ? null : digestOfFile(script);
-}
-
-async function digestOfFile(path: string): Promise<string> {
-  const hash = createHash('sha256');
-  for await (const piece of createReadStream(path)) hash.update(piece);
-  return hash.digest('hex');
-}
-
-/** No stage has results or a state. */
+/** Whether the job has no results yet, and no stage after the source has logged anything. */
 export async function hasMadeNothing(fs: FileSystem, plan: JobPlan): Promise<boolean> {
   if (await hasResults(fs, plan)) return false;
   for (const task of plan.tasks) {

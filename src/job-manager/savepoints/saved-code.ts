@@ -4,7 +4,8 @@ import { normalize } from 'node:path';
 import { promisify } from 'node:util';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { canonicalJson, type JobPlan, type JobSpec } from '../../job/index.ts';
-import { digestsOf, lastScripts, readLoaded, recordLoaded } from '../runs/script-versions.ts';
+import { digestsOf } from '../runs/script-digests.ts';
+import { lastScripts, readLoaded, recordLoaded } from '../runs/script-versions.ts';
 import type { SavepointHeader } from './savepoint-file.ts';
 
 const DIGEST_BYTES = 16;

@@ -23,6 +23,7 @@ import { isQueryJob, type JobPlan, type JobSpec } from '../../job/index.ts';
 import type { CodeCheck, CodeFile } from '../../operator/index.ts';
 import { scriptOf } from '../package/package-files.ts';
 import { keepsRows } from '../runs/row-holders.ts';
+import { type Version, versionOf } from '../runs/script-digests.ts';
 import {
   appendVersion,
   changedScripts,
@@ -31,8 +32,6 @@ import {
   lastScripts,
   readVersionsIn,
   recordLoaded,
-  type Version,
-  versionOf,
 } from '../runs/script-versions.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 
