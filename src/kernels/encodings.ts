@@ -45,15 +45,15 @@ export function parquetPutAt(bytes: Buffer, at: number): { rows: number; jsonByt
  * How many more results than lines there are among the lines for a pass-through stage, each of which follows its own
  * declaration and a tab.
  */
-export function countPacked(answers: Uint8Array): number {
+export function countExtraGroupRows(answers: Uint8Array): number {
   const text = Buffer.from(answers.buffer, answers.byteOffset, answers.length);
   const declaration = Buffer.from(`${TYPES}parquet`, 'latin1');
-  let packed = 0;
+  let extraRows = 0;
   for (let at = text.indexOf(declaration); at >= 0; at = text.indexOf(declaration, at + 1)) {
     const startsLine = at === 0 || text[at - 1] === LF;
-    if (startsLine) packed += parquetPutAt(text, text.indexOf(TAB, at) + 1).rows - 1;
+    if (startsLine) extraRows += parquetPutAt(text, text.indexOf(TAB, at) + 1).rows - 1;
   }
-  return packed;
+  return extraRows;
 }
 
 /**

@@ -42,7 +42,13 @@ export { isFormula, TextCells } from './csv-cell.ts';
 export { csvCells } from './csv-field.ts';
 export { CsvRows } from './csv-rows.ts';
 export { type Deduplicated, dedup, type SequencedBlock } from './dedup.ts';
-export { countPacked, encodedAppends, encodingIn, loggedFile, parquetPutAt } from './encodings.ts';
+export {
+  countExtraGroupRows,
+  encodedAppends,
+  encodingIn,
+  loggedFile,
+  parquetPutAt,
+} from './encodings.ts';
 export { FieldCursor, FieldPath } from './fields.ts';
 export { type FormatSinkArgs, formatSink, type SinkLines } from './format-sink.ts';
 export { ByteSink, type Bytes, bytesOf, copyBytes } from './growable.ts';

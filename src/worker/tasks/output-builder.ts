@@ -1,0 +1,267 @@
+/**
+ * Turns an operator's answers into the bytes that its task commits and sends. There are three cases:
+ *
+ * - The task writes a sink: the answers are formatted as lines for the sink's log.
+ * - It feeds other stages: the answers are partitioned into a block for each consumer task.
+ * - It runs a part of a Python file that has already divided its answers into *sections*, each for one
+ *   output and task. A section holds either messages for another part, which are passed on undecoded,
+ *   or results, which are partitioned as above.
+ *
+ * Not every line of an answer is one record: the boundary of a transaction is none, and a Parquet row
+ * group is many. Named counts (`NamedCount`) carry these corrections to the figures that users see.
+ */
+import type { InputNames } from '../../connectors/index.ts';
+import { fault, truncate } from '../../core/index.ts';
+import { sinkFeeds, stageSpecOf, taskName } from '../../job/index.ts';
+import {
+  type AnswerFault,
+  countBoundaries,
+  countExtraGroupRows,
+  encodedAppends,
+  mergeBlocks,
+  type TupleRoutes,
+} from '../../kernels/index.ts';
+import { hasSections, type NamedCount } from '../../operator/index.ts';
+import { decodeBlock, isBinaryBlock, positionBlock, type TextForm } from '../../tuples/index.ts';
+import type { StagedOutput } from '../commits/staged-batch.ts';
+import type { OutputShape } from './output-shape.ts';
+import type { PartBlocks } from './part-blocks.ts';
+import { type PartOutputs, routesTo } from './part-outputs.ts';
+import { readSections, type Section } from './sections.ts';
+import type { TaskContext } from './task-context.ts';
+
+/** Characters of a result that an error message shows. */
+const RESULT_CHARS_MAX = 200;
+
+type SinkShape = Extract<OutputShape, { kind: 'lines' }>;
+
+/** The answers to `count` inputs. */
+interface Answered {
+  /** The block with the inputs, from whose ids those of the outputs are derived. */
+  readonly block: Uint8Array;
+  /** The index in the block of the first answered input. */
+  readonly from: number;
+  /** How many inputs the task had consumed before that one. */
+  readonly position: number;
+  /** The indexes of failed inputs that have no answer. */
+  readonly dead?: readonly number[];
+  readonly count: number;
+  readonly answers: Uint8Array;
+  readonly lineLengths?: Uint32Array | undefined;
+}
+
+export interface BuiltOutputs {
+  readonly outputs: StagedOutput[];
+  /** The number of records emitted. */
+  readonly out: number;
+  /** The number of inputs without output. */
+  readonly filtered: number;
+  /** For each key field, how many outputs lacked it. */
+  readonly missing: readonly number[];
+  readonly counted?: readonly NamedCount[];
+}
+
+interface OutputBuilderOptions {
+  /** How the operator's input and answers are encoded. */
+  readonly form: TextForm;
+  /** Names an input in an error message. */
+  readonly names: InputNames;
+  readonly partBlocks: PartBlocks;
+  /** Null unless the stage is a part of a Python file. */
+  readonly partOutputs: PartOutputs | null;
+}
+
+export class OutputBuilder {
+  readonly hasSections: boolean;
+  readonly #context: TaskContext;
+  readonly #options: OutputBuilderOptions;
+  /** The stage has no operator, and only forwards the results of other stages. */
+  readonly #isPassThrough: boolean;
+  readonly #sendsControls: boolean;
+  readonly #sendsRowGroups: boolean;
+
+  constructor(context: TaskContext, options: OutputBuilderOptions) {
+    const { plan, attempt } = context;
+    const { part, protocol } = stageSpecOf(plan, attempt.stage);
+    const feeds = Object.values(sinkFeeds(plan.spec, attempt.stage));
+    this.hasSections = part !== undefined && hasSections(part);
+    this.#context = context;
+    this.#options = options;
+    this.#isPassThrough = protocol === 'none';
+    this.#sendsControls = feeds.some(({ controls }) => controls);
+    this.#sendsRowGroups = feeds.some(({ encoding }) => encoding === 'parquet');
+  }
+
+  /** @throws OPERATOR_PROTOCOL, RESULT_WITHOUT_FIELDS */
+  build({ shape, ...answered }: Answered & { readonly shape: OutputShape }): Promise<BuiltOutputs> {
+    if (shape.kind === 'lines') return this.#formatForSink(answered, shape);
+    const { partOutputs } = this.#options;
+    if (this.hasSections && partOutputs !== null)
+      return this.#routeSections(answered, shape.routes, partOutputs);
+    return this.#partition(answered, shape.routes);
+  }
+
+  async #formatForSink(answered: Answered, shape: SinkShape): Promise<BuiltOutputs> {
+    const { answers, count: inputCount } = answered;
+    const mayBeEncoded = shape.controls && shape.log === 'controlled';
+    const encoded = mayBeEncoded ? encodedAppends(answers) : [];
+    if (encoded.length > 0) {
+      // The operator has already encoded the results for this sink.
+      const outputs = encoded.map((append) => ({ port: 0, ...append }));
+      const out = encoded.reduce((sum, { count }) => sum + count, 0);
+      return { outputs, out, filtered: Math.max(0, inputCount - out), missing: [] };
+    }
+
+    const { kernels } = this.#context.services;
+    const result = await kernels.run('sink', { ...this.#kernelInput(answered), ...shape });
+    if (result.kind === 'mismatch') throw await this.#invalidAnswer(answered.block, result);
+    const { bytes, compressed, lines: out, filtered, missing } = result;
+    const outputs = bytes.length === 0 ? [] : [{ port: 0, count: out, bytes, compressed }];
+    if (!this.#isPassThrough) return { outputs, out, filtered, missing };
+
+    // A pass-through stage filters nothing, so any input without a result is the boundary of a transaction.
+    const extraGroupRows = mayBeEncoded ? countExtraGroupRows(answers) : 0;
+    const boundaries = extraGroupRows === 0 ? filtered : inputCount + extraGroupRows - out;
+    const counted = nonZeroCounts({ marks: boundaries, boundaries, packed: extraGroupRows });
+    return { outputs, out, filtered: boundaries, missing, ...(counted.length > 0 && { counted }) };
+  }
+
+  /** Sends every output to one task of each consumer stage. */
+  async #partition(answered: Answered, routes: TupleRoutes): Promise<BuiltOutputs> {
+    const { block, position, answers, count: inputCount } = answered;
+    const { stage, index } = this.#context.attempt;
+    const { kernels } = this.#context.services;
+    // The records of a binary block have no ids, so the outputs derive theirs from the task's position.
+    const ids = isBinaryBlock(block)
+      ? { block: positionBlock({ stage, index, first: position }), skip: 0, dead: [], count: 1 }
+      : { block };
+    const result = await kernels.run('commit', {
+      ...this.#kernelInput(answered),
+      ...ids,
+      ...routes,
+    });
+    if (result.kind === 'mismatch') throw await this.#invalidAnswer(block, result);
+    const { blocks, forwarded: out, missing } = result;
+    const outputs = blocks.map(({ consumer, count, bytes }) => ({ port: consumer, count, bytes }));
+    // In the `records` form, outputs do not name their inputs, so only the totals can be compared.
+    const filtered =
+      this.#options.form === 'records' ? Math.max(0, inputCount - out) : result.filtered;
+    const controls = this.#boundariesIn(answers);
+    const extraGroupRows = this.#extraGroupRowsIn(answers);
+    const counted = sentCounts({ controls, extraGroupRows, filtered });
+    return { outputs, out, filtered, missing, ...(counted.length > 0 && { counted }) };
+  }
+
+  /** Sends each section to the consumers of its output. */
+  async #routeSections(
+    answered: Answered,
+    routes: TupleRoutes,
+    partOutputs: PartOutputs,
+  ): Promise<BuiltOutputs> {
+    const outputs: StagedOutput[] = [];
+    const missing = new Array<number>(partOutputs.fields).fill(0);
+    let out = 0;
+    let controls = 0;
+    let extraGroupRows = 0;
+    for (const section of this.#readSections(answered.answers, partOutputs)) {
+      const { messages, task, bytes } = section;
+      const { consumers } = partOutputs.at(section.output);
+      out += section.count;
+      if (messages !== null) {
+        controls += messages.list.filter(({ isControl }) => isControl).length;
+        for (const { firstPort } of consumers) {
+          for (const block of this.#options.partBlocks.of(messages, answered.position))
+            outputs.push({ port: firstPort + task, ...block, isOpaque: true });
+        }
+        continue;
+      }
+      controls += this.#boundariesIn(bytes);
+      extraGroupRows += this.#extraGroupRowsIn(bytes);
+      for (const consumer of consumers) {
+        const results = asAnswerToFirstInput(answered, bytes);
+        const built = await this.#partition(results, routesTo(routes, consumer));
+        // `built` numbers its ports and key fields within this one consumer stage.
+        for (const output of built.outputs)
+          outputs.push({ ...output, port: consumer.firstPort + output.port });
+        missing.splice(consumer.firstField, built.missing.length, ...built.missing);
+      }
+    }
+    const filtered = Math.max(0, answered.count - out);
+    const counted = sentCounts({ controls, extraGroupRows, filtered });
+    return { outputs, out, filtered, missing, counted };
+  }
+
+  #kernelInput({ from, dead, count, answers, lineLengths }: Answered) {
+    return {
+      form: this.#options.form,
+      skip: from,
+      ...(dead && { dead }),
+      count,
+      answers,
+      lineLengths,
+    };
+  }
+
+  #boundariesIn(answers: Uint8Array): number {
+    return this.#sendsControls ? countBoundaries(answers) : 0;
+  }
+
+  #extraGroupRowsIn(answers: Uint8Array): number {
+    return this.#sendsRowGroups ? countExtraGroupRows(answers) : 0;
+  }
+
+  #readSections(answers: Uint8Array, outputs: PartOutputs): readonly Section[] {
+    const sections = readSections(answers, outputs);
+    if (typeof sections !== 'string') return sections;
+    const expected = 'a section for one of its outputs';
+    throw fault('OPERATOR_PROTOCOL', {
+      operator: this.#taskName,
+      line: sections,
+      expected,
+      key: 'a batch',
+      trace: '',
+    });
+  }
+
+  async #invalidAnswer(block: Uint8Array, found: AnswerFault): Promise<Error> {
+    if (found.lacksFields === true) {
+      const result = truncate(found.line, RESULT_CHARS_MAX);
+      return fault('RESULT_WITHOUT_FIELDS', { stage: this.#taskName, result });
+    }
+    return fault('OPERATOR_PROTOCOL', {
+      operator: this.#taskName,
+      line: found.line,
+      expected: 'an answer',
+      key: await this.#options.names.idOf(decodeBlock(block), found.index),
+      trace: '',
+    });
+  }
+
+  get #taskName(): string {
+    return taskName(this.#context.plan, this.#context.attempt);
+  }
+}
+
+/** The results in a section do not name their inputs, so all derive their ids from the first one. */
+function asAnswerToFirstInput({ block, from, position }: Answered, answers: Uint8Array): Answered {
+  const firstInput = mergeBlocks({ blocks: [{ bytes: block, skip: from, until: from + 1 }] });
+  return { block: firstInput, from: 0, position, count: 1, answers };
+}
+
+interface Sent {
+  /** Outputs that are not records: watermarks, other control messages and the boundaries of transactions. */
+  readonly controls: number;
+  /** The rows of each Parquet row group beyond its first. */
+  readonly extraGroupRows: number;
+  readonly filtered: number;
+}
+
+function sentCounts({ controls, extraGroupRows, filtered }: Sent): NamedCount[] {
+  // `filtered` compares inputs with lines, so it includes inputs whose results were sent in a row group.
+  const unfiltered = Math.min(extraGroupRows, filtered);
+  return nonZeroCounts({ sentMarks: controls, sentPacked: extraGroupRows, unfiltered });
+}
+
+function nonZeroCounts(counts: Record<string, number>): NamedCount[] {
+  return Object.entries(counts).filter(([, count]) => count !== 0);
+}
