@@ -27,7 +27,9 @@ export function sumCounts(all: Iterable<Counts>): Counts {
 
 /** The records that were consumed, without control messages, markers and blank rows. */
 export function recordsIn(counts: Counts): number {
-  return (counts.in ?? 0) - (counts.marks ?? 0) + (counts.packed ?? 0);
+  // A Parquet row group counts once in `in` and `out`. Its other rows are stored under keys of their own.
+  const { in: consumed = 0, marks = 0, packed: extraGroupRows = 0 } = counts;
+  return consumed - marks + extraGroupRows;
 }
 
 /** The records without a result. The boundaries of transactions in a pass-through stage are no records. */
@@ -37,5 +39,6 @@ export function recordsFiltered(counts: Counts): number {
 
 /** The records that were emitted, without control messages. */
 export function recordsOut(counts: Counts): number {
-  return (counts.out ?? 0) - (counts.sentMarks ?? 0) + (counts.sentPacked ?? 0);
+  const { out: emitted = 0, sentMarks = 0, sentPacked: extraGroupRows = 0 } = counts;
+  return emitted - sentMarks + extraGroupRows;
 }
