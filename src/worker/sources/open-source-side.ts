@@ -1,9 +1,11 @@
 /**
- * Starts or recovers an attempt of a source task. It reads the task's log, opens the source at the
- * logged position, and creates a port (the sending end of a channel) for each consumer.
+ * Opens everything that an attempt of a source task needs, and returns it as a `SourceSide`:
  *
- * A source is replayable if reading it again gives the same records and markers. Its log then holds
- * only positions. For any other source, the log holds the records too.
+ * 1. Open the task's log, which locks out older attempts, and read how far they got.
+ * 2. Open the source at that position.
+ * 3. Choose what to log from now on. A source is *replayable* if reading it again gives the same
+ *    records, so that positions are enough. For any other source, the records are logged too.
+ * 4. Create a *port*, the sending end of a channel, for each consumer task.
  */
 import { openSource, type Source } from '../../connectors/index.ts';
 import { failpoint, spareBytes } from '../../core/index.ts';
@@ -41,78 +43,88 @@ import { readSourceLog, type SourceLogState } from './source-state.ts';
 import { tableReader } from './table-notices.ts';
 import { TransactionPace } from './transaction-pace.ts';
 
+/** The rate that stands for no limit. */
+const UNLIMITED = 0;
+
 export interface SourceSideEvents extends PortEvents {
   /** `release` runs when the attempt is over. */
   own(release: () => void | Promise<void>): void;
   /** A warning of the source has been stored. */
   warned(): void;
-  /** The source may have more. */
+  /** The source may have new records. */
   arrived(): void;
 }
 
-/** What earlier attempts have sent, according to the log. */
-interface SentBefore {
-  /** For each consumer, the last sequence number that was assigned. */
-  readonly placed: readonly number[];
-  /** The logged records that a consumer may lack. */
+/** The task's log, as earlier attempts have left it. */
+interface RecoveredLog {
+  readonly writer: FileWriter;
+  /** The offset in the log at which recovery starts reading. */
+  readonly from: number;
+  /** Null if nothing has been logged yet. */
+  readonly state: SourceLogState | null;
+  /** The logged records that a consumer may lack. They are sent again. */
   readonly outputs: readonly WalOutput[];
 }
 
-/**
- * Opens the log of a source task, which fences every older attempt, then opens the source at the
- * logged position.
- * @throws FENCED, SOURCE_MISSING, SOURCE_UNREADABLE, SOURCE_CHANGED
- */
+interface OpenedSource {
+  readonly source: Source;
+  /** How its records are partitioned among the consumers. */
+  readonly routes: SourceRoutes;
+  /** Tracks whether its server can be reached. */
+  readonly outages: SourceOutages;
+  /** Aborts when the attempt ends. */
+  readonly signal: AbortSignal;
+}
+
+/** Where this attempt starts, and whether a later one could read the same records again. */
+interface Start {
+  readonly state: SourceLogState;
+  readonly isReplayable: boolean;
+}
+
+/** @throws FENCED, SOURCE_MISSING, SOURCE_UNREADABLE, SOURCE_CHANGED */
 export async function openSourceSide(
   context: TaskContext,
   events: SourceSideEvents,
 ): Promise<SourceSide> {
   const { plan, attempt, services } = context;
-  const { fs, clock } = services;
-  const name = walFileName(attempt);
-  const writer = await fs.openWriter(name, 'task', attempt.epoch, { create: true });
-  failpoint('source.recovering');
-  const from = decodeLogMeta(writer.position.meta);
-  const { state: recovered, outputs } = await readSourceLog(fs, name, from);
-  const routes = new SourceRoutes(plan, attempt.index, recovered?.slots ?? []);
-  const over = new AbortController();
-  events.own(() => over.abort());
-  const { arrived, warned } = events;
-  const warn = (warning: JobWarning) => storeWarnings(fs, plan.id, [warning]).then(warned);
-  const outages = new SourceOutages(context, { warn, failed: arrived });
-  const start = { recovered, routes, arrived, warn, outages, signal: over.signal };
-  const source = await openSourceAt(context, start);
-  events.own(() => source.close());
-  const state = recovered ?? initialState(context, source);
+  const { spec } = plan;
   const { index } = attempt;
-  const hasSplits = plan.spec.sources[index].splits !== undefined;
-  const hasClock = clockReaders(plan.spec, attempt).length > 0;
-  // Notices about splits and the time depend on timing, so a second read cannot reproduce them.
-  const isReplayable = source.isReplayable && !hasSplits && !hasClock;
-  const log = await openLog(context, { isReplayable, writer, from, state });
-  if (recovered === null) await log.begin();
-  const { placed } = state.progress;
-  const ports = openPorts(context, { placed, outputs, isReplayable }, events);
-  const slots = new OutputSlots({ plan, stage: attempt.stage, ports, assigned: state.slots });
+  const recovered = await recoverLog(context);
+  const opened = await openSourceAt(context, recovered.state, events);
+  const { source, routes, outages } = opened;
+
+  // These two kinds of source also send notices that depend on timing, which no second read reproduces.
+  const hasEventTime = spec.sources[index].splits !== undefined;
+  const sendsClock = clockReaders(spec, attempt).length > 0;
+  const start: Start = {
+    state: recovered.state ?? initialState(context, source),
+    isReplayable: source.isReplayable && !hasEventTime && !sendsClock,
+  };
+  const log = await continueLog(context, recovered, start);
+  if (recovered.state === null) await log.begin();
+
+  const ports = openPorts(context, recovered, start, events);
+  const slots = new OutputSlots({ plan, stage: attempt.stage, ports, assigned: start.state.slots });
   events.own(() => {
     for (const port of ports) port.close();
   });
-  const table = tableReader(plan, index);
-  const pacer = new Pacer(clock, table === null ? rateLimitOf(context) : 0);
+
+  const lookupTable = tableReader(plan, index);
+  const pacer = new Pacer(services.clock, lookupTable === null ? rateLimitOf(context) : UNLIMITED);
   const queryPorts = ports.filter(
-    ({ toStage }) => queriesOf(plan.spec, stageSpecOf(plan, toStage)).length > 0,
+    ({ toStage }) => queriesOf(spec, stageSpecOf(plan, toStage)).length > 0,
   );
-  const { broken } = events;
-  const isFollowed = sourcesReadBy(plan.spec, index).some((each) => plan.spec.sources[each].follow);
-  const resting = isFollowed
-    ? await openRest(context, { source, ports, over: over.signal }, events)
-    : null;
+  const isFollowed = sourcesReadBy(spec, index).some((number) => spec.sources[number].follow);
+  const resting = isFollowed ? await startBatching(context, opened, ports, events) : null;
   return new SourceSide({
     index,
     source,
     marks: new SourceMarks({ plan, index, source, ports }),
-    clock: hasClock ? new SourceClock({ context, source, ports, outages, found: arrived }) : null,
-    table,
+    clock: sendsClock
+      ? new SourceClock({ context, source, ports, outages, found: events.arrived })
+      : null,
+    table: lookupTable,
     log,
     ports,
     slots,
@@ -120,66 +132,37 @@ export async function openSourceSide(
     pacer,
     transactions: new TransactionPace(queryPorts),
     resting,
-    lag: isFollowed ? new SourceLag(clock, source, ports) : null,
-    outputs,
-    broken,
+    lag: isFollowed ? new SourceLag(services.clock, source, ports) : null,
+    outputs: recovered.outputs,
+    broken: events.broken,
   });
 }
 
-/** The combined rate limit of the sources that the task reads; 0 if any of them is unlimited. */
-function rateLimitOf({ plan: { spec }, attempt }: TaskContext): number {
-  const rates = sourcesReadBy(spec, attempt.index).map((source) => sourceRates(spec)[source]);
-  return rates.includes(0) ? 0 : rates.reduce((sum, rate) => sum + rate, 0);
+async function recoverLog({ attempt, services: { fs } }: TaskContext): Promise<RecoveredLog> {
+  const name = walFileName(attempt);
+  const writer = await fs.openWriter(name, 'task', attempt.epoch, { create: true });
+  failpoint('source.recovering');
+  const from = decodeLogMeta(writer.position.meta);
+  const { state, outputs } = await readSourceLog(fs, name, from);
+  return { writer, from, state, outputs };
 }
 
-/** Sets up the batching of slow input for queries (`rest.ts`). Null if the source feeds no query. */
-async function openRest(
+/** Opens the source at the logged position, or at its start if `logged` is null. */
+async function openSourceAt(
   context: TaskContext,
-  { source, ports, over }: { source: Source; ports: readonly ChannelPort[]; over: AbortSignal },
+  logged: SourceLogState | null,
   events: SourceSideEvents,
-): Promise<Resting | null> {
-  const { plan, attempt, services } = context;
-  const { spec } = plan;
-  const queryStages = queryStagesOf(spec, attempt.index);
-  if (queryStages.length === 0) return null;
-  const onTheWay = queryStages.flatMap((stage) => [...upstreamOf(spec.stages, stage), stage]);
-  const hasIdleTicks = sourcesReadBy(spec, attempt.index).some(
-    (i) => spec.sources[i].splits?.ticks,
-  );
-  const gate = new RestGate({
-    clock: services.clock,
-    source,
-    ports: new Map([...ports.entries()].filter(([, { toStage }]) => onTheWay.includes(toStage))),
-    hasTicks: hasIdleTicks || clockReaders(spec, attempt).length > 0,
-    deliver: (output) => deliver(ports, output),
-    due: events.progressed,
-  });
-  events.own(() => gate.close());
-  const watch = new FreshnessWatch(context, gate.rest);
-  await watch.look();
-  watch.run(over, events.progressed).catch(events.broken);
-  return { gate, watch };
-}
-
-interface SourceStart {
-  /** Null if no earlier attempt has logged anything. */
-  readonly recovered: SourceLogState | null;
-  readonly routes: SourceRoutes;
-  readonly arrived: () => void;
-  readonly warn: (warning: JobWarning) => Promise<void>;
-  readonly outages: SourceOutages;
-  readonly signal: AbortSignal;
-}
-
-function openSourceAt(
-  context: TaskContext,
-  { recovered, routes, arrived, warn, outages, signal }: SourceStart,
-): Promise<Source> {
+): Promise<OpenedSource> {
   const { plan, attempt, services, log } = context;
   const { fs, kernels, clock } = services;
-  const from = recovered?.progress.position ?? null;
-  const until = recovered?.stopAt?.position ?? null;
-  return openSource({
+  const { arrived, warned } = events;
+  const routes = new SourceRoutes(plan, attempt.index, logged?.slots ?? []);
+  const attemptEnd = new AbortController();
+  const { signal } = attemptEnd;
+  events.own(() => attemptEnd.abort());
+  const warn = (warning: JobWarning) => storeWarnings(fs, plan.id, [warning]).then(warned);
+  const outages = new SourceOutages(context, { warn, failed: arrived });
+  const source = await openSource({
     plan,
     index: attempt.index,
     fs,
@@ -188,8 +171,8 @@ function openSourceAt(
     log,
     routes: routes.routes,
     routesOf: (other) => routes.of(other),
-    from,
-    until,
+    from: logged?.progress.position ?? null,
+    until: logged?.stopAt?.position ?? null,
     arrived,
     epoch: attempt.epoch,
     signal,
@@ -198,6 +181,8 @@ function openSourceAt(
     startScript: scriptStarter(context),
     warn,
   });
+  events.own(() => source.close());
+  return { source, routes, outages, signal };
 }
 
 function initialState({ plan, attempt }: TaskContext, { position }: Source): SourceLogState {
@@ -207,16 +192,10 @@ function initialState({ plan, attempt }: TaskContext, { position }: Source): Sou
   return { progress, stopAt: null, reach: 0, slots: [], isOver: false };
 }
 
-interface LogParts {
-  readonly isReplayable: boolean;
-  readonly writer: FileWriter;
-  readonly from: number;
-  readonly state: SourceLogState;
-}
-
-async function openLog(
+async function continueLog(
   { services: { fs, kernels } }: TaskContext,
-  { isReplayable, writer, from, state }: LogParts,
+  { writer, from }: RecoveredLog,
+  { state, isReplayable }: Start,
 ): Promise<SourceLog> {
   const { length } = await fs.stat(writer.name);
   return isReplayable
@@ -226,12 +205,13 @@ async function openLog(
 
 function openPorts(
   { plan, attempt }: TaskContext,
-  { placed, outputs, isReplayable }: SentBefore & Pick<Source, 'isReplayable'>,
+  { outputs }: RecoveredLog,
+  { state, isReplayable }: Start,
   events: PortEvents,
 ): ChannelPort[] {
   const recycle = (bytes: Uint8Array): void => spareBytes.give(bytes);
   return consumerTasks(plan, attempt.stage).map(({ stage: toStage, index: toIndex }, port) => {
-    const placedSeq = placed[port];
+    const placedSeq = state.progress.placed[port]; // the last sequence number assigned on this port
     const firstResent = outputs.find(({ consumer }) => consumer === port);
     // A block's buffer can be reused only if no log holds it, since logs may be read from memory.
     const canRecycle = isReplayable && rebuildingFrom(plan, toStage) !== 'log';
@@ -246,4 +226,49 @@ function openPorts(
       events,
     });
   });
+}
+
+/** The combined rate limit of the sources that the task reads, such as several tables of one database. */
+function rateLimitOf({ plan: { spec }, attempt }: TaskContext): number {
+  const rates = sourcesReadBy(spec, attempt.index).map((source) => sourceRates(spec)[source]);
+  return rates.includes(UNLIMITED) ? UNLIMITED : rates.reduce((sum, rate) => sum + rate, 0);
+}
+
+/**
+ * Delays a trickle of records, as far as the job's freshness allows, so that its queries get fewer and
+ * larger batches (`rest.ts`). Returns null if the source feeds no query.
+ */
+async function startBatching(
+  context: TaskContext,
+  { source, signal }: OpenedSource,
+  ports: readonly ChannelPort[],
+  events: SourceSideEvents,
+): Promise<Resting | null> {
+  const { plan, attempt, services } = context;
+  const { spec } = plan;
+  const queryStages = queryStagesOf(spec, attempt.index);
+  if (queryStages.length === 0) return null;
+  const stagesToQueries = queryStages.flatMap((stage) => [
+    ...upstreamOf(spec.stages, stage),
+    stage,
+  ]);
+  const delayedPorts = [...ports.entries()].filter(([, port]) =>
+    stagesToQueries.includes(port.toStage),
+  );
+  const hasIdleTicks = sourcesReadBy(spec, attempt.index).some(
+    (number) => spec.sources[number].splits?.ticks,
+  );
+  const gate = new RestGate({
+    clock: services.clock,
+    source,
+    ports: new Map(delayedPorts),
+    hasTicks: hasIdleTicks || clockReaders(spec, attempt).length > 0,
+    deliver: (output) => deliver(ports, output),
+    due: events.progressed,
+  });
+  events.own(() => gate.close());
+  const watch = new FreshnessWatch(context, gate.rest);
+  await watch.look();
+  watch.run(signal, events.progressed).catch(events.broken);
+  return { gate, watch };
 }

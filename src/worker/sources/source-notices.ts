@@ -1,26 +1,27 @@
 /**
- * Attaches split notices and clock ticks to the blocks of a source that is read for event time.
+ * Gives the consumers of a source what they need to compute event-time watermarks.
  *
- * A split is one file or partition of a source. The consumer's watermark depends on all open
- * splits, so a notice says which split a block is from, and which have opened, closed or been
- * drained (read to their present end). A tick carries the wall clock, by which the consumer finds
- * idle splits. A marker is a block with a notice and no data. In return, consumers send hints with
- * the event time of each split, so that the source can read the one that is furthest behind.
+ * A *split* is one file or partition of the source. A watermark must wait for the slowest split, so each
+ * block of records gets a *notice* that names its split. Notices also report splits that have opened, ended
+ * or been *drained* (read to their present end). A *marker* is a block with a notice and no records:
+ *
+ *   records  { split: 'a.log', opened: ['a.log', 'b.log'], now: 1000 }
+ *   marker   { drained: ['a.log'], now: 1000 }
+ *   marker   { now: 2000 }
+ *
+ * The last one is a *tick*: it carries the wall clock, by which the consumer finds idle splits. In return,
+ * consumers send *hints* with each split's event time, so that the source can read the one furthest behind.
  *
  * Invariants
  *   N1  A change of a split is logged in the same entry as the position that includes it.
- *   N2  `now` is the time at which the source was asked, and a split counts as drained only if the
- *       source still said so afterwards. Time spent in backpressure or recovery therefore never
- *       looks like silence. Nor does the wait for a server or for the next listing: such a source
- *       adds the time of its last answer, `checkedAt`.
- *   N3  Only Python parts that keep order get notices and markers. Other consumers see plain
- *       blocks.
- *   N4  The rows of a snapshot wait in the consumer to be sorted. What one marker releases commits
- *       in one log entry, so a snapshot is followed by a number of markers that grows with its
- *       size.
- *   N5  After a pause, such as that of a suspended process, a source knows only what it had heard
- *       before. It gets `PAUSE_MS` to hear the rest before the next tick, which would otherwise
- *       make that input late.
+ *   N2  A delay in the engine never makes a split look idle. So `now` is taken before the source is
+ *       polled, and a split is drained only if the source says so afterwards. A source whose knowledge
+ *       is older than the poll adds `checkedAt`, the time of its server's last answer or its last listing.
+ *   N3  Only Python stages that keep records in order get notices and markers.
+ *   N4  A consumer buffers the rows of a table's snapshot to sort them. All of them might not fit in one
+ *       log entry, so several markers follow the snapshot, and each releases a share of the rows.
+ *   N5  After a pause, as when the process was suspended, the source gets `PAUSE_MS` to fetch what it
+ *       has missed. An earlier tick would advance the watermark and make those records late.
  */
 import { type Source, type SourceRecords, Splits } from '../../connectors/index.ts';
 import { type JobPlan, sourceReaders, stageSpecOf } from '../../job/index.ts';
@@ -30,11 +31,11 @@ import type { ChannelPort } from '../channels/output-port.ts';
 
 const TICK_MS = 1000;
 /**
- * A waiting source is asked at every tick. Within this time, Kafka's source has an answer or says
- * that it has none.
+ * A longer gap between two polls counts as a pause (N5). It is also long enough for a Kafka source to
+ * hear from its broker, or to report that it cannot.
  */
 const PAUSE_MS = 3500;
-/** Far below the limit of a log entry, because steps may enlarge the rows. */
+/** What one marker releases (N4). It is far below the limit of a log entry, since steps may enlarge rows. */
 const RELEASE_BYTES = 16 * 1024 * 1024;
 
 export interface SourceNoticesOptions {
@@ -48,39 +49,41 @@ export interface SourceNoticesOptions {
 export class SourceNotices {
   readonly #source: Source;
   readonly #index: number;
-  /** For a source that has no `splits` of its own, and so is a single split. */
-  readonly #sole = new Splits();
-  readonly #soleSplit: string;
-  readonly #ticks: boolean;
+  /** A source that has no `splits` of its own is tracked here, as a single split. */
+  readonly #defaultSplits = new Splits();
+  readonly #defaultSplitName: string;
+  readonly #sendsTicks: boolean;
   readonly #ports: readonly ChannelPort[];
-  /** For each port that gets notices (N3), the sequence number of its last record. */
+  /** The consumers that get notices (N3), each with the sequence number of the last record sent to it. */
   readonly #lastSeqs = new Map<number, number>();
-  /** The wall clock when the source was last read. */
-  #askedAt = 0;
-  /** The value of `#askedAt` in the last notice. */
-  #stampedAt = Number.NEGATIVE_INFINITY;
-  /** When the source was first asked after the last pause (N5). */
+  /** The wall clock when the source was last polled. */
+  #polledAt = 0;
+  /** The value of `#polledAt` in the last notice. */
+  #lastNoticeAt = Number.NEGATIVE_INFINITY;
+  /** When the source was first polled after the last pause (N5). */
   #resumedAt = Number.NEGATIVE_INFINITY;
 
   constructor({ plan, index, source, ports }: SourceNoticesOptions) {
     this.#source = source;
     this.#index = index;
     this.#ports = ports;
-    this.#ticks = plan.spec.sources[index].splits?.ticks === true;
-    this.#soleSplit = plan.spec.sources[index].file;
+    this.#sendsTicks = plan.spec.sources[index].splits?.ticks === true;
+    this.#defaultSplitName = plan.spec.sources[index].file;
     const readers = sourceReaders(plan.spec.stages, index);
     for (const [consumer, port] of ports.entries()) {
       const mode = stageSpecOf(plan, port.toStage).part?.mode ?? 'stateless';
-      if (mode === 'stateless' || !readers.includes(port.toStage)) continue;
+      const getsNotices = mode !== 'stateless' && readers.includes(port.toStage);
+      if (!getsNotices) continue;
       this.#lastSeqs.set(consumer, 0);
-      port.hinted = (newest) => {
-        for (const [split, time] of newest) this.#splits.hint(split, time);
+      port.hinted = (eventTimes) => {
+        for (const [split, time] of eventTimes) this.#splits.hint(split, time);
       };
     }
   }
 
   /** The source has records, but needs the consumers' hints to choose among them. */
   get isBlocked(): boolean {
+    // Once every record is acknowledged, there are no more hints to wait for.
     const isAllAcked = [...this.#lastSeqs].every(
       ([consumer, seq]) => this.#ports[consumer].ackedSeq >= seq,
     );
@@ -88,72 +91,82 @@ export class SourceNotices {
     return this.#splits.isBlocked;
   }
 
-  /** When to ask a waiting source again for the next tick; null without ticks. */
+  /** How soon to poll a waiting source again for the next tick; null without ticks. */
   get tickInMs(): number | null {
-    if (!this.#ticks) return null;
-    const left = this.#stampedAt + TICK_MS - this.#askedAt;
+    if (!this.#sendsTicks) return null;
+    const left = this.#lastNoticeAt + TICK_MS - this.#polledAt;
     return left > 0 ? Math.min(left, TICK_MS) : TICK_MS;
   }
 
-  /** Call before each `take` (N2). */
+  /** Records the wall clock. Call it before each poll of the source (N2). */
   asking(wall: number): void {
-    const hasPaused = this.#ticks && this.#askedAt > 0 && wall - this.#askedAt > PAUSE_MS;
-    this.#askedAt = Math.floor(wall);
-    if (hasPaused) this.#resumedAt = this.#askedAt;
+    const sinceLastPollMs = this.#polledAt > 0 ? wall - this.#polledAt : 0;
+    const hasPaused = this.#sendsTicks && sinceLastPollMs > PAUSE_MS;
+    this.#polledAt = Math.floor(wall);
+    if (hasPaused) this.#resumedAt = this.#polledAt;
   }
 
-  /** The blocks of `step` with their notices, and the markers that follow them. They must be sent next. */
+  /**
+   * The blocks of `step` with their notices, followed by markers. The caller must send them next.
+   * @param line the number of records that the source has read before
+   */
   withRecords(step: SourceRecords, line: number): RoutedBlock[] {
-    const { blocks, split = this.#soleSplit, isUnordered } = step;
-    const order = isUnordered ? { unordered: true } : {};
-    if (this.#source.splits === undefined) this.#sole.open(split);
+    const { split = this.#defaultSplitName, isUnordered, snapshotBytes = 0 } = step;
+    if (this.#source.splits === undefined) this.#defaultSplits.open(split);
     // New splits are announced in a consumer's first block, and other changes after its last.
     const { opened, ...closing } = this.#splits.takeChanges(split);
-    const stamp = this.#stamp();
-    const seqs = new Map<number, number>();
-    const noticed = blocks.map((block) => {
+    const opening = opened ? { opened } : {};
+    const origin = isUnordered ? { split, unordered: true } : { split };
+    const times = this.#stamp();
+
+    const blocks: RoutedBlock[] = [];
+    const recordsByConsumer = new Map<number, number>();
+    for (const block of step.blocks) {
       const { consumer, count, bytes } = block;
-      if (!this.#lastSeqs.has(consumer)) return block;
-      const before = seqs.get(consumer);
-      seqs.set(consumer, (before ?? this.#ports[consumer].placedSeq) + count);
-      const notice = {
-        split,
-        ...order,
-        ...(before === undefined && opened && { opened }),
-        ...stamp,
-      };
-      return { ...block, bytes: withNotice(bytes, notice) };
-    });
-    for (const [consumer, seq] of seqs) this.#lastSeqs.set(consumer, seq);
+      if (!this.#lastSeqs.has(consumer)) {
+        blocks.push(block);
+        continue;
+      }
+      const isFirstBlock = !recordsByConsumer.has(consumer);
+      const notice = { ...origin, ...(isFirstBlock && opening), ...times };
+      blocks.push({ ...block, bytes: withNotice(bytes, notice) });
+      recordsByConsumer.set(consumer, (recordsByConsumer.get(consumer) ?? 0) + count);
+    }
+    for (const [consumer, count] of recordsByConsumer)
+      this.#lastSeqs.set(consumer, this.#ports[consumer].placedSeq + count);
     this.#splits.sent();
-    const markers = [...this.#lastSeqs.keys()].flatMap((consumer) => {
+
+    for (const consumer of this.#lastSeqs.keys()) {
       // A consumer that got no block, as when only a header was read, learns of new splits here.
-      const notice = { ...(!seqs.has(consumer) && opened && { opened }), ...closing };
-      return isEmpty(notice) ? [] : [this.#marker(consumer, { ...notice, ...stamp }, line)];
-    });
-    return [...noticed, ...markers, ...this.#releases(split, step.snapshotBytes ?? 0, line)];
+      const changes = recordsByConsumer.has(consumer) ? closing : { ...opening, ...closing };
+      if (!isEmpty(changes)) blocks.push(this.#marker(consumer, { ...changes, ...times }, line));
+    }
+    return [...blocks, ...this.#releaseMarkers(split, snapshotBytes, line)];
   }
 
-  /** The markers that follow a snapshot, each of which releases a share of its rows (N4). */
-  #releases(split: string, snapshotBytes: number, line: number): RoutedBlock[] {
+  /** The markers that follow a snapshot (N4). Their `releases` count down to 1. */
+  #releaseMarkers(split: string, snapshotBytes: number, line: number): RoutedBlock[] {
     const count = Math.ceil(snapshotBytes / RELEASE_BYTES);
-    const notices = Array.from({ length: count }, (_, i) => ({ split, releases: count - i }));
-    return [...this.#lastSeqs.keys()].flatMap((consumer) =>
-      notices.map((notice) => this.#marker(consumer, { ...notice, ...this.#stamp() }, line)),
-    );
+    const markers: RoutedBlock[] = [];
+    for (const consumer of this.#lastSeqs.keys()) {
+      for (let releases = count; releases > 0; releases--)
+        markers.push(this.#marker(consumer, { split, releases, ...this.#stamp() }, line));
+    }
+    return markers;
   }
 
-  /** The markers to send after the source answered `waiting`: for changes of splits, or as a tick. */
+  /** The markers to send after a poll without records, if splits have changed or a tick is due. */
   whileWaiting(line: number): RoutedBlock[] {
     // After a pause, the source gets time to catch up before a tick makes its input late (N5).
-    const isResuming = Math.abs(this.#askedAt - this.#resumedAt) < PAUSE_MS;
+    // Differences are absolute here, because the wall clock may be set back.
+    const isResuming = Math.abs(this.#polledAt - this.#resumedAt) < PAUSE_MS;
     if (isResuming || this.#source.isReachable === false) return [];
     if (this.#source.splits === undefined) {
-      this.#sole.open(this.#soleSplit);
-      this.#sole.drain(this.#soleSplit);
+      this.#defaultSplits.open(this.#defaultSplitName);
+      this.#defaultSplits.drain(this.#defaultSplitName);
     }
     const changes = this.#splits.takeChanges();
-    const isDue = this.#ticks && Math.abs(this.#askedAt - this.#stampedAt) >= TICK_MS;
+    const isDue = this.#sendsTicks && Math.abs(this.#polledAt - this.#lastNoticeAt) >= TICK_MS;
     const needsTick = isDue && this.#splits.mayBeIdle;
     if (isEmpty(changes) && !needsTick) return [];
     const notice = { ...changes, ...this.#stamp() };
@@ -162,14 +175,14 @@ export class SourceNotices {
 
   /** Not cached, because a connector may replace its `splits` when it reconnects. */
   get #splits(): Splits {
-    return this.#source.splits ?? this.#sole;
+    return this.#source.splits ?? this.#defaultSplits;
   }
 
-  /** The times for a notice (N2). Any notice counts as a tick. */
+  /** Returns the times to put in a notice (N2). That notice counts as a tick, so the next one is postponed. */
   #stamp(): Pick<SplitNotice, 'now' | 'checkedAt'> {
-    this.#stampedAt = this.#askedAt;
-    if (!this.#ticks) return {};
-    const now = this.#askedAt;
+    this.#lastNoticeAt = this.#polledAt;
+    if (!this.#sendsTicks) return {};
+    const now = this.#polledAt;
     const checkedAt = Math.floor(this.#source.checkedAt ?? now);
     return checkedAt < now ? { now, checkedAt } : { now };
   }
