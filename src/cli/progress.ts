@@ -1,15 +1,16 @@
 /**
- * The progress of a job, for display.
+ * Turns the leader's view of a job into the figures of the progress display.
  *
- * Progress is what has taken effect in every stage, not what has been read: a whole file may be waiting for a
- * slow operator. Each stage has processed the share `in / sent to it` of what passed the stages before, so
- * the product of these shares is the part of the source that has passed all stages (in a graph, along its slowest
- * path). This is exact for tuples,
- * and for bytes as far as lines have equal lengths. Only a finished job is at 100 %, because outputs may
- * follow the last input.
+ * Progress is the share of the input that has passed every stage. The share that has been read would
+ * mislead, because a whole file may be waiting for a slow operator. If the first stage has processed
+ * 80% of what was read, and the second stage 50% of what the first has sent, then 40% has passed.
+ * In a graph, the slowest path counts.
  *
- * That share falls whenever a query or window emits many results at once. Input without a known end needs no
+ * That share falls whenever a query or window emits many results at once. Endless input needs no
  * percentage, so its progress is simply what the first stages have processed.
+ *
+ * A stage's number is its index in `view.stages`, where 0 is the source. A Python file may run as
+ * several stages, its *parts*, which the display shows as one row.
  */
 import {
   describeWatermark,
@@ -28,97 +29,106 @@ import {
 } from '../leader/index.ts';
 import type { ProgressSnapshot, StageProgress } from './format/index.ts';
 
-/** Bytes of all sources; null if one has no end. */
+/** Only a finished job shows 100%, because outputs may follow the last input. */
+const UNFINISHED_SHARE_MAX = 0.999;
+
+type Stages = readonly StageView[];
+/** The numbers of the stages that share a row of the display. */
+type Row = readonly number[];
+
 export interface SourceSizes {
+  /** The bytes of all sources; null if any of them is endless. */
   readonly total: number | null;
 }
 
-/** The progress of `view` for display. */
 export function progressOf(view: JobView, sizes: SourceSizes, elapsedMs: number): ProgressSnapshot {
-  const [source, ...stages] = view.stages;
-  const begun = view.state !== 'submitted' && view.state !== 'starting';
-  const resting = isResting(view.state);
-  const limit = resting ? null : limitOf(view.stages);
-  const shown = stages.map((stage, i) => ({
-    ...progressOfStage(stage, queuedFor(view.stages, i + 1)),
-    ...(limit?.stage === i + 1 ? progressOfLimit(stage, limit) : {}),
-  }));
-  const parts = [1];
-  for (const [i, { lag }] of shown.entries()) {
-    const taken = stages[i].counts.in ?? 0;
-    const arrived = Math.min(...inputStages(view.stages, parts.length).map((from) => parts[from]));
-    parts.push(lag === 0 ? arrived : arrived * (taken / (taken + lag)));
-  }
-  const written = writtenStages(view);
-  const passed = Math.min(...parts.map((part, i) => part * deliveredShare(view.stages[i])));
-  const { bytes: read = 0, in: records = 0 } = source?.counts ?? {};
-  const first = shown.filter((_, i) => inputStages(view.stages, i + 1).includes(0));
-  const processed = Math.max(0, records - Math.max(0, ...first.map(({ lag }) => lag)));
-  const isEndless = sizes.total === null;
-  const share = isEndless && records > 0 ? processed / records : passed;
-  const finished = view.state === 'finished';
+  const { stages, state } = view;
+  const resting = isResting(state);
+  const bottleneck = resting ? null : limitOf(stages);
+  const rows = rowsOf(stages);
+  const inputRates = entryStages(stages, rows[0] ?? []).map((stage) => stages[stage].rate);
+  const copying = resting ? undefined : stages[0]?.counts.copying;
   return {
     elapsedMs,
-    begun,
+    begun: state !== 'submitted' && state !== 'starting',
     resting,
-    source: {
-      bytes: doneBytes(read * share, sizes.total, finished),
-      totalBytes: sizes.total === null ? null : Math.max(1, sizes.total),
-      tuples: isEndless ? processed : Math.floor(records * passed),
-      rate: resting
-        ? 0
-        : sum(entries(view, written[0] ?? []).map((stage) => view.stages[stage].rate)),
-    },
-    stages: written.map((group) => joined(view, group, shown)),
-    phase: wasReplaced(view) ? 'replaced by a new version' : view.state,
-    ...(!resting && source?.counts.copying !== undefined && { copying: source.counts.copying }),
+    source: { ...sourceProgress(view, sizes), rate: resting ? 0 : sum(inputRates) },
+    stages: rows.map((row) => rowProgress(stages, row, bottleneck)),
+    phase: wasReplaced(view) ? 'replaced by a new version' : state,
+    ...(copying !== undefined && { copying }),
     ...(view.watermark && { watermark: describeWatermark(view.watermark) }),
     ...(view.late !== undefined && { late: view.late }),
   };
 }
 
-/** Of a stage that writes an external sink, how much of its output has been delivered; otherwise 1. */
+/** How much of the input is done. The bytes are an estimate that assumes records of equal size. */
+function sourceProgress(
+  { stages, state }: JobView,
+  { total }: SourceSizes,
+): Omit<ProgressSnapshot['source'], 'rate'> {
+  const { bytes: bytesRead = 0, in: recordsRead = 0 } = stages[0]?.counts ?? {};
+  const passed = passedShare(stages);
+  if (total === null) {
+    const queues = consumersOf(stages, 0).map((stage) => queuedFor(stages, stage));
+    const longestQueue = Math.max(0, ...queues);
+    const processed = Math.max(0, recordsRead - longestQueue);
+    const share = recordsRead > 0 ? processed / recordsRead : passed;
+    return { bytes: bytesRead * share, totalBytes: null, tuples: processed };
+  }
+  const totalBytes = Math.max(1, total);
+  const bytesSoFar = Math.min(bytesRead * passed, totalBytes * UNFINISHED_SHARE_MAX);
+  const bytes = state === 'finished' ? totalBytes : bytesSoFar;
+  return { bytes, totalBytes, tuples: Math.floor(recordsRead * passed) };
+}
+
+/** The share of the records read so far that has passed every stage and reached the sinks. */
+function passedShare(stages: Stages): number {
+  const shareByStage = [1];
+  for (let stage = 1; stage < stages.length; stage++) {
+    const arrived = Math.min(...inputStages(stages, stage).map((input) => shareByStage[input]));
+    const consumed = stages[stage].counts.in ?? 0;
+    const queued = queuedFor(stages, stage);
+    const processed = queued === 0 ? 1 : consumed / (consumed + queued);
+    shareByStage.push(arrived * processed);
+  }
+  return Math.min(...shareByStage.map((share, stage) => share * deliveredShare(stages[stage])));
+}
+
+/** The share of a stage's output that its external sink has accepted or rejected; 1 without such a sink. */
 function deliveredShare(stage: StageView | undefined): number {
   const { out = 0, delivered = out, rejected = 0 } = stage?.counts ?? {};
   return out === 0 ? 1 : Math.min(1, (delivered + rejected) / out);
 }
 
-/** The numbers of the stages that make up each written stage: one, or the parts of a Python file. */
-function writtenStages({ stages }: JobView): number[][] {
-  const groups = new Map<string, number[]>();
-  for (const { stage, name, part } of stages.slice(1)) {
-    groups.set(part?.of ?? name, [...(groups.get(part?.of ?? name) ?? []), stage]);
-  }
-  return [...groups.values()];
+function rowsOf(stages: Stages): Row[] {
+  const rows = Map.groupBy(stages.slice(1), ({ name, part }) => part?.of ?? name);
+  return [...rows.values()].map((members) => members.map(({ stage }) => stage));
 }
 
-/** The stages of `group` that read from outside of it. */
-function entries({ stages }: JobView, group: readonly number[]): number[] {
-  return group.filter((stage) => inputStages(stages, stage).some((from) => !group.includes(from)));
+/** The stages of `row` that read from the source or from another row. */
+function entryStages(stages: Stages, row: Row): number[] {
+  return row.filter((stage) => inputStages(stages, stage).some((input) => !row.includes(input)));
 }
 
-/** The parts of a Python file as one stage. What passes between them is neither its input nor its output. */
-function joined(
-  view: JobView,
-  group: readonly number[],
-  shown: readonly StageProgress[],
-): StageProgress {
-  const parts = group.map((stage) => shown[stage - 1]);
+function consumersOf(stages: Stages, producer: number): number[] {
+  return [...stages.keys()].filter((stage) => inputStages(stages, stage).includes(producer));
+}
+
+/** Combines the parts of a row. What passes between them counts as neither input nor output. */
+function rowProgress(stages: Stages, row: Row, bottleneck: Limit | null): StageProgress {
+  const parts = row.map((stage) => ({
+    ...stageProgress(stages[stage], queuedFor(stages, stage)),
+    ...(bottleneck?.stage === stage && bottleneckProgress(stages[stage], bottleneck)),
+  }));
   if (parts.length === 1) return parts[0];
-  const { stages } = view;
-  const outputs = group.flatMap((from) => {
-    const consumers = [...stages.keys()].filter((to) => inputStages(stages, to).includes(from));
-    if (consumers.length === 0) return recordsOut(stages[from].counts);
-    const outside = consumers.filter((to) => !group.includes(to));
-    return [...outside.map((to) => sentTo(stages[from], to)), stages[from].counts.sentPacked ?? 0];
-  });
-  const name = stages[group[0]].part?.of;
-  const main = parts.find((part) => part.name === name) ?? parts[0];
+  const rowName = stages[row[0]].part?.of;
+  const mainPart = parts.find(({ name }) => name === rowName) ?? parts[0];
+  const slowPart = parts.find(({ limit }) => limit !== undefined);
   return {
-    ...(parts.find(({ limit }) => limit !== undefined) ?? main),
-    name: main.name,
-    in: sum(entries(view, group).map((stage) => shown[stage - 1].in)),
-    out: sum(outputs),
+    ...(slowPart ?? mainPart), // for the load and the number of tasks
+    name: mainPart.name,
+    in: sum(entryStages(stages, row).map((stage) => recordsIn(stages[stage].counts))),
+    out: sum(row.map((stage) => recordsLeavingRow(stages, row, stage))),
     filtered: 0,
     lag: sum(parts.map(({ lag }) => lag)),
     dead: sum(parts.map(({ dead }) => dead)),
@@ -126,21 +136,22 @@ function joined(
   };
 }
 
-function sum(counts: readonly number[]): number {
-  return counts.reduce((total, count) => total + count, 0);
+/** The records that `stage` has written to its sink, or sent to other rows. */
+function recordsLeavingRow(stages: Stages, row: Row, stage: number): number {
+  const producer = stages[stage];
+  const consumers = consumersOf(stages, stage);
+  if (consumers.length === 0) return recordsOut(producer.counts);
+  const outside = consumers.filter((consumer) => !row.includes(consumer));
+  // `sentTo` counts a whole Parquet row group as one record.
+  const extraGroupRows = producer.counts.sentPacked ?? 0;
+  return sum(outside.map((consumer) => sentTo(producer, consumer))) + extraGroupRows;
 }
 
-/** Less than `total` until the job has finished. */
-function doneBytes(bytes: number, total: number | null, finished: boolean): number {
-  if (total === null) return bytes;
-  const whole = Math.max(1, total);
-  return finished ? whole : Math.min(bytes, whole * 0.999);
-}
-
-function progressOfStage(stage: StageView, lag: number): StageProgress {
+function stageProgress(stage: StageView, lag: number): StageProgress {
   const { name, kind, counts, busy = 0, sharing } = stage;
   const { dead = 0, restarts = 0 } = counts;
-  const filtered = kind === 'aggregate' ? 0 : recordsFiltered(counts); // what it has counted is not lost
+  // An aggregate absorbs records without output, but has not filtered them out.
+  const filtered = kind === 'aggregate' ? 0 : recordsFiltered(counts);
   const tasks = sharing === undefined ? {} : { tasks: sharing };
   return {
     name,
@@ -155,10 +166,15 @@ function progressOfStage(stage: StageView, lag: number): StageProgress {
   };
 }
 
-function progressOfLimit(
+/** Marks the stage that limits the job. If a single task is saturated, that task's load is shown. */
+function bottleneckProgress(
   { busy = 0, busiest = busy }: StageView,
   { isOneTask, needed }: Limit,
 ): Pick<StageProgress, 'busy' | 'limit' | 'needed'> {
   if (isOneTask) return { busy: busiest, limit: 'task' };
   return { busy, limit: 'stage', ...(needed === null ? {} : { needed }) };
+}
+
+function sum(counts: readonly number[]): number {
+  return counts.reduce((total, count) => total + count, 0);
 }
