@@ -1,8 +1,19 @@
 /**
- * What the sink output of a Python part may send besides records: the control lines of `kernels/control-lines.ts`.
+ * Works out what a Python stage may send to its sinks. The Python process gets the answer, a `SinkFeed`
+ * for each of its outputs, in its `open` frame.
  *
- * Outputs and the writing stages that they feed form groups, because an output can feed several pass-through stages,
- * and one of those can merge several outputs. A group uses control lines only if all of its members understand them.
+ * Besides results, an output may send *control lines*: deletions, column types and the boundaries of
+ * transactions (`kernels/control-lines.ts`).
+ *
+ * Each sink has one *writing stage*. That is either the Python stage itself, or a *pass-through stage*
+ * without an operator, which is added where an output feeds several sinks or a sink merges several outputs:
+ *
+ *   Python stage A --+--> pass-through --> sink X
+ *                    +--> pass-through --> sink Y
+ *   stage B --------------^
+ *
+ * Stages that are connected in this way must agree on whether they use control lines. If B is not a Python
+ * stream, then Y cannot take them, so A cannot send them, and X gets none either.
  */
 
 import { type FieldRef, NO_FIELD } from './endpoint-specs.ts';
@@ -16,83 +27,115 @@ export type ResultEncoding = 'copy' | 'parquet';
 
 /** The first `pythonApi` whose nodes can read encoded results. */
 export const ENCODINGS_API = 6;
+const JSON_OR_LIST_OF_JSON = /^(?:list<)?json>?$/;
 
-/** As the `open` frame has it. */
+/** What one output may send, and what its sinks need. */
 export interface SinkFeed {
-  /** It may send control lines, and must escape a result that starts with their mark. */
+  /** The output may send control lines, and must escape a result that starts like one. */
   readonly controls: boolean;
-  /** A sink has a use for the types of its fields. */
+  /** At least one sink uses the types of the fields. */
   readonly typed: boolean;
   /** Every sink can store an infinite number. */
   readonly infinite?: true;
   /** Every sink stores JSON columns that no step can have changed, so their numbers must keep their digits. */
   readonly copiesJson?: true;
-  /** Its only sink also takes results in this form. */
+  /** There is a single sink, and it also accepts results in this form. */
   readonly encoding?: ResultEncoding;
   /** With an encoding: the columns by which that sink divides the results among folders. */
   readonly partitionBy?: readonly string[];
-  /** The kinds of its sinks, such as `kafka` or `file`. */
+  /** The kinds of the sinks, such as `kafka` or `file`. */
   readonly connectors: readonly string[];
-  /** Its lines cross a pass-through stage, which may cut and interleave them anywhere. */
+  /** The lines cross a pass-through stage, which may cut and interleave them anywhere. */
   readonly forwarded: boolean;
-  /** Its sink has no key, and deletes one copy of a whole row. */
+  /** The sinks have no key, so a deletion removes one copy of a whole row. */
   readonly isBag?: true;
-  /** The fields that identify the record to delete, or the reason why it cannot delete. */
+  /** The fields that identify the record to delete, or the reason why the output cannot delete. */
   readonly key: readonly FieldRef[] | string;
 }
 
-/** The `open` frame's `sinks` for the part that `stage` runs, by the name of the output. */
+/** An output by which results leave a Python file. */
+interface Output {
+  readonly stage: number;
+  readonly name: string;
+  /** The sinks that it feeds; null if a stage with an operator reads it. */
+  readonly sinks: readonly JobSink[] | null;
+}
+
+/** An output that another operator reads can send only plain results. */
+const FEED_TO_OPERATOR: SinkFeed = {
+  controls: false,
+  typed: false,
+  connectors: [],
+  forwarded: true,
+  key: 'another stage reads these results, but only a sink can delete; delete in the last stage',
+};
+
+/** The feed of each output of `stage`, by the name of the output. */
 export function sinkFeeds(spec: JobSpec, stage: number): Record<string, SinkFeed> {
-  const feeds = outputsOf(spec)
-    .filter((output) => output.stage === stage)
-    .map(({ name, sinks }): [string, SinkFeed] => {
-      const controls = sinks !== null && takesControlLines(sinks[0]);
-      const forwarded = sinks?.[0].stage !== stage;
-      const typed = controls && (sinks?.some(usesTypes) ?? false);
-      const infinite = typed && sinks?.every(hasColumns) ? { infinite: true as const } : {};
-      const copies = typed && sinks?.every(copiesJson) ? { copiesJson: true as const } : {};
-      const key = keyOf(spec, sinks, controls);
-      const connectors = [...new Set(sinks?.map(({ sink }) => sink.connector?.kind ?? 'file'))];
-      const bag = sinks?.every(({ sink }) => sink.isBag) ? { isBag: true as const } : {};
-      const mayEncode = typed && (spec.pythonApi ?? 0) >= ENCODINGS_API && sinks?.length === 1;
-      const encoding = mayEncode ? encodingOf(sinks[0]) : undefined;
-      const partitionBy = sinks?.[0].sink.partitionBy;
-      const encoded = encoding && { encoding, ...(partitionBy && { partitionBy }) };
-      return [
-        name,
-        { controls, typed, ...infinite, ...copies, ...bag, ...encoded, connectors, forwarded, key },
-      ];
-    });
-  return Object.fromEntries(feeds);
+  const outputs = outputsOf(spec).filter((output) => output.stage === stage);
+  return Object.fromEntries(outputs.map((output) => [output.name, feedOf(spec, output)]));
 }
 
-/** The `compile` frame's `sinks` for the written stage `of`: by the name of an output, the sinks that it feeds. */
-export function sinksByOutput(spec: JobSpec, of: string): Record<string, object[]> {
-  const own = outputsOf(spec).filter(({ stage }) => spec.stages[stage - 1].part?.of === of);
-  const described = own.map(({ name, sinks }) => [
-    name,
-    (sinks ?? []).map(({ sink: { file, format, columns, keep, keyBy, ofQuery } }) => {
-      return { path: file, format, columns, keep, keyBy, ofQuery };
-    }),
-  ]);
-  return Object.fromEntries(described);
+function feedOf(spec: JobSpec, { stage, sinks }: Output): SinkFeed {
+  if (sinks === null) return FEED_TO_OPERATOR;
+  const [first] = sinks;
+  const controls = takesControlLines(first); // all sinks of an output agree
+  const typed = controls && sinks.some(usesTypes);
+  const mayEncode = typed && sinks.length === 1 && (spec.pythonApi ?? 0) >= ENCODINGS_API;
+  const encoding = mayEncode ? encodingOf(first) : undefined;
+  const { partitionBy } = first.sink;
+  const infinite = typed && sinks.every(hasColumns);
+  const keepsJson = typed && sinks.every(copiesJson);
+  const isBag = sinks.every(({ sink }) => sink.isBag);
+  const connectors = new Set(sinks.map(({ sink }) => sink.connector?.kind ?? 'file'));
+  return {
+    controls,
+    typed,
+    ...(infinite && { infinite }),
+    ...(keepsJson && { copiesJson: true }),
+    ...(isBag && { isBag }),
+    ...(encoding && { encoding }),
+    ...(encoding && partitionBy && { partitionBy }),
+    connectors: [...connectors],
+    forwarded: first.stage !== stage,
+    key: deletionKey(spec, sinks, controls),
+  };
 }
 
-/** Whether the answers that the writing stage of a sink formats may have control lines. */
+/**
+ * The settings of the sinks that each output of a Python file feeds, for the `compile` frame.
+ * @param stageName the name of the file's stage before it was cut into parts
+ */
+export function sinksByOutput(spec: JobSpec, stageName: string): Record<string, object[]> {
+  const outputs = outputsOf(spec).filter(
+    ({ stage }) => spec.stages[stage - 1].part?.of === stageName,
+  );
+  return Object.fromEntries(outputs.map(({ name, sinks }) => [name, sinks?.map(settingsOf) ?? []]));
+}
+
+function settingsOf({ sink }: JobSink): object {
+  const { file, format, columns, keep, keyBy, ofQuery } = sink;
+  return { path: file, format, columns, keep, keyBy, ofQuery };
+}
+
+/**
+ * Whether the writing stage of a sink gets control lines. It does if one of the connected sinks needs
+ * them, and only Python outputs feed those sinks.
+ */
 export function takesControlLines({ spec, stage }: Pick<JobSink, 'spec' | 'stage'>): boolean {
-  if (spec.dataFormat === undefined) return false;
+  if (spec.dataFormat === undefined) return false; // the job predates control lines
   const outputs = outputsOf(spec);
-  const group = new Set([stage]);
+  const connectedWriters = new Set([stage]);
   let isNeeded = false;
-  for (const writer of group) {
-    const isPassThrough = spec.stages[writer - 1].protocol === 'none';
-    for (const maker of isPassThrough ? inputsOf(spec.stages, writer) : [writer]) {
-      const output = outputs.find(
-        (each) => each.stage === maker && each.sinks?.some((sink) => sink.stage === writer),
-      );
-      if (!output?.sinks) return false;
-      for (const sink of output.sinks) group.add(sink.stage);
-      isNeeded ||= output.sinks.some((sink) => logFormat(sink) !== 'plain');
+  // The loop also visits the stages that it adds.
+  for (const writer of connectedWriters) {
+    const producers = isPassThrough(spec, writer) ? inputsOf(spec.stages, writer) : [writer];
+    const feeding = outputs.filter(({ sinks }) => sinks?.some((sink) => sink.stage === writer));
+    for (const producer of producers) {
+      const sinks = feeding.find((output) => output.stage === producer)?.sinks;
+      if (!sinks) return false;
+      for (const sink of sinks) connectedWriters.add(sink.stage);
+      isNeeded ||= sinks.some((sink) => logFormat(sink) !== 'plain');
     }
   }
   return isNeeded;
@@ -103,7 +146,7 @@ export function notesOnLostTypes(spec: JobSpec): string[] {
   if (spec.dataFormat === undefined) return [];
   const fed = new Set(outputsOf(spec).flatMap(({ sinks }) => sinks ?? []));
   return [...fed]
-    .filter((output) => hasColumns(output) && !takesControlLines(output))
+    .filter((target) => hasColumns(target) && !takesControlLines(target))
     .map(
       ({ sink }) =>
         `warning: ${sink.file} gets dates, decimals and bytes from Python as plain JSON, because a stage that is no Python stream shares its results; give the stream a sink of its own`,
@@ -114,7 +157,7 @@ function encodingOf({ sink }: JobSink): ResultEncoding | undefined {
   // An upsert sink replaces single rows, so it cannot keep a row group whole.
   if (sink.format === 'parquet') return isUpsert(sink) ? undefined : 'parquet';
   const keepsColumns = sink.columns.length === 0 && sink.types === undefined;
-  // The log of any other upsert sink has keys, which are taken from the JSON.
+  // Unless it applies changes or is fed by a query, an upsert sink logs keys, which are read from the JSON.
   const needsKeys = isUpsert(sink) && !sink.apply && !sink.ofQuery;
   return sink.connector?.kind === 'postgres' && keepsColumns && !needsKeys ? 'copy' : undefined;
 }
@@ -123,48 +166,56 @@ function hasColumns({ sink }: JobSink): boolean {
   return sink.format === 'parquet' || namesTable(sink.file);
 }
 
-function copiesJson(output: JobSink): boolean {
-  const { keepsRecords = false, sourceTypes = {} } = output.sink;
-  const hasJson = Object.values(sourceTypes).some((type) => /^(?:list<)?json>?$/.test(type));
-  return hasColumns(output) && keepsRecords && hasJson;
+function copiesJson(target: JobSink): boolean {
+  const { keepsRecords = false, sourceTypes = {} } = target.sink;
+  const hasJson = Object.values(sourceTypes).some((type) => JSON_OR_LIST_OF_JSON.test(type));
+  return hasColumns(target) && keepsRecords && hasJson;
 }
 
-function hasNativeTypes(output: JobSink): boolean {
-  const { connector } = output.sink;
+function hasNativeTypes(target: JobSink): boolean {
+  const { connector } = target.sink;
   const isTypedFunction = connector?.kind === 'python' && connector.options.typed === true;
-  return hasColumns(output) || connector?.kind === 'kafka' || isTypedFunction;
+  return hasColumns(target) || connector?.kind === 'kafka' || isTypedFunction;
 }
 
-function usesTypes(output: JobSink): boolean {
-  return hasNativeTypes(output) || matchesKeysByValue(output);
+function usesTypes(target: JobSink): boolean {
+  return hasNativeTypes(target) || matchesKeysByValue(target);
 }
 
-interface Output {
-  readonly stage: number;
-  readonly name: string;
-  /** Null if a stage with an operator reads it. */
-  readonly sinks: readonly JobSink[] | null;
+function isPassThrough(spec: JobSpec, stage: number): boolean {
+  return spec.stages[stage - 1].protocol === 'none';
 }
 
+/** The outputs of all Python stages of the job, except those that lead to another part of the same file. */
 function outputsOf(spec: JobSpec): Output[] {
-  const all = sinksOf({ id: '', spec });
-  const passedOn = all.filter(({ stage }) => spec.stages[stage - 1].protocol === 'none');
-  return spec.stages.flatMap(({ part }, index) =>
-    (part?.outputs ?? []).flatMap(({ kind, name, stages: readers }) => {
-      if (kind !== 'sink') return [];
-      const stage = index + 1;
-      const own = all.filter((sink) => sink.stage === stage);
-      const fed = passedOn.filter((sink) => readers.includes(spec.stages[sink.stage - 1].name));
-      const isComplete = fed.length > 0 && fed.length === readers.length;
-      return [{ stage, name, sinks: own.length > 0 ? own : isComplete ? fed : null }];
-    }),
-  );
+  const allSinks = sinksOf({ id: '', spec });
+  const outputs: Output[] = [];
+  for (const [index, { part }] of spec.stages.entries()) {
+    const stage = index + 1;
+    const ownSinks = allSinks.filter((sink) => sink.stage === stage);
+    for (const { kind, name, stages: readers } of part?.outputs ?? []) {
+      if (kind !== 'sink') continue;
+      const sinks = ownSinks.length > 0 ? ownSinks : sinksWrittenBy(spec, readers, allSinks);
+      outputs.push({ stage, name, sinks });
+    }
+  }
+  return outputs;
 }
 
-function keyOf(spec: JobSpec, sinks: Output['sinks'], controls: boolean): SinkFeed['key'] {
-  if (sinks === null) {
-    return 'another stage reads these results, but only a sink can delete; delete in the last stage';
-  }
+/** The sinks of the stages named `readers`; null unless each is a pass-through stage with a sink. */
+function sinksWrittenBy(
+  spec: JobSpec,
+  readers: readonly string[],
+  allSinks: readonly JobSink[],
+): JobSink[] | null {
+  const sinks = allSinks.filter(
+    ({ stage }) => isPassThrough(spec, stage) && readers.includes(spec.stages[stage - 1].name),
+  );
+  return sinks.length > 0 && sinks.length === readers.length ? sinks : null;
+}
+
+/** The key by which an output deletes records, or the error message for a script that tries to. */
+function deletionKey(spec: JobSpec, sinks: readonly JobSink[], controls: boolean): SinkFeed['key'] {
   const appending = sinks.find(({ sink }) => !isUpsert(sink));
   if (appending !== undefined) {
     const name = appending.sink.file === '-' ? 'standard output' : appending.sink.file;
