@@ -69,6 +69,7 @@ export const groups = {
     'changes-reference': 'every rule for reruns, dry runs and edits',
     'release-changes': 'programs that releases read differently; corrected results',
     'cluster-reference': 'hosts files, SSH, size limits, HyDFS and mixed versions',
+    'spark-reference': 'parallelism, input, output and limits on Apache Spark',
     'kafka-failures': 'what a job does when a broker, topic or transaction fails',
     api: 'the Python package, with every parameter',
     commands: 'commands, options, environment variables and exit codes',

@@ -1,4 +1,5 @@
 /** Servers for the pages whose sessions export the URL of one. All but the schema registry are real. */
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,6 +15,8 @@ const DATABASE = '$ export DB=postgres://app@localhost/shop\n';
 const BROKER = '$ export KAFKA=kafka://localhost:9092\n';
 const REGISTRY = '$ export REGISTRY=http://localhost:8081\n';
 const OBJECT_STORE = '$ export AWS_ENDPOINT_URL_S3=http://localhost:9000\n';
+const LOCAL_SPARK = /^\$ .* --spark 'local/m;
+const SPARK_SCRIPT = join(import.meta.dirname, '..', 'servers', 'spark.sh');
 /** The developer's own settings must not send an example to AWS, or change its credentials. */
 const NO_AWS_SETTINGS = {
   AWS_CONFIG_FILE: '/dev/null',
@@ -23,7 +26,8 @@ const NO_AWS_SETTINGS = {
   AWS_SESSION_TOKEN: '',
 };
 /** The page asks its reader to create the topics with Kafka's own tool. */
-const CREATED_TOPIC = /^kafka-topics\.sh .* --create --topic (\S+)/gm;
+export const CREATED_TOPIC =
+  /^kafka-topics\.sh --bootstrap-server localhost:9092 --create --topic (\S+)(?: --config (\S+)=(\S+))?$/gm;
 /** The statements with which an administrator prepares the job's user, up to the end of their code block. */
 const GRANTS = /^ALTER ROLE app [^`]+/m;
 
@@ -32,7 +36,13 @@ export function missingServer(markdown: string): string | null {
   const noDatabase = markdown.includes(DATABASE) ? postgresMissing : null;
   const noBroker = markdown.includes(BROKER) ? whyNoKafka : null;
   const noObjectStore = markdown.includes(OBJECT_STORE) ? s3Missing : null;
-  return noDatabase ?? noBroker ?? noObjectStore;
+  const noSpark = LOCAL_SPARK.test(markdown) ? whyNoSpark() : null;
+  return noDatabase ?? noBroker ?? noObjectStore ?? noSpark;
+}
+
+function whyNoSpark(): string | null {
+  const isInstalled = spawnSync(SPARK_SCRIPT, ['check']).status === 0;
+  return isInstalled ? null : 'PySpark is not installed; run test/servers/spark.sh install';
 }
 
 /** The page with the addresses of new servers, which end with the test, and the variables that its commands need. */
@@ -47,8 +57,7 @@ export async function withServers(
     variables.PGPASSWORD = PASSWORD;
   }
   if (text.includes(BROKER)) {
-    const topics = [...text.matchAll(CREATED_TOPIC)].map(([, topic]) => topic);
-    text = text.replace(BROKER, `$ export KAFKA=${await startBroker(t, topics)}\n`);
+    text = text.replace(BROKER, `$ export KAFKA=${await startBroker(t, text)}\n`);
   }
   if (text.includes(REGISTRY)) {
     text = text.replace(REGISTRY, `$ export REGISTRY=${await startRegistry(t)}\n`);
@@ -60,7 +69,15 @@ export async function withServers(
     );
     Object.assign(variables, NO_AWS_SETTINGS);
   }
+  if (LOCAL_SPARK.test(text)) Object.assign(variables, sparkVariables());
   return { text, variables };
+}
+
+/** Selects the Python that has PySpark, and keeps Spark on the loopback address. */
+function sparkVariables(): Record<string, string> {
+  const printPath = ['run', '-c', "import os; print(os.environ['PATH'])"];
+  const PATH = execFileSync(SPARK_SCRIPT, printPath, { encoding: 'utf8' }).trim();
+  return { PATH, SPARK_LOCAL_IP: '127.0.0.1', SPARK_LOCAL_HOSTNAME: '127.0.0.1' };
 }
 
 async function startObjectStore(t: ExecutionContext): Promise<string> {
@@ -83,7 +100,7 @@ async function startDatabase(t: ExecutionContext): Promise<string> {
   return server.directUrl('', 'app').replace(/\/$/, '');
 }
 
-async function startBroker(t: ExecutionContext, topics: readonly string[]): Promise<string> {
+async function startBroker(t: ExecutionContext, markdown: string): Promise<string> {
   const [port] = await freePorts(1);
   const broker = new Broker(mkdtempSync(join(tmpdir(), 'rainstorm-kafka-')), port);
   t.teardown(async () => {
@@ -93,7 +110,9 @@ async function startBroker(t: ExecutionContext, topics: readonly string[]): Prom
   await broker.start();
   const client = new Client(broker.address);
   try {
-    for (const topic of topics) await client.create(topic, 1);
+    for (const [, topic, setting, value] of markdown.matchAll(CREATED_TOPIC)) {
+      await client.create(topic, 1, setting === undefined ? {} : { [setting]: value });
+    }
   } finally {
     await client.close();
   }
