@@ -57,7 +57,7 @@ function outOfFiles(error: unknown): Fault {
 
 async function dispatch(line: CommandLine, io: Io, version: string): Promise<ExitCode> {
   if (line.positional) return run(line, io);
-  const [first, second] = line.words;
+  const [first] = line.words;
   if (line.flags.version || first === 'version') {
     await write(io.stdout, `${line.flags.json ? releaseJson(version) : version}\n`);
     return 0;
@@ -68,6 +68,12 @@ async function dispatch(line: CommandLine, io: Io, version: string): Promise<Exi
     await write(io.stdout, `${text}\n`);
     return 0;
   }
+  return commandOf(line).run(line, io);
+}
+
+/** @throws USAGE unless `line` names a command, with arguments and options that it takes */
+export function commandOf(line: CommandLine): Command {
+  const [first, second] = line.words;
   const twoWords = commands[`${first} ${second ?? ''}`];
   const command = twoWords ?? commands[first];
   if (command === undefined) {
@@ -78,7 +84,7 @@ async function dispatch(line: CommandLine, io: Io, version: string): Promise<Exi
     throw fault('USAGE', { problem });
   }
   checkUse(command, line, twoWords === undefined ? 1 : 2);
-  return command.run(line, io);
+  return command;
 }
 
 /** What follows the first word, as it can be typed again. */

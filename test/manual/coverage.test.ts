@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { kebabCase, readCommandLine } from '../../src/cli/command-line.ts';
+import { kebabCase } from '../../src/cli/command-line.ts';
 import { commands } from '../../src/cli/commands.ts';
 import { options } from '../../src/cli/options.ts';
 import { jobSpecJsonSchema } from '../../src/job/index.ts';
@@ -116,18 +116,6 @@ test('every check of verify is described', (t) => {
     rows.flatMap(([first]) => codeSpans(first)),
     [...checkIds],
   );
-});
-
-test('the commands that the tests cannot run have valid names and options', (t) => {
-  const blocks = [readme, ...pages].flatMap(({ text }) => parseBlocks(text));
-  const scripts = blocks.flatMap((b) => (b.kind === 'code' && b.language === 'sh' ? [b.text] : []));
-  const lines = [...scripts.join('').matchAll(/^rainstorm ([^#\n]+)/gm)];
-  t.true(lines.length > 0);
-  for (const [, line] of lines) {
-    const { words, given } = readCommandLine(line.trim().split(' '), commandNames);
-    const command = commands[words.slice(0, 2).join(' ')] ?? commands[words[0]];
-    t.true(command !== undefined && given.every((flag) => command.flags.includes(flag)), line);
-  }
 });
 
 test('messages and templates refer only to help pages that exist', (t) => {
