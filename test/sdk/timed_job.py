@@ -25,7 +25,7 @@ def seconds_of(text):
 class TimedJob:
     """A script with one followed source. All times are seconds after `START`, and `wall` is the engine's clock."""
 
-    def __init__(self, script, has_splits=True, state=()):
+    def __init__(self, script, has_splits=True, state=(), **opened):
         self.wall = 0
         self.results, self.late, self.warnings, self.failed, self.state = [], Counter(), [], [], list(state)
         self._process = process = LocalProcess(script)
@@ -38,7 +38,7 @@ class TimedJob:
         source = {'source': name, 'name': 'in', 'records': {'format': 'lines'}, 'bounded': False, 'splits': has_splits}
         wanted = {'name': part['name'], 'plan': plan, 'outputs': part['outputs']}
         opening = {'part': wanted, 'inputs': [source], 'followed': [name], 'dataFormat': 4, 'state': True}
-        process.ask({'kind': 'open', **opening})
+        process.ask({'kind': 'open', **opening, **opened})
         for piece in state:
             process.ask({'kind': 'restore'}, piece)
         process.worker.finish_restore()

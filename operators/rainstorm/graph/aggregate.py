@@ -170,7 +170,16 @@ class Aggregate(Node):
         clock.was = self.was and f'the time of {self.was}'
         clock.waits_if_short = late is None and self.on_late is None
         clock.sorts_if_short = bool(self.gap or self.period) and clock.sorts
+        clock.window_end = self.first_window_end
         return clock
+
+    def first_window_end(self, time: int) -> int:
+        """The watermark that closes the first of the windows of a record with this event time."""
+        if self.calendar is not None:
+            return self.calendar.period(time)[1]
+        if self.gap:
+            return time + self.gap
+        return time + self.every - (time - self.origin - self.last) % self.every
 
     def _check_time(self, stream: Node, **options: object) -> None:
         if self.has_windows and not stream.is_timed:

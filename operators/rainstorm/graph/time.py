@@ -90,6 +90,7 @@ class Timed(Node):
             other = 'idle=' if self.idle else 'rainstorm.ARRIVAL'
             raise ValueError(f'{self.step}: skip_idle= never moves time by the clock, and {other} does; remove one')
         self.reader = TimeReader(self.step, time_format)
+        self.window_end: Callable[[int], int] | None = None  # see `Aggregate.first_window_end`, if it has an owner
         self.sorts = True
         self.needs_file_order = False  # its source must read one file after the other
         self.waits_if_short = False  # the watermark stands still until the end of a short input

@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 
 # The first `pythonApi` whose nodes can restore the lines of `sql/run/row_texts.py`.
 _LINES_API = 6
+# The first `pythonApi` that detects wrong clocks.
+_WRONG_CLOCKS_API = 6
 
 
 def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], None], sink: MakeSink) -> Builder:
@@ -93,6 +95,8 @@ def _context(
     context.transactions = head.get('transactions', {})
     context.spills_joins = not head.get('spill', {}).get('keepsJoins')
     context.logs_rows_as_lines = head.get('pythonApi', _LINES_API) >= _LINES_API
+    knows_wrong_clocks = head.get('pythonApi', _WRONG_CLOCKS_API) >= _WRONG_CLOCKS_API
+    context.checks_future_start = knows_wrong_clocks and 'dataFormat' in head
     context.queries = head.get('queries', {})
     context.can_rebuild = head.get('canRebuild', False)
     context.dropped = head.get('dropped', {})

@@ -120,6 +120,10 @@ class Clock(SplitTracker):
             self._take_unordered(chunk, split)
             return
         newest = max(newest_in(split), self.watermark + self.late)
+        wrong_clocks = self.outliers.wrong_clocks
+        if wrong_clocks.assumes_simulation and wrong_clocks.may_have_strays(min(events)):
+            wrong_clocks.find_strays(events, newest, self.late, self.node.window_end)
+            self._refuse_strays()
         peak = peak_if_punctual(events, newest, self.late)
         split[NEWEST] = peak if peak and peak > newest else max(newest_in(split), max(events))
         self.changed[split_id] = split[NEWEST]
@@ -138,6 +142,9 @@ class Clock(SplitTracker):
             self.park()
         if self.buffer.size + len(self._held.times) > self._most_waiting:
             self._stop_waiting()
+
+    def _refuse_strays(self) -> None:
+        self.outliers.wrong_clocks.refuse_strays(is_sql=False)
 
     def _stop_waiting(self) -> None:
         """Release the oldest records, as far as the splits that have begun allow (10)."""

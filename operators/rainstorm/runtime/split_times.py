@@ -34,25 +34,26 @@ class SplitOutliers:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._wrong_clocks = WrongClocks(clock.context, clock.state, clock.node.step, clock.node.ahead)
+        self.wrong_clocks = WrongClocks(clock.context, clock.state, clock.node.step, clock.node.ahead)
 
     def may_exist(self, split_id: SplitId, highest: int) -> bool:
         clock = self._clock
         if clock.late == END or clock.node.time is ARRIVAL:  # no record decides the watermark
             return False
-        return self._wrong_clocks.needs_check(split_id, highest, newest_in(clock.splits.data[split_id]))
+        return self.wrong_clocks.needs_check(split_id, highest, newest_in(clock.splits.data[split_id]))
 
     def find(self, split_id: SplitId, times: Sequence[int], newest: int | None = None) -> tuple[list[int], int | None]:
         """As `WrongClocks.check`, for the next times of a split. `newest` is for times that the clock has not seen."""
         newest = self._compared_time(split_id, times) if newest is None else newest
-        outliers, confirmed = self._wrong_clocks.check(split_id, times, newest)
-        if confirmed is None and len(self._wrong_clocks.unconfirmed) > 1 and newest_of_all(self._clock) == NEVER:
+        outliers, confirmed = self.wrong_clocks.check(split_id, times, newest)
+        if confirmed is None and len(self.wrong_clocks.unconfirmed) > 1 and newest_of_all(self._clock) == NEVER:
             # Two splits have begun in the future, and none in the present, so they confirm each other.
-            if (confirmed := self._wrong_clocks.unconfirmed.get(split_id)) is not None:
+            if (confirmed := self.wrong_clocks.unconfirmed.get(split_id)) is not None:
                 outliers = []
+                self.wrong_clocks.note_future_start(confirmed)
         if confirmed is not None:
             # The job lies in the future, so a split that has had a single record need not wait for a second.
-            firsts: dict[Any, int] = {**self._wrong_clocks.unconfirmed, split_id: confirmed}
+            firsts: dict[Any, int] = {**self.wrong_clocks.unconfirmed, split_id: confirmed}
             for other_id, first in firsts.items():
                 self.forget(other_id)
                 other = self._clock.splits.data.get(other_id)
@@ -62,15 +63,15 @@ class SplitOutliers:
         return outliers, confirmed
 
     def forget(self, split_id: SplitId) -> None:
-        self._wrong_clocks.set_unconfirmed(split_id, None)
+        self.wrong_clocks.set_unconfirmed(split_id, None)
 
     def _compared_time(self, split_id: SplitId, times: Sequence[int]) -> int | None:
         """The split's newest time. A new one has that of the others, once they have shown where the job's time is."""
         own = newest_in(self._clock.splits.data[split_id])
         if own > NEVER:
             return own
-        if times and times[0] <= self._wrong_clocks.limit:
+        if times and times[0] <= self.wrong_clocks.limit:
             return None  # it begins in the present, even if another split lies in the future
         newest = newest_of_all(self._clock)
-        is_known = newest > NEVER and (self._clock.watermark > NEVER or newest > self._wrong_clocks.limit)
+        is_known = newest > NEVER and (self._clock.watermark > NEVER or newest > self.wrong_clocks.limit)
         return newest if is_known else None

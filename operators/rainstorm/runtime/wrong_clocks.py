@@ -9,12 +9,16 @@ One record from the year 2099 would otherwise make all later records of its *spl
    it confirms the first, which then counts, or it shows that the first was wrong.
 5. A simulation looks like a device whose first times are all wrong. A job that sets `ahead` declares that it runs in
    the present, so (3) and (4) do not apply, and a first time is compared with the wall clock alone.
+6. A watermark cannot move back. So if a job has begun in the future by (4), and that makes records of the present or
+   past late, it fails. One such *stray* record may itself be wrong, so it takes two.
 """
 
 from __future__ import annotations
 
 from time import time_ns
 
+from .._errors import UnsupportedError
+from .._time import DAY
 from .._warnings import warn
 from ..graph.time import AHEAD_MICROSECONDS
 from .chunk import NEVER
@@ -22,13 +26,16 @@ from .stamps import shown_time
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Mapping, Sequence
+    from collections.abc import Callable, Hashable, Mapping, Sequence
 
     from ..state.store import StepState
     from .context import Context
 
 _UNCONFIRMED = 'unconfirmed times'
 _HIGHEST = 'highest outlier'
+_FUTURE_START = 'future start'
+_STRAYS = 'stray times'
+_STRAYS_TO_FAIL = 2
 
 
 def highest_outlier(state: StepState) -> int:
@@ -37,7 +44,7 @@ def highest_outlier(state: StepState) -> int:
 
 
 class WrongClocks:
-    """`step` names the reader in warnings, and `ahead` is in microseconds, or 0 if unset. `state` is for (4)."""
+    """`step` names the reader in warnings, and `ahead` is in microseconds, or 0 if unset. `state` is for (4, 6)."""
 
     def __init__(self, context: Context, state: StepState, step: str, ahead: int) -> None:
         self._context = context
@@ -47,9 +54,13 @@ class WrongClocks:
         self._allows_future = not ahead  # (5)
 
     @property
+    def _wall_clock(self) -> int:
+        return self._context.received_at or time_ns() // 1000
+
+    @property
     def limit(self) -> int:
         """No time up to this one is an outlier (2)."""
-        return (self._context.received_at or time_ns() // 1000) + self._ahead
+        return self._wall_clock + self._ahead
 
     @property
     def unconfirmed(self) -> Mapping[Hashable, int]:
@@ -78,6 +89,7 @@ class WrongClocks:
                 if time > min(limit, first - self._ahead):
                     confirmed = first
                     newest = first
+                    self.note_future_start(first)
                     outliers.clear()  # only the first time can be among them
                 else:
                     self._report(first)
@@ -101,6 +113,60 @@ class WrongClocks:
             times = {other: first for other, first in self.unconfirmed.items() if other != split}
             self._state.task.put(_UNCONFIRMED, times if time is None else {**times, split: time})
 
+    def note_future_start(self, first: int) -> None:
+        """The job takes the first time of a split for that of a simulation (6)."""
+        if self._context.checks_future_start and first > self._future_start:
+            self._state.task.put(_FUTURE_START, first)
+
+    @property
+    def _future_start(self) -> int:
+        return int(self._state.task.data.get(_FUTURE_START, NEVER))
+
+    @property
+    def assumes_simulation(self) -> bool:
+        """Whether the job has begun at a time that the wall clock has not reached yet."""
+        return self._allows_future and self._future_start > self._wall_clock
+
+    def may_have_strays(self, lowest: int) -> bool:
+        """Whether `find_strays` has anything to decide in a batch with this `lowest` time."""
+        return self.assumes_simulation and lowest <= self._wall_clock
+
+    def find_strays(
+        self, times: Sequence[int], newest: int | None, late: int, window_end: Callable[[int], int] | None = None
+    ) -> None:
+        """Stores the first times that are not in the future, and are late because of one that is (6).
+
+        `times` has no outliers. With `window_end`, a record is late only if the watermark has closed its window.
+        """
+        wall_clock = self._wall_clock
+        limit = self.limit
+        strays = self._state.task.data.get(_STRAYS, ())
+        for time in times:
+            if len(strays) == _STRAYS_TO_FAIL:
+                break
+            newest = time if newest is None else max(newest, time)
+            if time > wall_clock or newest <= limit:
+                continue
+            late_from = time + 1 if window_end is None else window_end(time)
+            if newest - late >= late_from:
+                strays = (*strays, time)
+                self._state.task.put(_STRAYS, strays)
+
+    def refuse_strays(self, is_sql: bool) -> None:
+        """Raises UnsupportedError if `find_strays` has shown that the input is no simulation (6)."""
+        strays = self._state.task.data.get(_STRAYS, ())
+        if len(strays) < _STRAYS_TO_FAIL or not self.assumes_simulation:
+            return
+        option = 'ahead := ' if is_sql else 'ahead='
+        days_ahead = (self._future_start - self._wall_clock) // DAY
+        ample_days = 10 ** len(str(2 * days_ahead))
+        raise UnsupportedError(
+            f'{self._step} cannot tell which event times are right: its input began in the future, at '
+            f'{shown_time(self._future_start)}, so records such as that of {shown_time(strays[0])} would be late. '
+            f"If the future times come from a wrong clock, set {option}'1d'; if they are right, set "
+            f"{option}'{ample_days}d'. Then run the job with --restart"
+        )
+
     def _report(self, time: int) -> None:
         found = f'{self._step} has a record with the event time {shown_time(time)}'
         cause = 'which is far ahead of both the clock and the earlier records'
@@ -112,11 +178,11 @@ class SplitCheck:
     """The `Horizon` of one split, for a query that reads the times itself."""
 
     def __init__(self, clocks: WrongClocks, split: Hashable) -> None:
-        self._clocks = clocks
+        self.clocks = clocks
         self._split = split
 
     def needs_check(self, highest: int, newest: int | None) -> bool:
-        return self._clocks.needs_check(self._split, highest, newest)
+        return self.clocks.needs_check(self._split, highest, newest)
 
     def check(self, times: Sequence[int], newest: int | None) -> tuple[list[int], int | None]:
-        return self._clocks.check(self._split, times, newest)
+        return self.clocks.check(self._split, times, newest)

@@ -1,12 +1,14 @@
 """`ahead` and `skip_idle` mean the same in Python, and on every route by which rows reach a query."""
 
 import unittest
+from functools import partial
 from unittest import mock
 
 from halves import scaled
+from rainstorm._errors import UnsupportedError
 from rainstorm.graph.nodes import GraphError
 from rainstorm.runtime.wrong_clocks import WrongClocks
-from timed_job import DAY, YEAR, TimedJob, seconds_of
+from timed_job import DAY, YEAR, TimedJob, seconds_of, text_of
 from timed_routes import on_route
 
 HEAD = "import rainstorm\nfrom rainstorm import agg\nrows = rainstorm.jsonl('in/*', follow=True)\n"
@@ -38,7 +40,7 @@ class Kinds(unittest.TestCase):
         for kind in kinds:
             script = script_of(kind, {'late': '10s', **options})
             with self.subTest(kind), on_route(kind if kind in ('sorted', 'records') else 'text'):
-                scenario(lambda state=(), script=script, kind=kind: TimedJob(script, kind != 'one file', state))
+                scenario(partial(TimedJob, script, kind != 'one file'))
 
 
 class Ahead(Kinds):
@@ -134,6 +136,15 @@ class Ahead(Kinds):
 
         self.check(scenario, self.few, ahead='1d')
 
+    def test_any_number_of_wrong_rows_may_follow_a_right_one(self):
+        def scenario(start):
+            job = start()
+            job.send('a', 0, *range(YEAR, YEAR + 10))
+            job.send('a', 2 * YEAR, 10, 70)
+            self.assertEqual((counts(job), sum(job.late.values())), ({0: 2}, 0))
+
+        self.check(scenario, self.few)
+
     def test_two_fast_clocks_do_not_end_the_checks(self):
         def scenario(start):
             job = start()
@@ -152,6 +163,95 @@ class Ahead(Kinds):
             self.assertEqual((counts(job), sum(job.late.values())), ({0: 2}, 0))
 
         self.check(scenario, scaled(('timed',), KINDS[:-1]))
+
+
+class FutureStart(Kinds):
+    """Input that begins in the future counts as a simulation, until that would make ordinary rows late."""
+
+    few = scaled(('timed',), KINDS)
+
+    def fails(self):
+        advice = r"began in the future, at 2027-03-01T.* of 2026-03-01T09:59:50Z .* ahead(=| := )'1d'.*'1000d'"
+        return self.assertRaisesRegex(UnsupportedError, advice)
+
+    def test_the_job_fails_instead_of_dropping_the_ordinary_rows(self):
+        def scenario(start):
+            with self.fails():
+                start().send('a', YEAR, YEAR + 1, -10, -10)
+
+        self.check(scenario, scaled(('timed', 'aggregate', 'text', 'one file'), KINDS))
+
+    def test_one_stray_row_is_late_and_the_second_fails_after_each_recovery(self):
+        def scenario(start):
+            job = start()
+            for time in (YEAR, YEAR + 1, -10, YEAR + 70):
+                job.send('a', time)
+            self.assertEqual((counts(job), sum(job.late.values())), ({YEAR: 2}, 1))
+            for _ in range(2):
+                with self.fails():
+                    start(job.state).send('a', 0)
+
+        self.check(scenario, self.few)
+
+    def test_wrong_clocks_that_are_alone_in_their_partitions(self):
+        def scenario(start):
+            job = start()
+            job.send('a', YEAR, opened=['a', 'b'])
+            job.send('b', YEAR + 1)
+            job.notify(ended=['a', 'b'])
+            with self.fails():
+                job.send('c', -10, 0, opened=['c'])
+
+        self.check(scenario, scaled(('timed',), KINDS[:-1]))
+
+    def drops_two_rows(self, job, *times):
+        job.send('a', *times)
+        self.assertEqual(sum(job.late.values()), 2)
+
+    def test_the_advised_distance_keeps_the_future_times(self):
+        self.check(lambda start: self.drops_two_rows(start(), YEAR, YEAR + 1, -10, 0), self.few, ahead='1000d')
+
+    def test_late_rows_that_show_no_wrong_start_are_dropped(self):
+        def scenario(start):
+            self.drops_two_rows(start(), YEAR, YEAR + 1, 60, 70)  # all are in the future
+            self.drops_two_rows(start(), 0, DAY, 2 * DAY, 3 * DAY, -10, 0)  # it began in the present
+            job = start()
+            job.send('a', 2 * DAY, YEAR)
+            job.wall = 3 * DAY
+            self.drops_two_rows(job, 2 * DAY, 2 * DAY)
+
+        self.check(scenario, self.few)
+
+    def test_a_job_of_an_earlier_release_continues(self):
+        self.check(lambda start: self.drops_two_rows(start(pythonApi=5), YEAR, YEAR + 1, -10, 0), self.few)
+
+    def test_rows_within_the_allowed_lateness_count(self):
+        def scenario(start):
+            job = start()
+            job.send('a', YEAR, YEAR + 1, -10, -5)
+            job.end()
+            self.assertEqual(counts(job), {-60: 2, YEAR: 2})
+
+        self.check(scenario, self.few, late='400d')
+
+    def test_where_rows_count_while_their_window_is_open_only_a_closed_one_fails(self):
+        query = WINDOWS.format('t', '').replace('1 MINUTE', '100 DAY')
+        keyed = f"rainstorm.sql({query!r}, types={{'ts': 'TIMESTAMPTZ', 'k': 'INT'}}, keys={{'t': 'k'}}, t=rows)"
+        windows = ("every='1mo'", "every='100d'", "gap='9d'")
+        jobs = [(f"rows.aggregate({{'n': agg.count()}}, time='ts', {window})", True) for window in windows]
+
+        def run(step, has_splits, first):
+            job = TimedJob(f"{HEAD}{step}.to('out')", has_splits)
+            for time in (first, first + 1, -10, 0):
+                job.send('a', {'ts': text_of(time), 'k': time})
+            job.end()
+            return list(counts(job).values())
+
+        for step, has_splits in jobs + scaled([], [(keyed, True), (keyed, False)]):
+            with self.subTest(step, has_splits=has_splits):
+                self.assertEqual(run(step, has_splits, 2 * DAY), [4])
+                with self.fails():
+                    run(step, has_splits, YEAR)
 
 
 class SkipIdle(Kinds):

@@ -313,7 +313,16 @@ class QueryOperator(QueryTables):
                 raise
             raise self._view_failure(error.cause) from None
         if late := self.state.view.take_late_changes():
+            self._refuse_stray_changes()
             self.context.late[self.node] += late
+
+    def _refuse_stray_changes(self) -> None:
+        """Raises if changes are late because their table began with times from a wrong clock."""
+        clocks = self._clocks
+        for side in range(len(self.node.tables)):
+            if self.keeps_late(side):
+                wrong_clocks = clocks[side].outliers.wrong_clocks if side in clocks else self._wrong_clocks(side)
+                wrong_clocks.refuse_strays(is_sql=True)
 
     def _continue_flush(self) -> bool:
         """Emit the next part of a large flush, or the rest if no later commit can take it. True once it is over."""

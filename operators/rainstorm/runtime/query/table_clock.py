@@ -55,6 +55,7 @@ class _ClockCheck:
         self._clock = clock
         self._split_id = split_id
         self._seen = seen
+        self.clocks = clock.outliers.wrong_clocks
 
     def needs_check(self, highest: int, newest: int | None) -> bool:
         return self._clock.outliers.may_exist(self._split_id, highest)
@@ -140,6 +141,10 @@ class QueryClock(Clock):
     @property
     def may_pause_in_snapshot(self) -> bool:
         return self.node.keeps_key_order
+
+    def _refuse_strays(self) -> None:
+        if not self.keeps_late:  # only a flush shows whether a change is late (3)
+            self.outliers.wrong_clocks.refuse_strays(is_sql=True)
 
     def _is_blocked(self) -> bool:
         return self._awaits_plan or super()._is_blocked()
@@ -235,6 +240,7 @@ class QueryClock(Clock):
         if seen.has_times and seen.newest != seen.counted:  # (5)
             split[NEWEST_UNORDERED:] = [seen.newest]
         if seen.first_late is not None:
+            self._refuse_strays()
             if not self.node.handles_late:
                 warn_of_late(self.node.label, *seen.first_late, self.node)
             self.context.late[self.node] += seen.dropped

@@ -95,7 +95,7 @@ class ViewFeeder(TypedTables):
         may_reorder = not self.context.graph.user_steps()  # a function's own state is recovered by a replay
         horizon = self._horizon
         if self._spec(side).late is not None:  # the view keeps this watermark
-            horizon = SplitCheck(WrongClocks(self.context, self.state, self.node.label, table.ahead), table.name)
+            horizon = SplitCheck(self._wrong_clocks(side), table.name)
 
         def absorb(guesses: Guesses) -> Absorbed:
             spelled = [self.spelled(side, block, guesses) for block in blocks]
@@ -116,8 +116,13 @@ class ViewFeeder(TypedTables):
         if self._split is not None:
             self._split.dropped += absorbed.late
         elif absorbed.late:
+            self._wrong_clocks(side).refuse_strays(is_sql=True)
             self.context.late[self.node] += absorbed.late
         return [(index, RowError(message)) for index, message in absorbed.rejected]
+
+    def _wrong_clocks(self, side: int) -> WrongClocks:
+        """For a table whose watermark the view keeps."""
+        return WrongClocks(self.context, self.state, self.node.label, self.node.tables[side].ahead)
 
     def _view_failure(self, cause: str) -> UnsupportedError:
         return view_failure(self.node, cause, 'has flushed' in self.state.task.data)

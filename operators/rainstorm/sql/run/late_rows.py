@@ -23,9 +23,18 @@ TIME_MAX = 1 << 62  # microseconds
 LATE_NUMBERS = 'FROM late'
 
 
+class Strays(Protocol):
+    """Finds the rows that are late because the input began in the future (`runtime/wrong_clocks.py`)."""
+
+    def may_have_strays(self, lowest: int) -> bool: ...
+    def find_strays(self, times: Sequence[int], newest: int | None, late: int) -> None: ...
+
+
 class Horizon(Protocol):
     """Finds the times of a table or split that come from a wrong clock (`runtime/wrong_clocks.py`)."""
 
+    @property
+    def clocks(self) -> Strays: ...
     def needs_check(self, highest: int, newest: int | None) -> bool: ...
     def check(self, times: Sequence[int], newest: int | None) -> tuple[list[int], int | None]: ...
 
@@ -100,6 +109,17 @@ def without_outliers(
     numbers = commas(str(rows[index][0]) for index in outliers)
     database.run(f'CREATE OR REPLACE TEMP TABLE outliers AS SELECT unnest([{numbers}]) AS n')
     return Times.of(database, f'FROM ({times.query}) WHERE n NOT IN (FROM outliers)')
+
+
+def report_strays(database: Database, times: Times, clocks: Strays, split: Split, has_snapshot: bool) -> None:
+    """Shows `clocks` the times of a batch, if it needs them. The rows of a snapshot are never late."""
+    if times.lowest is None or not clocks.may_have_strays(times.lowest):
+        return
+    counted = counted_times(times.query, split, has_snapshot)
+    rows = database.rows(f'SELECT time, newest FROM ({counted}) WHERE newest IS NOT NULL ORDER BY n')
+    if rows:
+        _, newest = rows[0]
+        clocks.find_strays([time for time, _ in rows], newest, split.late)
 
 
 def find_late(

@@ -25,7 +25,7 @@ from .few_rows import FewRows
 from .guesses import NO_GUESSES, Guesses
 from .history import rises_query, truncations_query
 from .intake import Intake
-from .late_rows import LATE_NUMBERS, Horizon, Split, Times, find_late, without_outliers
+from .late_rows import LATE_NUMBERS, Horizon, Split, Times, find_late, report_strays, without_outliers
 from .state import State
 from .timings import Timings
 from .unchanged import fill_unchanged
@@ -190,6 +190,8 @@ class ViewInput:
         if horizon is not None and (split is not None or spec.late is not None):
             newest = progress.highest if split is None else split.newest
             times = without_outliers(self._database, times, horizon, split, newest)
+            if split is not None:
+                report_strays(self._database, times, horizon.clocks, split, batch.has_snapshot)
         if spec.rises:  # the plan has a store for the rows at which the watermark rises
             self._insert(spec.rises, rises_query(times.query, progress, split, batch.has_snapshot))
         # No row of a database's snapshot is late, even if the table takes only inserts.
